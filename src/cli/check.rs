@@ -198,11 +198,13 @@ fn render_result(result: &DrillResult) -> String {
 
 fn render(verdict: &Verdict) -> String {
     let mut lines = Vec::from_iter(verdict.forwarding.clone());
-    lines.push(verdict.headline());
-    // A verdict that passes has this sentence in its headline.
-    if !verdict.protected {
-        lines.extend(verdict.lapse.clone());
-    }
+    // Who is being paged matters most. The links give the reason for a failed check.
+    lines.push(match &verdict.lapse {
+        Some(lapse) if !verdict.protected => {
+            Verdict { summary: lapse.clone(), ..verdict.clone() }.headline()
+        }
+        _ => verdict.headline(),
+    });
     lines.push(String::new());
     for link in &verdict.links {
         let mark = match link.status {

@@ -73,11 +73,17 @@ fn exit_code(verdict: &Value) -> u8 {
     }
 }
 
+/// The firing's outcome, where it has one.
+fn headline(verdict: &Value) -> Option<String> {
+    let name = verdict["pageOutcome"].as_str().or_else(|| verdict["label"].as_str())?;
+    Some(name.replace('_', " ").to_uppercase())
+}
+
 fn render(response: &Value, at: Option<Timestamp>, verbose: bool) -> String {
     let verdict = &response["verdict"];
     // An older server sends no label and no summary.
-    let label =
-        verdict["label"].as_str().or_else(|| verdict["answer"].as_str()).unwrap_or("unknown");
+    let label = headline(verdict)
+        .unwrap_or_else(|| verdict["answer"].as_str().unwrap_or("unknown").to_owned());
     let texts = [&verdict["summary"], &verdict["text"], &response["error"]];
     let summary = texts.into_iter().find_map(Value::as_str).unwrap_or_default();
     let mut sections = vec![
@@ -151,7 +157,7 @@ fn tally(response: &Value, verbose: bool) -> Option<String> {
     let all = 1 + response["others"].as_u64().filter(|others| *others > 0)?;
     let listed = || list(&response["matches"]).chain([response]);
     let mut counts = BTreeMap::new();
-    for label in listed().filter_map(|one| one["verdict"]["label"].as_str()) {
+    for label in listed().filter_map(|one| headline(&one["verdict"])) {
         *counts.entry(label).or_insert(0) += 1;
     }
     let rest = all.saturating_sub(counts.values().sum());
@@ -208,7 +214,7 @@ fn matches(response: &Value, verbose: bool) -> Vec<String> {
         }
         differing.retain(|name, value| name == "alertname" || own[name] != *value);
         let state = if other["firing"] == true { "firing" } else { "resolved" };
-        let verdict = other["verdict"]["label"].as_str().map(|label| format!("{label:<12}  "));
+        let verdict = headline(&other["verdict"]).map(|label| format!("{label:<12}  "));
         format!(
             "  {}  {state:<8}  {}{}",
             format_local(text(&other["startsAt"])),

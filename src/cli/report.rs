@@ -14,12 +14,10 @@ use super::explain::{labels, list, target, text};
 use super::selector::selector;
 use super::time::{Since, parse_since, parse_time};
 use crate::history::Zone;
-use crate::model::{self, format_duration, printable, printable_line};
+use crate::model::{self, PageOutcome, format_duration, printable, printable_line};
 
 /// The fields of `totals`, and their names.
-const TOTALS: [(&str, &str); 11] = [
-    ("reachedNoOne", "Firings that reached no one"),
-    ("reachedBackup", "Firings that reached the backup"),
+const TOTALS: [(&str, &str); 9] = [
     ("escalations", "Escalations"),
     ("late", "Late"),
     ("undelivered", "Not delivered"),
@@ -132,7 +130,7 @@ impl Format {
                 self.list(report, "fallbackPages", &pages, |row| self.page(report, row)),
             ];
         }
-        let paged = ["Should have paged", "Firings", "Last", "Who got it", "Why"];
+        let paged = ["Should have paged", "Firings", "Last", "Outcome", "Why"];
         let others = list(&report["problems"]).filter(|row| {
             row["truncated"] != true && (row["sender"] == "tocsin" || row["pager"] == false)
         });
@@ -143,13 +141,9 @@ impl Format {
     }
 
     fn paged(self, report: &Value, row: &Value) -> Vec<String> {
-        let receivers = Vec::from_iter(list(&row["receivers"]).map(|it| self.quote(text(it))));
-        let who = match text(&row["got"]) {
-            "backup" if receivers.is_empty() => "the backup".to_owned(),
-            got @ ("pager" | "backup") => format!("the {got} ({})", receivers.join(", ")),
-            got => got.replace('_', " "),
-        };
-        let why = if row["why"] == "" { String::new() } else { self.quote(text(&row["why"])) };
+        // An older server sends no outcome.
+        let who = outcome_label(row["pageOutcome"].as_str().unwrap_or_else(|| text(&row["got"])));
+        let why = self.quote(row["pageReason"].as_str().unwrap_or_else(|| text(&row["why"])));
         let last = local_time(report, &row["lastAt"]);
         vec![self.quote(text(&row["alertname"])), row["firings"].to_string(), last, who, why]
     }
@@ -245,13 +239,25 @@ impl Format {
     }
 }
 
+/// Turns `backup_paged` into `Backup paged`.
+fn outcome_label(name: &str) -> String {
+    let (first, rest) = name.split_at_checked(1).unwrap_or_default();
+    first.to_uppercase() + &rest.replace('_', " ")
+}
+
 /// Returns the part of the report that counts pages. Without named pagers, every notification is one.
 fn paging(report: &Value) -> &Value {
     if report["paging"].is_object() { &report["paging"] } else { report }
 }
 
 fn totals(report: &Value) -> Vec<Vec<String>> {
-    let mut pages = vec![figures("Pages".to_owned(), &paging(report)["totals"]["pages"])];
+    let outcomes = PageOutcome::FINAL
+        .map(PageOutcome::name)
+        .into_iter()
+        .filter_map(|name| Some(figures(outcome_label(name), report["pageOutcomes"].get(name)?)));
+    let mut pages = Vec::from_iter(outcomes);
+    let name = if pages.is_empty() { "Pages" } else { "Recorded pages" };
+    pages.push(figures(name.to_owned(), &paging(report)["totals"]["pages"]));
     if report["paging"].is_object() {
         pages.push(figures("All notifications".to_owned(), &report["totals"]["pages"]));
     }

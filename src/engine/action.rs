@@ -7,7 +7,8 @@ use smol_str::SmolStr;
 use super::mute::silence::SilenceError;
 use super::store::rule_engines::SilentRuleEngine;
 use crate::model::{
-    Alert, DeliveryId, IntegrationId, LogEntry, LogKey, Notification, Silence, Timestamp,
+    Alert, DeliveryId, FiringFacts, IntegrationId, LogEntry, LogKey, Notification, Silence,
+    Timestamp,
 };
 
 /// A side effect for the caller to perform. Actions from replayed events are discarded, because
@@ -27,6 +28,8 @@ pub enum Action {
     /// Push an alert that tocsin itself raises. The caller labels it like any pushed alert and
     /// passes it through `Engine::raised`.
     Raise(Box<Alert>),
+    /// Log that a firing of the alert with this name has ended as Missed.
+    LogMissed(SmolStr, Arc<FiringFacts>),
     /// Log a message for the operator.
     Notice(Notice),
 }

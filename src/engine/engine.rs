@@ -1,9 +1,6 @@
 //! The engine's state and its accessors. `handle` applies events to it, and `poll` fires its
 //! timers.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
 use super::action::Action;
 use super::dispatch::local_delivery::LocalDelivery;
 use super::mute::budget::WorkBudget;
@@ -18,7 +15,7 @@ use super::store::ledger::Ledger;
 use super::store::limits::StoreLimits;
 use super::store::rule_engines::{RuleEngines, SilentRuleEngine};
 use crate::lz4::Compressor;
-use crate::model::{AlertId, Sequence, Timestamp};
+use crate::model::{Sequence, Timestamp};
 
 /// The alert store, the forwarding ledger and local delivery, as a pure function of events and
 /// their times.
@@ -42,8 +39,6 @@ pub struct Engine {
     pub(super) ledger: Ledger,
     /// Empty without `--delivery.confirm`.
     pub(super) acceptances: Acceptances,
-    /// Why each overdue alert is so. Not durable.
-    pub(super) overdue_reasons: BTreeMap<AlertId, Arc<str>>,
     /// When an Alertmanager last accepted a request. Not durable.
     pub(super) last_accepted_at: Option<Timestamp>,
     /// `None` without `--delivery.pagers`. It is derived from durable state.
@@ -79,7 +74,6 @@ impl Engine {
             alertname_limit: AlertnameLimit::default(),
             ledger: Ledger::default(),
             acceptances: Acceptances::default(),
-            overdue_reasons: BTreeMap::new(),
             last_accepted_at: None,
             followed: None,
             delivery: LocalDelivery::default(),

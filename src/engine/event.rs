@@ -12,6 +12,7 @@ use super::mute::silence::{SilenceChange, SilenceError};
 use super::protection::failing::summary::FailingPagers;
 use super::protection::fallback::evidence::EvidenceChanges;
 use super::protection::fallback::overdue::OverdueChanges;
+use super::protection::outcome::open::FactChanges;
 use super::routing::plan::Plan;
 use super::store::direct_path::DirectPath;
 use crate::engine::routing::alertmanager_entry::EntryKey;
@@ -163,4 +164,8 @@ pub enum DeliveryEvent {
     FailingPagers(FailingPagers),
     /// In fallback mode: these alerts have timed out, and their rules show that they have ended.
     TimeoutsConfirmed(Vec<AlertId>),
+    /// Turns the recording of each firing's facts on or off.
+    HasOutcomes(bool),
+    /// What a round of confirmation has learned about those firings.
+    Facts(FactChanges),
 }

@@ -35,6 +35,7 @@ impl Engine {
             Event::Alerts { .. } | Event::Outcomes { .. } | Event::Attempted { .. }
         );
         let mut handled = self.apply(now, event);
+        self.review_outcomes(now);
         let has_change = handled.accepted.iter().any(|accepted| accepted.change.is_some());
         self.revision += u64::from(has_change || (handled.record.is_some() && !may_be_resends));
         if let Some(record) = handled.record.take() {
@@ -80,6 +81,7 @@ impl Engine {
                     self.last_accepted_at = Some(now);
                 }
                 self.track_accepted(now, &destination, &accepted);
+                self.note_accepted(now, &recorded);
                 self.report_forwarded(now, &destination, &recorded);
                 self.revision += u64::from(!recorded.is_empty());
                 let record = record::outcomes(now, &destination, &recorded, &accepted);
@@ -89,7 +91,9 @@ impl Engine {
                 if accepted {
                     self.last_accepted_at = Some(now);
                 }
-                self.acceptances.record_request(now, &destination, accepted);
+                if self.acceptances.record_request(now, &destination, accepted) {
+                    self.review_all_outcomes();
+                }
                 let changed = self.track_attempt(now, &destination, accepted);
                 let record = changed.then(|| record::attempted(now, &destination, accepted));
                 Handled { record, ..Handled::default() }
@@ -160,6 +164,9 @@ impl Engine {
             DeliveryEvent::Gap(length) => Some(now - length),
             _ => None,
         };
+        if matches!(event, DeliveryEvent::Started { .. }) {
+            self.reset_outcome_counts();
+        }
         if let Some(stop) = stop {
             let alerts = self.alerts.iter().map(|stored| &*stored.alert);
             self.delivery.grace.exclude_timed_out(alerts, stop);
@@ -171,6 +178,8 @@ impl Engine {
                 self.rule_engines.forget();
             }
             DeliveryEvent::DirectPath(path) => self.track_direct_path(now, path),
+            DeliveryEvent::HasOutcomes(is_on) => self.set_has_outcomes(now, *is_on),
+            DeliveryEvent::Facts(changes) => self.track_facts(now, changes),
             DeliveryEvent::Overdue(changes) => self.track_overdue(now, changes),
             DeliveryEvent::Evidence(changes) => self.track_evidence(now, changes),
             DeliveryEvent::FailingPagers(failing) => {

@@ -148,10 +148,16 @@ impl Engine {
         if let Some(change) = put.change {
             let report = || Report::Changed { alert: Arc::clone(&stored), hash, change };
             self.delivery.outbox.reports.note(now, report);
+            let ended =
+                if change == Change::Resolved { Some(&stored) } else { put.previous.as_ref() };
+            ended.into_iter().for_each(|alert| self.end_firing(now, id, alert.ends_at));
         }
         self.delivery.put(now, (put.slot, id), &stored, put.change);
         self.update_source(put.slot);
         self.track_push(now, id, &put);
+        if put.change == Some(Change::Firing) {
+            self.open_firing(now, id, &stored, None);
+        }
         let accepted = Accepted { id, sequence, alert: put.received, change: put.change, path };
         Some((accepted, put.previous))
     }

@@ -56,10 +56,10 @@ pub use protection::failing::counters::{Counters, Series};
 pub use protection::fallback::policy::probe_interval;
 pub use protection::fallback::spared::Spared;
 pub use protection::pagers::flags::{Pagers, PagingFlags};
-pub use protection::pagers::paging::{NoPage, PROTECTION_LOST, Pages, Paging};
+pub use protection::pagers::paging::{PROTECTION_LOST, Pages, Paging};
 pub use report::{
-    GroupOrigin, MutedAlert, MutedBy, NotifyRequest, PeerNotification, Report, ReportLevel,
-    RequestStatus,
+    GroupOrigin, MutedAlert, MutedBy, NotifyRequest, PeerNotification, RecordedFacts, Report,
+    ReportLevel, RequestStatus,
 };
 pub use routing::alertmanager_entry::{EntryDefinition, EntryKey};
 pub use routing::definition::{EscalationDefinition, MatcherDefinition, Options, PlanDefinition};

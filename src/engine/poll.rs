@@ -27,6 +27,7 @@ impl Engine {
         self.delivery.silences.compare_ahead(&self.alerts, self.polled_at);
         if !self.is_behind() {
             self.delivery.report_acknowledged(self.polled_at);
+            self.review_outcomes_after_silences();
         }
     }
 
@@ -107,5 +108,6 @@ impl Engine {
         self.check_rule_engines(now);
         self.sweep(now);
         self.polled_at = now;
+        self.review_outcomes(now);
     }
 }

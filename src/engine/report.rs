@@ -7,7 +7,7 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::decision::FiringDecision;
 use crate::model::{
-    Alert, Change, Confirmation, DeliveryId, Destination, FailureReason, Fingerprint,
+    Alert, Change, Confirmation, DeliveryId, Destination, FailureReason, Fingerprint, FiringFacts,
     IntegrationId, LabelSet, NotificationReason, Outcome, Silence, Suppression, Timestamp,
     UpstreamNotification,
 };
@@ -98,6 +98,8 @@ pub enum Report {
     },
     /// The decisions since the previous such report, oldest first.
     Decided(Vec<FiringDecision>),
+    /// The new facts of firings since the previous such report, oldest first.
+    Facts(Vec<RecordedFacts>),
     /// A group's flush begins.
     Flushing {
         group: Arc<str>,
@@ -137,6 +139,16 @@ impl Report {
         matches!(self, Self::Notify { request, answer }
             if request.delivery == delivery && *answer != RequestStatus::InFlight)
     }
+}
+
+/// What is known about a firing from one time on.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RecordedFacts {
+    pub at: Timestamp,
+    /// The `hash_labels` of the alert.
+    pub alert: u64,
+    pub starts_at: Timestamp,
+    pub facts: Arc<FiringFacts>,
 }
 
 /// Identifies a group and its route.
@@ -246,6 +258,8 @@ pub(crate) struct Reports {
     waiting: Vec<(Timestamp, Report)>,
     /// Nearly every alert causes one, so they share a report.
     decisions: Vec<FiringDecision>,
+    /// Likewise.
+    facts: Vec<RecordedFacts>,
 }
 
 impl Reports {
@@ -279,6 +293,12 @@ impl Reports {
         }
     }
 
+    pub(super) fn record_facts(&mut self, facts: RecordedFacts) {
+        if self.is_enabled() && facts.at > self.after {
+            self.facts.push(facts);
+        }
+    }
+
     pub(super) fn count(&self) -> usize {
         self.waiting.len()
     }
@@ -287,6 +307,10 @@ impl Reports {
         if let Some(last) = self.decisions.last() {
             let at = self.waiting.last().map_or(last.at, |(at, _)| last.at.max(*at));
             self.waiting.push((at, Report::Decided(std::mem::take(&mut self.decisions))));
+        }
+        if let Some(last) = self.facts.last() {
+            let at = self.waiting.last().map_or(last.at, |(at, _)| last.at.max(*at));
+            self.waiting.push((at, Report::Facts(std::mem::take(&mut self.facts))));
         }
         // The next batch is probably as large, so avoid regrowing the vector.
         let next = Vec::with_capacity(self.waiting.len());

@@ -56,6 +56,7 @@ impl HistoryEvent {
                     alerts.iter().map(|muted| listed(&muted.alert)).sum()
                 }
                 Report::Decided(decisions) => size_of_val(&decisions[..]),
+                Report::Facts(facts) => size_of_val(&facts[..]),
                 Report::NotifiedByPeer(notification) => {
                     notification.alerts.iter().map(listed).sum()
                 }

@@ -34,6 +34,7 @@ pub use query::names::AlertName;
 pub use query::notification::NotificationDetail;
 pub use query::observed::Observed;
 pub use query::outages::Outage;
+pub use query::paged_firings::PagedFiring;
 pub use query::recorded::{HistoryReader, RecordedPeriod};
 pub use query::search::{Search, SearchEntry};
 pub use query::shadow::{ShadowPeriod, ShadowRecord};

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
 use super::alert::Alert;
@@ -104,7 +105,7 @@ impl Confirmation {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ConfirmationSubject {
     /// The whole alert, while its receivers are unknown.
     Alert,
@@ -113,6 +114,16 @@ pub enum ConfirmationSubject {
     Integration(IntegrationId),
     /// The pager that a must-page alert should reach, and that no route leads to.
     Pager,
+}
+
+impl ConfirmationSubject {
+    #[must_use]
+    pub const fn integration(&self) -> Option<&IntegrationId> {
+        match self {
+            Self::Integration(id) => Some(id),
+            _ => None,
+        }
+    }
 }
 
 /// Formats `oncall (pagerduty)`, or `oncall (pagerduty[1])` for the second of its kind. The whole
@@ -216,7 +227,7 @@ impl ConfirmationState {
 }
 
 /// What mutes an alert at an Alertmanager.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum UpstreamMute {
     /// The ID of a silence.
     Silence(SmolStr),

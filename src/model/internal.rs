@@ -40,6 +40,12 @@ pub use super::matcher_sets::{MatcherSets, SilenceMatcher};
 pub use super::notification::{
     DeliveryId, DeliveryOutcome, FailureReason, Notification, NotificationReason, Receipt,
 };
+pub use super::outcome::facts::{
+    AtBackup, BackupCause, FiringFacts, FiringPhase, Hold, LostEvidence, Obstacle, PageEvidence,
+    PageRoute, PageStage, PagerFacts,
+};
+pub use super::outcome::judge::{PageOutcome, PageReason};
+pub use super::outcome::words::WordedOutcome;
 pub use super::percent::{percent_encode, query_escape};
 pub use super::printable::{printable, printable_line, truncate_for_display};
 pub use super::quote::{Unit, quote, quote_with, unquote, unquote_bytes, unquote_unit};

@@ -30,6 +30,7 @@ mod matcher_mistakes;
 )]
 mod matcher_sets;
 mod notification;
+mod outcome;
 mod percent;
 mod printable;
 mod quote;

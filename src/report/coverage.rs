@@ -190,7 +190,7 @@ fn deployment_notes(request: &Request, activity: &Activity) -> impl Iterator<Ite
         (
             activity.observed.iter().any(Observed::is_by_counters),
             "Without Alertmanager's notification log, tocsin sees only its failures. The pages that \
-             it delivered are not counted.",
+             it delivered are at most probable, and not among the recorded pages.",
         ),
         (
             request.has_peers,

@@ -7,13 +7,13 @@ use serde_json::{Value, json};
 
 use super::coverage::{CURRENT, Counts, Periods, RecordedPeriod};
 use super::problems::{self, Problem};
-use super::should_page::{self, Got, Paged};
+use super::should_page::{Got, Paged};
 use super::{Request, unnotified};
 use crate::engine::Pagers;
 use crate::history::{
     Activity, ActivityRecord, Outage, RecordedFiring, integration_name, one_per_page,
 };
-use crate::model::{HashedMap, LabelSet, Timestamp, truncate_for_display, ui_url};
+use crate::model::{HashedMap, LabelSet, PageOutcome, Timestamp, truncate_for_display, ui_url};
 
 /// How many rows a list has, and how many a ranking of alerts.
 const MAX_ROWS: usize = 50;
@@ -52,12 +52,14 @@ pub(super) fn render(
         add_pages(&mut report["paging"], request, activity, &sent, &pages);
     }
     if let Some(paging) = &request.scope.paging {
-        add_should_have_paged(
-            &mut report,
-            activity,
-            &should_page::find(activity, paging, request.until),
-            &alerts,
-        );
+        let firings = activity.paged_firings(paging, request.until).filter_map(|firing| {
+            let must_page = activity.must_page.contains(&firing.alert);
+            Paged::new(firing, must_page)
+        });
+        let mut all = Vec::from_iter(firings);
+        all.sort_by_key(|paged| (paged.at, paged.firing.alert));
+        add_outcome_totals(&mut report, &all, &alerts);
+        add_should_have_paged(&mut report, activity, &all, &alerts);
     }
     add_problems(&mut report, request, activity, &pages);
     add_outages(&mut report, request, outages);
@@ -124,48 +126,61 @@ fn add_escalations(report: &mut Value, sent: &[&ActivityRecord], periods: &Perio
     );
 }
 
+fn add_outcome_totals(report: &mut Value, all: &[Paged], periods: &Periods) {
+    for (field, got) in [("reachedNoOne", Got::NoOne), ("reachedBackup", Got::Backup)] {
+        let times = all.iter().filter(|paged| paged.got == got).map(|paged| paged.at);
+        report["totals"][field] = periods.json(periods.count(times));
+    }
+    for outcome in PageOutcome::FINAL {
+        let times = all.iter().filter(|paged| paged.outcome == outcome).map(|paged| paged.at);
+        report["pageOutcomes"][outcome.name()] = periods.json(periods.count(times));
+    }
+}
+
 /// Firings with the same name and result share a row. Those that the pager missed must also be of
 /// the same minute.
 fn add_should_have_paged(
     report: &mut Value,
     activity: &Activity,
-    all: &[Paged<'_>],
+    all: &[Paged],
     periods: &Periods,
 ) {
-    for (field, got) in [("reachedNoOne", Got::NoOne), ("reachedBackup", Got::Backup)] {
-        let times = all.iter().filter(|paged| paged.got == got).map(|paged| paged.at);
-        report["totals"][field] = periods.json(periods.count(times));
-    }
-    let mut rows: BTreeMap<_, Vec<&Paged<'_>>> = BTreeMap::new();
+    let mut rows: BTreeMap<_, Vec<&Paged>> = BTreeMap::new();
     let mut muted = Tally::default();
     for paged in all.iter().filter(|paged| periods.of(paged.at) == Some(CURRENT)) {
         if paged.got == Got::Muted {
-            muted.add(alertname(activity, paged.alert), CURRENT);
+            muted.add(alertname(activity, paged.firing.alert), CURRENT);
             continue;
         }
-        let minute = (paged.got <= Got::Backup).then(|| Reverse(paged.at.unix_seconds() / 60));
-        let key =
-            (paged.got, minute, alertname(activity, paged.alert), &paged.why, &paged.receivers);
+        let is_undue = paged.outcome == PageOutcome::NoPageDue;
+        let minute =
+            (paged.got <= Got::Backup && !is_undue).then(|| Reverse(paged.at.unix_seconds() / 60));
+        let (name, worded) =
+            (alertname(activity, paged.firing.alert), paged.firing.facts.judge().worded());
+        let key = (is_undue, paged.got, minute, name, worded, paged.receivers());
         rows.entry(key).or_default().push(paged);
     }
     note_muted(report, muted);
-    let example = |paged: &&Paged<'_>| {
-        let labels = activity.labels.get(&paged.alert).map(LabelSet::shortened).unwrap_or_default();
-        json!({ "labels": labels, "startsAt": paged.starts_at.to_rfc3339_millis() })
+    let example = |paged: &&Paged| {
+        let labels =
+            activity.labels.get(&paged.firing.alert).map(LabelSet::shortened).unwrap_or_default();
+        json!({ "labels": labels, "startsAt": paged.firing.times.starts_at.to_rfc3339_millis() })
     };
     add_list(report, "shouldHavePaged", MAX_PAGED_ROWS, Vec::from_iter(rows), |(key, firings)| {
-        let (got, _, name, why, receivers) = key;
+        let (_, got, _, name, worded, receivers) = key;
         let examples = firings.iter().take(if got == Got::Pager { 0 } else { MAX_EXAMPLES });
-        json!({
+        let mut row = json!({
             "got": got,
             "alertname": truncate_for_display(name),
             "receivers": Vec::from_iter(receivers.iter().map(|name| truncate_for_display(name))),
-            "why": truncate_for_display(why),
+            "why": truncate_for_display(&worded.reason),
             "firings": firings.len(),
             "firstAt": firings.first().map(|paged| paged.at.to_rfc3339_millis()),
             "lastAt": firings.last().map(|paged| paged.at.to_rfc3339_millis()),
             "examples": Vec::from_iter(examples.map(example)),
-        })
+        });
+        worded.add_to(&mut row);
+        row
     });
 }
 

@@ -48,9 +48,9 @@ receivers:
     let alert = |name| json!({ "labels": { "alertname": name }, "startsAt": ago(60), "endsAt": ago(-3600) });
     let alerts = json!([alert("Sent"), alert("Lost")]);
     assert_eq!(sidecar.push(&alerts).await, Ok(200));
-    let notified = "NOTIFIED   Alertmanager notified oncall (webhook) at ";
+    let notified = "PAGED   Alertmanager notified oncall (webhook).";
     assert_eq!(wait_for_verdict(&sidecar, "Sent", notified).await, Some(0));
-    let overdue = "OVERDUE   Alertmanager has not notified broken (webhook).";
+    let overdue = "MISSED   Alertmanager did not notify broken (webhook)";
     assert_eq!(wait_for_verdict(&sidecar, "Lost", overdue).await, Some(1));
 
     // The restarted sidecar reads the first log entry again, before it finds the second.
@@ -58,7 +58,7 @@ receivers:
     sink.set_reply_at("/broken", Reply::Ok);
     sidecar.start().await;
     assert_eq!(sidecar.push(&alerts).await, Ok(200));
-    wait_for_verdict(&sidecar, "Lost", "NOTIFIED   Alertmanager notified broken (webhook)").await;
+    wait_for_verdict(&sidecar, "Lost", "PAGED   Alertmanager notified broken (webhook)").await;
     let listed = eventually("the history lists the second notification", || async {
         let listed = sidecar.printed(&["history"]).await;
         let is_sent = |line: &str| line.contains("Lost") && line.contains("sent by Alertmanager");

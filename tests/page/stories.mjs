@@ -546,13 +546,13 @@ const settings = {
     const tocsin = await startTocsin({ files, flags: ['--delivery.fallback-on=AlertmanagerFailing'] });
     await tocsin.push([firing({ alertname: 'NodeDown' })]);
     const { page, context, errors } = await newPage(browser);
-    const banner = page.getByRole('link', { name: 'AlertmanagerFailing is firing and matches --delivery.fallback-on' });
+    const banner = page.getByRole('link', { name: 'An alert that matches --delivery.fallback-on' });
     await page.goto(tocsin.url);
     await row(page, 'NodeDown').waitFor();
     assert.equal(await banner.count(), 0);
     const trigger = firing({ alertname: 'AlertmanagerFailing' });
     await tocsin.push([trigger]);
-    await banner.getByText(/tocsin (will page|paged) ops instead/).waitFor();
+    await banner.getByText(/The backup's page is on its way|so tocsin paged ops/).waitFor();
     if (folder) await page.screenshot({ path: `${folder}/story-fallback.png` });
     await tocsin.push([{ ...trigger, endsAt: new Date() }]);
     await banner.waitFor({ state: 'detached' });

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::ack_matchers::{MAX_SETS, matcher_sets};
 use super::alert_table::{AlertState, AlertTable, AlertTableCache, who_notifies};
 use super::error::{respond, shutting_down};
-use super::groups::{in_row, parse_states};
+use super::groups::{in_row, outcomes, parse_states};
 use super::notifications::notifications;
 use super::selection::Selection;
 use crate::api::http::query::{Query, run_filter_query};
@@ -82,6 +82,7 @@ fn render(table: &AlertTable, found: &[usize], covers_all: bool) -> Value {
         "labels": table.common_labels(found),
         "alerts": listed.iter().map(|index| alert_json(table, *index)).collect::<Vec<_>>(),
         "notifications": notifications(table, found),
+        "outcomes": outcomes(table, found),
         "acknowledgements": acknowledgements(table, found),
         "unacknowledged": open.len(),
         "escalation": next_escalation(table, &open),

@@ -23,7 +23,8 @@ use crate::daemon::Handle;
 use crate::engine::{ForwardStatus, NotifyStatus};
 use crate::explain::host;
 use crate::model::{
-    Alert, Fingerprint, LabelSet, MatcherMode, Timestamp, push_json, truncate_for_display,
+    Alert, Fingerprint, FiringFacts, LabelSet, MatcherMode, Timestamp, WordedOutcome, push_json,
+    truncate_for_display,
 };
 
 /// The default and maximum of the `limit` parameter.
@@ -69,6 +70,9 @@ struct RowJson<'a> {
     since: String,
     summary: Cow<'a, str>,
     notifications: Vec<Notification>,
+    /// The most alarming first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    outcomes: Vec<OutcomeLine>,
     /// True if tocsin is a fallback and leaves all of these alerts to the Alertmanagers.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     covered: bool,
@@ -78,8 +82,18 @@ struct RowJson<'a> {
     offset: Option<usize>,
 }
 
+/// The alerts of a row that have one outcome and tone, with the reason of the first.
+#[derive(Serialize)]
+pub(super) struct OutcomeLine {
+    #[serde(flatten)]
+    outcome: WordedOutcome,
+    count: usize,
+}
+
 #[derive(Serialize)]
 struct AlertJson<'a> {
+    #[serde(flatten)]
+    outcome: Option<WordedOutcome>,
     fingerprint: Fingerprint,
     state: &'static str,
     since: String,
@@ -400,15 +414,29 @@ fn row_json<'a>(
         since: since.to_rfc3339_millis(),
         summary: truncate_for_display(table.live.alerts[first].alert.summary()),
         notifications: notifications(table, indexes),
+        outcomes: outcomes(table, indexes),
         covered: indexes.iter().all(|index| table.live.alerts[*index].is_covered),
         alerts: listed.iter().map(|index| alert_json(table, *index, &common_labels)).collect(),
         offset: open.map(|page| page.start),
     }
 }
 
+pub(super) fn outcomes(table: &AlertTable, indexes: &[usize]) -> Vec<OutcomeLine> {
+    let all = indexes.iter().filter_map(|index| table.live.alerts[*index].facts.as_deref());
+    let mut lines = BTreeMap::new();
+    for judgment in all.map(FiringFacts::judge) {
+        lines.entry((judgment.tone(), judgment.outcome())).or_insert((judgment, 0)).1 += 1;
+    }
+    lines
+        .into_values()
+        .map(|(judgment, count)| OutcomeLine { outcome: judgment.worded(), count })
+        .collect()
+}
+
 fn alert_json<'a>(table: &'a AlertTable, index: usize, common_labels: &LabelSet) -> AlertJson<'a> {
     let alert: &Alert = &table.live.alerts[index].alert;
     AlertJson {
+        outcome: table.live.alerts[index].facts.as_ref().map(|facts| facts.judge().worded()),
         fingerprint: alert.fingerprint(),
         state: table.entries[index].state.as_str(),
         since: alert.starts_at.to_rfc3339_millis(),

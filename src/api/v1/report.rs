@@ -45,6 +45,7 @@ pub(crate) async fn get(
             matchers: filter(&query, mode)?,
             receiver: receiver.map(String::from),
             must_page,
+            alert: None,
             // One receiver's pages do not show who got a firing.
             paging: paging.filter(|_| receiver.is_none()),
         };

@@ -58,6 +58,8 @@ pub(crate) struct DeliveryMetrics {
     stranded: IntGauge,
     /// It has no series unless tocsin is a fallback.
     unreached: IntGaugeVec,
+    /// It has no series unless tocsin is a sidecar that confirms delivery.
+    outcomes: IntCounterVec,
     group_limit_reached: IntCounter,
     receivers: IntGauge,
     integrations: IntGauge,
@@ -149,6 +151,11 @@ impl DeliveryMetrics {
                 "Stranded alerts that page, and that the fallback has not delivered either.",
                 &[],
             )?,
+            outcomes: instruments.counters(
+                "tocsin_page_outcomes_total",
+                "Ended firings by their final outcome.",
+                &["outcome"],
+            )?,
             group_limit_reached: instruments.counter(
                 "alertmanager_dispatcher_aggregation_group_limit_reached_total",
                 "Aggregation groups not created because of --dispatch.max-aggregation-groups.",
@@ -211,6 +218,9 @@ impl DeliveryMetrics {
                 self.unreached.with_label_values::<&str>(&[]).set(gauge_value(counts.unreached));
             }
             None => self.unreached.reset(),
+        }
+        for (outcome, count) in &stats.outcomes {
+            set_counter(&self.outcomes.with_label_values(&[outcome.name()]), *count);
         }
         set_counter(&self.group_limit_reached, stats.pipeline.group_limit_reached);
         self.receivers.set(gauge_value(stats.receivers));

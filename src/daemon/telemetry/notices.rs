@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
-use crate::engine::{Engine, Notice, Report};
+use smol_str::SmolStr;
+
+use crate::engine::{Engine, Notice};
 use crate::model::{
-    Confirmation, MatcherMistake, Notification, NotificationReason, Silence, Timestamp,
+    FiringFacts, MatcherMistake, Notification, NotificationReason, Silence, Timestamp,
     truncate_for_display,
 };
 
@@ -119,20 +121,15 @@ pub(crate) fn log_fallback_page(page: &Notification) {
     );
 }
 
-/// Logs the alerts that one read found to have ended at a failing integration.
-pub(crate) fn log_unsent(reports: &[Report]) {
-    let has_failures = |it: &Confirmation| it.requests_failed || it.has_counted_failure();
-    let mut unsent = reports.iter().filter_map(|report| {
-        let Report::Confirmations { alert, changed } = report else { return None };
-        Some((alert, changed.iter().find(|it| it.ended_unsent && has_failures(it))?))
-    });
-    let Some((alert, state)) = unsent.next() else { return };
+/// Logs the firings that one event has shown to be missed. A storm gets one line.
+pub(crate) fn log_missed(missed: &[(SmolStr, Arc<FiringFacts>)]) {
+    let Some((alert, facts)) = missed.first() else { return };
     tracing::warn!(
         component = "confirmation",
-        alert = &*truncate_for_display(alert.name()),
-        num_alerts = 1 + unsent.count(),
-        receiver = %state.subject,
-        "An alert ended unsent before its deadline, while requests were failing. See `tocsin explain`"
+        alert = &*truncate_for_display(alert),
+        num_alerts = missed.len(),
+        reason = facts.judge().words(),
+        "A page was missed. See `tocsin report`"
     );
 }
 

@@ -7,7 +7,7 @@ use super::last_delivered::LastDelivered;
 use crate::engine::{
     AlertState, Engine, LocalDelivery, PipelineCounts, SilenceCounts, StrandedCounts,
 };
-use crate::model::{Balance, Timestamp};
+use crate::model::{Balance, PageOutcome, Timestamp};
 
 /// What the engine task has counted since startup.
 #[derive(Debug, Clone, Copy, Default)]
@@ -62,6 +62,7 @@ pub(crate) struct DeliveryStats {
     pub(crate) groups: usize,
     /// `None` unless tocsin is a fallback.
     pub(crate) stranded: Option<StrandedCounts>,
+    pub(crate) outcomes: Vec<(PageOutcome, u64)>,
     pub(crate) pipeline: PipelineCounts,
     pub(crate) last_delivered: LastDelivered,
     pub(crate) silences: SilenceCounts,
@@ -87,6 +88,7 @@ impl DeliveryStats {
             alerts: delivery.alert_states(now),
             groups: delivery.dispatcher().len(),
             stranded: delivery.stranded_counts(now),
+            outcomes: delivery.outcome_counts(),
             pipeline: delivery.counts().clone(),
             last_delivered: LastDelivered::new(delivery.plan(), &delivery.counts().integrations),
             silences: silences.counts(now),

@@ -25,7 +25,9 @@ impl LocalDelivery {
             | DeliveryEvent::Evidence(_)
             | DeliveryEvent::FailingPagers(_)
             | DeliveryEvent::TimeoutsConfirmed(_) => self.coverage.is_some(),
-            DeliveryEvent::DirectPath(_) => true,
+            DeliveryEvent::DirectPath(_)
+            | DeliveryEvent::HasOutcomes(_)
+            | DeliveryEvent::Facts(_) => true,
             DeliveryEvent::PeerEntry { key, entry } => self.merge_entry(key, entry, now),
             DeliveryEvent::ClusterChanged(cluster) => self.set_cluster(now, cluster),
             DeliveryEvent::ReceiversReloaded => self.restart_retries(now),

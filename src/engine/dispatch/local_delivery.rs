@@ -20,6 +20,7 @@ use crate::engine::counts::PipelineCounts;
 use crate::engine::mute::inhibit::Inhibitor;
 use crate::engine::mute::silence::Silences;
 use crate::engine::protection::fallback::coverage::FallbackState;
+use crate::engine::protection::outcome::open::OpenFirings;
 use crate::engine::routing::definition::Options;
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::receiver::PlannedReceiver;
@@ -43,6 +44,8 @@ pub struct LocalDelivery {
     pub(in crate::engine) firings: Firings,
     /// `None` unless tocsin is a fallback.
     pub(in crate::engine) coverage: Option<FallbackState>,
+    /// `None` unless tocsin is a sidecar that confirms delivery.
+    pub(in crate::engine) outcomes: Option<OpenFirings>,
     pub(in crate::engine) direct: DirectPath,
     pub(in crate::engine) balance: Balance,
     pub(in crate::engine) counts: PipelineCounts,

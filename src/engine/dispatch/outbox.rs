@@ -1,13 +1,13 @@
 //! The engine's queued side effects, and the notification requests in flight.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::group::GroupSlot;
 use crate::engine::action::Action;
 use crate::engine::report::Reports;
 use crate::model::{
-    DeliveryId, HashedMap, IntegrationId, LogEntry, LogKey, Notification, NotifiedBy, Silence,
-    Timestamp,
+    AlertId, DeliveryId, HashedMap, IntegrationId, LogEntry, LogKey, Notification, NotifiedBy,
+    Silence, Timestamp,
 };
 
 #[derive(Debug, Default)]
@@ -23,6 +23,8 @@ pub(crate) struct Outbox {
     /// How many flushes have ended a firing, or started or cleared an escalation clock.
     pub(crate) flush_effects: u64,
     pub(crate) reports: Reports,
+    /// The alerts whose state at the backup may have changed since their outcomes were reviewed.
+    pub(crate) touched: BTreeSet<AlertId>,
     pub(super) acknowledged: AcknowledgedFirings,
     /// Set during shutdown. New requests then wait for the next startup.
     pub(crate) is_closed: bool,

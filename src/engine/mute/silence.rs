@@ -352,6 +352,12 @@ impl Silences {
         silences.filter(move |silence| silence.starts_at <= now && silence.is_acknowledgement())
     }
 
+    /// An active silence that is already known to match the alert. This compares nothing.
+    pub(in crate::engine) fn known_mute(&self, id: AlertId, now: Timestamp) -> Option<&Silence> {
+        let mut known = self.matches.get(id)?.known(&self.table);
+        known.find(|stored| stored.silences_at(now)).map(|stored| &**stored.silence())
+    }
+
     /// Queues a new alert for comparison.
     pub(in crate::engine) fn alert_added(&mut self, slot: AlertSlot) {
         if self.table.next() > 0 {

@@ -1,10 +1,11 @@
 //! The snapshot sections of the fallback's timeouts, overdue alerts, evidence and spared alerts, and
-//! of the direct path. Each is one value, and is absent while that is empty.
+//! of the direct path and the open firings. Each is one value, and is absent while that is empty.
 
 use serde::Serialize;
 
 use super::codec::{DecodeError, Reader, Writer};
 use crate::engine::dispatch::local_delivery::LocalDelivery;
+use crate::engine::protection::outcome::open::OpenFirings;
 
 pub(super) const TIMEOUTS: u8 = 21;
 pub(super) const OVERDUE: u8 = 23;
@@ -15,6 +16,7 @@ pub(super) const FAILING_PAGERS: u8 = 26;
 pub(super) const DIRECT_PATH: u8 = 27;
 /// Follows `EVIDENCE` too.
 pub(super) const AT_PAGERS: u8 = 28;
+pub(super) const OPEN_FIRINGS: u8 = 29;
 
 pub(super) fn sections(delivery: &LocalDelivery) -> impl Iterator<Item = (u8, Vec<u8>)> {
     let sections = delivery.coverage.iter().flat_map(|coverage| {
@@ -27,7 +29,11 @@ pub(super) fn sections(delivery: &LocalDelivery) -> impl Iterator<Item = (u8, Ve
             section(AT_PAGERS, &coverage.evidence.at_pagers),
         ]
     });
-    sections.flatten().chain(section(DIRECT_PATH, &delivery.direct))
+    let firings = delivery.outcomes.as_ref().map(OpenFirings::stored);
+    sections
+        .flatten()
+        .chain(section(DIRECT_PATH, &delivery.direct))
+        .chain(section(OPEN_FIRINGS, &firings))
 }
 
 fn section<T: Serialize + Default + PartialEq>(number: u8, value: &T) -> Option<(u8, Vec<u8>)> {
@@ -44,6 +50,10 @@ pub(super) fn restore(
 ) -> Result<LocalDelivery, DecodeError> {
     if let Some((_, content)) = sections.iter().find(|(number, _)| *number == DIRECT_PATH) {
         delivery.direct = Reader::new(content).value("direct path")?;
+    }
+    if let Some((_, content)) = sections.iter().find(|(number, _)| *number == OPEN_FIRINGS) {
+        delivery.outcomes =
+            Some(OpenFirings::restored(Reader::new(content).value("open firings")?));
     }
     let Some(coverage) = &mut delivery.coverage else { return Ok(delivery) };
     for (number, content) in sections {

@@ -89,6 +89,7 @@ impl Engine {
                 }
                 self.ledger.remove_from_rejected(&destination, &recorded, &self.alerts);
                 self.track_accepted(now, &destination, &accepted);
+                self.note_accepted(now, &recorded);
                 self.report_forwarded(now, &destination, &recorded);
             }
             Record::Delivery(DeliveryRecord::Plan(definition)) if definition.is_empty() => {
@@ -115,6 +116,7 @@ impl Engine {
                 count(self.delivery.replay(now, decoded));
             }
         }
+        self.review_outcomes(now);
         // These actions were performed before the restart, or are decided again at startup.
         self.delivery.drop_actions();
         Ok(replayed)

@@ -34,7 +34,7 @@ use super::record::READABLE;
 use super::record_kind::DELIVERY;
 use crate::engine::engine::Engine;
 use crate::engine::persist::fallback_snapshot::{
-    self, AT_PAGERS, DIRECT_PATH, EVIDENCE, FAILING_PAGERS, OVERDUE, SPARED, TIMEOUTS,
+    self, AT_PAGERS, DIRECT_PATH, EVIDENCE, FAILING_PAGERS, OPEN_FIRINGS, OVERDUE, SPARED, TIMEOUTS,
 };
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::ledger::Ledger;
@@ -207,7 +207,9 @@ impl Snapshot {
                 // error.
                 ALERTS => drop(alerts.send(read_alerts(&bytes, snapshot.destinations.len())?)),
                 REJECTED => snapshot.read_rejected(&mut content)?,
-                DELIVERY..=SILENCE_OWNERS | DIRECT_PATH => snapshot.delivery.push((section, bytes)),
+                DELIVERY..=SILENCE_OWNERS | DIRECT_PATH | OPEN_FIRINGS => {
+                    snapshot.delivery.push((section, bytes))
+                }
                 _ => {}
             }
         }

@@ -166,6 +166,17 @@ impl Plan {
             && receiver.is_some_and(|receiver| receiver.integrations.is_empty())
     }
 
+    /// A route that names an empty receiver and has children may mean "discard all but these".
+    /// Without any integration, the configuration is merely unfinished.
+    pub(crate) fn may_discard(&self, route: usize) -> bool {
+        let mut all = 0..self.routes.iter().len();
+        self.definition
+            .routes
+            .get(route)
+            .is_some_and(|it| !it.matchers.is_empty() && it.receiver.is_some())
+            && all.any(|other| self.integrations_of(other).next().is_some())
+    }
+
     /// The definition as JSON, for the journal.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {

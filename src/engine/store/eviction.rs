@@ -89,6 +89,7 @@ impl Engine {
         outcome: Outcome,
     ) -> bool {
         let Some(slot) = self.alerts.slot_of_id(id) else { return false };
+        self.close_firings(now, id);
         if let Some(stored) = self.alerts.at(slot) {
             self.delivery.evict(now, id, &stored.alert.labels, outcome);
         }
@@ -114,6 +115,7 @@ impl Engine {
         self.swept_at = due;
         self.ledger.expire(&self.alerts, self.limits.end_expiry, due);
         self.sweep_stranded(due);
+        self.review_all_outcomes();
         self.alertname_limit.sweep(&self.alerts);
     }
 

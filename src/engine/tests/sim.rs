@@ -124,6 +124,10 @@ pub(super) struct Sim {
     /// How far the clock has been set back.
     pub(super) clock_offset: Duration,
     pub(super) sent: Vec<Sent>,
+    /// The notifications that a receiver failed.
+    pub(super) failed: Vec<Sent>,
+    /// The `generatorURL` of pushed alerts.
+    pub(super) sender: &'static str,
     pub(super) notices: Vec<Notice>,
     /// By receiver or by integration, such as `team/webhook/1`. The default is `Ok`.
     pub(super) answers: BTreeMap<String, Answer>,
@@ -158,6 +162,8 @@ impl Sim {
             now,
             clock_offset: Duration::ZERO,
             sent: Vec::new(),
+            failed: Vec::new(),
+            sender: "",
             notices: Vec::new(),
             answers: BTreeMap::new(),
             latency: Duration::ZERO,
@@ -214,7 +220,7 @@ impl Sim {
             starts_at,
             ends_at,
             updated_at: self.now,
-            generator_url: Arc::from(""),
+            generator_url: Arc::from(self.sender),
             timeout: false,
         };
         self.handle(Event::Alerts { alerts: vec![alert], path: None }).accepted
@@ -354,6 +360,8 @@ impl VirtualRun for Sim {
         self.responses.respond(self.now + self.latency, notification.delivery, outcome);
         if matches!(answer, Answer::Ok | Answer::Lost) {
             self.sent.push(Sent { at: self.now, notification, is_confirmed: answer == Answer::Ok });
+        } else if notification.attempt == 1 {
+            self.failed.push(Sent { at: self.now, notification, is_confirmed: true });
         }
     }
 
@@ -374,6 +382,7 @@ impl VirtualRun for Sim {
                 }
             }
             Action::Notice(notice) => self.notices.push(notice),
+            Action::LogMissed(..) => {}
             other => self.gossip.push(other),
         }
     }

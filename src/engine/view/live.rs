@@ -43,6 +43,8 @@ pub struct StatusView {
     /// Whether tocsin is a fallback with nothing to do: no alert is stranded, and an Alertmanager
     /// is up.
     pub is_idle: bool,
+    /// Whether tocsin is a sidecar that confirms delivery, so that each firing has an outcome.
+    pub has_outcomes: bool,
     spared: BTreeMap<AlertId, Spared>,
     escalations: NextEscalations,
 }
@@ -109,6 +111,7 @@ impl Engine {
                 is_restored: grace.is_restored(&stored.alert, now),
                 is_in_grace: stored.valid_until() <= now && stored.alert.ends_at > now,
                 is_covered: self.delivery.is_covered(stored.id),
+                facts: self.delivery.outcomes.as_ref().and_then(|it| it.latest(stored.id)).cloned(),
                 began_at: Timestamp::ZERO,
                 accepted,
                 pending,
@@ -134,6 +137,7 @@ impl Engine {
             holding_resolves: self.ledger.holding_resolves(),
             disagreements: self.disagreements.recent(now),
             groups,
+            has_outcomes: self.delivery.outcomes.is_some(),
             is_idle: self.delivery.is_idle(),
             spared: coverage.map(|coverage| coverage.spared.all().clone()).unwrap_or_default(),
             escalations: NextEscalations::new(&self.delivery, now),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::engine::mute::silence_table::MatchedSilences;
-use crate::model::{Alert, AlertId, Timestamp};
+use crate::model::{Alert, AlertId, FiringFacts, Timestamp};
 
 /// A firing alert and its forwarding status at the first 64 Alertmanagers.
 #[derive(Debug, Clone)]
@@ -20,6 +20,8 @@ pub struct LiveAlert {
     pub is_in_grace: bool,
     /// Whether tocsin is a fallback and leaves this alert to the Alertmanagers.
     pub is_covered: bool,
+    /// `None` unless tocsin is a sidecar that confirms delivery.
+    pub facts: Option<Arc<FiringFacts>>,
     /// An acknowledgement covers the alert if it starts at this time or later.
     pub(in crate::engine) began_at: Timestamp,
     /// One bit for each Alertmanager that has accepted the firing.

@@ -25,9 +25,6 @@ pub(crate) struct Confirmations {
     pub(crate) is_enabled: bool,
     /// When it last read them. `None` if the question is about the past.
     pub(crate) read_at: Option<Timestamp>,
-    /// True if the alert is or ended unconfirmed, and is known to have been the first of its groups. Only
-    /// `group_wait` then applied.
-    pub(crate) opened_group: bool,
     /// The alert's receivers at the Alertmanagers, other than the one in the question.
     pub(crate) other_receivers: BTreeSet<String>,
     routes: BTreeSet<UpstreamRoute>,
@@ -39,19 +36,9 @@ pub(crate) struct UpstreamRoute {
     pub(crate) receiver: Arc<str>,
     /// The matchers of the route's ancestors and its own, root first.
     pub(crate) path: Vec<String>,
-    pub(crate) group_labels: BTreeSet<(String, String)>,
-    pub(crate) group_wait: Duration,
     pub(crate) group_interval: Duration,
-    pub(crate) repeat_interval: Duration,
     /// Its `active_time_intervals`.
     pub(crate) active: Vec<Arc<str>>,
-}
-
-impl UpstreamRoute {
-    /// Returns false if an alert with these labels cannot be in the same group.
-    pub(super) fn may_group_with(&self, other: &LabelSet) -> bool {
-        self.group_labels.iter().all(|(name, value)| other.get(name) == Some(value.as_str()))
-    }
 }
 
 impl Confirmations {
@@ -98,24 +85,12 @@ impl Confirmations {
                 Some(UpstreamRoute {
                     receiver: Arc::clone(&options.receiver),
                     path: rules.path(index),
-                    group_labels: (options.group_labels(labels).iter())
-                        .map(|(name, value)| (name.to_owned(), value.to_owned()))
-                        .collect(),
-                    group_wait: options.group_wait,
                     group_interval: options.group_interval,
-                    repeat_interval: options.repeat_interval,
                     active: options.active_time_intervals.clone(),
                 })
             }));
         }
         self
-    }
-
-    /// The shortest `group_wait` and `group_interval` of [`Self::routes`]. If the logs show nothing,
-    /// every matching route counts.
-    pub(crate) fn timers(&self) -> Option<(Duration, Duration)> {
-        let timers = |route: &UpstreamRoute| (route.group_wait, route.group_interval);
-        self.routes().map(timers).min().or_else(|| self.routes.iter().map(timers).min())
     }
 
     /// Returns the routes that the logs bear out. A reload or an entry's relabeling can make the

@@ -37,6 +37,7 @@ pub(super) fn reconcile(
         past.notifications.clear();
         past.forwards.clear();
         past.decisions.clear();
+        past.facts = None;
         past.earlier.since = starts_at;
         past.upstream = UpstreamHistory::default();
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::engine::{NoPage, Pagers, Pages, Paging};
+use crate::engine::{Pagers, Paging};
 use crate::history::Rules;
 use crate::model::LabelSet;
 
@@ -12,13 +12,7 @@ use crate::model::LabelSet;
 pub(crate) struct Following {
     pub(crate) is_enabled: bool,
     pub(crate) pagers: Pagers,
-    /// Set if the Alertmanagers would not page for the alert.
-    pub(crate) no_page: Option<NoPage>,
-    /// True if it is unknown whether they would, so that the fallback pages in an outage.
-    pub(crate) is_uncertain: bool,
-    /// Its receivers there, as in `chat (slack)`.
-    pub(crate) receivers: Vec<String>,
-    /// Its routes there: the matchers from the root on, and the receiver.
+    /// Its routes at the Alertmanagers: the matchers from the root on, and the receiver.
     pub(crate) routes: BTreeSet<(Vec<String>, Arc<str>)>,
 }
 
@@ -27,17 +21,9 @@ impl Following {
         let Some(paging) = paging.filter(|paging| paging.flags().pagers.are_followed()) else {
             return Self::default();
         };
-        let pages = paging.of(labels);
-        let no_page = match pages {
-            Pages::No(why) => Some(why),
-            Pages::Routed | Pages::Misrouted | Pages::InOutage => None,
-        };
         Self {
             is_enabled: true,
             pagers: paging.flags().pagers.clone(),
-            no_page,
-            is_uncertain: pages == Pages::InOutage,
-            receivers: Vec::from_iter(paging.receivers(labels)),
             routes: routes(paging, labels),
         }
     }

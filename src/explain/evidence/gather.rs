@@ -15,10 +15,11 @@ use super::routing::Routing;
 use super::types::{AlertEvidence, Alertmanagers, Configurations, Missing};
 use crate::engine::DecisionReason;
 use crate::history::{
-    AlertContent, AlertHistory, ConfigHistory, Gap, History, HistoryError, RecordedFiring,
+    AlertContent, AlertHistory, ConfigHistory, Gap, History, HistoryError, RecordedFiring, Scope,
 };
 use crate::model::{
-    ConfirmationState, LabelSet, Matchers, Silence, Timestamp, UpstreamMute, truncate_for_display,
+    ConfirmationState, FiringFacts, LabelSet, Matchers, Silence, Timestamp, UpstreamMute,
+    hash_labels, truncate_for_display,
 };
 
 /// Clients may round `startsAt` down to whole seconds.
@@ -67,7 +68,9 @@ pub(crate) fn gather(
     near_misses::add(&mut evidence.near_misses, silences.map(|(one, _)| one), &labels, period);
     evidence.fallback_trigger = fallback_trigger(sources, &evidence)?;
     evidence.alertmanagers.inhibitors = past_inhibitors(sources, &evidence)?;
-    evidence.confirmations.opened_group = opened_group(sources, &evidence)?;
+    if evidence.facts.is_none() {
+        evidence.facts = older_facts(sources, &evidence)?;
+    }
     if question.verbose {
         let firing = possible_inhibitors(sources, &evidence)?;
         let is_recorded = evidence.config.is_recorded;
@@ -150,23 +153,20 @@ fn past_inhibitors(
     read(sources, |history| history.alert_names(wanted, evidence.began))
 }
 
-/// Returns [`Confirmations::opened_group`]. A group outlives its last alert by up to
-/// `group_interval`.
-fn opened_group(sources: &Sources, evidence: &AlertEvidence) -> Result<bool, HistoryError> {
-    let confirmations = &evidence.confirmations;
-    let is_waiting = confirmations
-        .states
-        .iter()
-        .any(|one| matches!(one.state, ConfirmationState::Waiting { .. }));
-    if !is_waiting || !evidence.missing.is_history_complete() {
-        return Ok(false);
-    }
-    let interval = confirmations.routes().map(|route| route.group_interval).max();
-    let (Some(firing), Some(interval)) = (evidence.firing(), interval) else { return Ok(false) };
-    let arrived = firing.accepted_at;
-    let period = (arrived - interval, arrived - Duration::from_millis(1));
-    let is_mate = |other: &LabelSet| confirmations.routes().any(|it| it.may_group_with(other));
-    Ok(!read(sources, |history| history.has_fired(period, is_mate))?)
+/// Decodes the facts of an ended firing for which none were recorded, as the report does.
+fn older_facts(
+    sources: &Sources,
+    evidence: &AlertEvidence,
+) -> Result<Option<Arc<FiringFacts>>, HistoryError> {
+    let paging = sources.paging.as_ref().filter(|_| sources.live.has_outcomes);
+    let (Some(paging), Some(end)) = (paging, evidence.ended()) else { return Ok(None) };
+    let alert = hash_labels(evidence.labels());
+    let scope = Scope { alert: Some(alert), paging: Some(Arc::clone(paging)), ..Scope::default() };
+    let activity =
+        read(sources, |history| history.activity(&(evidence.began..=end), Duration::MAX, &scope))?;
+    let firings = activity.iter().flat_map(|activity| activity.paged_firings(paging, end));
+    let begun = firings.filter(|it| it.alert == alert && it.times.began() <= evidence.began);
+    Ok(begun.last().map(|firing| firing.facts))
 }
 
 /// Runs a query. Without a history, the result is empty.
@@ -187,11 +187,12 @@ fn of_alert(
 ) -> Result<Option<AlertEvidence>, HistoryError> {
     let live = &sources.live;
     let at = question.at.unwrap_or(sources.now);
-    let mut current = None;
+    let (mut current, mut facts) = (None, None);
     if question.at.is_none() {
         let alert = live.alerts.iter().find(|live| live.alert.labels == *labels);
         current =
             alert.map(|alert| CurrentState::of(live, &sources.rules, alert, question.receiver));
+        facts = alert.and_then(|alert| alert.facts.clone());
         reconcile(live, labels, current.as_mut(), &mut past);
     }
     let content = match (&current, past.alert.take()) {
@@ -212,6 +213,7 @@ fn of_alert(
     Ok(Some(AlertEvidence {
         at,
         began,
+        facts: facts.or_else(|| past.facts.take()),
         earlier: take_earlier(&mut past),
         silences: silences(sources, labels, began, end),
         missing: Missing {

@@ -11,14 +11,14 @@ use super::lookup::Match;
 use super::near_misses::{self, NearMiss};
 use super::routing::{MatchedRoute, Mode, Routing, Unmatched};
 use crate::daemon::UpstreamStatus;
-use crate::engine::{Disagreement, PROTECTION_LOST, Spared, StatusView};
+use crate::engine::{Disagreement, StatusView};
 use crate::history::{
     AlertContent, AlertHistory, Dropped, ForwardRecord, Gap, NotificationOutcome,
     NotificationRecord, Outage, RecordedFiring,
 };
 use crate::model::{
-    Confirmation, ConfirmationState, Fingerprint, LabelSet, Outcome, Silence, Suppression,
-    Timestamp, UpstreamMute,
+    Confirmation, ConfirmationState, Fingerprint, FiringFacts, LabelSet, Outcome, Silence,
+    Suppression, Timestamp, UpstreamMute,
 };
 
 /// Everything that is known about an alert's latest firing.
@@ -43,6 +43,8 @@ pub(crate) struct AlertEvidence {
     pub(crate) alertmanagers: Alertmanagers,
     pub(crate) confirmations: Confirmations,
     pub(crate) following: Following,
+    /// `None` unless tocsin is a sidecar that confirms delivery.
+    pub(crate) facts: Option<Arc<FiringFacts>>,
     /// True if the alert has timed out, and the fallback is holding back its resolve.
     pub(crate) is_resolve_held: bool,
     /// Set if rule engines have recently disagreed on whether the alert fires.
@@ -161,22 +163,6 @@ impl AlertEvidence {
     pub(crate) fn is_stranded(&self) -> bool {
         self.config.routing.mode == Mode::Fallback
             && self.current.as_ref().is_some_and(|current| !current.is_covered)
-    }
-
-    /// Returns why the fallback does not page although no Alertmanager covers the alert. The engine
-    /// decides that only once `--delivery.fallback-after` has elapsed, and forgets it at the end.
-    pub(crate) fn spared(&self) -> Option<&Spared> {
-        if let Some(spared) = self.current.as_ref().and_then(|current| current.spared.as_ref()) {
-            return Some(spared);
-        }
-        let is_unaccepted = self.accepted_by().is_empty() && self.while_firing().next().is_none();
-        let is_fallback = self.config.routing.mode == Mode::Fallback;
-        // It has no route to a pager, but the backup gets it if no Alertmanager accepts it.
-        let is_own = self.labels().get("alertname") == Some(PROTECTION_LOST);
-        if is_fallback && is_unaccepted && !is_own && self.following.no_page.is_some() {
-            return Some(&Spared::DoesNotPage);
-        }
-        None
     }
 
     /// Returns the acknowledgement that keeps the fallback from paging, or did so until the alert ended.

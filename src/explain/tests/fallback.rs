@@ -102,15 +102,11 @@ fn a_page_for_an_alert_that_alertmanager_had_muted_says_why() {
 }
 
 #[test]
-fn following_the_alertmanagers_qualifies_a_promise_and_explains_an_uncertain_page() {
-    let (mut tocsin, _) = fallback();
+fn following_the_alertmanagers_qualifies_a_promise() {
+    let (tocsin, _) = fallback();
     let mut evidence = tocsin.evidence("Disk");
     evidence.following.is_enabled = true;
     assert_verdict(&rendered(&evidence), "unknown", 3, "pager, unless Alertmanager's rules mute");
-    tocsin.run_until(at(200));
-    let mut evidence = tocsin.evidence("Disk");
-    evidence.following.is_uncertain = true;
-    assert_verdict(&rendered(&evidence), "notified", 0, "cannot tell whether Alertmanager would");
 }
 
 #[test]

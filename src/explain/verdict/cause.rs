@@ -246,7 +246,7 @@ fn not_forwarded(evidence: &AlertEvidence) -> Option<Cause<'_>> {
     {
         let urls: Vec<&str> = current.pending_at.iter().map(|url| &**url).collect();
         let error = urls.iter().find_map(|url| evidence.alertmanagers.errors.get(*url));
-        let is_spared = evidence.spared().is_some() || evidence.held_back_by().is_some();
+        let is_spared = current.spared.is_some() || evidence.held_back_by().is_some();
         let fallback = current.receivers(|status| *status == NotifyStatus::Forwarded && !is_spared);
         return Some(Cause::NotAccepted { urls, error: error.map(String::as_str), fallback });
     }

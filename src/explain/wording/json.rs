@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::absence::dropped_sentence;
 use super::caveats::warning;
 use super::sentences::Sentences;
-use super::text::{add_rule, gap_notes, list, route_name, seconds, verdict_text};
+use super::text::{add_rule, gap_notes, list, outcome_text, route_name, seconds, verdict_text};
 use super::{period, timeline, upstream_events};
 use crate::explain::evidence::{
     AlertEvidence, MatchedRoute, Mismatch, Mode, MuteKind, Unmatched, distinct,
@@ -73,7 +73,7 @@ pub(crate) fn render(evidence: &AlertEvidence, zone: &Zone) -> Value {
 }
 
 /// Returns the routes that the logs bear out. In an outage the logs show none, and the copy of the
-/// configuration decides.
+/// configuration decides while the alert fires.
 fn alertmanager_routes(evidence: &AlertEvidence) -> Vec<Value> {
     let render = |path: &[String], receiver: &str| {
         let path: Vec<_> = path.iter().map(|step| route_name(step)).collect();
@@ -81,15 +81,19 @@ fn alertmanager_routes(evidence: &AlertEvidence) -> Vec<Value> {
     };
     let logged = evidence.confirmations.routes().map(|route| render(&route.path, &route.receiver));
     let logged: Vec<Value> = logged.collect();
-    if !logged.is_empty() {
+    if !logged.is_empty() || evidence.current.is_none() {
         return logged;
     }
     evidence.following.routes.iter().map(|(path, receiver)| render(path, receiver)).collect()
 }
 
 fn summary(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Value {
-    let parts = Sentences { evidence, verdict, zone }.parts();
-    let mut json = verdict_text(verdict.kind(), Some(verdict), &parts);
+    let sentences = Sentences { evidence, verdict, zone };
+    // An outcome is that of the whole firing, so it does not answer a question about one receiver.
+    let mut json = match evidence.facts.as_ref().filter(|_| evidence.receiver.is_none()) {
+        Some(facts) => outcome_text(verdict, &facts.judge().worded(), &sentences.beside_outcome()),
+        None => verdict_text(verdict.kind(), Some(verdict), &sentences.parts()),
+    };
     json["notified"] = json!(verdict.is_notified());
     json["known"] = json!(verdict.doubt.is_none());
     json

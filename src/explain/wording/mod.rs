@@ -7,7 +7,6 @@ mod json;
 mod period;
 mod reasons;
 mod sentences;
-mod spared;
 mod text;
 mod timeline;
 mod upstream_events;

@@ -6,7 +6,7 @@ use super::confirmation::{Upstream, muted};
 use super::text::{host, list, seconds, sentence, subject};
 use crate::explain::evidence::{AlertEvidence, Mode, Mute};
 use crate::explain::verdict::{
-    Attempts, Cause, Delivery, Doubt, Failure, Hold, Impact, Kind, NotEscalated, Verdict,
+    Attempts, Cause, Caveat, Delivery, Doubt, Failure, Hold, Impact, Kind, NotEscalated, Verdict,
 };
 use crate::history::{NotificationRecord, Zone};
 use crate::model::{Escalation, Timestamp, UpstreamMute, quote, truncate_for_display, ui_url};
@@ -51,8 +51,9 @@ impl Sentences<'_> {
         let upstream = self.upstream();
         let place = self.local_place(&upstream);
         let mut parts = Vec::new();
-        if !self.verdict.is_notified() {
-            parts.extend(self.spared());
+        if let Some(acknowledgement) = self.evidence.held_back_by() {
+            let by = truncate_for_display(&acknowledgement.created_by);
+            parts.push(format!("The fallback does not page: {by} acknowledged the alert."));
         }
         if place == LocalPlace::First {
             parts.extend(self.local(place));
@@ -85,17 +86,37 @@ impl Sentences<'_> {
         if place == LocalPlace::Last {
             parts.extend(self.local(place));
         }
-        if self.verdict.is_notified() {
-            parts.extend(self.spared());
-            parts.extend(self.not_spared());
-        }
         if !is_doubt_first {
             parts.extend(doubt);
         }
         parts.extend(caveats.iter().map(|caveat| self.caveat(caveat)));
-        parts.extend([self.last_known(), self.missing_resolves()]);
-        parts.extend([self.failed_requests(), self.why_waiting(), self.deadlines()]);
+        parts.extend([self.missing_resolves(), self.failed_requests(), self.deadlines()]);
+        parts.extend(self.evidence.facts.iter().map(|facts| facts.judge().words()));
         parts.extend([self.before_interruption(), self.period()]);
+        parts.retain(|part| !part.is_empty());
+        parts
+    }
+
+    /// What a firing's outcome leaves out: times, errors, authors and other receivers.
+    pub(super) fn beside_outcome(&self) -> Vec<String> {
+        let mut parts = Vec::new();
+        match &self.verdict.cause {
+            Cause::Delivered(delivery) => parts.push(self.delivery(delivery, ["was", "were"])),
+            Cause::NotAccepted { urls, error, .. } => {
+                parts.push(not_accepted(urls, "alert", *error))
+            }
+            cause @ (Cause::RejectedUpstream { .. } | Cause::NoAlertmanager | Cause::Muted(_)) => {
+                parts.push(self.cause(cause))
+            }
+            _ => {}
+        }
+        parts.push(self.failures());
+        parts.extend(self.upstream_details());
+        let caveats = self.verdict.caveats.iter();
+        let certain =
+            caveats.filter(|it| !matches!(it, Caveat::ForwardedFirst | Caveat::ForwardedLater(_)));
+        parts.extend(certain.map(|caveat| self.caveat(caveat)));
+        parts.extend([self.missing_resolves(), self.before_interruption(), self.period()]);
         parts.retain(|part| !part.is_empty());
         parts
     }
@@ -490,8 +511,7 @@ impl Sentences<'_> {
                     );
                 };
                 let lasted = end.since(self.evidence.began);
-                let timers = self.timers(lasted);
-                format!("The alert ended after {}, and {none}. {timers}", seconds(lasted))
+                format!("The alert ended after {}, and {none}.", seconds(lasted))
             }
             Doubt::Alertmanagers if matches!(self.verdict.cause, Cause::Forwarded { .. }) => {
                 "tocsin cannot see which notifications an Alertmanager has sent.".to_owned()

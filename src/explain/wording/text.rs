@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::explain::verdict::{Cause, Kind, Verdict};
 use crate::history::{Gap, Rule, Zone};
-use crate::model::{Timestamp, format_duration};
+use crate::model::{Timestamp, WordedOutcome, format_duration};
 
 /// Longer lists of names are cut off.
 const MAX_NAMES: usize = 4;
@@ -70,6 +70,19 @@ pub(super) fn verdict_text(kind: Kind, verdict: Option<&Verdict<'_>>, parts: &[S
     });
     let details: Vec<&str> = details.collect();
     json!({ "kind": kind, "label": label(kind, verdict), "text": text, "summary": summary, "details": details })
+}
+
+/// Likewise for a firing with an outcome, whose reason is the summary.
+pub(super) fn outcome_text(
+    verdict: &Verdict<'_>,
+    outcome: &WordedOutcome,
+    details: &[String],
+) -> Value {
+    let parts = [std::slice::from_ref(&outcome.reason), details].concat();
+    let mut json = verdict_text(verdict.kind(), Some(verdict), &parts);
+    (json["summary"], json["details"]) = (json!(outcome.reason), json!(details));
+    outcome.add_to(&mut json);
+    json
 }
 
 /// Capitalizes a phrase, unless it starts with the program's name.

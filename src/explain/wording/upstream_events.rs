@@ -25,20 +25,11 @@ pub(super) fn why_sent(evidence: &AlertEvidence, index: usize) -> Option<&'stati
     if !previous.firing {
         return Some("again, after Alertmanager had sent a resolve");
     }
-    let mut routes = evidence.confirmations.routes();
-    let route = routes.find(|route| route.receiver == record.integration.receiver);
-    let gap = record.at.since(previous.at);
-    let mut outages = evidence.alertmanagers.outages.iter();
-    Some(match record.new_alerts? {
-        1.. => "alerts joined its group",
-        0 if record.sent_resolves == Some(true) => "other alerts of its group resolved",
-        0 if gap >= route?.repeat_interval => "repeat_interval elapsed",
-        0 if gap < route?.group_interval / 2 => "a duplicate, as when two Alertmanagers both send",
-        0 if outages.any(|outage| (previous.at..record.at).contains(&outage.since)) => {
-            "after an outage of Alertmanager, in which it may have lost its log"
-        }
-        0 => "before repeat_interval: other alerts of its group changed, or the log was lost",
-    })
+    match record.new_alerts? {
+        1.. => Some("alerts joined its group"),
+        0 if record.sent_resolves == Some(true) => Some("other alerts of its group resolved"),
+        0 => None,
+    }
 }
 
 /// Returns the Alertmanagers' notifications and each change of a state.
@@ -82,10 +73,7 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
                 state("ended", "Not listed as muted", why)
             }
             (State::Confirmed { .. } | State::Waiting { .. }, _) => return None,
-            (State::NoFailureSeen { .. }, _) if one.has_counted_failure() => {
-                state("unknown", "Unconfirmed", "requests of its type failed for a time")
-            }
-            (State::NoFailureSeen { .. }, _) => state("sent", "No failure seen", "by its counters"),
+            (State::NoFailureSeen { .. }, _) => state("sent", "Not overdue", "by its counters"),
             (State::Overdue { .. } | State::Excluded { .. }, _) if one.is_carried_over() => {
                 state("unknown", "Still overdue", "carried over until a delivery is seen")
             }

@@ -6,7 +6,6 @@ use super::text::{list, subject};
 use crate::engine::DecisionReason;
 use crate::explain::evidence::{Mode, Mute};
 use crate::explain::verdict::Wait;
-use crate::model::format_duration;
 
 impl Sentences<'_> {
     pub(super) fn waiting(
@@ -67,7 +66,7 @@ impl Sentences<'_> {
     /// Ends a sentence with the recorded reason why each receiver had not been notified.
     pub(super) fn why_withheld(&self) -> String {
         let evidence = self.evidence;
-        if evidence.config.routing.mode == Mode::Never || evidence.spared().is_some() {
+        if evidence.config.routing.mode == Mode::Never {
             return ".".to_owned();
         }
         let last = evidence.while_firing().next().and_then(|record| evidence.mute_of(record));
@@ -75,15 +74,6 @@ impl Sentences<'_> {
             let (reason, until) = (&mute.reason, self.zone.time(until));
             return format!(
                 ": the alert was {reason} until {until}, and its group had not flushed since."
-            );
-        }
-        if let (Some((wait, _)), Some(end)) = (evidence.confirmations.timers(), evidence.ended())
-            && evidence.following.is_enabled
-            && end.since(evidence.began) <= wait
-        {
-            return format!(
-                ": it did not outlast Alertmanager's group_wait ({}).",
-                format_duration(wait)
             );
         }
         let routes = evidence.routes().iter();

@@ -3,6 +3,7 @@
 pub(super) mod blocks;
 pub(super) mod decisions;
 pub(super) mod details;
+pub(super) mod facts;
 pub(super) mod file;
 pub(super) mod forwarded;
 pub(super) mod gaps;

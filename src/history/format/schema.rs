@@ -11,7 +11,7 @@ const FIRST_VERSION: i64 = 9;
 /// The SQL that turns each version into the next, starting at [`FIRST_VERSION`]. To change the
 /// schema, append a step and add `testdata/schema-N.sql`. Never edit [`TABLES`] or a released step:
 /// existing files would not get the change.
-const MIGRATIONS: &[&str] = &[TO_VERSION_10, TO_VERSION_11, TO_VERSION_12];
+const MIGRATIONS: &[&str] = &[TO_VERSION_10, TO_VERSION_11, TO_VERSION_12, TO_VERSION_13];
 /// The current schema version, stored in `PRAGMA user_version`.
 pub(crate) const VERSION: i64 = FIRST_VERSION + MIGRATIONS.len() as i64;
 /// The versions that this release can open.
@@ -160,6 +160,18 @@ CREATE TABLE outages (
 
 /// Adds the kind of `last_error`, which `details.rs` encodes.
 const TO_VERSION_12: &str = "ALTER TABLE notifications ADD COLUMN failure TEXT;";
+
+/// Adds the facts of each firing, which `facts.rs` encodes.
+const TO_VERSION_13: &str = "
+CREATE TABLE facts (
+  id INTEGER PRIMARY KEY,
+  at INTEGER NOT NULL,
+  facts TEXT NOT NULL UNIQUE);
+CREATE TABLE firing_facts (
+  id INTEGER PRIMARY KEY,
+  until INTEGER NOT NULL,
+  items BLOB NOT NULL);
+";
 
 /// The schema version, or `None` if the database has no tables yet.
 pub(crate) fn version(connection: &Connection) -> rusqlite::Result<Option<i64>> {

@@ -139,15 +139,19 @@ pub(crate) fn integration_kind(stored: &str) -> Option<&str> {
 }
 
 fn subject(row: &Row<'_>) -> rusqlite::Result<Subject> {
-    let receiver: Arc<str> = row.get::<_, String>("receiver")?.into();
-    let integration: String = row.get("integration")?;
+    Ok(subject_of(row.get_ref("receiver")?.as_str()?, row.get_ref("integration")?.as_str()?))
+}
+
+/// The inverse of [`columns`].
+pub(crate) fn subject_of(receiver: &str, integration: &str) -> Subject {
+    let receiver: Arc<str> = receiver.into();
     let parts = integration.strip_suffix(']').and_then(|rest| rest.rsplit_once('['));
-    Ok(match parts.and_then(|(kind, index)| Some((kind, index.parse().ok()?))) {
+    match parts.and_then(|(kind, index)| Some((kind, index.parse().ok()?))) {
         Some((kind, index)) => {
             Subject::Integration(IntegrationId { receiver, kind: kind.into(), index })
         }
         None if integration == PAGER => Subject::Pager,
         None if receiver.is_empty() => Subject::Alert,
         None => Subject::Receiver(receiver),
-    })
+    }
 }

@@ -12,6 +12,7 @@ use super::observed::{Observed, ObservedPager};
 use crate::engine::{DecisionReason, Paging};
 use crate::history::error::HistoryError;
 use crate::history::format::details::{self, NewAlerts};
+use crate::history::format::facts::LastFacts;
 use crate::history::format::lists::{self, Alerts};
 use crate::history::format::notified::{self, IndexEntry};
 use crate::history::format::schema::{self, millis, timestamp};
@@ -44,6 +45,8 @@ const PUSH_TIME: Duration = Duration::from_mins(1);
 #[derive(Debug, Default)]
 pub struct Scope {
     pub matchers: Matchers,
+    /// The label hash of the only alert that is wanted.
+    pub alert: Option<u64>,
     pub receiver: Option<String>,
     /// `--delivery.must-page`
     pub must_page: Vec<Matchers>,
@@ -74,8 +77,9 @@ pub struct Activity {
     pub observed: Vec<Observed>,
     /// The alerts that match [`Scope::must_page`].
     pub must_page: HashSet<u64>,
-    /// The alerts that may page under [`Scope::paging`], each with its shortest `group_wait` at a pager.
-    pub group_waits: HashedMap<Duration>,
+    /// The alerts that may have had to page. Without recorded facts, [`Scope::paging`] decides that.
+    pub may_page: HashSet<u64>,
+    pub(super) facts: LastFacts,
     /// The alerts that tocsin found silenced or under a copied mute at a flush, each with its time.
     pub muted: Vec<(u64, Timestamp)>,
     /// The alerts that fired while their incident at tocsin's receiver was still open, likewise.
@@ -238,6 +242,9 @@ impl Activity {
             if bytes > limit || error.is_some() || receiver.is_some_and(|it| it != entry.receiver) {
                 return;
             }
+            if scope.alert.is_some_and(|only| alerts.iter().all(|(alert, _)| alert != only)) {
+                return;
+            }
             if outcome.is_upstream() {
                 match Observed::read(connection, entry, pagers) {
                     Ok(shared) => bytes += self.observe(&shared, &alerts),
@@ -278,7 +285,13 @@ impl Activity {
     ) -> rusqlite::Result<bool> {
         let (since, until) = (*period.start() - MARGIN, *period.end() + MARGIN);
         let max = limit / FIRING_BYTES.0;
-        let spans = blocks::firings_between(connection, (millis(since), millis(until)), max)?;
+        let is_wanted = |alert| scope.alert.is_none_or(|only| only == alert);
+        let spans = blocks::some_firings_between(
+            connection,
+            is_wanted,
+            (millis(since), millis(until)),
+            max,
+        )?;
         if spans.len() > max {
             return Ok(false);
         }
@@ -286,9 +299,16 @@ impl Activity {
         let (mut texts, mut names) = (ContentReader::new(connection), HashSet::new());
         let transient =
             spans.len() * (FIRING_BYTES.0 - FIRING_BYTES.1) + size_of_val(&forwarded[..]);
-        self.bytes = spans.len() * FIRING_BYTES.1;
+        if scope.paging.is_some() {
+            let firings = spans.iter().map(|span| (span.alert, span.times.starts_at));
+            let first = spans.iter().map(|span| millis(span.times.began())).min();
+            self.facts =
+                LastFacts::read(connection, firings, first.unwrap_or(i64::MAX)..=i64::MAX)?;
+        }
+        self.bytes = spans.len() * FIRING_BYTES.1 + self.facts.bytes();
         self.firings.reserve_exact(spans.len());
         for span in spans {
+            let recorded = self.facts.of(span.alert, span.times.starts_at).map(|it| it.may_page());
             if self.labels.get(&span.alert).is_none_or(|known| names.contains(known))
                 && let Some(labels) = texts.labels(span.texts)?.and_then(LabelSet::from_packed)
             {
@@ -298,9 +318,9 @@ impl Activity {
                 if scope.must_page.iter().any(|matchers| matchers.matches(&labels)) {
                     self.must_page.insert(span.alert);
                 }
-                if let Some(wait) = scope.paging.as_ref().and_then(|it| group_wait(it, &labels))
-                    && self.group_waits.insert(span.alert, wait).is_none()
-                {
+                let by_routes =
+                    || scope.paging.as_ref().is_some_and(|it| it.of(&labels).may_page());
+                if recorded.unwrap_or_else(by_routes) && self.may_page.insert(span.alert) {
                     self.bytes += PAGING_BYTES;
                 }
                 self.add_labels(span.alert, labels, &mut names);
@@ -326,7 +346,7 @@ impl Activity {
     /// Only an alert that may page or flap is listed in full. The others share `names`.
     fn add_labels(&mut self, alert: u64, mut labels: LabelSet, names: &mut HashSet<LabelSet>) {
         let is_first_firing = !self.labels.contains_key(&alert);
-        if is_first_firing && !self.group_waits.contains_key(&alert) {
+        if is_first_firing && !self.may_page.contains(&alert) {
             labels = labels.only(|name| name == "alertname");
             if let Some(shared) = names.get(&labels) {
                 self.labels.insert(alert, shared.clone());
@@ -337,23 +357,6 @@ impl Activity {
         self.bytes += labels.as_packed().len() + 2 * size_of::<LabelSet>();
         self.labels.insert(alert, labels);
     }
-}
-
-/// Returns `None` if the alert does not page, and zero if it has no known route to a pager.
-fn group_wait(paging: &Paging, labels: &LabelSet) -> Option<Duration> {
-    if !paging.of(labels).may_page() {
-        return None;
-    }
-    let mut waits = Vec::new();
-    for entry in paging.entries() {
-        let Some(received) = entry.receives(labels) else { continue };
-        for plan in entry.plans() {
-            let routes = plan.routes.matching(&received).into_iter();
-            let routes = routes.filter(|route| paging.has_pager(plan, *route));
-            waits.extend(routes.filter_map(|it| Some(plan.routes.get(it)?.options.group_wait)));
-        }
-    }
-    Some(waits.into_iter().min().unwrap_or_default())
 }
 
 /// Returns each time at which an Alertmanager accepted a firing alert, or relabelling dropped it,

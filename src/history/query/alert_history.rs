@@ -1,6 +1,7 @@
 //! The history of one alert: its firings, its notifications, and its outcome at each Alertmanager.
 
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
 use rusqlite::{Connection, OptionalExtension as _, Row};
 
@@ -8,6 +9,7 @@ use super::earlier::EarlierPages;
 use super::upstream::UpstreamHistory;
 use crate::history::error::HistoryError;
 use crate::history::format::blocks::{self, Span};
+use crate::history::format::facts::LastFacts;
 use crate::history::format::lists::{self, Item};
 use crate::history::format::notified::{self, IndexEntry};
 use crate::history::format::schema::{millis, timestamp};
@@ -19,7 +21,7 @@ use crate::history::records::{
 };
 use crate::history::rules::Rule;
 use crate::history::types::RecordedFiring;
-use crate::model::{HashedMap, LabelSet, Timestamp, hash_labels};
+use crate::model::{FiringFacts, HashedMap, LabelSet, Timestamp, hash_labels};
 
 /// How many of the newest firings, notifications and forwarding outcomes are read.
 const MAX_RESULTS: usize = 200;
@@ -53,6 +55,8 @@ pub struct AlertHistory {
     pub earlier: EarlierPages,
     /// What the Alertmanagers did with the latest firing.
     pub upstream: UpstreamHistory,
+    /// Of the latest firing, if they were recorded.
+    pub facts: Option<Arc<FiringFacts>>,
 }
 
 impl History {
@@ -95,6 +99,7 @@ struct Found {
     earlier: Vec<(IndexEntry, bool)>,
     forwards: Vec<(Item, bool)>,
     decisions: Vec<(Item, bool)>,
+    facts: Option<Arc<FiringFacts>>,
 }
 
 impl Found {
@@ -137,6 +142,19 @@ fn scan(connection: &Connection, alerts: &[u64], until: i64) -> rusqlite::Result
     })?;
     collect(connection, forwarded::TABLE, &mut all, until, |found| &mut found.forwards)?;
     collect(connection, decisions::TABLE, &mut all, until, |found| &mut found.decisions)?;
+    let latest =
+        all.iter().filter_map(|(alert, it)| Some((*alert, it.firings.last()?.times.starts_at)));
+    let since = all.values().map(Found::since).min().unwrap_or(i64::MAX);
+    let last = LastFacts::read(connection, latest.clone(), since..=i64::MAX)?;
+    let then = (until < i64::MAX)
+        .then(|| LastFacts::read(connection, latest, since..=until))
+        .transpose()?;
+    for (alert, found) in &mut all {
+        let Some(Span { times, .. }) = found.firings.last() else { continue };
+        // A firing that had ended by then has its final outcome.
+        let facts = then.as_ref().filter(|_| times.resolved_at.is_none()).unwrap_or(&last);
+        found.facts = facts.of(*alert, times.starts_at).cloned();
+    }
     Ok(all)
 }
 
@@ -192,6 +210,7 @@ fn load(
             found.earlier_since(),
         )?,
         upstream: UpstreamHistory::read(connection, &found.upstream)?,
+        facts: found.facts,
         forwards: forwards(connection, found.forwards)?,
     })
 }

@@ -52,21 +52,6 @@ impl History {
         Ok(found)
     }
 
-    /// Returns true if a wanted alert fired at some time in a period. Blocks on I/O.
-    pub(crate) fn has_fired(
-        &self,
-        (since, until): (Timestamp, Timestamp),
-        is_wanted: impl Fn(&LabelSet) -> bool,
-    ) -> Result<bool, HistoryError> {
-        let mut has_fired = false;
-        let period = (millis(since), millis(until));
-        visit(&self.open()?, period, &Matchers::default(), |_, labels, _| {
-            has_fired |= is_wanted(&labels);
-            Ok(())
-        })?;
-        Ok(has_fired)
-    }
-
     /// Returns when the last change of any alert was received. Blocks on I/O.
     pub fn last_change(&self) -> Result<Option<Timestamp>, HistoryError> {
         let query = "SELECT (SELECT until FROM changes ORDER BY id DESC LIMIT 1)";

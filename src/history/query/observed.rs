@@ -31,6 +31,7 @@ pub struct Observed {
 pub struct ObservedPager {
     /// Empty for the pager that a must-page alert has no route to.
     pub receiver: SmolStr,
+    pub integration: SmolStr,
     pub requests_failed: bool,
     /// True if only the Alertmanager's counters were available.
     pub is_uncertain: bool,
@@ -77,6 +78,7 @@ fn pager(
         let (cause, rule) = (row.get_ref(2)?.as_str()?, row.get_ref(3)?.as_str()?);
         Ok(is_pager.then(|| ObservedPager {
             receiver: receiver.into(),
+            integration: integration.into(),
             requests_failed: cause == REQUESTS_FAILED,
             is_uncertain: rule == BY_COUNTERS,
             ended_unsent: rule == ENDED_UNSENT,

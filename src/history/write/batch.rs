@@ -8,7 +8,7 @@ use crate::engine::{Report, RequestStatus};
 use crate::history::event::HistoryEvent;
 use crate::history::format::blocks::ChangeKind;
 use crate::history::format::schema::{millis, nanos};
-use crate::history::format::{decisions, gaps};
+use crate::history::format::{decisions, facts, gaps};
 use crate::model::{
     Change, HashedMap, LabelSet, Timestamp, format_label_set, hash_labels, prefetch,
     truncate_for_display,
@@ -31,6 +31,11 @@ impl RowWriter<'_> {
             }
         }
         self.write_upstream(events)?;
+        let recorded = events.iter().flatten().flat_map(|event| match &event.report {
+            Report::Facts(all) => &all[..],
+            _ => &[],
+        });
+        facts::write(self.transaction, &mut self.cache.facts, &Vec::from_iter(recorded))?;
         self.cache.block.write(self.transaction)?;
         self.cache.notified.write(self.transaction)?;
         self.cache.forwarded.write(self.transaction)?;
@@ -43,6 +48,7 @@ impl RowWriter<'_> {
                 Report::Dropped { .. }
                     | Report::Outage { .. }
                     | Report::Decided(_)
+                    | Report::Facts(_)
                     | Report::PushRejected { .. }
                     | Report::Acknowledged { .. }
                     | Report::NotifiedByAlertmanager(_)
@@ -81,6 +87,7 @@ impl RowWriter<'_> {
             ),
             Report::Flushing { .. }
             | Report::Snapshot
+            | Report::Facts(_)
             | Report::NotifiedByAlertmanager(_)
             | Report::Confirmations { .. }
             | Report::Created(_)

@@ -156,6 +156,9 @@ fn remove_some(
         // A resolved notification may be newer than the firing that it refers to.
         ("texts", "changes WHERE until < ?1 ORDER BY id", earlier, pages),
         ("changes", "changes WHERE until < ?1 ORDER BY id", earlier, pages),
+        ("firing_facts", "firing_facts WHERE until < ?1", earlier, pages),
+        // SQLite would reuse the last row's ID.
+        ("facts", "facts WHERE at < ?1 AND id < (SELECT max(id) FROM facts)", earlier, rows),
         // The row of a relabelling rule may be older than the drops that refer to it.
         ("refusals", "refusals WHERE at < ?1", earlier, rows),
     ] {

@@ -32,7 +32,7 @@ async fn only_undelivered_alerts_are_paged(
     assert!(ready.contains("alerts: 2 overdue") && !ready.contains("none missed"), "{ready}");
     assert_eq!(ready.contains("upgrade it to 0.28"), !has_muted_by, "{ready}");
     assert!(tocsin.printed(&["queues"]).await.contains(&counts(1, 2)));
-    tocsin.wait_for_log(&["level=WARN", "has not notified their receivers"]).await;
+    tocsin.wait_for_log(&["level=WARN", "has accepted are overdue"]).await;
 
     receivers.repair();
     wait_for_readiness(&tocsin, &[&counts(2, 1)]).await;
@@ -93,7 +93,7 @@ async fn only_the_selected_integrations_can_be_overdue_and_none_without_the_flag
     wait_for_read_after(&tocsin, Duration::from_secs(2)).await;
     wait_for_readiness(&tocsin, &["1 confirmed, 0 waiting, 0 muted, 1 overdue"]).await;
     wait_for_readiness(&tocsin, &["1 alert is stranded"]).await;
-    wait_for_readiness(&tocsin, &["Alertmanager has not paged for 1 of the firing alerts"]).await;
+    wait_for_readiness(&tocsin, &["a page is overdue for 1 of the firing alerts"]).await;
     assert_eq!(receivers.notified("/fallback"), ["+Broken"]);
 
     tocsin.stop().await;

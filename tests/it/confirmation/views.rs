@@ -58,11 +58,11 @@ async fn a_sidecar_shows_whom_the_alertmanager_has_and_has_not_notified() {
     let text = other["verdict"]["text"].as_str().expect("a verdict");
     assert!(text.starts_with("Alertmanager routes the alert to works, not to dead."), "{text}");
 
-    tocsin.wait_for_log(&["has not notified broken", "tocsin paged oncall instead"]).await;
+    tocsin.wait_for_log(&["had not notified broken", "so tocsin paged oncall."]).await;
     let report = tocsin.printed(&["report"]).await;
     let row = |name: &str| report.lines().find(|line| line.starts_with(name)).expect(name);
-    assert!(row("Broken").contains("the backup (oncall)  Alertmanager has not"), "{report}");
-    assert!(row("Delivered").ends_with("the pager (works)"), "{report}");
+    assert!(row("Broken").contains("Backup paged  Alertmanager had not"), "{report}");
+    assert!(row("Delivered").ends_with("Alertmanager notified works (webhook)."), "{report}");
 
     // The fallback may yet page for an alert that it leaves to the Alertmanager.
     let covered = tocsin.json("/api/v1/acknowledgements?filter=alertname=Delivered").await;

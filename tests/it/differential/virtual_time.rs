@@ -103,7 +103,7 @@ impl Simulation {
                     engine.handle(self.now, Event::Alerts { alerts: vec![alert], path: None });
                 }
             }
-            Action::Render(_) | Action::Notice(_) => {}
+            Action::Render(_) | Action::Notice(_) | Action::LogMissed(..) => {}
         }
     }
 

@@ -85,13 +85,12 @@ async fn the_views_tell_pages_from_chat_before_and_during_an_outage() {
 
     alertmanager.kill().await;
     fire(&tocsin, &[("Stranded", "page"), ("Warning", "warning"), ("Inhibited", "page")]).await;
-    assert_eq!(wait_for_verdict(&tocsin, "Stranded", "FALLBACK").await, Some(0));
-    let spared = "UNKNOWN   The fallback does not page:";
+    assert_eq!(wait_for_verdict(&tocsin, "Stranded", "BACKUP PAGED").await, Some(0));
     for (alert, why) in [
-        ("Warning", "Alertmanager would send it only to chat (webhook)."),
-        ("Inhibited", "the alert is inhibited by Alertmanager's rule while Paged fires."),
+        ("Warning", "Alertmanager's routes led to chat (webhook), and to no pager."),
+        ("Inhibited", "The alert Paged inhibited it."),
     ] {
-        wait_for_verdict(&tocsin, alert, &format!("{spared} {why}")).await;
+        wait_for_verdict(&tocsin, alert, &format!("NO PAGE DUE   {why}")).await;
     }
 
     let warning = tocsin.json("/api/v1/explain?filter=alertname=Warning").await;
@@ -102,7 +101,7 @@ async fn the_views_tell_pages_from_chat_before_and_during_an_outage() {
     let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
     let rows: Vec<String> = report.lines().map(words).collect();
     let row = |part: &str| rows.iter().position(|row| row.contains(part)).expect(&report);
-    assert!(row("ongoing http://127.0.0.1") < row("Pages 2 -"), "{report}");
-    assert_eq!(row("All notifications 3 -"), row("Pages 2 -") + 1, "{report}");
+    assert!(row("ongoing http://127.0.0.1") < row("Recorded pages 2 -"), "{report}");
+    assert_eq!(row("All notifications 3 -"), row("Recorded pages 2 -") + 1, "{report}");
     assert!(!report.contains("Chatty"), "{report}");
 }

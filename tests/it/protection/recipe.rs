@@ -34,7 +34,7 @@ async fn follow_the_recipe(version: &str) {
     wait_for_check(
         &tocsin,
         0,
-        &["PROTECTED  Alertmanager has not notified pager (webhook); tocsin paged pager instead."],
+        &["PROTECTED  ", "Alertmanager had not notified pager (webhook)", "so tocsin paged pager."],
     )
     .await;
     let names = site.alertmanager.alerts().await;

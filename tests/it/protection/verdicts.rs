@@ -72,8 +72,7 @@ async fn the_readme_setup_has_no_warning_and_remembers_a_missed_page() {
 
     site.sink.set_reply_at("/alertmanager", Reply::Status(403));
     site.prometheus.set_rules(&rules(&[("Missed", "critical", true)])).await;
-    wait_for_check(&tocsin, 0, &["not notified pager (webhook); tocsin paged backup instead."])
-        .await;
+    wait_for_check(&tocsin, 0, &["not notified pager (webhook)", "so tocsin paged backup."]).await;
     site.prometheus.set_rules(&rules(&[("Missed", "critical", false)])).await;
     let missed = "! Confirmation   pager (webhook) is failing";
     let lines = ["PROTECTED  If Alertmanager does not page", missed];
@@ -129,7 +128,7 @@ async fn a_rejected_page_fails_the_check_and_stops_the_heartbeat_until_the_backu
     switch.wait_for_beat().await;
     site.sink.set_reply(Reply::Status(401));
     site.prometheus.set_rules(&disk_full(true)).await;
-    wait_for_check(&tocsin, 1, &["✗ Receivers", "tocsin cannot page backup either."]).await;
+    wait_for_check(&tocsin, 1, &["✗ Receivers", "The backup's page failed too."]).await;
     site.prometheus.set_rules(&disk_full(false)).await;
     eventually("its resolve", || async {
         (!tocsin.firing("alertname").await.contains(&"DiskFull".to_owned())).then_some(())

@@ -26,6 +26,7 @@ impl EngineTask {
         }
         self.report();
         self.report_previews(now);
+        let mut missed = Vec::new();
         while let Some(action) = self.deps.engine.next_action() {
             match action {
                 Action::Deliver(notification) => {
@@ -52,12 +53,14 @@ impl EngineTask {
                     self.raise_alert(now, *alert);
                 }
                 Action::Notice(notice) => notices::log(&notice),
+                Action::LogMissed(alert, facts) => missed.push((alert, facts)),
             }
         }
         if self.last_ran >= self.next_unnoticed_log && notices::log_unnoticed(&mut self.deps.engine)
         {
             self.next_unnoticed_log = self.last_ran + UNNOTICED_LOG_INTERVAL;
         }
+        notices::log_missed(&missed);
         self.publish_changes();
         self.silent.send_if_modified(|known| {
             let silent: Vec<_> = self.deps.engine.silent_rule_engines().collect();

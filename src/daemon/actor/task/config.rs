@@ -29,6 +29,10 @@ impl EngineTask {
         } else if let Some(changes) = self.deps.engine.forget_overdue() {
             self.handle_at(now, Event::Delivery(DeliveryEvent::Overdue(changes)));
         }
+        if let Some(event) = self.deps.engine.switch_outcomes(prepared.confirmed_entries.is_some())
+        {
+            self.handle_at(now, Event::Delivery(event));
+        }
         let fallback_after = prepared.plan.as_ref().and_then(|plan| plan.options().fallback_after);
         self.deps.manager.set_probe_interval(fallback_after.map(probe_interval));
         // Earlier decisions must be recorded with the old rules' positions.

@@ -288,8 +288,8 @@ impl EngineTask {
         reports.into_iter().for_each(|report| self.deps.engine.note(now, report));
         let plan = self.deps.engine.delivery().plan();
         let is_fallback = plan.is_some_and(|plan| plan.options().is_fallback());
-        if is_fallback {
-            for event in events {
+        for event in events {
+            if is_fallback || matches!(event, DeliveryEvent::Facts(_)) {
                 self.handle_at(now, Event::Delivery(event));
             }
         }

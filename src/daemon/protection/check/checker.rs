@@ -70,9 +70,7 @@ impl Checker {
             ("heartbeat", "Heartbeat", observed.heartbeat.clone()),
         ];
         let links = links.into_iter().filter_map(|(id, name, found)| Link::new(id, name, found));
-        let states = facts.confirmation.as_ref().map(|it| it.states.clone()).unwrap_or_default();
-        let live = facts.live.as_ref();
-        let lapse = live.and_then(|live| lapse::sentence(live, &states, !facts.up.is_empty()));
+        let lapse = lapse::sentence(&facts.lapses);
         let promise = match &lapse {
             Some(sentence) => sentence,
             None if facts.fallback().is_some() => "If Alertmanager does not page, tocsin does.",

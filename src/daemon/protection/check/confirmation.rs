@@ -81,13 +81,9 @@ impl Confirmation {
         ));
 
         if let overdue @ 1.. = summary.counts.overdue {
-            let has_not =
-                if summary.health.by_counters.is_empty() { "has not" } else { "may not have" };
-            let message =
-                format!("Alertmanager {has_not} paged for {overdue} of the firing alerts");
+            let message = format!("a page is overdue for {overdue} of the firing alerts");
             findings.push(Finding::warning(message, "See `tocsin history --failed`."));
         }
-        findings.extend(failing::retrying(summary));
         findings.extend(failing::findings(&summary.health, facts));
         findings.extend(routes.slow(options.fallback_after));
         let window = scaled(CRASH_LOOP_WINDOW, options.prometheus_interval);

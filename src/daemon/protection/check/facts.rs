@@ -13,8 +13,8 @@ use crate::daemon::protection::alertmanagers::logs::Summary;
 use crate::daemon::protection::prometheus::{Observation, Rule, silent_labels};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::{Handle, Options};
-use crate::engine::{DeliveryRole, IntegrationCounts, Paging, Plan, StatusView};
-use crate::model::{IntegrationId, LabelSet, Timestamp};
+use crate::engine::{IntegrationCounts, Paging, Plan};
+use crate::model::{Alert, FiringFacts, IntegrationId, LabelSet, Timestamp};
 
 /// How many firing alerts Coverage examines.
 const MAX_ALERTS: usize = 10_000;
@@ -39,8 +39,7 @@ pub(super) struct Facts {
     pub(super) firing: Vec<LabelSet>,
     /// The labels that `RuleEngineSilent` would have.
     pub(super) silent: LabelSet,
-    /// Only while alerts are overdue or stranded, because the copy is large.
-    pub(super) live: Option<Arc<StatusView>>,
+    pub(super) lapses: Vec<(Arc<Alert>, Arc<FiringFacts>)>,
     pub(super) observed: Observed,
 }
 
@@ -135,10 +134,7 @@ impl Facts {
         };
 
         let confirmation = daemon.confirmation();
-        let counted = confirmation.as_ref().map(|summary| summary.counts).unwrap_or_default();
-        let has_lapse = counted.overdue + counted.misrouted > 0
-            || daemon.engine.notifying() == DeliveryRole::Fallback;
-        let live = if has_lapse { daemon.live().await } else { None };
+        let lapses = daemon.engine.read(|state| state.engine.lapses(state.now)).await?;
         let name = polled.map_or("…", Observation::name);
         let silent = silent_labels(name, &daemon.own_rules().borrow());
         Some(Self {
@@ -152,7 +148,7 @@ impl Facts {
             rules: Rules::of(polled),
             firing,
             silent,
-            live,
+            lapses,
             observed,
         })
     }

@@ -5,12 +5,8 @@ use std::collections::BTreeSet;
 use super::facts::Facts;
 use super::routes::cases;
 use super::verdict::{Finding, ago, integration_name, list};
-use crate::daemon::protection::alertmanagers::logs::Summary;
 use crate::engine::{NoLog, PagerHealth, Plan, Series};
-use crate::model::{
-    ConfirmationState, ConfirmationSubject, CountedRequests, IntegrationId, LabelSet,
-    LabelSetBuilder, Timestamp, ui_url,
-};
+use crate::model::{IntegrationId, LabelSet, LabelSetBuilder, Timestamp, ui_url};
 
 const TEST_ALERT: &str = "PagerTest";
 
@@ -71,28 +67,6 @@ pub(super) fn findings(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
         ));
     }
     findings
-}
-
-/// Names the pagers that are not failing yet, although all their requests for a waiting alert are.
-pub(super) fn retrying(summary: &Summary) -> Option<Finding> {
-    let mut pagers = BTreeSet::new();
-    for known in summary.states.iter().flat_map(|(_, states)| states) {
-        if let ConfirmationSubject::Integration(id) = &known.subject
-            && known.requests == Some(CountedRequests::AllFailed)
-            && matches!(known.state, ConfirmationState::Waiting { .. })
-            && summary.paging.is_pager(id)
-            && !summary.is_failing(id)
-        {
-            pagers.insert(integration_name(id));
-        }
-    }
-    if pagers.is_empty() {
-        return None;
-    }
-    Some(Finding::warning(
-        format!("Alertmanager's requests to {} have failed, and it may yet deliver", list(pagers)),
-        "See Alertmanager's log. If they keep failing, the fallback pages.",
-    ))
 }
 
 fn sharing_fix(health: &PagerHealth) -> String {

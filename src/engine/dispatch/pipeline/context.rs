@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::engine::cluster::Cluster;
 use crate::engine::counts::{IntegrationCounts, PipelineCounts};
-use crate::engine::dispatch::batch::FlushBatch;
+use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::firing::Firings;
 use crate::engine::dispatch::group::{AggregationGroup, GroupSlot};
 use crate::engine::dispatch::nflog::Nflog;
@@ -40,6 +40,16 @@ pub(crate) struct FlushContext<'a> {
 }
 
 impl FlushContext<'_> {
+    /// Has the outcomes reviewed that this flush of a fallback can change.
+    pub(super) fn touch(&mut self, batch: &FlushBatch) {
+        let Some(coverage) = self.coverage else { return };
+        let is_sent = |alert: &FlushAlert| {
+            !(alert.firing_for | alert.resolved_for).is_empty() && alert.muted.is_none()
+        };
+        let touched = batch.alerts.iter().filter(|it| is_sent(it) || coverage.is_stranded(it.id));
+        self.outbox.touched.extend(touched.map(|alert| alert.id));
+    }
+
     /// Returns true if tocsin is a fallback and an Alertmanager covers the alert.
     pub(super) fn is_covered(&self, id: AlertId) -> bool {
         self.coverage.is_some_and(|coverage| !coverage.is_stranded(id))

@@ -53,6 +53,7 @@ pub(super) fn record_muted(batch: &mut FlushBatch, context: &mut FlushContext<'_
             _ => AlertState::Active,
         };
     }
+    context.touch(batch);
     report_muted(batch, context);
 }
 

@@ -197,6 +197,7 @@ pub(super) fn attempt_ended(
     if unconfirmed {
         run.set_unconfirmed();
     }
+    context.touch(batch);
     let is_new_error = run.last_error.as_ref().is_none_or(|(last, _)| *last != error);
     run.last_error = Some((error.clone(), reason));
     let is_abandoned = unconfirmed && run.attempts >= MAX_UNCONFIRMED_RESOLVES && is_resolve;

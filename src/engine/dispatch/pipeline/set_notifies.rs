@@ -70,6 +70,7 @@ pub(super) fn finish_run(
     context: &mut FlushContext<'_>,
 ) {
     run.state = RunState::Done(true);
+    context.touch(batch);
     let was_sent = matches!(outcome, Outcome::Delivered | Outcome::Suppressed(Suppression::Shadow));
     if by_peer {
         report_peer(run, batch, context);

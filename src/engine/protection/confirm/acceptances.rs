@@ -80,22 +80,30 @@ impl Acceptances {
         }
     }
 
+    /// Returns true if the Alertmanager has begun or ceased to fail.
     pub(in crate::engine) fn record_request(
         &mut self,
         now: Timestamp,
         by: &Destination,
         accepted: bool,
-    ) {
+    ) -> bool {
         if !accepted {
-            self.failing.insert(by.clone());
-            return;
+            return self.failing.insert(by.clone());
         }
-        if self.failing.remove(by) {
+        let has_returned = self.failing.remove(by);
+        if has_returned {
             self.returned_at = now;
         }
         if let Some(entry) = self.entries.get_mut(&by.set) {
             entry.requests.insert(Arc::clone(&by.url), now);
         }
+        has_returned
+    }
+
+    /// Returns true if the last request to each Alertmanager has failed.
+    pub(in crate::engine) fn are_all_failing(&self, ledger: &Ledger) -> bool {
+        let mut all = ledger.destinations().iter().map(|state| &state.destination);
+        all.all(|to| to.url.is_empty() || self.failing.contains(to))
     }
 
     pub(in crate::engine) fn retain(&mut self, active: &[Destination]) {

@@ -10,6 +10,7 @@ use super::decision::{
     AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Decision, PagerHealth,
 };
 use super::entry::Entry;
+use super::facts::FactReader;
 use super::forwarded::Forwarded;
 use super::listing::answers::{ListedAlert, Purpose, Question};
 use super::marks;
@@ -57,6 +58,7 @@ pub struct Confirmer {
     entries: BTreeMap<EntryHash, Entry>,
     /// What the fallback treated as overdue when the round began.
     overdue: Vec<(AlertId, EntryHash)>,
+    facts: FactReader,
     /// Of the last questions.
     purpose: Purpose,
     states: ConfirmationStates,
@@ -80,6 +82,7 @@ impl Confirmer {
             clock: Clock { began_at: started_at, running_since: started_at, fallback_after },
             entries: BTreeMap::new(),
             overdue: Vec::new(),
+            facts: FactReader::default(),
             purpose: Purpose::Paging,
             states: ConfirmationStates::default(),
             counts: ConfirmationCounts::default(),
@@ -102,12 +105,14 @@ impl Confirmer {
         if now < self.clock.began_at {
             // The clock was set back, so no remembered time holds.
             self.entries.clear();
+            self.facts = FactReader::default();
             self.ends = Ends::default();
             self.clock.running_since = now;
         }
         self.clock.began_at = now;
         self.clock.running_since = self.clock.running_since.max(forwarded.running_since);
         self.overdue = forwarded.overdue;
+        self.facts.open = forwarded.open;
         if let (None, Some((copies, ends))) = (&self.stored, &forwarded.stored) {
             self.configs.copies = copies.clone();
             self.ends = Ends::clone(ends);
@@ -263,13 +268,8 @@ impl Confirmer {
         let mut decision = Decision::default();
         let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
         let mut changes = OverdueChanges::default();
-        let mut texts = HashSet::<Arc<str>>::new();
         for (&set, entry) in &mut self.entries {
-            for (id, reason) in entry.decide(Purpose::Paging, self.clock, pagers, &mut decision) {
-                let reason = texts.get(&*reason).cloned().unwrap_or_else(|| reason.into());
-                texts.insert(Arc::clone(&reason));
-                changes.reasons.push((id, reason));
-            }
+            entry.decide(Purpose::Paging, self.clock, pagers, &mut decision);
             for (&id, firing) in &entry.alerts {
                 let Some(sequence) = firing.forwarded.firing else { continue };
                 match (firing.forwarded.is_overdue, firing.is_overdue()) {
@@ -282,6 +282,9 @@ impl Confirmer {
         changes
             .removed
             .extend(self.overdue.iter().filter(|(_, set)| !self.entries.contains_key(set)));
+        // The facts come first, because the page gives its reason from them.
+        let facts = self.facts.end_round(&self.entries, &self.paging, self.clock);
+        decision.events.extend(facts.map(DeliveryEvent::Facts));
         decision.events.extend(self.failing_changes().map(DeliveryEvent::FailingPagers));
         decision.events.extend(self.evidence_changes().map(Box::new).map(DeliveryEvent::Evidence));
         decision.events.extend(changes.into_option().map(DeliveryEvent::Overdue));

@@ -135,7 +135,7 @@ impl Entry {
     }
 
     /// Set if no Alertmanager can be read.
-    fn failure(&self) -> Option<Failure> {
+    pub(super) fn failure(&self) -> Option<Failure> {
         let url = self.url();
         match self.sources.get(&url) {
             Some(source) => Some((url, source.error.as_ref()?.text())),
@@ -226,15 +226,14 @@ impl Entry {
         source.listed(clock, question, purpose, alerts);
     }
 
-    /// Advances the states that the questions with this purpose were for. Returns the new reasons why
-    /// alerts are overdue.
+    /// Advances the states that the questions with this purpose were for.
     pub(super) fn decide(
         &mut self,
         purpose: Purpose,
         clock: Clock,
         pagers: PagerRouting<'_>,
         decision: &mut Decision,
-    ) -> Vec<(AlertId, String)> {
+    ) {
         let notifications = self.notifications.drain(..).map(Box::new);
         decision.reports.extend(notifications.map(Report::NotifiedByAlertmanager));
         for (url, source) in &self.sources {
@@ -259,25 +258,20 @@ impl Entry {
                 firing.close(&stage, decision);
             }
         }
-        let mut reasons = Vec::new();
         for firing in self.alerts.values_mut().filter(|firing| firing.is_firing()) {
             if purpose == Purpose::Views && firing.purpose != Some(Purpose::Views) {
                 continue;
             }
             let states = firing.conclude(&stage);
-            let has_changed = firing.report_changes(&states, decision);
+            firing.report_changes(&states, decision);
             if *firing.states != *states {
                 firing.states = states.into();
-            }
-            if has_changed && firing.is_overdue() == Some(true) {
-                reasons.push((firing.forwarded.id, firing.reason(stage.pagers)));
             }
             self.due_at = self.due_at.into_iter().chain(firing.due_at(&stage)).min();
         }
         if purpose == Purpose::Paging && stage.round.has_logs() {
             self.note_overdue();
         }
-        reasons
     }
 
     /// Adds what takes a pass over all alerts, if the result can matter.

@@ -36,10 +36,7 @@ impl Expectation {
     }
 
     pub(super) const fn integration(&self) -> Option<&IntegrationId> {
-        match &self.subject {
-            ConfirmationSubject::Integration(id) => Some(id),
-            _ => None,
-        }
+        self.subject.integration()
     }
 }
 

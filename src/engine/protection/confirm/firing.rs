@@ -366,10 +366,7 @@ impl ForwardedFiring {
     }
 
     fn survey(&self, subject: &ConfirmationSubject, stage: &Stage<'_>) -> Survey {
-        let integration = match subject {
-            ConfirmationSubject::Integration(id) => Some(id),
-            _ => None,
-        };
+        let integration = subject.integration();
         let receiver = integration.map(|id| &*id.receiver);
         let copied = || {
             // The copy cannot see another Prometheus's inhibitor, so it needs a reason for doubt.

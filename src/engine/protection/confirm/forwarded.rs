@@ -7,12 +7,13 @@ use crate::engine::engine::Engine;
 use crate::engine::protection::failing::summary::FailingPagers;
 use crate::engine::protection::fallback::evidence::{AtPager, Ends, Mark};
 use crate::engine::protection::fallback::overdue::{EntryHash, OverdueChanges};
+use crate::engine::protection::outcome::open::{FiringKey, OpenFiring};
 use crate::engine::protection::pagers::copies::Copies;
 use crate::engine::protection::pagers::paging::{Pages, Paging};
 use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
 use crate::engine::store::alerts::StoredAlert;
 use crate::engine::store::ledger::state::FIRING_ACCEPTED;
-use crate::model::{Alert, AlertId, Change, Sequence, Timestamp};
+use crate::model::{Alert, AlertId, Change, LabelSet, Sequence, Timestamp};
 
 /// Limits the routing that one question about new pages costs in a storm.
 const MAX_ROUTED: usize = 1000;
@@ -28,6 +29,8 @@ pub struct Forwarded {
     /// What the fallback has stored. `None` if there is none that confirms.
     pub(super) stored: Option<(Copies, Arc<Ends>)>,
     pub(super) failing: FailingPagers,
+    /// The firings whose facts can still change, sorted, each with its labels.
+    pub(super) open: Vec<(FiringKey, OpenFiring, LabelSet)>,
 }
 
 #[derive(Debug)]
@@ -78,7 +81,12 @@ impl Engine {
     #[must_use]
     pub fn forwarded(&self, now: Timestamp) -> Forwarded {
         let entries = self.acceptances.entries.values();
+        let open =
+            self.delivery.outcomes.iter().flat_map(|open| &open.all).filter_map(|(key, firing)| {
+                Some((*key, firing.clone(), self.alerts.get_by_id(key.0)?.alert.labels.clone()))
+            });
         Forwarded {
+            open: open.collect(),
             running_since: self.delivery.grace.started_at,
             entries: entries.map(|entry| self.forwarded_to(entry, now)).collect(),
             overdue: self.overdue().collect(),

@@ -19,7 +19,8 @@
 //! | Which alerts are the Alertmanagers asked to list, even in a storm? | `listing` |
 //! | What do the Alertmanagers' lists of alerts show? | `survey` |
 //! | Is the alert still firing? | `liveness` |
-//! | What are the page and the history told about it? | `firing::reports` |
+//! | Which states does the history get? | `firing::reports` |
+//! | Which facts does its outcome rest on? | `facts` |
 
 pub(in crate::engine) mod acceptances;
 mod clock;
@@ -31,6 +32,7 @@ mod ends;
 mod entry;
 mod evidence;
 mod expectation;
+mod facts;
 mod firing;
 mod first_in_group;
 mod forwarded;

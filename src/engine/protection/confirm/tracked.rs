@@ -141,7 +141,7 @@ impl Tracked {
     }
 
     /// An earlier entry's repeat gets a deadline too.
-    fn confirmation(&self, round: &Round<'_>) -> Option<&Mention> {
+    pub(super) fn confirmation(&self, round: &Round<'_>) -> Option<&Mention> {
         let length = deadline::length(&self.expected, round);
         let max_age = self.expected.repeat_interval.saturating_add(length);
         self.evidence.confirmation(round.began_at, max_age)

@@ -129,6 +129,10 @@ impl SeriesHistory {
         }
     }
 
+    pub(super) fn gave_up_at(&self) -> Timestamp {
+        self.given_up.as_ref().map(|it| it.when.seen_at).unwrap_or_default()
+    }
+
     /// The latest failure. Failed requests are one only if nothing was delivered after them.
     pub(super) fn failure(&self, delivered_at: Timestamp) -> Option<SeriesFailure> {
         // Retries come up to 90s apart, so a read without a failed request does not show recovery.

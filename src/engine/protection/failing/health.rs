@@ -83,9 +83,11 @@ pub(in crate::engine) struct IntegrationHealth {
     /// Whether another routed integration has the same series.
     pub(in crate::engine) is_sharing: bool,
     /// The last reads that showed a success of the series, a failed request, and a failure.
-    pub(super) succeeded_at: Timestamp,
+    pub(in crate::engine) succeeded_at: Timestamp,
     pub(in crate::engine) request_failed_at: Timestamp,
-    pub(super) failed_at: Timestamp,
+    pub(in crate::engine) failed_at: Timestamp,
+    /// The last read that showed a notification on which an Alertmanager gave up.
+    pub(in crate::engine) gave_up_at: Timestamp,
     /// The first success of the series since its last failure.
     pub(super) recovered_at: Option<Timestamp>,
     /// The first failure of the series since its last success.
@@ -147,6 +149,7 @@ impl IntegrationHealth {
             self.counted_since.get_or_insert(reads.now);
             self.succeeded_at = self.succeeded_at.max(history.succeeded_at);
             self.request_failed_at = self.request_failed_at.max(history.request_failed_at);
+            self.gave_up_at = self.gave_up_at.max(history.gave_up_at());
         }
         if let Some(failure) = reads.failure(id, routed, self.succeeded_at)
             && failure.when.seen_at > self.failed_at

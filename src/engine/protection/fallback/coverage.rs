@@ -114,6 +114,15 @@ impl FallbackState {
         self.unaccepted.get(&id).copied()
     }
 
+    /// When the alert is stranded if no Alertmanager accepts it meanwhile.
+    pub(in crate::engine) fn stranded_at(&self, id: AlertId) -> Option<Timestamp> {
+        if let Some(spared) = self.spared.get(id) {
+            return spared.until();
+        }
+        let all_down_at = self.alertmanagers.iter().filter_map(|health| health.down_at).max();
+        self.unaccepted_push(id).into_iter().chain(all_down_at).min()
+    }
+
     /// Each Alertmanager, and whether it is up.
     pub(super) fn alertmanagers(&self) -> impl Iterator<Item = (&Destination, bool)> {
         self.alertmanagers.iter().map(|health| (&health.destination, health.is_up()))

@@ -149,6 +149,9 @@ impl Engine {
     }
 
     pub(in crate::engine) fn track_direct_path(&mut self, now: Timestamp, path: &DirectPath) {
+        if !self.delivery.direct.unreached.keys().eq(path.unreached.keys()) {
+            self.review_all_outcomes();
+        }
         self.delivery.direct.clone_from(path);
         self.decide_all(now);
     }
@@ -166,8 +169,6 @@ impl Engine {
                 slots.extend(self.alerts.slot_of_id(id));
             }
         }
-        self.overdue_reasons.extend(changes.reasons.iter().cloned());
-        self.overdue_reasons.retain(|id, _| coverage.overdue.contains(*id));
         self.decide(now, slots);
     }
 
@@ -327,10 +328,16 @@ impl Engine {
         for slot in slots {
             let Some(stored) = self.alerts.at(slot) else { continue };
             let accepted = self.ledger.destinations().iter().map(|it| it.has_latest_push(slot));
+            let state =
+                |it: &FallbackState| (it.is_stranded(stored.id), it.spared.get(stored.id).cloned());
+            let old = state(stranding.coverage);
             if !grace.is_firing(&stored.alert, now) {
                 stranding.coverage.set_resolved(stored.id);
             } else if stranding.decide(stored, accepted) {
                 newly_stranded.push((stored.id, Arc::clone(&stored.alert)));
+            }
+            if state(stranding.coverage) != old {
+                self.delivery.outbox.touched.insert(stored.id);
             }
         }
         self.revision += u64::from(counts(stranding.coverage) != before);

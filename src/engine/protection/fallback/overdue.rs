@@ -4,7 +4,6 @@
 //! format.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -18,9 +17,6 @@ pub struct OverdueChanges {
     /// Each with the sequence number of its firing, which may have ended while the logs were read.
     pub(in crate::engine) added: Vec<(AlertId, EntryHash, u64)>,
     pub(in crate::engine) removed: Vec<(AlertId, EntryHash)>,
-    /// Why alerts are overdue. The first round after a restart finds that again.
-    #[serde(skip)]
-    pub(in crate::engine) reasons: Vec<(AlertId, Arc<str>)>,
 }
 
 impl OverdueChanges {

@@ -8,8 +8,8 @@ use crate::engine::engine::Engine;
 use crate::engine::protection::pagers::paging::{NoPage, Pages};
 use crate::engine::report::{NotifyRequest, Report, RequestStatus};
 use crate::model::{
-    Alert, ConfirmationSubject, Fingerprint, IntegrationId, LabelSetBuilder, Notification,
-    Timestamp,
+    Alert, AlertId, BackupCause, ConfirmationSubject, Fingerprint, FiringFacts, IntegrationId,
+    LabelSetBuilder, Notification, Timestamp,
 };
 
 /// How many different reasons, or failing pagers, one string names.
@@ -22,16 +22,15 @@ impl Engine {
     pub(in crate::engine) fn add_fallback_reasons(&self, notification: &mut Notification) {
         let is_resolve = notification.alerts.iter().all(|alert| notification.is_resolved(alert));
         let status = if is_resolve { self.status_after(&notification.alerts) } else { None };
-        let outage = self.outage();
         let annotate = |alert: &Arc<Alert>| {
             let (name, text) = if notification.is_resolved(alert) {
-                (Notification::FALLBACK_STATUS, status.as_deref())
+                (Notification::FALLBACK_STATUS, status.clone())
             } else {
-                (Notification::FALLBACK_REASON, self.fallback_reason(alert, outage.as_deref()))
+                (Notification::FALLBACK_REASON, self.fallback_reason(alert))
             };
             let Some(text) = text else { return Arc::clone(alert) };
             let mut annotations = LabelSetBuilder::new(&alert.annotations);
-            annotations.set(name, text);
+            annotations.set(name, &text);
             Arc::new(Alert { annotations: annotations.build(), ..Alert::clone(alert) })
         };
         notification.alerts = notification.alerts.iter().map(annotate).collect();
@@ -51,26 +50,32 @@ impl Engine {
 
     fn reasons_of(&self, request: &NotifyRequest) -> String {
         let new: HashSet<&Fingerprint> = request.newly_firing.iter().collect();
-        let outage = self.outage();
         let mut reasons = BTreeSet::new();
         for alert in request.alerts.iter().filter(|it| !it.is_resolved_at(request.flushed_at)) {
             if new.is_empty() || new.contains(&alert.fingerprint()) {
-                reasons.extend(self.fallback_reason(alert, outage.as_deref()));
+                reasons.extend(self.fallback_reason(alert));
             }
         }
         Vec::from_iter(reasons.into_iter().take(MAX_LISTED)).join("; ")
     }
 
-    fn fallback_reason<'a>(&'a self, alert: &Alert, outage: Option<&'a str>) -> Option<&'a str> {
+    fn fallback_reason(&self, alert: &Alert) -> Option<String> {
         let id = self.alerts.get(&alert.labels)?.id;
-        let coverage = self.delivery.coverage.as_ref().filter(|it| it.is_stranded(id))?;
-        Some(if coverage.overdue.contains(id) {
-            self.overdue_reasons.get(&id).map_or("Alertmanager has not notified a pager", |it| it)
-        } else if coverage.forced_until.is_some() {
-            "An alert that matches --delivery.fallback-on is firing"
+        self.delivery.coverage.as_ref().filter(|it| it.is_stranded(id))?;
+        let facts = self.delivery.outcomes.as_ref().and_then(|open| open.latest(id));
+        let facts = facts.cloned().unwrap_or_default();
+        Some(facts.reason_on_page(&self.backup_cause(id, &facts)))
+    }
+
+    /// Why an alert is stranded.
+    pub(in crate::engine) fn backup_cause(&self, id: AlertId, facts: &FiringFacts) -> BackupCause {
+        if self.delivery.coverage.as_ref().is_some_and(|it| it.overdue.contains(id)) {
+            facts.overdue_cause()
+        } else if self.delivery.is_fallback_forced() {
+            BackupCause::Forced
         } else {
-            outage.unwrap_or("No reachable Alertmanager has accepted this alert")
-        })
+            self.outage().unwrap_or(BackupCause::NotAccepted)
+        }
     }
 
     /// Says whether the Alertmanagers could page if these alerts fired again.
@@ -89,7 +94,7 @@ impl Engine {
         let otherwise = if has_no_pager {
             "Alertmanager has no route to a pager for this alert"
         } else {
-            "Alertmanager is up, and no pager is known to be failing"
+            "No pager is known to be failing"
         };
         Some(self.fallback_status().unwrap_or_else(|| otherwise.to_owned()))
     }
@@ -97,7 +102,7 @@ impl Engine {
     /// Describes an outage of the Alertmanagers, or else their failing pagers.
     #[must_use]
     pub fn fallback_status(&self) -> Option<String> {
-        self.outage().or_else(|| self.pager_status())
+        self.outage().map(|cause| cause.words()).or_else(|| self.pager_status())
     }
 
     /// Names the failing pagers, or else those that may be failing.
@@ -125,19 +130,14 @@ impl Engine {
         self.delivery.held_alerts(self.polled_at).len()
     }
 
-    /// Describes the outage, if every Alertmanager is down.
-    fn outage(&self) -> Option<String> {
+    /// Set if every Alertmanager is down.
+    fn outage(&self) -> Option<BackupCause> {
         let policy = self.delivery.plan.as_ref()?.fallback.as_ref()?;
-        let Some(since) = self.last_accepted_at else {
-            let is_up = self.delivery.coverage.as_ref()?.is_up_outside(&[]);
-            return (!is_up).then(|| "Alertmanager is down or unreachable".to_owned());
+        let is_down = match self.last_accepted_at {
+            Some(since) => self.polled_at.since(since) >= policy.after,
+            None => !self.delivery.coverage.as_ref()?.is_up_outside(&[]),
         };
-        if self.polled_at.since(since) < policy.after {
-            return None;
-        }
-        let since = jiff::Timestamp::from_second(since.unix_seconds()).ok()?;
-        let since = since.strftime("%b %-d %H:%M UTC");
-        Some(format!("Alertmanager has been down or unreachable since {since}"))
+        is_down.then_some(BackupCause::Outage { since: self.last_accepted_at })
     }
 }
 

@@ -37,7 +37,7 @@ pub enum Spared {
 }
 
 impl Spared {
-    fn until(&self) -> Option<Timestamp> {
+    pub(super) fn until(&self) -> Option<Timestamp> {
         match self {
             Self::AlreadyPaged { until }
             | Self::AwaitsResend { until }

@@ -22,12 +22,26 @@ use crate::model::{LabelSet, Timestamp};
 /// With `--delivery.pagers`: what the fallback derives from the plan and the copied configurations.
 #[derive(Debug)]
 pub(in crate::engine) struct Followed {
-    pub(super) paging: Paging,
+    pub(in crate::engine) paging: Paging,
     /// Built when an alert would be stranded, so that it takes no memory while all is well.
     pub(super) mutes: Option<CopiedMutes>,
 }
 
 impl Followed {
+    /// What would mute an alert under the copied rules.
+    pub(in crate::engine) fn mute(
+        &mut self,
+        labels: &LabelSet,
+        alerts: &Alerts,
+        grace: RestartGrace,
+        now: Timestamp,
+    ) -> Option<CopiedMute> {
+        let Self { paging, mutes } = self;
+        // A restart or a clock step changes how long each source inhibits.
+        mutes.take_if(|mutes| mutes.grace != grace);
+        mutes.get_or_insert_with(|| CopiedMutes::new(paging, alerts, grace)).of(paging, labels, now)
+    }
+
     /// The entries whose acceptance does not cover an alert, because its page depends on others.
     pub(super) fn bystanders(&self, labels: &LabelSet) -> Vec<EntryHash> {
         if self.paging.entries().len() < 2 {
@@ -171,11 +185,8 @@ impl Stranding<'_> {
 
     fn copied_mute(&mut self, stored: &StoredAlert) -> Option<Spared> {
         let are_routes_known = !self.is_routed_otherwise(stored);
-        let Followed { paging, mutes } = self.followed.as_deref_mut()?;
-        // A restart or a clock step changes how long each source inhibits.
-        mutes.take_if(|mutes| mutes.grace != self.grace);
-        let mutes = mutes.get_or_insert_with(|| CopiedMutes::new(paging, self.alerts, self.grace));
-        match mutes.of(paging, &stored.alert.labels, self.now)? {
+        let followed = self.followed.as_deref_mut()?;
+        match followed.mute(&stored.alert.labels, self.alerts, self.grace, self.now)? {
             CopiedMute::Inhibition(source) => Some(Spared::Inhibited { source }),
             CopiedMute::Time(interval) if are_routes_known => Some(Spared::TimeMuted { interval }),
             CopiedMute::Time(_) => None,

@@ -8,6 +8,7 @@ pub(in crate::engine) mod copies;
 pub(in crate::engine) mod flags;
 pub(in crate::engine) mod mutes;
 pub(in crate::engine) mod paging;
+pub(in crate::engine) mod route;
 pub(in crate::engine) mod timers;
 
 use crate::model::LabelSet;

@@ -265,7 +265,7 @@ impl Paging {
     }
 
     /// The entries that receive an alert, each with the labels that it receives.
-    fn receiving(&self, labels: &LabelSet) -> Vec<(&PagingEntry, LabelSet)> {
+    pub(super) fn receiving(&self, labels: &LabelSet) -> Vec<(&PagingEntry, LabelSet)> {
         self.entries.iter().filter_map(|entry| Some((entry, entry.receives(labels)?))).collect()
     }
 
@@ -333,7 +333,7 @@ impl Paging {
 }
 
 /// The routes that an alert with the `received` labels matches, in every plan.
-fn routes<'a>(
+pub(super) fn routes<'a>(
     plans: &'a [Arc<Plan>],
     received: &'a LabelSet,
 ) -> impl Iterator<Item = (&'a Plan, usize)> {

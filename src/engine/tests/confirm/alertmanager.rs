@@ -112,6 +112,7 @@ impl Alertmanager {
     pub(super) fn restart_with(&mut self, state: Vec<DeliveryEvent>, now: Timestamp) {
         let mut sim = Sim::starting(self.definition(), self.sim.cluster, now);
         sim.answers = std::mem::take(&mut self.sim.answers);
+        sim.failed = std::mem::take(&mut self.sim.failed);
         sim.sent = std::mem::take(&mut self.sim.sent);
         state.into_iter().for_each(|event| drop(sim.handle(Event::Delivery(event))));
         self.sim = sim;

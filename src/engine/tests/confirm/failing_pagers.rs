@@ -32,6 +32,11 @@ pub(super) fn config(chat: &str) -> PlanDefinition {
 
 pub(super) fn site(setup: Setup, definition: &PlanDefinition, answer: Answer) -> World {
     println!("{setup:?}, {answer:?}");
+    quiet_site(setup, definition, answer)
+}
+
+/// Prints nothing, for a simulation.
+pub(super) fn quiet_site(setup: Setup, definition: &PlanDefinition, answer: Answer) -> World {
     let mut world = World::new(definition, if setup == Setup::Log { 2 } else { 1 });
     for alertmanager in &mut world.alertmanagers {
         alertmanager.has_metrics = true;

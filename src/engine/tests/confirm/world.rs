@@ -8,7 +8,7 @@ use crate::engine::tests::sim::{Answer, START, Sim, labels, plan, root, secs};
 use crate::engine::tests::stages::silence;
 use crate::engine::{
     ConfirmSettings, Confirmer, DeliveryEvent, EntryDefinition, Event, MatcherDefinition, Options,
-    Pagers, PagingFlags, PlanDefinition, Question, ReadConfig, Report,
+    Pagers, PagingFlags, PlanDefinition, Question, ReadConfig, Report, ReportLevel,
 };
 use crate::model::{
     Alert, ConfirmationState, Destination, ForwardOutcome, LabelSet, Matchers, NameValidation,
@@ -50,6 +50,8 @@ pub(super) struct World {
     /// By push URL: the startup that the sidecar has seen.
     seen_startups: BTreeMap<Arc<str>, Timestamp>,
     pub(super) reports: Vec<Report>,
+    /// If set, all reports are moved here, for a history.
+    pub(super) recorded: Option<Vec<(Timestamp, Report)>>,
     /// What the Alertmanagers were asked.
     pub(super) questions: Vec<Question>,
 }
@@ -105,6 +107,7 @@ impl World {
             refills: false,
             seen_startups: BTreeMap::new(),
             reports: Vec::new(),
+            recorded: None,
             questions: Vec::new(),
         };
         world.start();
@@ -113,6 +116,9 @@ impl World {
 
     /// Applies the sidecar's flags and `prometheus.yml`.
     pub(super) fn start(&mut self) {
+        if self.recorded.is_some() {
+            self.sidecar.engine.set_report_level(ReportLevel::Changes);
+        }
         let pagers = match (self.pagers.clone(), self.only.clone()) {
             (Some(regex), _) => Pagers::Followed(regex),
             (None, Some(regex)) => Pagers::ConfirmOnly(regex),
@@ -132,6 +138,9 @@ impl World {
         self.sidecar.engine.track_acceptances(&definition.entries);
         if *self.sidecar.engine.delivery().plan().unwrap().definition() != definition {
             self.sidecar.apply(definition);
+        }
+        if let Some(event) = self.sidecar.engine.switch_outcomes(true) {
+            self.sidecar.handle(Event::Delivery(event));
         }
         self.discover();
     }
@@ -179,8 +188,16 @@ impl World {
     }
 
     pub(super) fn kill_sidecar(&mut self) {
+        self.take_reports();
         self.sidecar.kill();
         self.start();
+    }
+
+    pub(super) fn take_reports(&mut self) {
+        if let Some(recorded) = &mut self.recorded {
+            recorded.extend(self.sidecar.engine.take_reports());
+            recorded.extend(self.reports.drain(..).map(|report| (self.sidecar.now, report)));
+        }
     }
 
     pub(super) fn start_without_data(&mut self) {
@@ -228,6 +245,9 @@ impl World {
 
     fn push(&mut self, name: &str, starts_at: Timestamp, ends_at: Timestamp) {
         self.sidecar.push(&[("alertname", name), ("name", name)], starts_at, ends_at);
+        if !self.sidecar.sender.is_empty() {
+            self.push_directly(name, starts_at, ends_at);
+        }
         self.forward();
     }
 
@@ -321,9 +341,15 @@ impl World {
     }
 
     pub(super) fn confirm(&mut self) {
+        self.confirm_during(|_| ());
+    }
+
+    /// A round that has already begun when `change` happens.
+    pub(super) fn confirm_during(&mut self, change: impl FnOnce(&mut Self)) {
         let now = self.sidecar.now;
         self.read_at = now;
         self.confirmer.begin(now, self.sidecar.engine.forwarded(now));
+        change(self);
         let find = |url: &Arc<str>| self.alertmanagers.iter().find(|it| it.destination.url == *url);
         for destination in self.confirmer.destinations() {
             let alertmanager = find(&destination.url).unwrap();

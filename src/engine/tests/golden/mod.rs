@@ -13,6 +13,7 @@ macro_rules! variants {
 }
 
 mod evidence;
+mod facts;
 mod identifiers;
 mod records;
 mod snapshot;
@@ -54,9 +55,14 @@ fn line(name: &str, bytes: &[u8]) -> String {
 
 fn current() -> Samples {
     let mut samples = Samples::new();
-    for (name, bytes) in
-        [identifiers::samples(), records::samples(), snapshot::samples(), evidence::samples()]
-            .concat()
+    for (name, bytes) in [
+        identifiers::samples(),
+        records::samples(),
+        snapshot::samples(),
+        evidence::samples(),
+        facts::samples(),
+    ]
+    .concat()
     {
         assert!(samples.insert(name.clone(), bytes).is_none(), "two samples are named {name}");
     }

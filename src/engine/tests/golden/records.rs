@@ -190,10 +190,12 @@ fn events() -> Named<DeliveryEvent> {
         Overdue(OverdueChanges {
             added: vec![(AlertId(7), [1; 16], 8)],
             removed: vec![(AlertId(9), [2; 16])],
-            reasons: Vec::new(),
+
         }),
         Evidence(Box::new(super::evidence::changes())),
         FailingPagers(super::evidence::failing()),
         TimeoutsConfirmed(vec![AlertId(7)]),
+           HasOutcomes(true),
+           Facts(super::facts::changes()),
     )
 }

@@ -256,12 +256,10 @@ impl Summary {
         // A repaired route turns misrouted alerts into overdue ones.
         let rerouted = before.counts.misrouted.saturating_sub(self.counts.misrouted);
         if overdue > before.counts.overdue + rerouted {
-            let has_not =
-                if self.health.by_counters.is_empty() { "has not" } else { "may not have" };
             tracing::warn!(
                 component = "confirmation",
                 overdue,
-                "An Alertmanager has accepted alerts and {has_not} notified their receivers in time. \
+                "Alerts that an Alertmanager has accepted are overdue. \
                  Check its log, and see `tocsin explain`"
             );
         } else if overdue == 0 && before.counts.overdue > 0 {

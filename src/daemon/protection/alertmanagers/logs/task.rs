@@ -17,7 +17,6 @@ use super::source::Source;
 use super::{Summary, blocking, internal_error, missed_pages};
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::daemon::protection::alertmanagers::Upstream;
-use crate::daemon::telemetry::notices;
 use crate::daemon::{Options, cluster};
 use crate::engine::{ConfirmSettings, Confirmer, Decision, Question, Reading, UnknownReason};
 use crate::gossip::StateReader;
@@ -186,7 +185,6 @@ impl ConfirmTask {
     }
 
     async fn record(&self, decision: Decision) {
-        notices::log_unsent(&decision.reports);
         self.engine.confirmed(decision.reports, decision.events).await;
         self.metrics.count_confirmed(&decision.latencies);
     }

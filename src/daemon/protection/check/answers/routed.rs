@@ -33,13 +33,8 @@ impl Routed<'_> {
         self.may_be_discarded() && self.taken.iter().all(|route| self.tree.plan.discards(*route))
     }
 
-    /// A route that names an empty receiver and has children may mean "discard all but these".
-    /// Without any integration, the configuration is merely unfinished.
     pub(super) fn may_be_discarded(&self) -> bool {
-        let routes = &self.tree.plan.definition().routes;
-        let mut taken = self.taken.iter().filter_map(|route| routes.get(*route));
-        taken.all(|route| !route.matchers.is_empty() && route.receiver.is_some())
-            && self.tree.receivers.iter().any(|receiver| receiver.notifies())
+        self.taken.iter().all(|route| self.tree.plan.may_discard(*route))
     }
 
     /// The misspellings without which the labels could reach a further receiver.

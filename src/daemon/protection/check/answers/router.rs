@@ -14,10 +14,6 @@ use crate::daemon::protection::prometheus::{Rule, RuleHealth, RuleLabels};
 use crate::engine::{Pages, Paging, Plan};
 use crate::model::LabelSet;
 
-/// By convention, no one expects a notification of these.
-const QUIET_SEVERITIES: [&str; 3] = ["info", "none", "debug"];
-const QUIET_NAME: &str = "InfoInhibitor";
-
 /// [`Outcome::NoOne`] or [`Outcome::NoPager`], and its cause.
 pub(crate) type RoutingError = (Outcome, String);
 type Judgment = (Outcome, Option<RoutingProblem>);
@@ -167,7 +163,7 @@ impl<'a> Router<'a> {
             };
             return warning(outcome, routed.iter().find_map(Routed::misspelled_severity));
         }
-        if paging.is_exempt(known) || (is_quiet(known) && !must_page) {
+        if paging.is_quiet(known) {
             return (Outcome::NotNotified, None);
         }
         let uncertain = if may_page { Outcome::MayPage } else { Outcome::MayNotify };
@@ -199,12 +195,6 @@ fn error(outcome: Outcome, cause: String) -> Judgment {
 
 fn warning(outcome: Outcome, cause: Option<String>) -> Judgment {
     (outcome, cause.map(|cause| RoutingProblem { level: Level::Warning, cause }))
-}
-
-fn is_quiet(labels: &LabelSet) -> bool {
-    let severity = labels.get("severity").unwrap_or_default();
-    labels.get("alertname") == Some(QUIET_NAME)
-        || QUIET_SEVERITIES.iter().any(|quiet| quiet.eq_ignore_ascii_case(severity))
 }
 
 fn receivers(routed: &[Routed<'_>]) -> Vec<Arc<Receiver>> {

@@ -39,8 +39,9 @@ fn a_rejected_page_fails_the_check_until_the_backup_delivers() {
     world.backup_failure = Some(rejected());
     world.fire_every_rule();
     world.run(10);
-    let lapse = "Alertmanager has not notified oncall (webhook); tocsin cannot page backup either.";
-    assert_eq!(world.verdict().lapse.as_deref(), Some(lapse));
+    let lapse = world.verdict().lapse.unwrap();
+    assert!(lapse.contains("had not notified oncall (webhook)"), "{lapse}");
+    assert!(lapse.ends_with("The backup's page failed too."), "{lapse}");
     world.resolve_every_rule();
     world.run(120);
     assert_shows(&mut world, false, "backup (webhook) rejected its last request");
@@ -90,16 +91,16 @@ fn the_first_line_follows_what_the_fallback_sends() {
     for _ in 0..12 {
         world.run(1);
         let summary = world.verdict().summary;
-        assert_eq!(summary.ends_with("tocsin paged backup instead."), !world.paged.is_empty());
+        assert_eq!(summary.ends_with("so tocsin paged backup."), !world.paged.is_empty());
         seen.push(summary);
     }
-    assert!(seen[11].starts_with("Alertmanager has not notified oncall (webhook); "), "{seen:?}");
+    assert!(seen[11].contains("Alertmanager had not notified oncall (webhook)"), "{seen:?}");
 
     let mut world = protected();
     world.reload_fallback(&Route::to("none"));
     world.fire_every_rule();
     world.run(12);
-    assert!(world.verdict().lapse.unwrap().ends_with("; tocsin has paged no one instead."));
+    assert!(world.verdict().lapse.unwrap().ends_with("mutes or discards the alert."));
 }
 
 #[test]

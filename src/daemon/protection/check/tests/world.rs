@@ -145,6 +145,9 @@ impl World {
         let (cluster, stopped_at) = (Cluster::default(), self.engine.ran_until());
         self.submit(Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
         self.engine.track_acceptances(&entries());
+        if let Some(event) = self.engine.switch_outcomes(true) {
+            self.submit(Event::Delivery(event));
+        }
         self.submit(Event::Destinations([destination()].into_iter().collect()));
     }
 
@@ -374,7 +377,7 @@ impl World {
                 ("alertname", "RuleEngineSilent"),
                 ("severity", "critical"),
             ]),
-            live: Some(Arc::new(live)),
+            lapses: self.engine.lapses(self.now),
             ..Facts::default()
         };
         self.checker.verdict(&facts)

@@ -1,17 +1,15 @@
-//! What the page, the history and the views are told about a firing. None of it decides a page.
+//! The states that the history and the API show at each integration. None of it decides a page.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{ForwardedFiring, Stage};
 use crate::engine::protection::confirm::decision::Decision;
-use crate::engine::protection::confirm::pagers::PagerRouting;
 use crate::engine::protection::confirm::round::Round;
 use crate::engine::protection::confirm::tracked::Tracked;
 use crate::engine::protection::failing::health::IntegrationHealth;
 use crate::engine::report::Report;
 use crate::model::ConfirmationState::{Confirmed, Muted, NoFailureSeen, Unknown, Waiting};
-use crate::model::{Confirmation, ConfirmationSubject, CountedRequests, Timestamp};
+use crate::model::{Confirmation, CountedRequests, Timestamp};
 
 const RECOVERING: &str =
     "requests succeed, but Alertmanager's counters do not show for which alerts";
@@ -66,12 +64,11 @@ impl ForwardedFiring {
         new
     }
 
-    /// Returns true if a state has changed.
     pub(in crate::engine::protection::confirm) fn report_changes(
         &self,
         states: &[Confirmation],
         decision: &mut Decision,
-    ) -> bool {
+    ) {
         let accepted_at = self.forwarded.accepted_at;
         let mut changed = Vec::new();
         for new in states {
@@ -94,7 +91,7 @@ impl ForwardedFiring {
                 changed.push(new.clone());
             }
         }
-        self.report(changed, decision)
+        self.report(changed, decision);
     }
 
     /// Reports what the first read after the firing's end shows, wherever it was still waiting.
@@ -163,57 +160,13 @@ impl ForwardedFiring {
         round.running_since <= self.fired_at.min(self.forwarded.alert.starts_at)
     }
 
-    fn report(&self, mut changed: Vec<Confirmation>, decision: &mut Decision) -> bool {
+    fn report(&self, mut changed: Vec<Confirmation>, decision: &mut Decision) {
         if changed.is_empty() {
-            return false;
+            return;
         }
         changed.shrink_to_fit();
         let alert = Arc::clone(&self.forwarded.alert);
         decision.reports.push(Report::Confirmations { alert, changed });
-        true
-    }
-
-    /// Why the alert is overdue, for the annotation `fallback_reason`.
-    pub(in crate::engine::protection::confirm) fn reason(
-        &self,
-        pagers: PagerRouting<'_>,
-    ) -> String {
-        let is_misrouted =
-            self.states.iter().any(|known| known.subject == ConfirmationSubject::Pager);
-        let names = self.states.iter().filter_map(|known| match &known.subject {
-            ConfirmationSubject::Receiver(name) if is_misrouted => {
-                Some(format!("{name} (no integrations)"))
-            }
-            ConfirmationSubject::Integration(_) if is_misrouted || known.state.strands() => {
-                Some(known.subject.to_string())
-            }
-            _ => None,
-        });
-        let names = names.collect::<Vec<_>>().join(", ");
-        if is_misrouted {
-            return format!("Alertmanager routed this alert only to {names}");
-        }
-        let mut failing = BTreeSet::new();
-        for known in self.states.iter().filter(|it| it.state.strands() && it.requests_failed) {
-            if let ConfirmationSubject::Integration(id) = &known.subject {
-                failing.insert(&*id.kind);
-            }
-        }
-        let is_certain = self.states.iter().any(|it| it.state.strands() && !it.is_uncertain);
-        let has_not = if is_certain { "has not" } else { "may not have" };
-        let mut reason = format!("Alertmanager {has_not} notified {names}");
-        if !failing.is_empty() {
-            let kinds = Vec::from_iter(failing).join(" and ");
-            reason = format!("{reason}, and reports failed {kinds} requests");
-        }
-        let paged = self.states.iter().filter(|known| match (&known.subject, &known.state) {
-            (ConfirmationSubject::Integration(id), Confirmed { .. }) => {
-                pagers.is_pager(id, &self.forwarded.alert.labels)
-            }
-            _ => false,
-        });
-        let paged = Vec::from_iter(paged.map(|known| known.subject.to_string())).join(", ");
-        if paged.is_empty() { reason } else { format!("{reason}. It did page {paged}") }
     }
 }
 

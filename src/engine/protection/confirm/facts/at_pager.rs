@@ -1,0 +1,302 @@
+//! What one round shows about one firing at one pager.
+
+use std::sync::Arc;
+
+use super::watch::EntryRead;
+use crate::engine::protection::confirm::tracked::Tracked;
+use crate::engine::protection::failing::health::IntegrationHealth;
+use crate::engine::protection::outcome::open::OpenFiring;
+use crate::model::{
+    AlertId, AtBackup, Confirmation, ConfirmationState, ConfirmationSubject, FiringFacts,
+    FiringPhase, LostEvidence, Obstacle, PageEvidence, PageStage, PagerFacts, Timestamp,
+};
+
+pub(super) struct PagerRead<'a> {
+    read: &'a EntryRead<'a>,
+    firing: &'a OpenFiring,
+    /// When the alert fired again. `tracked` is about its latest firing.
+    next_at: Option<Timestamp>,
+    tracked: Option<&'a Tracked>,
+    /// `None` unless it fires, and the entry has accepted it.
+    state: Option<&'a Confirmation>,
+    health: Option<&'a IntegrationHealth>,
+    now: Timestamp,
+}
+
+impl<'a> PagerRead<'a> {
+    /// If several entries have the pager, one where the alert is overdue or confirmed counts.
+    pub(super) fn new(
+        entries: &[&'a EntryRead<'a>],
+        id: AlertId,
+        firing: &'a OpenFiring,
+        next_at: Option<Timestamp>,
+        pager: &ConfirmationSubject,
+    ) -> Option<Self> {
+        let all = entries.iter().map(|&read| {
+            let latest = read.entry.alerts.get(&id);
+            let tracked =
+                latest.and_then(|it| it.subjects.iter().find(|it| it.expected.subject == *pager));
+            let states = latest.filter(|_| firing.span.ended_at.is_none());
+            let state = states.and_then(|it| it.states.iter().find(|it| it.subject == *pager));
+            let health = read.entry.health.of(pager.integration());
+            Self { read, firing, next_at, tracked, state, health, now: read.round.began_at }
+        });
+        all.max_by_key(|it| {
+            (it.tracked.map(Tracked::is_overdue), it.is_logged(), it.health.is_some())
+        })
+    }
+
+    /// `earlier` is the alert's previous firing, while that is open. Returns false if an ended firing
+    /// must be read again.
+    pub(super) fn update(&self, at: &mut PagerFacts, earlier: Option<&FiringFacts>) -> bool {
+        if self.is_logged() {
+            at.evidence = PageEvidence::Logged;
+        }
+        if self.firing.facts.phase == FiringPhase::Read {
+            self.count_late_retry(at);
+            return true;
+        }
+        if at.evidence == PageEvidence::Logged {
+            // The page that follows a withdrawn confirmation needs its reason.
+            at.stage = self.overdue().unwrap_or(PageStage::Flushed);
+            return true;
+        }
+        let before = at.stage.clone();
+        at.stage = self.stage(at);
+        self.note_obstacle(at, &before);
+        self.note_lost_evidence(at, &before);
+        if self.read.round.by_counters {
+            self.count(at, &before, earlier);
+        }
+        if let Some(failing) = self.failing(at) {
+            at.stage = failing;
+        }
+        self.read.error.is_none()
+            || at.stage == PageStage::GroupWait
+            || self.read.round.sources.is_empty()
+            || self.firing.span.accepted_at.is_none()
+    }
+
+    fn is_logged(&self) -> bool {
+        let entry = self.tracked.and_then(|it| it.confirmation(&self.read.round));
+        // The first read after its end has decided whether an older entry counts.
+        let is_read = self.firing.facts.phase == FiringPhase::Read;
+        let entry = entry.filter(|entry| !is_read || entry.at >= self.firing.span.began_at);
+        entry.is_some_and(|entry| self.next_at.is_none_or(|next| entry.at <= next))
+    }
+
+    fn has_ended(&self) -> bool {
+        self.firing.span.ended_at.is_some()
+    }
+
+    fn until(&self) -> Timestamp {
+        self.firing.span.ended_at.unwrap_or(self.now)
+    }
+
+    fn due_at(&self, at: &PagerFacts) -> Timestamp {
+        self.firing.span.began_at + at.group_wait
+    }
+
+    /// When its group has certainly been flushed with it, unmuted.
+    fn flushed_by(&self, at: &PagerFacts) -> Timestamp {
+        let own = self.tracked.filter(|_| self.next_at.is_none());
+        let since = own.map(|it| it.deadline.waiting_since).max(self.firing.span.accepted_at);
+        since.unwrap_or(self.now) + at.group_wait.max(at.group_interval)
+    }
+
+    fn overdue(&self) -> Option<PageStage> {
+        let state = self.state.filter(|it| it.state.strands())?;
+        Some(PageStage::Overdue {
+            is_certain: !state.is_uncertain,
+            has_failures: state.requests_failed,
+        })
+    }
+
+    fn stage(&self, at: &PagerFacts) -> PageStage {
+        if let Some(overdue) = self.overdue() {
+            return overdue;
+        }
+        match (self.state.map(|it| &it.state), &at.stage) {
+            (Some(ConfirmationState::Muted(by)), _) | (None, PageStage::Muted(by)) => {
+                PageStage::Muted(by.clone())
+            }
+            (None, last @ PageStage::Overdue { .. }) => last.clone(),
+            _ if self.until() < self.due_at(at) => PageStage::GroupWait,
+            _ if self.firing.span.accepted_at.is_none() => PageStage::NotAccepted,
+            (Some(ConfirmationState::Unknown(why)), _) => PageStage::Unreadable(Arc::clone(why)),
+            (None, _) if let Some(why) = &self.read.error => PageStage::Unreadable(Arc::clone(why)),
+            // It may have been muted.
+            (None, last @ PageStage::Unreadable(_)) => last.clone(),
+            (Some(ConfirmationState::NoFailureSeen { .. }), _)
+            | (None, PageStage::PastDeadline) => PageStage::PastDeadline,
+            _ if self.until() < self.flushed_by(at) => PageStage::GroupInterval,
+            _ => PageStage::Flushed,
+        }
+    }
+
+    /// The stage of an alert that waits while something fails.
+    fn failing(&self, at: &PagerFacts) -> Option<PageStage> {
+        let (tracked, round) = (self.tracked?, &self.read.round);
+        let has_failed =
+            at.obstacle == Some(Obstacle::FailedRequests) && at.evidence != PageEvidence::Success;
+        let deadline = match self.state?.state {
+            ConfirmationState::Waiting { deadline, .. }
+                if tracked.has_failing_pager() || at.pager == ConfirmationSubject::Pager =>
+            {
+                Some(deadline)
+            }
+            ConfirmationState::Waiting { deadline, .. } if has_failed => Some(deadline)
+                .filter(|_| !round.by_counters || at.evidence == PageEvidence::NotSent),
+            ConfirmationState::NoFailureSeen { .. }
+                if has_failed && !tracked.tally.is_settled() =>
+            {
+                None
+            }
+            _ => return None,
+        };
+        Some(PageStage::Failing { deadline })
+    }
+
+    /// From which read on the counters can concern the alert. `None` if a mute has lasted.
+    fn counted_from(&self, at: &PagerFacts, before: &PageStage) -> Option<Timestamp> {
+        let was_due =
+            self.read.previous_at > self.firing.span.began_at && self.now >= self.due_at(at);
+        match (before, &at.stage) {
+            (
+                PageStage::Muted(_) | PageStage::Unreadable(_) | PageStage::NotAccepted,
+                PageStage::Muted(_),
+            ) => None,
+            (PageStage::Muted(_), PageStage::Unreadable(_)) => None,
+            (_, PageStage::Muted(_)) if !was_due => None,
+            // The end of a mute is noticed late.
+            (PageStage::Muted(_), _) => Some(self.now - self.read.round.fallback_after),
+            _ => Some(self.now),
+        }
+    }
+
+    fn failed_at(&self) -> Option<Timestamp> {
+        self.health.map(|it| it.request_failed_at.max(it.gave_up_at))
+    }
+
+    fn note_obstacle(&self, at: &mut PagerFacts, before: &PageStage) {
+        let is_muted = matches!(at.stage, PageStage::Muted(_));
+        if is_muted && self.read.previous_at < self.due_at(at) {
+            // `group_wait` exists to let an inhibiting alert arrive.
+            at.obstacle = None;
+        }
+        let Some(from) = self.counted_from(at, before) else { return };
+        let is_failing = self.has_ended() && self.health.is_some_and(IntegrationHealth::is_failing);
+        let mut statuses = self.read.round.sources.iter().filter_map(|(_, it)| it.status.as_ref());
+        let has_restarted = statuses.all(|it| it.started_at > self.firing.span.began_at);
+        at.obstacle = at.obstacle.max(match at.stage {
+            PageStage::NotAccepted => Some(Obstacle::Outage),
+            _ if is_failing || self.failed_at() >= Some(from) => Some(Obstacle::FailedRequests),
+            PageStage::Overdue { .. } => Some(Obstacle::Deadline),
+            _ => has_restarted.then_some(Obstacle::Outage),
+        });
+    }
+
+    fn note_lost_evidence(&self, at: &mut PagerFacts, before: &PageStage) {
+        let EntryRead { round, complete_at, stopped_by, error, previous_at, .. } = self.read;
+        let span = self.firing.span;
+        if self.firing.facts.backup == AtBackup::LockedOut {
+            at.lose_evidence(LostEvidence::LockedOut);
+        }
+        if span.accepted_at.is_some() && span.accepted_at <= *stopped_by {
+            at.lose_evidence(LostEvidence::AlertmanagerStopped);
+        }
+        if error.is_some() {
+            return;
+        }
+        if round.by_counters {
+            // The first read is only a baseline. And Alertmanager may have had an old alert before tocsin.
+            let arrived_late = *before == PageStage::GroupWait && self.due_at(at) < *previous_at;
+            if complete_at.is_none() || arrived_late {
+                at.lose_evidence(LostEvidence::NotWatched);
+            }
+            return;
+        }
+        // A group's next entry replaces the page's, and omits an alert that has ended or is muted.
+        let unread_since = complete_at.unwrap_or_default().max(span.began_at);
+        let logged_at =
+            self.health.map(|it| it.delivered_at).max(self.tracked.and_then(Tracked::resolved_at));
+        if self.now.since(unread_since) >= at.group_interval && logged_at > Some(unread_since) {
+            at.lose_evidence(LostEvidence::NotWatched);
+        }
+        let has_counters = round.sources.iter().all(|(_, it)| it.counters.was_read_at(self.now));
+        if self.has_ended() && at.obstacle.is_none() && !has_counters {
+            at.lose_evidence(LostEvidence::NoCounters);
+        }
+        if self.overdue().is_some() {
+            at.evidence = PageEvidence::NotSent;
+        }
+    }
+
+    fn count(&self, at: &mut PagerFacts, before: &PageStage, earlier: Option<&FiringFacts>) {
+        // Alertmanager sends nothing new while the previous firing's incident is open.
+        let mut earlier = earlier.iter().flat_map(|facts| &facts.pagers);
+        if self.firing.span.began_at >= self.read.previous_at
+            && at.evidence == PageEvidence::NotSent
+            && let Some(earlier) = earlier.find(|it| it.pager == at.pager)
+            && earlier.evidence != PageEvidence::Logged
+        {
+            at.evidence = earlier.evidence;
+        }
+        let (Some(health), Some(from)) = (self.health, self.counted_from(at, before)) else {
+            return;
+        };
+        let retry_gap = self.read.round.fallback_after;
+        let tally =
+            self.tracked.filter(|_| !self.has_ended()).map(|it| it.tally).unwrap_or_default();
+        let has_success = health.succeeded_at >= from || tally.has_success;
+        let has_failed =
+            at.obstacle == Some(Obstacle::FailedRequests) || self.is_in_doubt(at, health);
+        at.evidence = match at.evidence {
+            PageEvidence::NotSent | PageEvidence::Lost(_) if !has_success => at.evidence,
+            PageEvidence::NotSent | PageEvidence::Lost(_)
+                if self.now > self.until() + retry_gap =>
+            {
+                PageEvidence::Lost(LostEvidence::NotWatched)
+            }
+            PageEvidence::NotSent | PageEvidence::Lost(_) if has_failed => PageEvidence::Mixed,
+            // A request that hangs fails only at the next flush. A later failure is not its first page's.
+            PageEvidence::Success
+                if self.failed_at() >= Some(from)
+                    && self.now <= self.flushed_by(at) + at.group_interval + retry_gap =>
+            {
+                PageEvidence::Mixed
+            }
+            PageEvidence::Mixed if !tally.is_settled() && !self.is_cleared(at, health) => {
+                PageEvidence::Mixed
+            }
+            _ => PageEvidence::Success,
+        };
+    }
+
+    /// Returns true if a failed request may still be retried, or a failed notification repeated.
+    fn is_in_doubt(&self, at: &PagerFacts, health: &IntegrationHealth) -> bool {
+        let retry_gap = self.read.round.fallback_after;
+        self.until() < health.request_failed_at + retry_gap
+            || self.until() < health.failed_at + at.group_interval + retry_gap
+    }
+
+    /// Returns true if a failure of this alert's notification would have been seen again by now.
+    fn is_cleared(&self, at: &PagerFacts, health: &IntegrationHealth) -> bool {
+        let round = &self.read.round;
+        let watched_for = self.until().since(round.running_since);
+        !self.is_in_doubt(at, health)
+            && self.read.error.is_none()
+            && watched_for >= at.group_interval.saturating_add(round.fallback_after)
+    }
+
+    /// Without the log: a request that Alertmanager was still retrying may have arrived after the end.
+    fn count_late_retry(&self, at: &mut PagerFacts) {
+        let Some(health) = self.health.filter(|_| self.read.round.by_counters) else { return };
+        if (at.evidence, at.obstacle) == (PageEvidence::NotSent, Some(Obstacle::FailedRequests))
+            && health.succeeded_at >= self.now
+            && health.request_failed_at > health.gave_up_at
+        {
+            at.evidence = PageEvidence::Mixed;
+        }
+    }
+}

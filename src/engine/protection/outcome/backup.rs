@@ -1,0 +1,191 @@
+//! What has become of a firing at the backup.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::engine::dispatch::group::AggregationGroup;
+use crate::engine::dispatch::marker::AlertState;
+use crate::engine::dispatch::member::GroupMember;
+use crate::engine::engine::Engine;
+use crate::engine::protection::fallback::spared::Spared;
+use crate::engine::protection::pagers::mutes::{CopiedMute, muting_interval};
+use crate::model::{
+    Alert, AlertId, AtBackup, FiringFacts, Hold, PageEvidence, PageOutcome, PageRoute, PageStage,
+    Timestamp, UpstreamMute,
+};
+
+type Member<'a> = (&'a AggregationGroup, &'a GroupMember);
+
+impl Engine {
+    /// The firing alerts that are missed or stranded, with their facts. A fallback that does not
+    /// confirm knows only the backup's side.
+    #[must_use]
+    pub fn lapses(&self, now: Timestamp) -> Vec<(Arc<Alert>, Arc<FiringFacts>)> {
+        let firing = self.alerts.iter().filter(|it| self.delivery.grace.is_firing(&it.alert, now));
+        let lapses = firing.filter_map(|stored| {
+            let is_stranded =
+                self.delivery.coverage.as_ref().is_some_and(|it| it.is_stranded(stored.id));
+            let facts = match self.delivery.outcomes.as_ref().and_then(|it| it.latest(stored.id)) {
+                Some(facts) if is_stranded || facts.judge().outcome() == PageOutcome::Missed => {
+                    Arc::clone(facts)
+                }
+                None if is_stranded => {
+                    let backup = self.backup_of_stranded(now, stored.id, &FiringFacts::default());
+                    Arc::new(FiringFacts { backup, ..FiringFacts::default() })
+                }
+                _ => return None,
+            };
+            Some((Arc::clone(&stored.alert), facts))
+        });
+        lapses.collect()
+    }
+
+    pub(super) fn backup_while_firing(
+        &mut self,
+        now: Timestamp,
+        id: AlertId,
+        facts: &FiringFacts,
+    ) -> AtBackup {
+        let Some(coverage) = &self.delivery.coverage else { return AtBackup::Absent };
+        if matches!(facts.backup, AtBackup::Paged(..)) {
+            return facts.backup.clone();
+        }
+        if coverage.is_stranded(id) {
+            return self.backup_of_stranded(now, id, facts);
+        }
+        // A request may be in flight.
+        if let sent @ (AtBackup::Paged(..) | AtBackup::Due(_)) =
+            self.backup_after_end(id, now, &facts.backup)
+        {
+            return sent;
+        }
+        if matches!(facts.route, PageRoute::NoOne(_)) {
+            return self.copied_mute(now, id).map_or(AtBackup::Idle, AtBackup::Held);
+        }
+        if facts.pagers.iter().all(|at| at.evidence == PageEvidence::Logged) {
+            return AtBackup::Idle;
+        }
+        let is_unwatched = coverage.spared.all().contains_key(&id)
+            || self.acceptances.are_all_failing(&self.ledger)
+            || facts.pagers.iter().any(|at| at.stage == PageStage::NotAccepted);
+        if is_unwatched && let Some(hold) = self.copied_mute(now, id) {
+            return AtBackup::Held(hold);
+        }
+        if is_unwatched && self.is_locked_out(id) {
+            return AtBackup::LockedOut;
+        }
+        let told = told(&self.members(id));
+        if !told.is_empty() {
+            return AtBackup::OpenIncident(told);
+        }
+        let coverage = self.delivery.coverage.as_ref().filter(|_| is_unwatched);
+        coverage.and_then(|it| it.stranded_at(id)).map_or(AtBackup::Idle, AtBackup::Expected)
+    }
+
+    /// Only a flush that began by the time that it `ended_at` can still page.
+    pub(super) fn backup_after_end(
+        &self,
+        id: AlertId,
+        ended_at: Timestamp,
+        old: &AtBackup,
+    ) -> AtBackup {
+        let cause = match old {
+            AtBackup::Due(cause) | AtBackup::Failed(cause) => cause,
+            AtBackup::Expected(_) => return AtBackup::Idle,
+            _ => return old.clone(),
+        };
+        let members = self.members(id);
+        let told = told(&members);
+        let mut flushes = members.iter().filter_map(|(group, _)| group.flush.as_ref());
+        let fired_again = self.alerts.get_by_id(id).is_some_and(|it| it.alert.starts_at > ended_at);
+        if !told.is_empty() && (!fired_again || matches!(old, AtBackup::Due(_))) {
+            AtBackup::Paged(told, cause.clone())
+        } else if matches!(old, AtBackup::Failed(_))
+            || flushes.any(|flush| flush.batch.at <= ended_at)
+        {
+            old.clone()
+        } else {
+            AtBackup::Idle
+        }
+    }
+
+    fn backup_of_stranded(&self, now: Timestamp, id: AlertId, facts: &FiringFacts) -> AtBackup {
+        let (members, cause) = (self.members(id), self.backup_cause(id, facts));
+        let told = told(&members);
+        let silences = &self.delivery.silences;
+        if !told.is_empty() {
+            AtBackup::Paged(told, cause)
+        } else if let Some(hold) = self.silence(now, id) {
+            AtBackup::Held(hold)
+        } else if members.iter().any(|(_, member)| member.firing.is_acknowledged(id, silences, now))
+        {
+            AtBackup::Held(Hold::Acknowledged)
+        } else if !members.is_empty() && members.iter().all(|it| self.is_left_out(*it, now)) {
+            AtBackup::Held(Hold::Fallback)
+        } else if members.iter().any(|(group, _)| has_error(group)) {
+            AtBackup::Failed(cause)
+        } else {
+            AtBackup::Due(cause)
+        }
+    }
+
+    fn is_left_out(&self, (group, member): Member<'_>, now: Timestamp) -> bool {
+        let route = self.delivery.plan.as_ref().zip(group.route);
+        group.receiver.integrations.is_empty()
+            || member.state == AlertState::Suppressed
+            || route.is_some_and(|(plan, route)| muting_interval(plan, route, now).is_some())
+    }
+
+    fn members(&self, id: AlertId) -> Vec<Member<'_>> {
+        let Some(stored) = self.alerts.get_by_id(id) else { return Vec::new() };
+        let slots = self.delivery.slots_of(&stored.alert.labels).into_iter();
+        let groups = slots.filter_map(|slot| self.delivery.dispatcher.group(slot));
+        groups.filter_map(|group| Some((group, group.member(id)?))).collect()
+    }
+
+    fn is_locked_out(&self, id: AlertId) -> bool {
+        let (direct, Some(stored)) = (&self.delivery.direct, self.alerts.get_by_id(id)) else {
+            return false;
+        };
+        let spared = self.delivery.coverage.as_ref().and_then(|it| it.spared.all().get(&id));
+        let mut all = self.ledger.destinations().iter().map(|state| &state.destination);
+        matches!(spared, Some(Spared::LockedOut { .. }))
+            || all.any(|to| {
+                direct.unreached.contains_key(&to.url) && direct.carries(&stored.alert, to)
+            })
+    }
+
+    fn silence(&self, now: Timestamp, id: AlertId) -> Option<Hold> {
+        let silence = self.delivery.silences.known_mute(id, now)?;
+        Some(Hold::Muted(UpstreamMute::Silence(silence.id.clone())))
+    }
+
+    /// What would mute the alert at the Alertmanagers, where they cannot be asked.
+    fn copied_mute(&mut self, now: Timestamp, id: AlertId) -> Option<Hold> {
+        if let Some(hold) = self.silence(now, id) {
+            return Some(hold);
+        }
+        let labels = &self.alerts.get_by_id(id)?.alert.labels;
+        let mute = self.followed.as_mut()?.mute(labels, &self.alerts, self.delivery.grace, now)?;
+        Some(Hold::Muted(match mute {
+            CopiedMute::Inhibition(source) => UpstreamMute::Inhibition((*source).into()),
+            CopiedMute::Time(interval) => UpstreamMute::Time((*interval).into()),
+        }))
+    }
+}
+
+/// A request that only waits for a rate limit is still on its way.
+fn has_error(group: &AggregationGroup) -> bool {
+    match &group.flush {
+        Some(flush) => {
+            flush.runs.iter().any(|run| run.last_error.is_some() && !run.ticket.is_limited)
+        }
+        None => !group.failing.is_empty(),
+    }
+}
+
+/// The receivers that have an open incident for the alert.
+fn told(members: &[Member<'_>]) -> Vec<Arc<str>> {
+    let told = members.iter().filter(|(_, member)| !member.told().is_empty());
+    Vec::from_iter(BTreeSet::from_iter(told.map(|(group, _)| Arc::clone(&group.options.receiver))))
+}

@@ -1,0 +1,260 @@
+//! Follows each firing from its arrival until its outcome is final.
+
+use std::sync::Arc;
+
+use super::open::{FactChanges, FiringKey, OpenFiring, OpenFirings, Span};
+use crate::engine::action::Action;
+use crate::engine::dispatch::local_delivery::LocalDelivery;
+use crate::engine::engine::Engine;
+use crate::engine::event::DeliveryEvent;
+use crate::engine::report::RecordedFacts;
+use crate::engine::store::ledger::RecordedOutcome;
+use crate::model::{
+    Alert, AlertId, AtBackup, Change, FiringFacts, FiringPhase, LostEvidence, Outcome, PageOutcome,
+    PageStage, Timestamp, hash_labels,
+};
+
+/// Beyond this, a flapping alert's oldest firing is closed early.
+const MAX_OPEN_PER_ALERT: usize = 16;
+
+impl LocalDelivery {
+    /// How many firings have been closed with each outcome since the startup.
+    #[must_use]
+    pub fn outcome_counts(&self) -> Vec<(PageOutcome, u64)> {
+        let Some(open) = &self.outcomes else { return Vec::new() };
+        PageOutcome::FINAL.map(|it| (it, open.counts.get(&it).copied().unwrap_or_default())).into()
+    }
+}
+
+impl Engine {
+    /// The event that turns outcomes on or off, if one is needed. A tocsin has them if it `confirms`,
+    /// and leaves the notifications to the Alertmanagers.
+    #[must_use]
+    pub fn switch_outcomes(&self, confirms: bool) -> Option<DeliveryEvent> {
+        let is_wanted =
+            confirms && self.delivery.plan.as_ref().is_none_or(|it| it.fallback.is_some());
+        (is_wanted != self.delivery.outcomes.is_some())
+            .then_some(DeliveryEvent::HasOutcomes(is_wanted))
+    }
+
+    pub(in crate::engine) fn set_has_outcomes(&mut self, now: Timestamp, is_on: bool) {
+        self.delivery.outcomes = is_on.then(OpenFirings::default);
+        let firing =
+            self.alerts.slots().filter(|(_, it)| self.delivery.grace.is_firing(&it.alert, now));
+        let firing: Vec<_> =
+            firing.map(|(slot, it)| (slot, it.id, Arc::clone(&it.alert))).collect();
+        for (slot, id, alert) in firing {
+            let accepted_at = self.ledger.is_accepted(slot).then_some(alert.starts_at.min(now));
+            self.open_firing(now, id, &alert, accepted_at);
+        }
+    }
+
+    /// A replay has counted what the previous process did.
+    pub(in crate::engine) fn reset_outcome_counts(&mut self) {
+        self.delivery.outcomes.iter_mut().for_each(|open| open.counts.clear());
+    }
+
+    /// Makes the next review cover every firing.
+    pub(in crate::engine) fn review_all_outcomes(&mut self) {
+        self.delivery.outcomes.iter_mut().for_each(|open| open.needs_full_review = true);
+    }
+
+    /// A new silence or acknowledgement may hold the backup's page, once it has been compared.
+    pub(in crate::engine) fn review_outcomes_after_silences(&mut self) {
+        let Some(open) = &mut self.delivery.outcomes else { return };
+        let version = self.delivery.silences.table().next();
+        if std::mem::replace(&mut open.silences_version, version) != version {
+            open.needs_full_review = true;
+            self.review_outcomes(self.polled_at);
+        }
+    }
+
+    /// An alert that resumes with its old `startsAt`, as after a timeout, continues its firing.
+    pub(in crate::engine) fn open_firing(
+        &mut self,
+        now: Timestamp,
+        id: AlertId,
+        alert: &Alert,
+        accepted_at: Option<Timestamp>,
+    ) {
+        let Some(open) = &mut self.delivery.outcomes else { return };
+        let key = (id, alert.starts_at.max(Timestamp::ZERO));
+        let resumed = open.all.extract_if(key..=(id, Timestamp::MAX), |_, _| true).last();
+        let (span, mut facts) = match resumed {
+            Some((_, old)) => (Span { ended_at: None, ..old.span }, FiringFacts::clone(&old.facts)),
+            None => {
+                let span = Span { began_at: alert.starts_at.min(now), accepted_at, ended_at: None };
+                let routed = self.followed.as_ref().map(|it| it.paging.facts(&alert.labels));
+                (span, routed.unwrap_or_default())
+            }
+        };
+        facts.phase = FiringPhase::Firing;
+        facts.backup = self.backup_while_firing(now, id, &facts);
+        let Some(open) = &mut self.delivery.outcomes else { return };
+        let facts = open.share(facts);
+        open.all.insert(key, OpenFiring { span, facts: Arc::clone(&facts) });
+        let excess = open.of(id).nth_back(MAX_OPEN_PER_ALERT).map(|(key, _)| *key);
+        self.report_facts(now, key, facts);
+        excess.into_iter().for_each(|key| self.close_firing(now, key));
+    }
+
+    /// Must precede the change in the groups and the fallback, which forget the firing.
+    pub(in crate::engine) fn end_firing(&mut self, now: Timestamp, id: AlertId, at: Timestamp) {
+        let Some(open) = &mut self.delivery.outcomes else { return };
+        let Some(key) = open.of(id).next_back().map(|(key, _)| *key) else { return };
+        let Some(firing) = open.all.get_mut(&key).filter(|it| it.span.ended_at.is_none()) else {
+            return;
+        };
+        firing.span.ended_at = Some(at.min(now));
+        let mut facts =
+            FiringFacts { phase: FiringPhase::Ended, ..FiringFacts::clone(&firing.facts) };
+        if matches!(facts.backup, AtBackup::Idle | AtBackup::Expected(_)) {
+            facts.backup = self.backup_while_firing(now, id, &facts);
+        }
+        facts.backup = self.backup_after_end(id, at, &facts.backup);
+        self.set_facts(now, key, facts);
+    }
+
+    pub(in crate::engine) fn note_accepted(
+        &mut self,
+        now: Timestamp,
+        recorded: &[RecordedOutcome],
+    ) {
+        let Some(open) = &mut self.delivery.outcomes else { return };
+        for one in recorded
+            .iter()
+            .filter(|it| (it.change, it.outcome) == (Change::Firing, Outcome::Delivered))
+        {
+            if let Some(firing) = open.latest_mut(one.id) {
+                firing.span.accepted_at.get_or_insert(now);
+            }
+        }
+    }
+
+    pub(in crate::engine) fn track_facts(&mut self, now: Timestamp, changes: &FactChanges) {
+        for (read, keys) in &changes.changed {
+            for &key in keys {
+                let Some(old) = self.open(key) else { continue };
+                let mut facts = FiringFacts { backup: old.facts.backup.clone(), ..read.clone() };
+                // It may have ended or resumed during the round.
+                if old.span.ended_at.is_none() {
+                    facts.phase = FiringPhase::Firing;
+                    facts.backup = self.backup_while_firing(now, key.0, &facts);
+                } else if read.phase == FiringPhase::Firing {
+                    facts.phase = FiringPhase::Ended;
+                }
+                self.set_facts(now, key, facts);
+            }
+        }
+        for &key in &changes.closed {
+            if self.open(key).is_some_and(|it| it.facts.phase == FiringPhase::Read) {
+                self.close_firing(now, key);
+            }
+        }
+    }
+
+    /// Brings the backup's facts up to date, and ends the firings that have timed out.
+    pub(in crate::engine) fn review_outcomes(&mut self, now: Timestamp) {
+        let touched = std::mem::take(&mut self.delivery.outbox.touched);
+        let Some(open) = &mut self.delivery.outcomes else { return };
+        let keys: Vec<FiringKey> = if std::mem::take(&mut open.needs_full_review) {
+            open.forget_unused_facts();
+            open.all.keys().copied().collect()
+        } else {
+            touched.into_iter().flat_map(|id| open.of(id)).map(|(key, _)| *key).collect()
+        };
+        for key @ (id, _) in keys {
+            let (Some(old), Some(stored)) = (self.open(key), self.alerts.get_by_id(id)) else {
+                continue;
+            };
+            let backup = match old.span.ended_at {
+                Some(at) => self.backup_after_end(id, at, &old.facts.backup),
+                None if self.delivery.grace.is_firing(&stored.alert, now) => {
+                    self.backup_while_firing(now, id, &old.facts)
+                }
+                None => {
+                    self.end_firing(now, id, self.delivery.grace.end_of(&stored.alert));
+                    continue;
+                }
+            };
+            if backup != old.facts.backup {
+                self.set_facts(now, key, FiringFacts { backup, ..FiringFacts::clone(&old.facts) });
+            }
+        }
+    }
+
+    /// The alert is about to leave the store.
+    pub(in crate::engine) fn close_firings(&mut self, now: Timestamp, id: AlertId) {
+        let open = self.delivery.outcomes.iter().flat_map(|open| open.of(id));
+        for key in Vec::from_iter(open.map(|(key, _)| *key)) {
+            self.close_firing(now, key);
+        }
+    }
+
+    fn close_firing(&mut self, now: Timestamp, key: FiringKey) {
+        let Some(OpenFiring { span, facts }) = self.open(key) else { return };
+        let mut facts = FiringFacts::clone(&facts);
+        if std::mem::replace(&mut facts.phase, FiringPhase::Read) != FiringPhase::Read {
+            let lasted = span.ended_at.unwrap_or(now).since(span.began_at);
+            for at in &mut facts.pagers {
+                at.lose_evidence(LostEvidence::NotWatched);
+                if at.stage == PageStage::GroupWait && lasted >= at.group_wait {
+                    at.stage = PageStage::GroupInterval;
+                }
+            }
+        }
+        if matches!(facts.backup, AtBackup::Due(_) | AtBackup::Expected(_)) {
+            facts.backup = AtBackup::Idle;
+        }
+        let outcome = facts.judge().outcome();
+        self.set_facts(now, key, facts);
+        if let Some(open) = &mut self.delivery.outcomes {
+            open.all.remove(&key);
+            *open.counts.entry(outcome).or_default() += 1;
+        }
+    }
+
+    fn open(&self, key: FiringKey) -> Option<OpenFiring> {
+        self.delivery.outcomes.as_ref()?.all.get(&key).cloned()
+    }
+
+    /// The history gets only the changes that a view would show.
+    fn set_facts(&mut self, now: Timestamp, key: FiringKey, facts: FiringFacts) {
+        let Some(open) = &mut self.delivery.outcomes else { return };
+        let new = open.share(facts);
+        let Some(firing) = open.all.get_mut(&key) else { return };
+        let old = std::mem::replace(&mut firing.facts, Arc::clone(&new));
+        let is_missed = |it: &FiringFacts| {
+            it.phase == FiringPhase::Read && it.judge().outcome() == PageOutcome::Missed
+        };
+        if is_missed(&new)
+            && !is_missed(&old)
+            && let Some(stored) = self.alerts.get_by_id(key.0)
+        {
+            self.delivery
+                .outbox
+                .push(Action::LogMissed(stored.alert.name().into(), Arc::clone(&new)));
+        }
+        if !Arc::ptr_eq(&old, &new) && old.judge().words() != new.judge().words() {
+            self.report_facts(now, key, new);
+        }
+    }
+
+    fn report_facts(
+        &mut self,
+        now: Timestamp,
+        (id, starts_at): FiringKey,
+        facts: Arc<FiringFacts>,
+    ) {
+        self.revision += 1;
+        if let Some(stored) = self.alerts.get_by_id(id) {
+            let alert = hash_labels(&stored.alert.labels);
+            self.delivery.outbox.reports.record_facts(RecordedFacts {
+                at: now,
+                alert,
+                starts_at,
+                facts,
+            });
+        }
+    }
+}

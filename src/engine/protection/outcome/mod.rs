@@ -1,0 +1,12 @@
+//! Records the facts of each firing, which `model::outcome` judges.
+//!
+//! | Question | Module |
+//! |---|---|
+//! | Which firings have facts, and what is stored? | `open` |
+//! | When does a firing begin, end and get counted? | `events` |
+//! | What has become of it at the backup? | `backup` |
+//! | What has become of it at a pager? | `confirm::facts` |
+
+mod backup;
+mod events;
+pub(in crate::engine) mod open;

@@ -1,0 +1,105 @@
+//! The firings whose facts can still change.
+//!
+//! Records and snapshots store these types, so the order of their fields is part of the journal
+//! format.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::model::{AlertId, FiringFacts, PageOutcome, Timestamp};
+
+/// An alert, and its `startsAt` when it began to fire.
+pub(in crate::engine) type FiringKey = (AlertId, Timestamp);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::engine) struct Span {
+    /// Its `startsAt`, or its arrival if that was earlier.
+    pub(in crate::engine) began_at: Timestamp,
+    /// When an Alertmanager first accepted it.
+    pub(in crate::engine) accepted_at: Option<Timestamp>,
+    pub(in crate::engine) ended_at: Option<Timestamp>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in crate::engine) struct OpenFiring {
+    pub(in crate::engine) span: Span,
+    pub(in crate::engine) facts: Arc<FiringFacts>,
+}
+
+/// The result of a round of confirmation.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FactChanges {
+    /// The engine keeps its own `backup`, which may be newer.
+    pub(in crate::engine) changed: Vec<(FiringFacts, Vec<FiringKey>)>,
+    /// The ended firings for which no request can still arrive.
+    pub(in crate::engine) closed: Vec<FiringKey>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct OpenFirings {
+    pub(in crate::engine) all: BTreeMap<FiringKey, OpenFiring>,
+    /// Most firings have the same facts.
+    shared: BTreeSet<Arc<FiringFacts>>,
+    /// Whether the next review covers every firing.
+    pub(super) needs_full_review: bool,
+    /// Of the silence table, at the last review after a new silence.
+    pub(super) silences_version: u32,
+    /// The firings that were closed since the startup.
+    pub(super) counts: BTreeMap<PageOutcome, u64>,
+}
+
+pub(in crate::engine) type StoredFirings = Vec<(Arc<FiringFacts>, Vec<(FiringKey, Span)>)>;
+
+impl OpenFirings {
+    /// The alert's firings, oldest first.
+    pub(super) fn of(
+        &self,
+        id: AlertId,
+    ) -> impl DoubleEndedIterator<Item = (&FiringKey, &OpenFiring)> {
+        self.all.range((id, Timestamp::ZERO)..=(id, Timestamp::MAX))
+    }
+
+    /// The facts of the alert's latest firing.
+    pub(in crate::engine) fn latest(&self, id: AlertId) -> Option<&Arc<FiringFacts>> {
+        self.of(id).next_back().map(|(_, firing)| &firing.facts)
+    }
+
+    pub(super) fn latest_mut(&mut self, id: AlertId) -> Option<&mut OpenFiring> {
+        let key = *self.of(id).next_back()?.0;
+        self.all.get_mut(&key)
+    }
+
+    pub(super) fn share(&mut self, facts: FiringFacts) -> Arc<FiringFacts> {
+        if let Some(known) = self.shared.get(&facts) {
+            return Arc::clone(known);
+        }
+        let facts = Arc::new(facts);
+        self.shared.insert(Arc::clone(&facts));
+        facts
+    }
+
+    pub(super) fn forget_unused_facts(&mut self) {
+        self.shared.retain(|facts| Arc::strong_count(facts) > 1);
+    }
+
+    pub(in crate::engine) fn stored(&self) -> StoredFirings {
+        let mut by_facts = BTreeMap::<_, Vec<_>>::new();
+        for (key, firing) in &self.all {
+            by_facts.entry(Arc::clone(&firing.facts)).or_default().push((*key, firing.span));
+        }
+        by_facts.into_iter().collect()
+    }
+
+    pub(in crate::engine) fn restored(stored: StoredFirings) -> Self {
+        let mut open = Self::default();
+        for (facts, firings) in stored {
+            for (key, span) in firings {
+                open.all.insert(key, OpenFiring { span, facts: Arc::clone(&facts) });
+            }
+            open.shared.insert(facts);
+        }
+        open
+    }
+}

@@ -1,0 +1,86 @@
+//! The facts of firings, with every enum variant.
+
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::values::{self, at};
+use crate::engine::persist::codec::Writer;
+use crate::engine::protection::outcome::open::{FactChanges, Span, StoredFirings};
+use crate::engine::tests::sim::secs;
+use crate::model::{
+    AlertId, AtBackup, BackupCause, ConfirmationSubject, FiringFacts, FiringPhase, Hold,
+    LostEvidence, Obstacle, PageEvidence, PageRoute, PageStage, PagerFacts, UpstreamMute,
+};
+
+fn facts() -> FiringFacts {
+    let pager = PagerFacts::new(ConfirmationSubject::Alert, secs(30), secs(300));
+    FiringFacts { pagers: vec![pager], ..FiringFacts::default() }
+}
+
+pub(super) fn changes() -> FactChanges {
+    FactChanges {
+        changed: vec![(facts(), vec![(AlertId(1), at(2))])],
+        closed: vec![(AlertId(3), at(4))],
+    }
+}
+
+/// The journal's encoding, followed by the history's.
+fn sample(name: &str, value: impl Serialize) -> (String, Vec<u8>) {
+    let mut writer = Writer::default();
+    writer.value(&value);
+    (format!("value/{name}"), [writer.bytes, serde_json::to_vec(&value).unwrap()].concat())
+}
+
+pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
+    let span = Span { began_at: at(1), accepted_at: Some(at(2)), ended_at: Some(at(3)) };
+    let stored: StoredFirings = vec![(Arc::new(facts()), vec![((AlertId(4), at(5)), span)])];
+    let (text, mute) = (|| Arc::<str>::from("a"), || UpstreamMute::Time("b".into()));
+    let forced = || BackupCause::Forced;
+    vec![
+        sample("StoredFirings", stored),
+        sample("FiringPhase", variants!(FiringPhase: Firing, Ended, Read)),
+        sample(
+            "PageRoute",
+            variants!(PageRoute: Pending, Unknown, Pagers, Misrouted(text()),
+            NoOne(text()), NoPager(text()), Dropped, Exempt),
+        ),
+        sample(
+            "ConfirmationSubject",
+            variants!(ConfirmationSubject: Alert, Receiver(text()),
+            Integration(values::integration()), Pager),
+        ),
+        sample(
+            "PageStage",
+            variants!(PageStage: NotAccepted, GroupWait, GroupInterval, Flushed,
+            Failing { deadline: Some(at(6)) }, Overdue { is_certain: true, has_failures: false },
+            PastDeadline, Muted(mute()), Unreadable(text()), Rerouted),
+        ),
+        sample(
+            "UpstreamMute",
+            variants!(UpstreamMute: Silence("c".into()), Inhibition("d".into()), Time("e".into())),
+        ),
+        sample(
+            "PageEvidence",
+            variants!(PageEvidence: NotSent, Logged, Success, Mixed, Lost(LostEvidence::LockedOut)),
+        ),
+        sample(
+            "LostEvidence",
+            variants!(LostEvidence: AlertmanagerStopped, NotWatched, LockedOut,
+            NoCounters, NotRecorded),
+        ),
+        sample("Obstacle", variants!(Obstacle: Outage, Deadline, FailedRequests)),
+        sample(
+            "AtBackup",
+            variants!(AtBackup: Absent, Idle, Expected(at(7)), LockedOut, Held(Hold::Fallback),
+            OpenIncident(vec![text()]), Due(forced()), Failed(forced()), Paged(vec![text()], forced())),
+        ),
+        sample("Hold", variants!(Hold: Acknowledged, Fallback, Muted(mute()), UnnamedMute)),
+        sample(
+            "BackupCause",
+            variants!(BackupCause:
+            Overdue { pagers: vec![ConfirmationSubject::Pager], is_certain: true, failing: vec![text()] },
+            Misrouted(text()), Forced, Outage { since: Some(at(8)) }, NotAccepted, Recorded(text())),
+        ),
+    ]
+}

@@ -1,0 +1,112 @@
+//! The firings of a period that may have had to page, each with its facts.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use super::activity::Activity;
+use super::older_facts::FiringRows;
+use crate::engine::Paging;
+use crate::history::types::RecordedFiring;
+use crate::model::{FiringFacts, HashedMap, Timestamp};
+
+#[derive(Debug)]
+pub struct PagedFiring {
+    pub alert: u64,
+    pub times: RecordedFiring,
+    pub facts: Arc<FiringFacts>,
+    /// The first page to a pager, and to the backup.
+    pub paged_at: Option<Timestamp>,
+    pub backup_paged_at: Option<Timestamp>,
+}
+
+impl Activity {
+    /// `paging` stands in only for the routes of firings without recorded facts.
+    pub(crate) fn paged_firings(
+        &self,
+        paging: &Paging,
+        until: Timestamp,
+    ) -> impl Iterator<Item = PagedFiring> {
+        let all = Firings::of(self).0.into_iter();
+        let all = all.flat_map(|(alert, firings)| firings.into_iter().map(move |it| (alert, it)));
+        all.map(move |(alert, rows)| {
+            let decoded = || {
+                let labels = self.labels.get(&alert);
+                let labels =
+                    labels.filter(|it| self.may_page.contains(&alert) || paging.is_exempt(it));
+                Arc::new(rows.decode(labels.map(|it| paging.facts(it)), until))
+            };
+            PagedFiring {
+                alert,
+                times: rows.times,
+                facts: rows.facts.cloned().unwrap_or_else(decoded),
+                paged_at: rows.pages().next().map(|page| page.at),
+                backup_paged_at: rows.own.iter().filter_map(|page| page.delivered_at).min(),
+            }
+        })
+    }
+}
+
+/// The firings of each alert, oldest first.
+struct Firings<'a>(HashedMap<Vec<FiringRows<'a>>>);
+
+impl<'a> Firings<'a> {
+    fn of(activity: &'a Activity) -> Self {
+        let own = || activity.notifications.iter().filter(|record| !record.is_upstream());
+        let at_pagers = activity.observed.iter().filter(|one| one.pager.is_some());
+        let facts_of = |alert, times: &RecordedFiring| activity.facts.of(alert, times.starts_at);
+        let recorded = activity
+            .firings
+            .iter()
+            .filter(|(alert, times)| facts_of(*alert, times).is_some_and(|it| it.may_page()));
+        let alerts = (activity.may_page.iter().copied())
+            .chain(recorded.map(|(alert, _)| *alert))
+            .chain(activity.must_page.iter().copied())
+            .chain(at_pagers.map(|one| one.alert))
+            .chain(own().flat_map(|record| record.counted()));
+        let mut all = Self(alerts.map(|alert| (alert, Vec::with_capacity(1))).collect());
+        let not_forwarded: HashSet<_> = activity.not_forwarded.iter().collect();
+        for &(alert, times) in &activity.firings {
+            let Some(firings) = all.0.get_mut(&alert) else { continue };
+            let is_forwarded = !not_forwarded.contains(&(alert, times.accepted_at));
+            let facts = facts_of(alert, &times);
+            match firings.last_mut() {
+                Some(last) if times.resumes(&last.times) => {
+                    last.times.resolved_at = times.resolved_at;
+                    last.is_forwarded |= is_forwarded;
+                    last.facts = facts.or(last.facts);
+                }
+                _ => {
+                    firings.push(FiringRows { times, facts, is_forwarded, ..FiringRows::default() })
+                }
+            }
+        }
+        for one in &activity.observed {
+            all.update(one.alert, one.at, |firing| firing.observed.push(one));
+        }
+        for record in own() {
+            for alert in record.counted() {
+                all.update(alert, record.at, |firing| firing.own.push(record));
+            }
+        }
+        for &(alert, at) in &activity.muted {
+            all.update(alert, at, |firing| firing.muted_at = firing.muted_at.max(Some(at)));
+        }
+        for &(alert, at) in &activity.already_notified {
+            all.update(alert, at, |firing| firing.has_open_incident = true);
+        }
+        for &(alert, _, at) in &activity.acknowledgements {
+            all.update(alert, at, |firing| firing.is_acknowledged = true);
+        }
+        all
+    }
+
+    /// Changes the alert's last firing that had begun at this time.
+    fn update(&mut self, alert: u64, at: Timestamp, change: impl FnOnce(&mut FiringRows<'a>)) {
+        let Some(firings) = self.0.get_mut(&alert) else { return };
+        let begun =
+            firings.partition_point(|it| it.times.began().unix_millis() <= at.unix_millis());
+        if let Some(firing) = firings[..begun].last_mut() {
+            change(firing);
+        }
+    }
+}

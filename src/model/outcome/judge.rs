@@ -1,0 +1,236 @@
+//! The one function that judges a firing.
+
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::facts::{
+    AtBackup, BackupCause, FiringFacts, FiringPhase, Hold, LostEvidence, Obstacle, PageEvidence,
+    PageRoute, PageStage, PagerFacts,
+};
+use crate::model::confirmation::{ConfirmationSubject, UpstreamMute};
+use crate::model::time::Timestamp;
+
+/// The first that applies at any pager is the firing's outcome.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PageOutcome {
+    BackupPaged,
+    Missed,
+    Paged,
+    ProbablyPaged,
+    Waiting,
+    Unknown,
+    NoPageDue,
+}
+
+/// The most alarming comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Tone {
+    Red,
+    Amber,
+    Green,
+    Gray,
+}
+
+/// Each reason belongs to one outcome.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PageReason<'a> {
+    BackupPaged(&'a [Arc<str>], &'a BackupCause),
+    OpenIncident(&'a [Arc<str>]),
+
+    NotSent(Obstacle),
+    NoRoute(&'a str),
+    BackupFailed(&'a BackupCause),
+
+    Logged,
+    Success { may_be_unsent: bool },
+
+    NotRead,
+    AwaitsFlush,
+    Failing { deadline: Option<Timestamp> },
+    NotAccepted { backup_at: Option<Timestamp> },
+    BackupDue(&'a BackupCause),
+
+    Mixed,
+    NoRequest,
+    Lost(LostEvidence),
+    Unreadable(&'a str),
+    UnknownRoute,
+
+    NoPager(&'a str),
+    Dropped,
+    Exempt,
+    Muted(&'a UpstreamMute),
+    Held(&'a Hold),
+    EndedInGroupWait,
+    EndedBetweenFlushes,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct Judgment<'a> {
+    pub reason: PageReason<'a>,
+    /// The pager that decided.
+    pub(super) pager: Option<&'a PagerFacts>,
+    pub(super) facts: &'a FiringFacts,
+}
+
+impl PageOutcome {
+    /// Those that an ended firing can have once it has been read.
+    pub const FINAL: [Self; 6] = [
+        Self::BackupPaged,
+        Self::Missed,
+        Self::Paged,
+        Self::ProbablyPaged,
+        Self::Unknown,
+        Self::NoPageDue,
+    ];
+}
+
+impl PageReason<'_> {
+    pub(super) const fn outcome(self) -> PageOutcome {
+        match self {
+            Self::BackupPaged(..) | Self::OpenIncident(_) => PageOutcome::BackupPaged,
+            Self::NotSent(_) | Self::NoRoute(_) | Self::BackupFailed(_) => PageOutcome::Missed,
+            Self::Logged => PageOutcome::Paged,
+            Self::Success { .. } => PageOutcome::ProbablyPaged,
+            Self::NotRead
+            | Self::AwaitsFlush
+            | Self::Failing { .. }
+            | Self::NotAccepted { .. }
+            | Self::BackupDue(_) => PageOutcome::Waiting,
+            Self::Mixed
+            | Self::NoRequest
+            | Self::Lost(_)
+            | Self::Unreadable(_)
+            | Self::UnknownRoute => PageOutcome::Unknown,
+            Self::NoPager(_)
+            | Self::Dropped
+            | Self::Exempt
+            | Self::Muted(_)
+            | Self::Held(_)
+            | Self::EndedInGroupWait
+            | Self::EndedBetweenFlushes => PageOutcome::NoPageDue,
+        }
+    }
+}
+
+impl Judgment<'_> {
+    #[must_use]
+    pub const fn outcome(&self) -> PageOutcome {
+        self.reason.outcome()
+    }
+
+    #[must_use]
+    pub const fn tone(&self) -> Tone {
+        match (self.outcome(), self.reason) {
+            (PageOutcome::Missed, _) => Tone::Red,
+            (PageOutcome::Paged | PageOutcome::ProbablyPaged, _) => Tone::Green,
+            (PageOutcome::NoPageDue, _) | (_, PageReason::NotRead | PageReason::AwaitsFlush) => {
+                Tone::Gray
+            }
+            (PageOutcome::BackupPaged | PageOutcome::Waiting | PageOutcome::Unknown, _) => {
+                Tone::Amber
+            }
+        }
+    }
+}
+
+impl FiringFacts {
+    #[must_use]
+    pub fn judge(&self) -> Judgment<'_> {
+        let judgment =
+            |reason, pager| Judgment { reason: self.with_backup(reason), pager, facts: self };
+        let at_pagers = self.pagers.iter().map(|at| judgment(self.at_pager(at), Some(at)));
+        let first = at_pagers.min_by_key(|it| (it.outcome(), it.tone()));
+        first.unwrap_or_else(|| judgment(self.by_route(), None))
+    }
+
+    fn by_route(&self) -> PageReason<'_> {
+        match &self.route {
+            PageRoute::Pending if self.phase != FiringPhase::Read => PageReason::NotRead,
+            PageRoute::Pending | PageRoute::Unknown | PageRoute::Pagers => PageReason::UnknownRoute,
+            PageRoute::Misrouted(to) | PageRoute::NoOne(to) => PageReason::NoRoute(to),
+            PageRoute::NoPager(to) => PageReason::NoPager(to),
+            PageRoute::Dropped => PageReason::Dropped,
+            PageRoute::Exempt => PageReason::Exempt,
+        }
+    }
+
+    /// What became of the page at one pager, apart from the backup.
+    pub(super) fn at_pager<'a>(&'a self, at: &'a PagerFacts) -> PageReason<'a> {
+        use FiringPhase::{Ended, Firing, Read};
+        let has_backup = self.backup != AtBackup::Absent;
+        match (at.evidence, &at.stage, self.phase) {
+            (PageEvidence::Logged, ..) => PageReason::Logged,
+            (_, PageStage::GroupWait, Read) => PageReason::EndedInGroupWait,
+            (_, PageStage::GroupWait | PageStage::NotAccepted, Ended) => PageReason::NotRead,
+            (_, PageStage::GroupWait, Firing) => PageReason::AwaitsFlush,
+            (_, PageStage::NotAccepted, Firing) => PageReason::NotAccepted { backup_at: None },
+            (_, PageStage::Overdue { .. }, Firing) if has_backup => {
+                PageReason::Failing { deadline: None }
+            }
+            (_, PageStage::NotAccepted | PageStage::Overdue { .. }, _) => self.unconfirmed(at),
+            (PageEvidence::Success, stage, phase) => PageReason::Success {
+                may_be_unsent: *stage == PageStage::GroupInterval && phase != Firing,
+            },
+            // The mute would have applied without an outage too.
+            (_, PageStage::Muted(by), _)
+                if matches!(at.obstacle, None | Some(Obstacle::Outage)) =>
+            {
+                PageReason::Muted(by)
+            }
+            (_, PageStage::Unreadable(why), _) => PageReason::Unreadable(why),
+            (_, PageStage::Muted(_) | PageStage::Rerouted | PageStage::PastDeadline, _)
+            | (.., Read) => self.unconfirmed(at),
+            (.., Ended) => PageReason::NotRead,
+            (_, PageStage::Failing { deadline }, Firing) => {
+                PageReason::Failing { deadline: *deadline }
+            }
+            (_, _, Firing) if at.pager == ConfirmationSubject::Alert => PageReason::UnknownRoute,
+            (_, PageStage::GroupInterval | PageStage::Flushed, Firing) => PageReason::AwaitsFlush,
+        }
+    }
+
+    /// For a page that is not confirmed, and that Alertmanager is not expected to send any more.
+    fn unconfirmed(&self, at: &PagerFacts) -> PageReason<'_> {
+        match (at.evidence, at.obstacle) {
+            _ if at.pager == ConfirmationSubject::Pager => self.by_route(),
+            (PageEvidence::Lost(why), _) => PageReason::Lost(why),
+            _ if at.pager == ConfirmationSubject::Alert && at.stage != PageStage::NotAccepted => {
+                PageReason::UnknownRoute
+            }
+            (PageEvidence::NotSent, Some(obstacle)) => PageReason::NotSent(obstacle),
+            (PageEvidence::NotSent, None) if at.stage == PageStage::PastDeadline => {
+                PageReason::NoRequest
+            }
+            (PageEvidence::NotSent, None) => PageReason::EndedBetweenFlushes,
+            _ => PageReason::Mixed,
+        }
+    }
+
+    fn with_backup<'a>(&'a self, reason: PageReason<'a>) -> PageReason<'a> {
+        use PageOutcome::{Missed, NoPageDue, Paged, ProbablyPaged, Unknown, Waiting};
+        match (&self.backup, reason.outcome()) {
+            (AtBackup::Paged(to, cause), _) => PageReason::BackupPaged(to, cause),
+            (_, Paged | ProbablyPaged) => reason,
+            (AtBackup::Due(cause), _) => PageReason::BackupDue(cause),
+            (_, NoPageDue) => reason,
+            (AtBackup::Held(hold), _) => PageReason::Held(hold),
+            (AtBackup::OpenIncident(to), Missed | Unknown) => PageReason::OpenIncident(to),
+            (AtBackup::Failed(cause), Missed | Waiting) if self.is_unsent() => {
+                PageReason::BackupFailed(cause)
+            }
+            (AtBackup::LockedOut, Waiting | Unknown) => PageReason::Lost(LostEvidence::LockedOut),
+            (AtBackup::Expected(at), Waiting | Unknown) => {
+                PageReason::NotAccepted { backup_at: Some(*at) }
+            }
+            _ => reason,
+        }
+    }
+
+    fn is_unsent(&self) -> bool {
+        self.pagers.is_empty() || self.pagers.iter().any(|at| at.evidence == PageEvidence::NotSent)
+    }
+}

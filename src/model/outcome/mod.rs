@@ -1,0 +1,8 @@
+//! The outcome of a firing: whether anyone was paged, and why.
+//!
+//! The engine records `facts` as it decides them, and the history stores them unchanged. `judge`
+//! turns them into one outcome and one reason, and `words` words both. Views only lay them out.
+
+pub(super) mod facts;
+pub(super) mod judge;
+pub(super) mod words;
