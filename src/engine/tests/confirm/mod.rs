@@ -2,6 +2,7 @@
 //! every minute, or every 15s while an alert waits at a pager that has counters.
 
 mod alertmanager;
+mod answers;
 mod checker;
 mod counter_simulation;
 mod failing_pagers;

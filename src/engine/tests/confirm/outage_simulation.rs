@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use fastrand::Rng;
 
 use super::alertmanager::Alertmanager;
+use super::answers::{AnswerChecker, Totals};
 use super::must_page::route;
 use super::outage_checker::OutageChecker;
 use super::outages::{unread, with_routes};
@@ -132,7 +133,7 @@ impl Run {
         }
     }
 
-    fn play(&mut self) -> Result<(), String> {
+    fn play(&mut self, mut answers: Option<&mut AnswerChecker>) -> Result<(), String> {
         while self.world.elapsed() < 90 * MINUTE {
             // Before the first read, tocsin cannot tell what pages.
             if self.world.elapsed() > MINUTE {
@@ -143,7 +144,10 @@ impl Run {
             self.world.step();
             self.model.advance(secs(STEP));
             self.mirror_pushes();
-            self.checker.check(&self.world, &self.model, &ALERTS)?;
+            match &mut answers {
+                Some(answers) => answers.check(&mut self.world)?,
+                None => self.checker.check(&self.world, &self.model, &ALERTS)?,
+            }
         }
         Ok(())
     }
@@ -154,7 +158,7 @@ fn simulate(seeds: impl Iterator<Item = u64> + Clone) {
     let mut failures = Vec::new();
     for seed in seeds.clone() {
         let mut run = Run::new(seed);
-        if let Err(error) = run.play() {
+        if let Err(error) = run.play(None) {
             failures.push(format!("seed {seed}: {error}"));
         }
         for (what, count) in run.checker.counts {
@@ -178,4 +182,29 @@ fn the_fallback_pages_for_what_a_healthy_alertmanager_would_and_for_nothing_else
 #[ignore = "long"]
 fn long_outages() {
     simulate(long_seeds());
+}
+
+fn simulate_answers(seeds: impl Iterator<Item = u64>) {
+    let mut totals = Totals::default();
+    for seed in seeds {
+        let mut run = Run::new(seed);
+        run.world.alertmanagers.iter_mut().for_each(|it| it.has_metrics = true);
+        let mut answers = AnswerChecker::attach(&mut run.world, &ALERTS);
+        let played = run.play(Some(&mut answers));
+        if let Err(error) = played.and_then(|()| answers.finish(&mut run.world, &mut totals)) {
+            totals.failures.push(format!("seed {seed}: {error}"));
+        }
+    }
+    totals.assert_true();
+}
+
+#[test]
+fn the_answers_are_true() {
+    simulate_answers(seeds::up_to(4));
+}
+
+#[test]
+#[ignore = "long"]
+fn long_answers() {
+    simulate_answers(long_seeds());
 }

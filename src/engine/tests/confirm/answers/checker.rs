@@ -1,0 +1,364 @@
+//! Judges the outcomes from outside: by what the receivers got, and which faults were present.
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+
+use super::views::Views;
+use crate::engine::tests::confirm::alertmanager::Link;
+use crate::engine::tests::confirm::must_page::routing;
+use crate::engine::tests::confirm::world::{DEADLINE, MINUTE, STEP, World, labels_of};
+use crate::engine::tests::sim::{Answer, START, Sent, secs};
+use crate::model::PageOutcome::{
+    self, BackupPaged, Missed, NoPageDue, Paged, ProbablyPaged, Unknown, Waiting,
+};
+use crate::model::{FiringFacts, Timestamp, hash_labels};
+
+const GROUP_WAIT: u64 = 30;
+const GROUP_INTERVAL: u64 = 5 * MINUTE;
+/// The views lag behind the world by up to two reads.
+const LAG: u64 = 2 * MINUTE + STEP;
+
+#[derive(Debug, Default)]
+pub(crate) struct Totals {
+    outcomes: BTreeMap<PageOutcome, usize>,
+    /// The ended firings that are Probably paged and outlasted `group_interval` unmuted, and those of
+    /// them that were not paged.
+    probable: usize,
+    wrongly_probable: usize,
+    pub(crate) failures: Vec<String>,
+}
+
+impl Totals {
+    pub(crate) fn assert_true(&self) {
+        let Self { outcomes, probable, wrongly_probable, failures } = self;
+        println!("{outcomes:?}; Probably paged was wrong in {wrongly_probable} of {probable}");
+        assert!(
+            failures.is_empty(),
+            "{} failures:\n{}",
+            failures.len(),
+            failures[..failures.len().min(12)].join("\n")
+        );
+        assert!(!outcomes.is_empty());
+        assert!(*wrongly_probable <= probable.div_ceil(20));
+    }
+}
+
+/// All times are seconds since the start.
+#[derive(Debug, Default)]
+struct Firing {
+    name: &'static str,
+    began_at: u64,
+    ended_at: Option<u64>,
+    next_at: Option<u64>,
+    /// How long it has been routed to a pager and unmuted without a break, and the longest such time.
+    due_for: u64,
+    longest_due: u64,
+    /// The last step in which it was muted, or had no route to a pager.
+    excused_at: Option<u64>,
+    /// Whether Alertmanager's log still listed an earlier firing when it began.
+    is_in_old_log: bool,
+    false_since: Option<u64>,
+    /// The outcome once it had ended and been read.
+    settled: Option<PageOutcome>,
+}
+
+pub(crate) struct AnswerChecker {
+    views: Views,
+    names: &'static [&'static str],
+    firings: Vec<Firing>,
+    has_log: bool,
+    /// Whether a receiver has been broken.
+    has_failed: bool,
+    /// The last step in which a program had just started, or an Alertmanager was down or cut off.
+    disturbed_at: Option<u64>,
+}
+
+fn second(at: Timestamp) -> u64 {
+    at.since(START).as_secs()
+}
+
+fn is_pager(receiver: &str) -> bool {
+    matches!(receiver, "team" | "second")
+}
+
+/// When these messages listed the alert, and whether as firing, oldest first.
+fn mentions<'a>(messages: impl Iterator<Item = &'a Sent>, name: &str) -> Vec<(u64, bool)> {
+    let to_pagers =
+        messages.filter(|it| it.is_confirmed && is_pager(&it.notification.integration.receiver));
+    let mut all = Vec::from_iter(to_pagers.filter_map(|Sent { at, notification, .. }| {
+        let alert = notification.alerts.iter().find(|alert| alert.name() == name)?;
+        Some((second(*at), !notification.is_resolved(alert)))
+    }));
+    all.sort_unstable();
+    all
+}
+
+impl Firing {
+    /// The first message for this firing.
+    fn sent_at(&self, mentions: &[(u64, bool)]) -> Option<u64> {
+        let period = self.began_at + 1..self.next_at.unwrap_or(u64::MAX);
+        mentions.iter().find(|(at, fires)| *fires && period.contains(at)).map(|(at, _)| *at)
+    }
+
+    /// Returns true if the receiver had an open incident at some time of this firing.
+    fn was_known(&self, mentions: &[(u64, bool)]) -> bool {
+        let before = mentions.iter().rfind(|(at, _)| *at < self.began_at);
+        let period = self.began_at..=self.next_at.unwrap_or(u64::MAX);
+        before.is_some_and(|(_, fires)| *fires)
+            || mentions.iter().any(|(at, fires)| *fires && period.contains(at))
+    }
+
+    fn at_pager(&self, world: &World) -> Vec<(u64, bool)> {
+        mentions(world.alertmanagers.iter().flat_map(|it| &it.sim.sent), self.name)
+    }
+
+    fn was_rejected(&self, world: &World) -> bool {
+        let failed = mentions(world.alertmanagers.iter().flat_map(|it| &it.sim.failed), self.name);
+        let sent_at = self.sent_at(&failed).filter(|at| self.ended_at.is_none_or(|end| *at < end));
+        sent_at.is_some_and(|at| self.excused_at.is_none_or(|excused| excused + DEADLINE < at))
+            && self.longest_due > GROUP_WAIT
+    }
+}
+
+impl AnswerChecker {
+    pub(crate) fn attach(world: &mut World, names: &'static [&'static str]) -> Self {
+        let first = &world.alertmanagers[0];
+        let has_log = first.is_clustered && first.has(Link::ClusterPort);
+        Self {
+            views: Views::attach(world),
+            names,
+            firings: Vec::new(),
+            has_log,
+            has_failed: false,
+            disturbed_at: None,
+        }
+    }
+
+    /// Call after every step.
+    pub(crate) fn check(&mut self, world: &mut World) -> Result<(), String> {
+        self.views.record(world);
+        let now = world.elapsed();
+        let is_new = |at: Timestamp| at > START && second(at) + STEP >= now;
+        for one in &world.alertmanagers {
+            self.has_failed |= one.sim.answers.values().any(|it| *it != Answer::Ok);
+            if !one.has(Link::Push)
+                || one.started_at.is_none_or(is_new)
+                || is_new(world.sidecar.engine.delivery.grace.started_at)
+            {
+                self.disturbed_at = Some(now);
+            }
+        }
+        self.names.iter().for_each(|name| self.follow(world, name));
+        for index in 0..self.firings.len() {
+            if now.is_multiple_of(3 * STEP)
+                && self.firings[index].ended_at.is_none_or(|at| now < at + 20 * MINUTE)
+            {
+                self.check_firing(world, index)
+                    .map_err(|error| self.describe(world, index, error))?;
+            }
+        }
+        if now.is_multiple_of(20 * MINUTE) { self.compare_views(world) } else { Ok(()) }
+    }
+
+    /// Asks again after a reload that removes every route to a pager, and a restart of tocsin.
+    pub(crate) fn finish(mut self, world: &mut World, totals: &mut Totals) -> Result<(), String> {
+        let mut rerouted = routing("chat", Vec::new());
+        rerouted.routes[0].group_wait = Some(secs(3600));
+        world.reload(&rerouted);
+        world.kill_sidecar();
+        world.confirm();
+        self.compare_views(world)?;
+        for (index, firing) in self.firings.iter().enumerate() {
+            let Some(outcome) = firing.settled else { continue };
+            if self.facts(firing).judge().outcome() != outcome && !self.may_change(world, firing) {
+                return Err(self.describe(world, index, "changed by a reload and a restart"));
+            }
+            *totals.outcomes.entry(outcome).or_default() += 1;
+            if outcome == ProbablyPaged && firing.longest_due > GROUP_INTERVAL {
+                totals.probable += 1;
+                totals.wrongly_probable += usize::from(!firing.was_known(&firing.at_pager(world)));
+            }
+        }
+        Ok(())
+    }
+
+    fn facts(&self, firing: &Firing) -> &FiringFacts {
+        &self.views.recorded[&(hash_labels(&labels_of(firing.name)), START + secs(firing.began_at))]
+    }
+
+    fn describe(&self, world: &World, index: usize, error: &str) -> String {
+        let firing = &self.firings[index];
+        let (pager, backup) =
+            (firing.at_pager(world), mentions(world.sidecar.sent.iter(), firing.name));
+        let failed =
+            mentions(world.alertmanagers.iter().flat_map(|it| &it.sim.failed), firing.name);
+        format!(
+            "{error} at {}s, log: {}, disturbed at {:?}: {:?} {firing:?}; pager {pager:?}, failed {failed:?}, backup {backup:?}",
+            world.elapsed(),
+            self.has_log,
+            self.disturbed_at,
+            self.facts(firing).judge().reason,
+        )
+    }
+
+    fn follow(&mut self, world: &World, name: &'static str) {
+        let (now, labels, engine) = (world.sidecar.now, labels_of(name), &world.sidecar.engine);
+        let Some(stored) = engine.alerts().get(&labels) else { return };
+        let began_at = second(stored.alert.starts_at);
+        let is_firing = engine.delivery.grace.is_firing(&stored.alert, now);
+        let mut last = self.firings.iter_mut().rfind(|it| it.name == name);
+        let is_recorded =
+            self.views.recorded.contains_key(&(hash_labels(&labels), stored.alert.starts_at));
+        if last.as_ref().is_none_or(|it| it.began_at < began_at && is_recorded) {
+            let is_in_old_log = last
+                .as_ref()
+                .is_some_and(|it| it.at_pager(world).last().is_some_and(|(_, fires)| *fires));
+            if let Some(last) = last {
+                last.ended_at.get_or_insert(began_at);
+                last.next_at = Some(began_at);
+            }
+            self.firings.push(Firing { name, began_at, is_in_old_log, ..Firing::default() });
+            last = self.firings.last_mut();
+        }
+        let firing = last.unwrap();
+        if !is_firing {
+            firing
+                .ended_at
+                .get_or_insert_with(|| second(engine.delivery.grace.end_of(&stored.alert)));
+            return;
+        }
+        (firing.ended_at, firing.settled) = (None, None);
+        if is_due(world, name) {
+            firing.due_for += STEP;
+            firing.longest_due = firing.longest_due.max(firing.due_for);
+        } else {
+            (firing.due_for, firing.excused_at) = (0, Some(second(now)));
+        }
+    }
+
+    fn check_firing(&mut self, world: &World, index: usize) -> Result<(), &'static str> {
+        let (now, firing) = (world.elapsed(), &self.firings[index]);
+        let outcome = self.facts(firing).judge().outcome();
+        let is_calm = !self.has_failed && self.disturbed_at.is_none();
+        // Alertmanager itself loses the page of an alert whose last resolve was muted.
+        if is_calm && matches!(outcome, Unknown | Missed) && !firing.is_in_old_log {
+            return Err("in doubt without a fault");
+        }
+        if firing.settled.is_some_and(|it| it != outcome) && !self.may_change(world, firing) {
+            return Err("changed after its end");
+        }
+        let truth = self.check_truth(world, firing, outcome);
+        let firing = &mut self.firings[index];
+        let is_read = |at: u64| at.max(self.disturbed_at.unwrap_or(0)) + LAG <= now;
+        if firing.ended_at.is_some_and(is_read) {
+            firing.settled = Some(outcome);
+        }
+        firing.false_since = truth.err().map(|_| firing.false_since.unwrap_or(now));
+        if firing.false_since.is_some_and(|at| at + LAG <= now) { truth } else { Ok(()) }
+    }
+
+    /// It has not been read yet, or a request that was being retried may have arrived after its end.
+    fn may_change(&self, world: &World, firing: &Firing) -> bool {
+        let outcome = self.facts(firing).judge().outcome();
+        let mut sent = world.alertmanagers.iter().flat_map(|it| &it.sim.sent);
+        match (firing.settled, outcome) {
+            (Some(Unknown), _) => self.disturbed_at >= Some(firing.began_at),
+            (_, Paged) => firing.sent_at(&firing.at_pager(world)) >= firing.ended_at,
+            (Some(Missed), Unknown) => {
+                !self.has_log && sent.any(|it| Some(second(it.at)) >= firing.ended_at)
+            }
+            _ => false,
+        }
+    }
+
+    fn check_truth(
+        &self,
+        world: &World,
+        firing: &Firing,
+        outcome: PageOutcome,
+    ) -> Result<(), &'static str> {
+        let (pager, backup) =
+            (firing.at_pager(world), mentions(world.sidecar.sent.iter(), firing.name));
+        // A dead man's switch is sent all the time, and wakes no one.
+        let was_paged = firing.sent_at(&pager).is_some() && firing.name != "Watchdog";
+        let is_undisturbed = self.disturbed_at.is_none();
+        Err(match outcome {
+            Paged if !firing.was_known(&pager) => "Paged, but the pager does not have it",
+            BackupPaged if !firing.was_known(&backup) => {
+                "Backup paged, but the backup does not have it"
+            }
+            Missed if was_paged || firing.sent_at(&backup).is_some() => "Missed, but delivered",
+            Missed if firing.longest_due == 0 => "Missed, but never due",
+            NoPageDue if was_paged && self.has_log && is_undisturbed => "No page due, but paged",
+            NoPageDue if firing.was_rejected(world) => "No page due, but rejected",
+            NoPageDue if firing.due_for > 2 * DEADLINE && !was_paged => "No page due, but overdue",
+            Unknown if self.has_log && is_undisturbed && firing.was_rejected(world) => {
+                "Unknown, but rejected"
+            }
+            Waiting if firing.ended_at.is_some() => "Waiting after its end",
+            ProbablyPaged if self.has_log && is_undisturbed => "Probably paged, with the log",
+            _ => return Ok(()),
+        })
+    }
+
+    /// The web UI lays out the status view's facts, and `explain` and the report word their own answers.
+    fn compare_views(&mut self, world: &mut World) -> Result<(), String> {
+        let report = self.views.report(world);
+        let rows = report["shouldHavePaged"].as_array().unwrap();
+        let live = world.sidecar.engine.live(world.sidecar.now);
+        let mut counts = BTreeMap::<_, usize>::new();
+        for (index, firing) in self.firings.iter().enumerate() {
+            let worded = self.facts(firing).judge().worded();
+            let expected = (&json!(worded.outcome), &json!(worded.reason));
+            *counts.entry(worded.outcome).or_default() += 1;
+            let is_row = |row: &serde_json::Value| {
+                row["alertname"] == firing.name
+                    && (&row["pageOutcome"], &row["pageReason"]) == expected
+            };
+            if !matches!(worded.outcome, Waiting | NoPageDue) && !rows.iter().any(is_row) {
+                return Err(self.describe(world, index, "the report lacks it"));
+            }
+            let mut shown = live
+                .alerts
+                .iter()
+                .filter(|it| it.alert.name() == firing.name && firing.next_at.is_none());
+            if shown.any(|it| it.facts.as_ref().unwrap().judge().outcome() != worded.outcome) {
+                return Err(self.describe(world, index, "the web UI differs"));
+            }
+            let at = firing.next_at.map(|at| START + secs(at - 1));
+            let verdict = self.views.explain(world, firing.name, at);
+            if &verdict["pageOutcome"] != expected.0 {
+                return Err(self.describe(
+                    world,
+                    index,
+                    &format!("explain says {}", verdict["text"]),
+                ));
+            }
+        }
+        for outcome in [BackupPaged, Missed, Paged, ProbablyPaged, Unknown] {
+            if report["pageOutcomes"][outcome.name()]["current"]
+                != counts.get(&outcome).copied().unwrap_or(0)
+            {
+                return Err(format!(
+                    "the report counts {}, and not {counts:?}",
+                    report["pageOutcomes"]
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns true if the Alertmanagers' configuration would page for the alert at this moment.
+fn is_due(world: &World, name: &str) -> bool {
+    let (now, labels) = (world.sidecar.now, labels_of(name));
+    let delivery = world.alertmanagers[0].sim.engine.delivery();
+    let is_inhibited = matches!(name, "a" | "page-target") && world.firing.contains_key("source");
+    let is_muted_by_time = name == "page-night" && world.elapsed() < 60 * MINUTE;
+    delivery.plan().unwrap().receivers_of(&labels).iter().any(|it| is_pager(it))
+        && delivery.status(&labels, now).silenced_by.is_empty()
+        && !is_inhibited
+        && !is_muted_by_time
+        && name != "Watchdog"
+}

@@ -1,0 +1,163 @@
+//! The outcome and the reason in ordinary situations, with the log and without it.
+
+use super::simulation::{PROMETHEUS, poll_prometheus};
+use super::views::Views;
+use crate::engine::PlanDefinition;
+use crate::engine::tests::confirm::failing_pagers::{SETUPS, Setup, config, site, wait};
+use crate::engine::tests::confirm::must_page::{route, routing};
+use crate::engine::tests::confirm::outages::kill_alertmanagers;
+use crate::engine::tests::confirm::upgrades::CUT;
+use crate::engine::tests::confirm::world::{MINUTE, World};
+use crate::engine::tests::sim::{Answer, START, secs};
+use crate::model::PageOutcome;
+
+struct Site {
+    setup: Setup,
+    world: World,
+    views: Views,
+}
+
+fn sites(definition: PlanDefinition, answer: Answer) -> impl Iterator<Item = Site> {
+    SETUPS.into_iter().map(move |setup| {
+        let mut world = site(setup, &definition, answer);
+        let views = Views::attach(&mut world);
+        world.run(1);
+        world.step();
+        Site { setup, world, views }
+    })
+}
+
+impl Site {
+    /// Fires an alert, resolves it after this many seconds, and waits for a read.
+    fn fire_for(&mut self, name: &'static str, seconds: u64) {
+        self.world.fire(name);
+        wait(&mut self.world, seconds);
+        self.world.resolve(name);
+        wait(&mut self.world, MINUTE);
+    }
+
+    /// The report must agree with `explain`, unless it has no row for such an outcome.
+    #[track_caller]
+    fn assert(&mut self, name: &str, outcome: &str, reason: &str) {
+        let verdict = self.views.explain(&mut self.world, name, None);
+        assert_eq!(verdict["pageOutcome"], outcome, "{verdict}");
+        assert!(verdict["pageReason"].as_str().unwrap().contains(reason), "{verdict}");
+        let report = self.views.report(&mut self.world);
+        match report["shouldHavePaged"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|row| row["alertname"] == name)
+        {
+            Some(row) => assert_eq!(row["pageReason"], verdict["pageReason"]),
+            None => assert!(matches!(outcome, "waiting" | "no_page_due"), "{report}"),
+        }
+    }
+}
+
+#[test]
+fn a_healthy_day_looks_healthy() {
+    for mut site in sites(config("webhook"), Answer::Ok) {
+        site.world.fire("noise");
+        site.world.fire("source");
+        site.world.fire("a");
+        site.assert("source", "waiting", "due to notify team (webhook)");
+        site.fire_for("apart", 15);
+        site.fire_for("b", MINUTE);
+        let paged = if site.setup == Setup::Log { "paged" } else { "probably_paged" };
+        site.assert("source", paged, "team (webhook)");
+        site.assert("noise", "no_page_due", "chat (webhook), and to no pager");
+        site.assert("a", "no_page_due", "The alert source inhibited it.");
+        site.assert("apart", "no_page_due", "within group_wait (30s)");
+        site.assert("b", "no_page_due", "between two flushes");
+    }
+}
+
+#[test]
+fn a_missed_page_stays_missed_beside_chat_and_after_a_reload() {
+    let mut definition = config("slack");
+    definition.routes[1].continues = true;
+    definition.routes.push(route("name=noise", "team"));
+    for mut site in sites(definition, Answer::Refuse) {
+        site.fire_for("noise", 50);
+        site.assert("noise", "missed", "webhook requests were failing");
+        let mut slower = routing("chat", Vec::new());
+        slower.routes[0].group_wait = Some(secs(600));
+        site.world.reload(&slower);
+        site.world.sidecar.checkpoint();
+        site.world.kill_sidecar();
+        site.world.run(10);
+        site.assert("noise", "missed", "webhook requests were failing");
+        let counts = site.world.sidecar.engine.delivery().outcome_counts();
+        assert_eq!(
+            Vec::from_iter(counts.into_iter().filter(|(_, count)| *count > 0)),
+            [(PageOutcome::Missed, 1)]
+        );
+    }
+}
+
+#[test]
+fn an_old_alert_that_arrives_during_a_round_gets_the_routes_that_it_reads() {
+    for mut site in sites(config("slack"), Answer::Ok) {
+        site.world.reload(&routing("chat", vec![route("name=b", "team")]));
+        site.world.firing.insert("a", START);
+        site.world.confirm_during(|world| world.fire("a"));
+        site.world.run(2);
+        site.assert("a", "no_page_due", "and to no pager");
+    }
+}
+
+#[test]
+fn a_failing_pagers_alert_says_when_the_backup_is_due() {
+    for mut site in sites(config("slack"), Answer::Refuse) {
+        site.world.fire("a");
+        wait(&mut site.world, MINUTE);
+        site.assert("a", "waiting", "the backup is due at 12:02:20 UTC");
+        site.world.run(3);
+        site.assert("a", "backup_paged", "failed webhook requests, so tocsin paged team.");
+        site.world.sidecar.answers.insert("team".to_owned(), Answer::Refuse);
+        site.world.fire("b");
+        site.world.run(5);
+        site.assert("b", "missed", "The backup's page failed too.");
+    }
+}
+
+#[test]
+fn an_outage_misses_a_short_firing_and_pages_the_backup_for_a_long_one() {
+    for mut site in sites(config("slack"), Answer::Ok) {
+        kill_alertmanagers(&mut site.world);
+        site.world.fire("source");
+        site.world.fire("a");
+        site.assert("source", "waiting", "the backup is due at 12:03:00 UTC");
+        site.fire_for("b", 70);
+        site.assert("b", "missed", "was not accepting the alert");
+        site.assert("source", "backup_paged", "down or unreachable");
+        site.assert("a", "no_page_due", "The alert source inhibited it.");
+    }
+}
+
+#[test]
+fn a_page_during_a_lockout_is_not_called_missed() {
+    for mut site in sites(config("slack"), Answer::Ok) {
+        site.world.sidecar.sender = PROMETHEUS;
+        site.world.alertmanagers.iter_mut().for_each(|it| it.broken = CUT.into());
+        poll_prometheus(&mut site.world);
+        site.fire_for("a", MINUTE);
+        site.world.run(10);
+        site.world.alertmanagers.iter_mut().for_each(|it| it.broken.clear());
+        site.world.run(12);
+        site.assert("a", "unknown", "locked out");
+    }
+}
+
+#[test]
+fn an_alert_that_falls_to_an_empty_receiver_is_missed() {
+    let routes = vec![route("name=a", "team"), route("name=noise", "null")];
+    for mut site in sites(routing("null", routes), Answer::Ok) {
+        site.world.fire("noise");
+        site.fire_for("b", 10 * MINUTE);
+        site.assert("b", "missed", "only to null (no integrations)");
+        site.assert("noise", "no_page_due", "to no pager");
+        assert_eq!(site.world.sidecar.sent, []);
+    }
+}

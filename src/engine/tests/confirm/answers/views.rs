@@ -1,0 +1,121 @@
+//! Asks the views' own code about a simulated world.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::engine::Report;
+use crate::engine::tests::confirm::world::World;
+use crate::engine::tests::sim::{START, matcher, secs};
+use crate::explain::{Question, Sources, gather, render};
+use crate::history::{History, HistoryEvent, Rules, Scope, Settings, Zone};
+use crate::model::{FiringFacts, Matchers, Timestamp};
+use crate::report::{Request, report};
+
+pub(super) struct Views {
+    history: History,
+    rules: Rules,
+    unwritten: Vec<HistoryEvent>,
+    /// The last facts that the history was given, by alert and `startsAt`.
+    pub(super) recorded: BTreeMap<(u64, Timestamp), Arc<FiringFacts>>,
+    _directory: TempDir,
+}
+
+impl Views {
+    pub(super) fn attach(world: &mut World) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let settings = Settings {
+            directory: directory.path().to_owned(),
+            retention_time: Duration::from_hours(24 * 365),
+            retention_bytes: u64::MAX,
+            rebuild_memory_bytes: usize::MAX,
+            clock: || START,
+        };
+        world.recorded = Some(vec![(START, Report::Configured)]);
+        world.start();
+        world.confirm();
+        Self {
+            history: History::start(&settings, Rules::default(), false).unwrap(),
+            rules: Rules::for_test(None, world.sidecar.engine.delivery().plan().cloned(), true),
+            unwritten: Vec::new(),
+            recorded: BTreeMap::new(),
+            _directory: directory,
+        }
+    }
+
+    pub(super) fn record(&mut self, world: &mut World) {
+        world.take_reports();
+        for (at, report) in world.recorded.as_mut().unwrap().drain(..) {
+            if let Report::Facts(all) = &report {
+                self.recorded
+                    .extend(all.iter().map(|it| ((it.alert, it.starts_at), Arc::clone(&it.facts))));
+            }
+            self.unwritten.push(HistoryEvent::new(at, report, &self.rules));
+        }
+    }
+
+    fn write(&mut self, world: &mut World) {
+        self.record(world);
+        self.history.record(self.unwritten.drain(..));
+        while !self.history.is_written() {
+            std::thread::yield_now();
+        }
+    }
+
+    /// The verdict on the alert's latest firing as of `at`.
+    pub(super) fn explain(
+        &mut self,
+        world: &mut World,
+        name: &str,
+        at: Option<Timestamp>,
+    ) -> Value {
+        self.write(world);
+        let (now, paging) = (world.sidecar.now, world.confirmer.paging());
+        let sources = Sources {
+            now,
+            live: Arc::new(world.sidecar.engine.live(now)),
+            history: Some(self.history.clone()),
+            rules: self.rules.clone(),
+            alertmanager_plans: paging.plans().cloned().collect(),
+            confirmations: Some(world.confirmer.states()),
+            paging: Some(paging),
+            logs_read_at: Some(now),
+            has_failed_reload: false,
+            drops: Vec::new(),
+            lacks_alertmanagers: false,
+            targets_dropped_by: Vec::new(),
+            forwarding_errors: HashMap::new(),
+            has_peers: false,
+            has_failed_peers: false,
+        };
+        let matchers = Matchers::from(vec![matcher(&format!("name={name}")).compile().unwrap()]);
+        let evidence = gather(&sources, &Question { matchers, at, ..Question::default() }).unwrap();
+        render(&evidence, &Zone::named(None))["verdict"].take()
+    }
+
+    pub(super) fn report(&mut self, world: &mut World) -> Value {
+        self.write(world);
+        let paging = world.confirmer.paging();
+        let request = Request {
+            since: START,
+            until: world.sidecar.now + secs(1),
+            pagers: paging.flags().pagers.clone(),
+            scope: Scope { paging: Some(paging), ..Scope::default() },
+            zone: Zone::named(None),
+            rules: self.rules.clone(),
+            confirms: true,
+            alertmanagers: Vec::new(),
+            has_peers: false,
+        };
+        report(&self.history, &request).unwrap()
+    }
+}
+
+impl Drop for Views {
+    fn drop(&mut self) {
+        self.history.stop();
+    }
+}
