@@ -16,11 +16,11 @@ use super::listing::copied_mutes::CopiedRules;
 use super::pagers::{Failure, PagerRouting};
 use super::round::Round;
 use super::source::Finding;
-use super::state::{Outcome, Role};
+use super::state::Role;
 use super::survey::{Survey, Unmuted};
-use super::tracked::Tracked;
+use super::tracked::{Answer, Tracked};
 use crate::engine::dispatch::nflog::alert_hash;
-use crate::engine::protection::failing::health::{EntryHealth, IntegrationHealth};
+use crate::engine::protection::failing::health::EntryHealth;
 use crate::engine::protection::failing::without_log::Tally;
 use crate::engine::protection::fallback::evidence::{AtPager, Mark};
 use crate::engine::routing::plan::Plan;
@@ -206,15 +206,7 @@ impl ForwardedFiring {
     ) {
         self.purpose = None;
         for tracked in &mut self.subjects {
-            let health = health.of(tracked.expected.integration());
-            if let Some(health) = health
-                && round.by_counters
-            {
-                tracked.count(health, round);
-            }
-            let is_failing = health.is_some_and(IntegrationHealth::is_failing);
-            let notifies = !matches!(tracked.expected.subject, ConfirmationSubject::Receiver(_));
-            tracked.is_asking = notifies && tracked.needs_listing(&self.labels, is_failing, round);
+            tracked.prepare(&self.labels, health.of(tracked.expected.integration()), round);
             if !tracked.is_asking {
                 continue;
             }
@@ -253,43 +245,37 @@ impl ForwardedFiring {
         let sources = stage.round.sources.iter();
         let listed = sources.filter_map(|(_, it)| it.routes_otherwise(&self.labels, self.hash));
         self.is_routed_otherwise = listed.max().unwrap_or(self.is_routed_otherwise);
-        for index in 0..self.subjects.len() {
-            let tracked = &self.subjects[index];
+        let mut subjects = std::mem::take(&mut self.subjects);
+        for tracked in &mut subjects {
             let is_for_views = tracked.is_asking && self.purpose == Some(Purpose::Views);
             if is_for_views == (stage.purpose == Purpose::Views) {
-                states.push(self.advance(index, stage));
+                states.push(self.advance(tracked, stage));
             } else {
                 // The other stage of the round advances it.
                 let subject = &tracked.expected.subject;
                 states.extend(self.states.iter().find(|it| it.subject == *subject).cloned());
             }
         }
+        self.subjects = subjects;
         states
     }
 
     /// Ends the round for one subject.
-    fn advance(&mut self, index: usize, stage: &Stage<'_>) -> Confirmation {
-        let round = &stage.round;
-        let subject = self.subjects[index].expected.subject.clone();
+    fn advance(&mut self, tracked: &mut Tracked, stage: &Stage<'_>) -> Confirmation {
+        let subject = tracked.expected.subject.clone();
         let role = role(&subject, &self.forwarded.alert.labels, stage.pagers);
-        let mut outcome = Outcome::Open;
-        if self.subjects[index].is_asking {
-            let survey = self.survey(&subject, stage);
-            if let Survey::Unmuted(listed) = &survey {
-                self.subjects[index].set_unmuted(round);
-                let kind = self.deadline_kind(&self.subjects[index], role, listed, stage);
-                self.subjects[index].set_deadline_kind(kind);
-            }
-            let resolved_for = self.resolved_for();
-            outcome =
-                self.subjects[index].apply_survey(survey, &self.forwarded, resolved_for, round);
-        }
-        let tracked = &mut self.subjects[index];
-        let (state, url) = tracked.advance(role, self.forwarded.accepted_at, outcome, round);
+        let deadline_kind =
+            |it: &Tracked, listed: &Unmuted| self.deadline_kind(it, role, listed, stage);
+        let answer = tracked.is_asking.then(|| Answer {
+            survey: self.survey(&subject, stage),
+            resolved_for: self.resolved_for(),
+            deadline_kind: &deadline_kind,
+        });
+        let (state, url) = tracked.advance(role, &self.forwarded, answer, &stage.round);
         self.was_paged |=
             role == Role::Pager && matches!(state, ConfirmationState::Confirmed { .. });
         let url = url.unwrap_or_else(|| Arc::clone(&stage.entry_url));
-        self.with_failures(Confirmation::new(url, subject, state), &self.subjects[index], stage)
+        self.with_failures(Confirmation::new(url, subject, state), tracked, stage)
     }
 
     /// Which deadline applies to an alert that no Alertmanager mutes.

@@ -78,9 +78,7 @@ pub(super) fn next(
     if let Some(entry) = confirmed_by {
         return (ConfirmationState::Confirmed { at: entry.at }, Some(Arc::clone(&entry.url)));
     }
-    if let Some(missed) = missed
-        && mute.is_none()
-    {
+    if let Some(missed) = missed {
         return (past_deadline(role, accepted_at, missed), None);
     }
     match (outcome, mute) {

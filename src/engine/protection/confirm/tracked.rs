@@ -1,9 +1,8 @@
 //! The state machine of one firing at one integration. It collects a round's facts, from which
 //! [`state::next`] picks the state.
 //!
-//! A round calls, in order: [`Tracked::observe`] for each log entry that lists the alert,
-//! [`Tracked::end_of_logs`], [`Tracked::needs_listing`], [`Tracked::apply_survey`] if that returned
-//! true, and [`Tracked::advance`].
+//! A round reads the logs, and then asks about the alerts that they leave open. So
+//! [`Tracked::prepare`] decides whether to ask, and [`Tracked::advance`] takes the answer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,28 +17,46 @@ use super::state::{self, Mute, Outcome, Role, RoundFacts};
 use super::survey::{Survey, Unmuted};
 use crate::engine::protection::failing::health::IntegrationHealth;
 use crate::engine::protection::failing::without_log::{Failures, Tally};
-use crate::model::{ConfirmationState, LabelSet, Timestamp, UpstreamMute};
+use crate::model::{ConfirmationState, ConfirmationSubject, LabelSet, Timestamp, UpstreamMute};
+
+/// Where an alert stands while no log entry confirms it.
+#[derive(Debug)]
+enum Standing {
+    Waiting,
+    /// By the last reported mute, until the alert is listed without one.
+    Muted(Box<Mute>),
+    Overdue {
+        deadline: Timestamp,
+    },
+    /// It became overdue before a restart or a reload.
+    StillOverdue,
+}
 
 #[derive(Debug)]
 pub(super) struct Tracked {
     pub(super) expected: Arc<Expectation>,
-    /// The deadline that it has missed. Zero if that was before a restart or a reload.
-    missed: Option<Timestamp>,
+    standing: Standing,
     pub(super) deadline: Deadline,
     pub(super) tally: Tally,
     /// Whether it is too soon to settle the tally, because the baseline may hide its failure.
     is_premature: bool,
     evidence: LogEvidence,
     presence: Presence,
-    /// The last reported mute, until the alert is listed without one.
-    mute: Option<Box<Mute>>,
     /// The acceptance of this firing, or of an earlier one whose group may have lasted until this one.
     pub(super) in_group_since: Timestamp,
-    /// The first of the consecutive rounds in which no Alertmanager showed whether it is muted, or
-    /// `Timestamp::MAX`.
-    blind_since: Timestamp,
+    /// The first of the consecutive rounds in which no Alertmanager showed whether it is muted.
+    blind_since: Option<Timestamp>,
     /// Whether this round needs the Alertmanagers' lists of alerts.
     pub(super) is_asking: bool,
+}
+
+/// What the Alertmanagers listed in a round that asked about the alert.
+pub(super) struct Answer<'a> {
+    pub(super) survey: Survey,
+    /// How long the alert had paused before this firing.
+    pub(super) resolved_for: Duration,
+    /// Picks the deadline of an unmuted alert, which depends on when its mute ended.
+    pub(super) deadline_kind: &'a dyn Fn(&Tracked, &Unmuted) -> DeadlineKind,
 }
 
 impl Tracked {
@@ -52,15 +69,14 @@ impl Tracked {
     ) -> Self {
         Self {
             expected,
-            missed: is_overdue.then_some(Timestamp::ZERO),
+            standing: if is_overdue { Standing::StillOverdue } else { Standing::Waiting },
             deadline: Deadline::new(since),
             tally: Tally::default(),
             is_premature: false,
             evidence: LogEvidence::default(),
             presence: Presence::default(),
-            mute: None,
             in_group_since: accepted_at,
-            blind_since: Timestamp::MAX,
+            blind_since: None,
             is_asking: false,
         }
     }
@@ -68,10 +84,10 @@ impl Tracked {
     /// Starts over for the alert's `next` firing. This one lasted until `ended_at` at most.
     pub(super) fn refire(&mut self, ended_at: Timestamp, next: &ForwardedAlert, round: &Round<'_>) {
         let since = next.waiting_since(round.own_startup);
-        let is_overdue = next.is_overdue && self.missed.is_some();
+        let is_overdue = next.is_overdue && self.is_overdue();
         let mut new = Self::new(Arc::clone(&self.expected), next.accepted_at, since, is_overdue);
         // Only the log shows that the last firing was not delivered.
-        if self.mute.is_none() && !self.is_confirmed(round) && !round.by_counters {
+        if self.mute().is_none() && !self.is_confirmed(round) && !round.by_counters {
             new.deadline = self.deadline.carry_over(since, &self.expected, round);
         }
         if self.leaves_group_waiting(ended_at)
@@ -86,7 +102,7 @@ impl Tracked {
     /// Returns true if the firing's group may wait for `group_interval` after it has ended. A notified
     /// resolve ends the wait. After a missed deadline it does not matter, because the pager has failed.
     pub(super) fn leaves_group_waiting(&self, ended_at: Timestamp) -> bool {
-        self.resolved_at() < Some(ended_at) && self.missed.is_none()
+        self.resolved_at() < Some(ended_at) && !self.is_overdue()
     }
 
     /// Applies a reload that has changed the alert's receivers, integrations or timers.
@@ -95,7 +111,7 @@ impl Tracked {
         self.deadline.restart(Start::Rerouted, round);
     }
 
-    pub(super) const fn set_deadline_kind(&mut self, kind: DeadlineKind) {
+    const fn set_deadline_kind(&mut self, kind: DeadlineKind) {
         if !(self.has_failing_pager() && matches!(kind, DeadlineKind::FailingPager { .. })) {
             self.deadline.kind = kind;
         }
@@ -109,7 +125,14 @@ impl Tracked {
     }
 
     pub(super) const fn is_overdue(&self) -> bool {
-        self.missed.is_some()
+        matches!(self.standing, Standing::Overdue { .. } | Standing::StillOverdue)
+    }
+
+    fn mute(&self) -> Option<&Mute> {
+        match &self.standing {
+            Standing::Muted(mute) => Some(mute),
+            _ => None,
+        }
     }
 
     pub(super) const fn has_failing_pager(&self) -> bool {
@@ -156,29 +179,41 @@ impl Tracked {
         self.evidence.resolved_at()
     }
 
+    /// Applies the counters and the pulled silences, and decides whether this round asks about it.
+    pub(super) fn prepare(
+        &mut self,
+        labels: &LabelSet,
+        health: Option<&IntegrationHealth>,
+        round: &Round<'_>,
+    ) {
+        if let Some(health) = health
+            && round.by_counters
+        {
+            self.count(health, round);
+        }
+        let is_failing = health.is_some_and(IntegrationHealth::is_failing);
+        let notifies = !matches!(self.expected.subject, ConfirmationSubject::Receiver(_));
+        self.is_asking = notifies && self.needs_listing(labels, is_failing, round);
+    }
+
     /// Applies the counters, where they stand in for the log.
-    pub(super) fn count(&mut self, health: &IntegrationHealth, round: &Round<'_>) {
+    fn count(&mut self, health: &IntegrationHealth, round: &Round<'_>) {
         let length = deadline::length(&self.expected, round);
         self.tally.update(health, self.deadline.waiting_since, self.expected.flush_interval());
         self.is_premature =
             !self.tally.has_success && health.is_newly_counted(length, round.began_at);
-        if self.missed.is_some()
+        if self.is_overdue()
             && round.sources.iter().all(|(_, source)| source.error.is_none())
             && self.tally.is_repaired(health, self.deadline.waiting_since, length, round.began_at)
         {
-            self.missed = None;
+            self.standing = Standing::Waiting;
             self.tally.failures = Failures::Settled;
         }
     }
 
     /// Applies the silences of the pulled state. Returns true if the Alertmanagers must be asked
     /// whether they mute the alert. While the pager `is_failing`, the end of a mute is urgent.
-    pub(super) fn needs_listing(
-        &mut self,
-        labels: &LabelSet,
-        is_failing: bool,
-        round: &Round<'_>,
-    ) -> bool {
+    fn needs_listing(&mut self, labels: &LabelSet, is_failing: bool, round: &Round<'_>) -> bool {
         let now = round.began_at;
         // A mute matters again as soon as a repeat is due, because it may delay that.
         if self.evidence.confirmation(now, self.expected.repeat_interval).is_some() {
@@ -188,7 +223,7 @@ impl Tracked {
             self.tally.failures = Failures::None;
         }
         if self.tally.is_settled() {
-            self.blind_since = self.blind_since.min(now);
+            self.blind_since.get_or_insert(now);
             return false;
         }
         let sources = round.sources.iter();
@@ -203,12 +238,12 @@ impl Tracked {
             self.deadline.restart(Start::SilenceEnded(silence.ends_at), round);
             self.muted_until(silence.ends_at);
         }
-        is_failing || self.mute.as_ref().is_none_or(|mute| mute.recheck_at <= now)
+        is_failing || self.mute().is_none_or(|mute| mute.recheck_at <= now)
     }
 
     /// Returns true if this round asks about the alert, and it is not known to be muted or overdue.
     pub(super) fn is_waiting(&self) -> bool {
-        self.is_asking && self.mute.is_none() && self.missed.is_none()
+        self.is_asking && matches!(self.standing, Standing::Waiting)
     }
 
     /// Returns true if it has missed a deadline at this integration, and Alertmanager must have tried
@@ -216,7 +251,7 @@ impl Tracked {
     pub(super) fn suggests_failure(&self) -> bool {
         // An alert that Alertmanager had lost for a while need not have met a flush since.
         let flushed_by = self.presence.missing_at + self.expected.flush_within;
-        self.missed.is_some_and(|at| !at.is_zero() && at >= flushed_by)
+        matches!(self.standing, Standing::Overdue { deadline } if deadline >= flushed_by)
             && !self.evidence.is_taken_for_repeat()
     }
 
@@ -236,8 +271,8 @@ impl Tracked {
     }
 
     fn set_muted(&mut self, mute: Mute, now: Timestamp) {
-        self.mute = Some(Box::new(mute));
-        self.blind_since = Timestamp::MAX;
+        self.standing = Standing::Muted(Box::new(mute));
+        self.blind_since = None;
         self.muted_until(now);
     }
 
@@ -247,10 +282,12 @@ impl Tracked {
     }
 
     /// Takes a listing that shows no mute.
-    pub(super) fn set_unmuted(&mut self, round: &Round<'_>) {
-        let Some(mute) = self.mute.take() else { return };
+    fn set_unmuted(&mut self, round: &Round<'_>) {
+        let Some(mute) = self.mute() else { return };
+        let was_silenced = matches!(mute.cause, UpstreamMute::Silence(_));
+        self.standing = Standing::Waiting;
         self.deadline.restart(Start::Unmuted, round);
-        if !matches!(mute.cause, UpstreamMute::Silence(_)) {
+        if !was_silenced {
             // An inhibited alert often ends just after its source, so it gets its full time.
             self.muted_until(round.began_at);
         } else if round.by_counters {
@@ -259,15 +296,13 @@ impl Tracked {
         }
     }
 
-    /// Takes what the Alertmanagers listed in this round. The alert had paused for
-    /// `resolved_for` before this firing.
-    pub(super) fn apply_survey(
+    fn apply_survey(
         &mut self,
-        survey: Survey,
+        answer: Answer<'_>,
         forwarded: &ForwardedAlert,
-        resolved_for: Duration,
         round: &Round<'_>,
     ) -> Outcome {
+        let Answer { survey, resolved_for, deadline_kind } = answer;
         let length = deadline::length(&self.expected, round);
         match survey {
             Survey::Muted(url, cause) => {
@@ -280,7 +315,7 @@ impl Tracked {
                 Outcome::Open
             }
             Survey::NoEvidence(unknown) => {
-                self.blind_since = self.blind_since.min(round.began_at);
+                self.blind_since.get_or_insert(round.began_at);
                 unknown.map_or(Outcome::Open, Outcome::Unknown)
             }
             Survey::NotAsked => {
@@ -288,6 +323,8 @@ impl Tracked {
                 Outcome::Open
             }
             Survey::Unmuted(unmuted) => {
+                self.set_unmuted(round);
+                self.set_deadline_kind(deadline_kind(self, &unmuted));
                 self.end_blindness(length, round);
                 if let Some(earliest) = unmuted.starts_at {
                     let excess = resolved_for.saturating_sub(length);
@@ -299,7 +336,7 @@ impl Tracked {
     }
 
     fn end_blindness(&mut self, deadline_length: Duration, round: &Round<'_>) {
-        let since = std::mem::replace(&mut self.blind_since, Timestamp::MAX);
+        let Some(since) = self.blind_since.take() else { return };
         // The counters take over only after a whole deadline, and page only for a failure.
         if round.began_at.since(since) >= deadline_length && !round.by_counters {
             self.deadline.restart(Start::EvidenceReturned, round);
@@ -341,7 +378,7 @@ impl Tracked {
     ) -> Outcome {
         let needs_failure = round.by_counters && self.expected.integration().is_some();
         let has_failure = self.has_failing_pager() || self.tally.failures == Failures::Repeated;
-        if !needs_failure || has_failure || self.missed.is_some() {
+        if !needs_failure || has_failure || self.is_overdue() {
             return Outcome::Missed(deadline);
         }
         if !self.is_premature && absent_until >= self.deadline.settles_at(&self.expected, round) {
@@ -354,20 +391,31 @@ impl Tracked {
     pub(super) fn advance(
         &mut self,
         role: Role,
-        accepted_at: Timestamp,
-        outcome: Outcome,
+        forwarded: &ForwardedAlert,
+        answer: Option<Answer<'_>>,
         round: &Round<'_>,
     ) -> (ConfirmationState, Option<Arc<str>>) {
+        let outcome = answer.map_or(Outcome::Open, |it| self.apply_survey(it, forwarded, round));
         let facts = RoundFacts {
             role,
-            accepted_at,
+            accepted_at: forwarded.accepted_at,
             deadline: self.deadline.ends_at(&self.expected, round),
             confirmed_by: self.confirmation(round),
-            mute: self.mute.as_deref(),
+            mute: self.mute(),
             outcome: if self.tally.is_settled() { Outcome::NoFailureSeen } else { outcome },
         };
-        let (state, url) = state::next(self.missed, facts);
-        self.missed = state.missed_deadline();
+        let missed = match self.standing {
+            Standing::Overdue { deadline } => Some(deadline),
+            // That is how the history's rows mark a deadline that they already have.
+            Standing::StillOverdue => Some(Timestamp::ZERO),
+            Standing::Waiting | Standing::Muted(_) => None,
+        };
+        let (state, url) = state::next(missed, facts);
+        match (missed, state.missed_deadline()) {
+            (None, Some(deadline)) => self.standing = Standing::Overdue { deadline },
+            (Some(_), None) => self.standing = Standing::Waiting,
+            _ => {}
+        }
         (state, url)
     }
 }
