@@ -280,3 +280,31 @@ tests:
         exp_samples:
           - { labels: '{severity="warning"}', value: 1 }
           - { labels: '{severity="critical"}', value: 1 }
+
+  - name: pages are missed at minutes 5 and 70, and both instances count the first warning as missed at minute 25
+    interval: 1m
+    input_series:
+      - series: 'tocsin_page_outcomes_total{job="tocsin", instance="a", outcome="missed"}'
+        values: 0x4 1x19 2x44 3x10
+      - series: 'tocsin_page_outcomes_total{job="tocsin", instance="b", outcome="missed"}'
+        values: 0x24 1x55
+      - series: 'tocsin_page_outcomes_total{job="tocsin", instance="b", outcome="backup_paged"}'
+        values: 0+1x80
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: TocsinPagesMissed
+      - eval_time: 18m
+        alertname: TocsinPagesMissed
+        exp_alerts: &missed
+          - exp_labels: { job: tocsin, instance: a, severity: warning }
+            exp_annotations:
+              summary: "Alerts ended without the page that was due"
+              description: "tocsin a saw neither the pager nor the backup get them. `tocsin report` lists them as Missed."
+              runbook: docs/runbooks.md#tocsinpagesmissed
+      - eval_time: 70m
+        alertname: TocsinPagesMissed
+        exp_alerts: *missed
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertname="TocsinPagesMissed"}[48m])
+        eval_time: 69m
+        exp_samples: []

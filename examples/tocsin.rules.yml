@@ -149,6 +149,21 @@ groups:
           description: "{{ $value }} alerts from tocsin {{ $labels.instance }} are {{ $labels.state }}. `tocsin history` names them and their receivers."
           runbook: docs/runbooks.md#tocsinalertsoverdue
 
+      # This alert can be missed too, and is then counted up to one group_interval after it resolves.
+      # It stays quiet for 30m after resolving, so that it does not report itself.
+      - alert: TocsinPagesMissed
+        expr: |
+          sum by (job, instance) (increase(tocsin_page_outcomes_total{job="tocsin", outcome="missed"}[15m])) > 0
+            unless on (job) (
+              max_over_time(ALERTS{alertname="TocsinPagesMissed"}[30m]) unless ALERTS{alertname="TocsinPagesMissed"}
+            )
+        labels:
+          severity: warning
+        annotations:
+          summary: "Alerts ended without the page that was due"
+          description: "tocsin {{ $labels.instance }} saw neither the pager nor the backup get them. `tocsin report` lists them as Missed."
+          runbook: docs/runbooks.md#tocsinpagesmissed
+
       # An Alertmanager that is down has its own alert. One without clustering has no log to read.
       - alert: TocsinNotificationLogUnreadable
         expr: |
