@@ -7,11 +7,12 @@ import { askForAuthor, knownAuthor } from './author.js';
 import { icon } from './icons.js';
 import { linkify } from './links.js';
 import { matchersFor, printMatchers } from './matchers.js';
-import { age, message, notificationList, number, plural, waitingFor } from './parts.js';
+import { age, message, number, plural, waitingFor } from './parts.js';
 import { differingFirst, plainLabels } from './row_labels.js';
 import { draw } from './screen.js';
 import { isReadOnly, serverUser } from './settings.js';
 import { duration } from './time.js';
+import { groupStatus } from './verdict.js';
 
 const LABEL_PREFIX = 'label.';
 const LENGTHS = [30 * 60_000, 2 * 3_600_000, LONGEST];
@@ -89,7 +90,7 @@ function content(group, params, feed) {
       <p>${plainLabels(sorted(shared))}</p>
       ${acknowledgementList(group.acknowledgements)}
       ${escalation && escalationNotice(escalation)}
-      ${notificationList(group.notifications.filter(({ state }) => state !== 'acknowledged'))}
+      ${groupStatus({ ...group, notifications: group.notifications.filter(({ state }) => state !== 'acknowledged') })}
       <h2>${plural(count, 'firing alert')}</h2>
       <ul class="list">
         ${alerts.map(alert => keyed(alert.fingerprint, alertRow(alert, group.labels, sorted)))}

@@ -63,7 +63,7 @@ function content({ alert, verdict, events, next, routes = [], alertmanagerRoutes
   const texts = others.filter(entry => !links.includes(entry));
   const [summary, description] = KNOWN.map(name => annotations[name]).filter(Boolean);
   const timeline = [...next.map(item => nextItem(item, time)), ...events.map(item => eventItem(item, time))];
-  const earlier = firings.slice(1).map(item => firingItem(item, address));
+  const earlier = firings.slice(1).map(item => firingItem(item, address, verdict));
   return html`
     <h2>${icon(labels.severity, labels.severity)}<span>${labels.alertname ?? 'Unnamed alert'}</span></h2>
     <p class="summary" dir="auto">${linkify(summary ?? '')}</p>
@@ -114,9 +114,10 @@ function firingLength({ from, to }, time = now()) {
   return to ? `fired for ${duration(length)}` : length < 0 ? `starts in ${duration(-length)}` : `firing for ${duration(length)}`;
 }
 
-function firingItem(firing, { view, params }) {
+/** Where firings have outcomes, the link leads to this one's. It may have paged without a record. */
+function firingItem(firing, { view, params }, { pageOutcome }) {
   const { from, to, pages, receivers = [] } = firing;
-  const outcome = pages ? `${plural(pages, 'page')}: ${nameList(receivers, 2)}` : pages === 0 && 'no page';
+  const outcome = pages ? `${plural(pages, 'page')}: ${nameList(receivers, 2)}` : pages === 0 && !pageOutcome && 'no page';
   return html`
     <li>
       <span><a href=${linkTo(view, params, { time: to ?? from })}>${clock(from)}</a>${to && `, ${firingLength(firing)}`}</span>

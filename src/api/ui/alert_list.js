@@ -7,11 +7,12 @@ import { linkTo, openLink, readAddress, replaceLink } from './address.js';
 import { send } from './feed.js';
 import { icon } from './icons.js';
 import { parseMatchers } from './matchers.js';
-import { age, labelList, notificationList, number, plural } from './parts.js';
+import { age, labelList, number, plural } from './parts.js';
 import { differingFirst, differingLabel, ownLabels } from './row_labels.js';
 import { attempt, draw } from './screen.js';
 import { canAcknowledge, canSilence, hasHistory } from './settings.js';
 import { rowStrip } from './strip.js';
+import { groupStatus, outcomeIcon } from './verdict.js';
 
 export const DEFAULT_STATES = 'firing,acknowledged';
 
@@ -28,16 +29,17 @@ export function alertList(groups, isWaiting, address, feed) {
   const rows = frozen ? frozen.map(group => current.get(group.key) ?? { ...group, isGone: true }) : groups;
   const added = groups.length - rows.filter(row => !row.isGone).length;
   const sorted = differingFirst(rows.map(rowLabels));
+  const hasOutcomes = rows.some(row => row.outcomes);
   const freeze = event => {
     if (event.pointerType === 'mouse' && !isWaiting) frozen ??= groups;
   };
   return html`
     ${added > 0 && html`<button class="added" @click=${unfreeze}>Show ${plural(added, 'new group')}</button>`}
-    <div class="group head" aria-hidden="true">
+    <div class="group head ${hasOutcomes ? 'with-outcomes' : ''}" aria-hidden="true">
       <span class="what">Alert</span>${hasHistory && html`<span class="day">Last 24 hours</span>`}
-      <span class="age">Firing for</span><span class="notifications">Notified</span>
+      <span class="age">Firing for</span><span class="notifications">${hasOutcomes ? 'Outcome' : 'Notified'}</span>
     </div>
-    <ol class="list groups" @pointermove=${freeze} @pointerleave=${unfreeze}>
+    <ol class="list groups ${hasOutcomes ? 'with-outcomes' : ''}" @pointermove=${freeze} @pointerleave=${unfreeze}>
       ${rows.map(group => keyed(group.key, groupRow(group, address, feed, sorted)))}
     </ol>
   `;
@@ -80,7 +82,7 @@ function groupRow(group, { view, params }, feed, sorted) {
   };
   return html`
     <li class="group ${group.severity} ${group.isGone ? 'gone' : ''}" tabindex="-1" data-row
-      data-key=${group.key} @click=${click} @keydown=${press}>
+      data-key=${group.key} data-tone=${group.outcomes?.[0].pageTone} @click=${click} @keydown=${press}>
       ${canSilence ? checkbox(group, name) : html`<span></span>`}
       ${icon(group.severity, group.severity)}
       <div class="what">
@@ -98,7 +100,7 @@ function groupRow(group, { view, params }, feed, sorted) {
       ${hasHistory && html`<span class="day">${rowStrip(group.key)}</span>`}
       <span class="age">${age(group.since)}</span>
       ${group.isGone && html`<span class="notifications">Resolved or filtered out</span>`}
-      ${!group.isGone && notificationList(group.notifications)}
+      ${!group.isGone && groupStatus(group)}
       ${isOpen && !isSingle && memberList(group, { view, params })}
     </li>
   `;
@@ -154,10 +156,12 @@ function pageLinks({ key, count, alerts, offset }, params) {
   `;
 }
 
-function memberRow({ fingerprint, summary, labels, since }, { view, params }, sorted) {
+function memberRow(alert, { view, params }, sorted) {
+  const { fingerprint, summary, labels, since } = alert;
   const isCurrent = params.get('alert') === fingerprint;
   return html`
     <li data-alert=${fingerprint}>
+      ${alert.pageOutcome && outcomeIcon(alert)}
       <a data-row href=${linkTo(view, params, { alert: fingerprint, time: null })} aria-current=${isCurrent ? 'true' : null}>
         <bdi>${summary || 'No summary'}</bdi>
       </a>

@@ -18,7 +18,7 @@ const ICONS = { ok: 'notified', warning: 'warning', unknown: 'info', failed: 'fa
  * @property {boolean} protected
  * @property {string} summary
  * @property {Link[]} links
- * @property {string | null} lapse What the Alertmanagers have not delivered, and what the fallback did about it.
+ * @property {string | null} lapse Set while a firing alert is missed or needs the backup.
  * @property {Pager[]} pagers The Alertmanagers'.
  * @property {{ at: string, name: string, by: string } | null} lastPage tocsin's own may be a resolve or a test.
  *
@@ -84,16 +84,18 @@ function configurationSentence({ links }) {
 }
 
 /** @param {Check} check */
-function protectedLine({ lastPage, links }) {
+function protectedLine({ lastPage, links, pagers }) {
   const warnings = links.filter(link => link.status === 'warning').length;
   const doubt = links.find(link => link.id === 'confirmation' && link.status === 'warning')?.findings[0]?.message;
-  const what = lastPage?.by === 'tocsin' ? "tocsin's last notification" : "Alertmanager's last page";
+  // Beside pagers, tocsin's own last notification is usually the drill.
+  const last = lastPage?.by === 'tocsin' && pagers.length ? null : lastPage;
+  const what = last?.by === 'tocsin' ? "tocsin's last notification" : "Alertmanager's last page";
   return html`
     <p class="protected faint">
       ${icon('notified')}
       <span>
         <a href="#/delivery">Protected${warnings > 0 && `, with ${plural(warnings, 'warning')}`}</a>${doubt && `: ${doubt}`}.
-        ${lastPage && html`${what} reached ${lastPage.name} ${distance(lastPage.at, 1)} ago.`}
+        ${last && html`${what} reached ${last.name} ${distance(last.at, 1)} ago.`}
       </span>
     </p>
   `;

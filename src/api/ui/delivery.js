@@ -112,26 +112,28 @@ function alertmanagerRow(one) {
 }
 
 function pagerTable(pagers) {
+  // Only the notification log has these times.
+  const hasTimes = pagers.some(one => one.lastPageAt);
   return html`
     <h2 class="section">Alertmanager's pagers <span class="count">${pagers.length}</span></h2>
     <table class="cards">
       <thead>
-        <tr><th>Name</th><th>State</th><th>Last confirmed page</th></tr>
+        <tr><th>Name</th><th>State</th>${hasTimes && html`<th>Last confirmed page</th>`}</tr>
       </thead>
-      <tbody>${problemsFirst(pagers, one => one.missedAt).map(pagerRow)}</tbody>
+      <tbody>${problemsFirst(pagers, one => one.missedAt).map(one => pagerRow(one, hasTimes))}</tbody>
     </table>
   `;
 }
 
-function pagerRow({ name, receiver, lastPageAt, missedAt }) {
+function pagerRow({ name, receiver, lastPageAt, missedAt }, hasTimes) {
   const link = `#/${hasHistory ? 'history' : 'alerts'}?receiver=${encodeURIComponent(receiver)}`;
   const missed = missedAt && html`Failing for ${distance(missedAt, 1)}`;
-  const fine = lastPageAt ? html`Delivered its last page` : 'No page confirmed';
+  const last = lastPageAt ? html`${distance(lastPageAt, 1)} ago` : 'None';
   return html`
     <tr>
       <th scope="row"><a href=${link}>${name}</a></th>
-      <td data-name="State">${state(missed, 'Alertmanager has delivered nothing to it since', fine)}</td>
-      <td data-name="Last confirmed page"><span>${lastPageAt ? html`${distance(lastPageAt, 1)} ago` : 'None'}</span></td>
+      <td data-name="State">${state(missed, 'tocsin has seen no delivery since', html`Not failing`)}</td>
+      ${hasTimes && html`<td data-name="Last confirmed page"><span>${last}</span></td>`}
     </tr>
   `;
 }

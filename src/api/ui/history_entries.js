@@ -52,7 +52,7 @@ export const OUTCOMES = {
   alertmanager_inhibited: 'Alertmanager inhibited',
   alertmanager_muted: 'Alertmanager muted',
   alertmanager_no_integrations: 'No integrations',
-  alertmanager_no_failure_seen: 'No lasting failure',
+  alertmanager_no_failure_seen: 'Not overdue',
   alertmanager_unknown: 'Unconfirmed',
 };
 /** The `reason` of these outcomes is not about what muted the alert. */

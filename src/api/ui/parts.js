@@ -60,7 +60,7 @@ const NOTIFICATIONS = {
 };
 
 /** Who was notified, or why nobody was, what went wrong first: a line for each, or for each state if there are many. */
-export function notificationList(notifications) {
+export function notificationList(notifications, leadingItems) {
   const isPaged = ({ receiver }) => notifications.some(one => one.upstream && one.state === 'notified' && one.receiver === receiver);
   const integration = one => (one.index ? `${one.integration}[${one.index}]` : one.integration);
   const named = notifications.map(one => (one.integration && isPaged(one) ? { ...one, receiver: `${one.receiver} (${integration(one)})` } : one));
@@ -77,7 +77,7 @@ export function notificationList(notifications) {
       <span>${NOTIFICATIONS[one.state](one)}${one.count && ` (${plural(one.count, 'alert')})`}</span>
     </li>
   `;
-  return html`<ul class="notifications">${lines.map(item)}</ul>`;
+  return html`<ul class="notifications">${leadingItems}${lines.map(item)}</ul>`;
 }
 
 /** `a, b and 3 more`, or all of them if they are not more than `most`. */

@@ -10,6 +10,7 @@ import { barTable, figure, hourChart } from './report_charts.js';
 import { differingFirst, ownLabels, plainLabels } from './row_labels.js';
 import { clock, duration, now, toMs, zone } from './time.js';
 import { timeField } from './time_field.js';
+import { PAGE_OUTCOMES } from './verdict.js';
 
 /**
  * @typedef {import('./report_charts.js').Pair} Pair
@@ -30,7 +31,7 @@ import { timeField } from './time_field.js';
  * @property {string[]} pagedInstead
  * @property {boolean} [pager] False if pagers are named and this integration is not one.
  *
- * @typedef {{ got: keyof typeof GOT, alertname: string, receivers: string[], why: string, firings: number, lastAt: string }} Paged
+ * @typedef {import('./verdict.js').Outcome & { alertname: string, firings: number, lastAt: string }} Paged
  * @typedef {{ at: string, receiver: string, alertname: string, alerts: number }} FallbackPage
  * @typedef {{ alertmanager: string, since: string, until: string | null, ongoing: boolean, error: string }} Outage
  *
@@ -50,6 +51,7 @@ import { timeField } from './time_field.js';
  * @property {{ from: string, to: string, when: string, count: Pair }[]} escalations
  * @property {Problem[]} problems
  * @property {Paged[]} [shouldHavePaged]
+ * @property {Record<string, Pair>} [pageOutcomes] Firings by outcome.
  * @property {Record<string, number>} more How many rows each list omits.
  */
 
@@ -59,13 +61,8 @@ const WEEK_DAYS = 7;
 const PERIODS = [1, WEEK_DAYS, 14, 30];
 const UNNAMED = 'Unnamed alert';
 const FILTERS = ['filter', 'receiver'];
-const GOT = {
-  no_one: { name: 'No one', picture: 'failed' },
-  backup: { name: 'The backup', picture: 'warning' },
-  unknown: { name: 'Unknown', picture: 'info' },
-  no_failure_seen: { name: 'No failure seen', picture: 'sent' },
-  pager: { name: 'The pager', picture: 'notified' },
-};
+/** @type {Record<string, string>} */
+const OUTCOME_TONES = { missed: 'bad', backup_paged: 'late', unknown: 'late', paged: 'good', probably_paged: 'good' };
 
 /** @param {number} value */
 const seconds = value => duration(value * 1000);
@@ -73,8 +70,6 @@ const seconds = value => duration(value * 1000);
 const TOTALS = [
   { field: 'pages', name: 'Pages', hint: 'Delivered notifications of firing alerts, including repeats' },
   { field: 'notifications', name: 'All notifications', hint: 'Pages, and notifications to receivers that are not pagers' },
-  { field: 'reachedNoOne', name: 'Reached no one', hint: 'Firings that should have paged', tone: 'bad' },
-  { field: 'reachedBackup', name: 'Reached the backup', hint: 'Firings that the pager missed', tone: 'late' },
   { field: 'undelivered', name: 'Not delivered', tone: 'bad' },
   { field: 'late', name: 'Late', hint: 'First pages that were over 1m late', tone: 'late' },
   { field: 'escalations', name: 'Escalations' },
@@ -199,7 +194,7 @@ function periodFields(params) {
  * @param {URLSearchParams} params
  */
 function content(data, isWaiting, params) {
-  const { since, until, paging } = data;
+  const { since, until, paging, pageOutcomes } = data;
   const { hours, ...paged } = paging ?? data;
   const totals = paging ? { ...data.totals, pages: paging.totals.pages, notifications: data.totals.pages } : data.totals;
   const more = { ...data.more, ...paged.more };
@@ -226,6 +221,9 @@ function content(data, isWaiting, params) {
     pair: count,
   }));
   const hasHours = hours.some(({ current, previous }) => current || previous);
+  // Without the log, the Alertmanagers' notifications are not counted, and 0 pages would be false.
+  const hasPages = !pageOutcomes?.probably_paged.current || Boolean(pageOutcomes.paged.current);
+  const hidden = [...(pageOutcomes ? ['late', 'undelivered'] : []), ...(hasPages ? [] : ['pages', 'notifications'])];
   return html`
     <div class="report" aria-busy=${isWaiting}>
       <p class="legend">
@@ -233,17 +231,24 @@ function content(data, isWaiting, params) {
         <span class="previous">Previous ${duration(toMs(until) - toMs(since), 1)}</span>
       </p>
       ${data.notes.map(note => html`<p class="caution">${icon('info')}${note}</p>`)}
+      ${pageOutcomes && outcomeTiles(pageOutcomes)}
       ${failures(data)}
-      <dl class="totals">${TOTALS.map(total => tile(total, totals))}</dl>
-      ${card(`Pages by hour of day (${data.timeZone})`, hasHours && hourChart(hours), totals.pages)}
+      <dl class="totals">${TOTALS.map(total => !hidden.includes(total.field) && tile(total, totals))}</dl>
+      ${hasPages && card(`Pages by hour of day (${data.timeZone})`, hasHours && hourChart(hours), totals.pages)}
       <div class="pair">
-        ${card('Alerts that paged most', alerts.length > 0 && barTable('Alert', 'Pages', alerts), totals.pages, more.alerts)}
+        ${hasPages && card('Alerts that paged most', alerts.length > 0 && barTable('Alert', 'Pages', alerts), totals.pages, more.alerts)}
         ${card('Flapping alerts', flapping.length > 0 && barTable('Alert', 'Flaps', flapping), totals.flaps, more.flapping)}
-        ${card('Pages by receiver', receivers.length > 0 && barTable('Receiver', 'Pages', receivers), totals.pages, more.receivers)}
+        ${hasPages && card('Pages by receiver', receivers.length > 0 && barTable('Receiver', 'Pages', receivers), totals.pages, more.receivers)}
         ${card('Escalations', escalations.length > 0 && barTable('Rule', 'Count', escalations), totals.escalations, more.escalations)}
       </div>
     </div>
   `;
+}
+
+/** @param {Record<string, Pair>} counts */
+function outcomeTiles(counts) {
+  const tiles = Object.entries(PAGE_OUTCOMES).map(([field, { name }]) => tile({ field, name, tone: OUTCOME_TONES[field] }, counts));
+  return html`<dl class="totals by-outcome">${tiles}</dl>`;
 }
 
 /**
@@ -334,7 +339,6 @@ function filterFor(labels) {
  */
 function tile({ field, name, hint, tone, format = number }, totals) {
   if (!(field in totals)) return null;
-  if (totals.reachedNoOne && ['late', 'undelivered'].includes(field)) return null;
   const { current } = totals[field];
   if (field === 'notForwarded' && current === null) return null;
   const p90 = field === 'medianSecondsToAcknowledge' && current !== null && totals.p90SecondsToAcknowledge;
@@ -365,12 +369,13 @@ function card(title, body, total, omitted = 0) {
 }
 
 /** @param {Paged} row */
-function pagedRow({ got, alertname, receivers, why, firings, lastAt }) {
+function pagedRow({ pageOutcome, pageTone, pageReason, alertname, firings, lastAt }) {
+  const { name, picture } = PAGE_OUTCOMES[pageOutcome];
   return html`
-    <li>
-      ${icon(GOT[got].picture)}
+    <li data-tone=${pageTone}>
+      ${icon(picture)}
       ${alertCell({ at: lastAt, alertname, alerts: firings }, 'firing')}
-      <p class="outcome"><b>${GOT[got].name}</b>${receivers.length > 0 && ` (${receivers.join(', ')})`}<small>${why}</small></p>
+      <p class="outcome"><b>${name}</b><small>${pageReason}</small></p>
       <time class="faint" datetime=${lastAt}>${dayAndTime(lastAt)}</time>
     </li>
   `;

@@ -4,7 +4,7 @@ import { html, svg } from './html.js';
 import { Feed } from './feed.js';
 import { number, plural } from './parts.js';
 import { draw } from './screen.js';
-import { hasHistory } from './settings.js';
+import { confirms, hasHistory } from './settings.js';
 import { clock, toMs } from './time.js';
 
 /**
@@ -181,7 +181,9 @@ function describe({ firing, started, muted, pages, missed }, timeline) {
   else sentences.push(peak ? 'No new firing began.' : 'Did not fire.');
   if (peak > 1) sentences.push(`Up to ${number(peak)} alerts, first ${during(firing.indexOf(peak))}.`);
   if (total(muted)) sentences.push(`Last muted ${during(muted.findLastIndex(Boolean))}.`);
-  sentences.push(total(pages) ? `${plural(total(pages), 'page')}, ${last(pages)}.` : 'No page recorded.');
+  if (total(pages)) sentences.push(`${plural(total(pages), 'page')}, ${last(pages)}.`);
+  // Without their log, the Alertmanagers' pages leave no record.
+  else if (!confirms) sentences.push('No page recorded.');
   if (total(missed)) sentences.push(`${plural(total(missed), 'overdue or failed page')}, ${last(missed)}.`);
   if (firstRecordedSlot(timeline) > 0) sentences.push(`Unknown before ${clock(timeline.recordedSince, { seconds: false })}.`);
   return sentences.join(' ');

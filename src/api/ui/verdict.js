@@ -1,11 +1,53 @@
-// The verdict and the routes of `GET /api/v1/explain`. The server words both, so they read as in `tocsin explain`.
+// Outcomes, verdicts and routes. The server decides and words them, so they read as in `tocsin explain`.
 
 import { html } from './html.js';
 import { icon } from './icons.js';
-import { distance } from './parts.js';
+import { distance, notificationList, plural } from './parts.js';
 import { clock } from './time.js';
 
 const MAX_ROUTES = 5;
+
+/** What became of a firing at a sidecar that confirms delivery. */
+export const PAGE_OUTCOMES = {
+  missed: { name: 'Missed', picture: 'missed' },
+  backup_paged: { name: 'Backup paged', picture: 'warning' },
+  unknown: { name: 'Unknown', picture: 'info' },
+  paged: { name: 'Paged', picture: 'paged' },
+  probably_paged: { name: 'Probably paged', picture: 'resolved' },
+  waiting: { name: 'Waiting', picture: 'pending' },
+  no_page_due: { name: 'No page due', picture: 'none' },
+};
+/** These lines say who holds an alert and for how long, which its outcome does not. */
+const HOLDS = ['acknowledged', 'silenced', 'inhibited', 'muted'];
+
+/** @typedef {{ pageOutcome: keyof typeof PAGE_OUTCOMES, pageTone: string, pageReason: string }} Outcome */
+
+/**
+ * What became of a group's alerts: their outcomes, or else each receiver's state.
+ * @param {{ outcomes?: (Outcome & { count: number })[], notifications: { state: string }[] }} group
+ */
+export function groupStatus({ outcomes = [], notifications }) {
+  if (!outcomes.length) return notificationList(notifications);
+  const lines = outcomes.map(({ pageOutcome, pageTone, pageReason, count }) => html`
+    <li class="page-outcome" data-tone=${pageTone}>
+      ${icon(PAGE_OUTCOMES[pageOutcome].picture)}
+      <div>
+        <strong>${PAGE_OUTCOMES[pageOutcome].name}</strong>${outcomes.length > 1 && ` (${plural(count, 'alert')})`}
+        <small title=${pageReason}>${pageReason}</small>
+      </div>
+    </li>
+  `);
+  return notificationList(notifications.filter(({ state }) => HOLDS.includes(state)), lines);
+}
+
+/**
+ * The outcome's icon alone, with its words in the tooltip.
+ * @param {Outcome} outcome
+ */
+export function outcomeIcon({ pageOutcome, pageTone, pageReason }) {
+  const { name, picture } = PAGE_OUTCOMES[pageOutcome];
+  return html`<span data-tone=${pageTone} title="${name}: ${pageReason}">${icon(picture, name)}</span>`;
+}
 
 /**
  * @typedef {object} Verdict
@@ -38,15 +80,16 @@ const ICONS = {
 const TONES = { notified: 'good', failed: 'failed', overdue: 'failed', misrouted: 'failed' };
 
 /**
- * @param {Verdict} verdict
+ * @param {Verdict & Partial<Outcome>} verdict
  * @param {number} [time] The time that it is about, if that is not now.
  */
-export function verdictBox({ kind, label, summary, details, fallback, until, silence }, time) {
+export function verdictBox({ kind, label, summary, details, fallback, until, silence, pageOutcome, pageTone }, time) {
+  const { name, picture } = pageOutcome ? PAGE_OUTCOMES[pageOutcome] : { name: label, picture: ICONS[kind] ?? kind };
   return html`
-    <div class="verdict ${fallback ? '' : TONES[kind]}" aria-live="polite">
-      ${icon(ICONS[kind] ?? kind)}
+    <div class="verdict ${pageOutcome ?? (fallback ? '' : TONES[kind])}" data-tone=${pageTone} aria-live="polite">
+      ${icon(picture)}
       <p>
-        <b>${label} ${until && html`<small>${time ? `until ${clock(until)}` : html`${distance(until)} left`}</small>`}</b>
+        <b>${name} ${until && html`<small>${time ? `until ${clock(until)}` : html`${distance(until)} left`}</small>`}</b>
         ${summary}
         ${details.map(detail => html`<span class="detail">${detail}</span>`)}
         ${silence && html`<a href="#/silences?id=${silence}">View silence</a>`}
