@@ -161,6 +161,27 @@ async def reported(site: Deployment) -> dict[str, str]:
     }
 
 
+async def outcomes(site: Deployment, setup: str, lost: set[str]) -> dict[str, set[str]]:
+    """The firings by outcome, and those whose outcome the receivers contradict."""
+    pager, backup = site.first_pages("pager"), site.first_pages("backup")
+    found: dict[str, set[str]] = {}
+    for key in firings(setup) if site.program else ():
+        answer = json.loads(await site.tocsin("explain", "--json", f'key="{key}"'))
+        outcome = answer["verdict"].get("pageOutcome", "without an outcome")
+        was_sent = key in pager or key in backup
+        is_wrong = {
+            "paged": key not in pager,
+            "probably_paged": key not in pager,
+            "backup_paged": key not in backup,
+            "missed": was_sent,
+            "no_page_due": was_sent or key in lost,
+        }
+        found.setdefault(outcome, set()).add(key)
+        if is_wrong.get(outcome):
+            found.setdefault(f"wrongly {outcome}", set()).add(key)
+    return found
+
+
 async def observe(site: Deployment, setup: str, reference: Deployment) -> Result:
     fired = firings(setup)
     pager, backup = site.first_pages("pager"), site.first_pages("backup")
@@ -191,7 +212,7 @@ async def observe(site: Deployment, setup: str, reference: Deployment) -> Result
         "needless": needless,
         "delivered later by the pager": first & pager.keys(),
         "skipped by the reference": first - pager.keys() - expected,
-    }
+    } | await outcomes(site, setup, lost)
     site.write("observed.json", {name: sorted(it) for name, it in keys.items()})
     counts = Counter({name: len(it) for name, it in keys.items()})
     counts["reopened incidents"] = reopened_incidents(site)
