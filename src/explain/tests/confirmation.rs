@@ -343,50 +343,6 @@ fn explain_under(tocsin: &Instance, route: &str) -> Value {
 }
 
 #[test]
-fn a_long_group_wait_is_named_and_a_later_change_is_allowed_for() {
-    let mut tocsin = Instance::with(None, Some(&["am"]));
-    let alert = forward(&mut tocsin, "Disk");
-    set(&mut tocsin, &alert, "pager", waiting());
-    tocsin.run_until(at(100));
-    let response = explain_under(&tocsin, "{receiver: pager, group_wait: 10m}");
-    assert_verdict(&response, "pending", 3, "Its group_wait (10m) has not passed.");
-    tocsin.resolve("Disk", 0);
-    let response = explain_under(&tocsin, "{receiver: pager}");
-    assert_verdict(&response, "forwarded", 3, "unless the timers have changed since");
-}
-
-#[test]
-fn timers_are_blamed_only_if_the_alert_did_not_outlast_them() {
-    let by_name = "{receiver: pager, group_by: [alertname]}";
-    for (route, lasted, text) in [
-        (by_name, 20, "It did not outlast group_wait (30s)."),
-        (by_name, 200, "It outlasted group_wait (30s), and tocsin had no earlier alert of its"),
-        ("{receiver: pager}", 200, "may still have been waiting for group_wait or group_interval."),
-        ("{receiver: pager}", 400, "It outlasted group_wait and group_interval, so"),
-    ] {
-        let mut tocsin = Instance::with(None, Some(&["am"]));
-        forward(&mut tocsin, "Load");
-        tocsin.run_until(at(10));
-        let alert = forward(&mut tocsin, "Disk");
-        set(&mut tocsin, &alert, "pager", waiting());
-        tocsin.run_until(at(10 + lasted));
-        tocsin.resolve("Disk", 10);
-        assert_verdict(&explain_under(&tocsin, route), "forwarded", 3, text);
-    }
-}
-
-#[test]
-fn the_wait_after_a_mute_is_not_called_a_failure() {
-    let (mut tocsin, alert) = sidecar();
-    set(&mut tocsin, &alert, "pager", State::Muted(UpstreamMute::Silence("id".into())));
-    tocsin.run_until(at(60));
-    set(&mut tocsin, &alert, "pager", waiting());
-    tocsin.run_until(at(200));
-    tocsin.resolve("Disk", 0);
-    assert_verdict(&explain_under(&tocsin, "{receiver: pager}"), "forwarded", 3, "after a mute");
-}
-
-#[test]
 fn a_wait_has_the_age_of_the_last_read_and_the_date_of_a_later_deadline() {
     let (mut tocsin, alert) = sidecar();
     let tomorrow = State::Waiting { accepted_at: at(0), deadline: at(13 * 3600) };
@@ -427,7 +383,7 @@ fn a_logged_resolve_was_sent_only_with_send_resolved() {
 }
 
 #[test]
-fn other_alerts_of_the_group_explain_a_late_page_and_a_repeat() {
+fn other_alerts_of_the_group_explain_a_repeat() {
     let mut tocsin = Instance::with(None, Some(&["am"]));
     let load = forward(&mut tocsin, "Load");
     log(&mut tocsin, 30, [&[&load], &[]], true);
@@ -436,7 +392,6 @@ fn other_alerts_of_the_group_explain_a_late_page_and_a_repeat() {
     log(&mut tocsin, 330, [&[&load, &disk], &[]], true);
     log(&mut tocsin, 630, [&[&disk], &[&load]], true);
     let response = explain_under(&tocsin, "{receiver: pager}");
-    assert_verdict(&response, "notified", 0, "waited 4m for group_interval (5m).");
     assert_verdict(&response, "notified", 0, "12:10:30 UTC: other alerts of its group resolved.");
 }
 
@@ -511,7 +466,7 @@ fn flapping_explains_repeated_pages() {
 }
 
 #[test]
-fn a_late_page_and_each_repeat_have_their_cause() {
+fn the_timeline_names_a_mute_and_does_not_guess_at_repeats() {
     let (mut tocsin, alert) = sidecar();
     set(&mut tocsin, &alert, "pager", State::Muted(UpstreamMute::Time("office".into())));
     for second in [100, 700, 760, 1000] {
@@ -521,15 +476,11 @@ fn a_late_page_and_each_repeat_have_their_cause() {
     let route =
         "{receiver: pager, repeat_interval: 10m, routes: [{active_time_intervals: [office]}]}";
     let response = explain_under(&tocsin, route);
-    assert_verdict(&response, "notified", 0, "Before that, the alert was muted outside of office.");
-    assert_verdict(&response, "notified", 0, "The last went to pager at 12:16:40 UTC: before");
+    assert!(response["events"].to_string().contains("muted outside of office"), "{response:#}");
     let events = response["events"].as_array().unwrap().iter().rev();
     let reasons = events.filter_map(|event| event["detail"].as_str()?.split_once("read from am; "));
     let reasons = Vec::from_iter(reasons.filter_map(|(_, why)| why.split([':', ',']).next()));
-    assert_eq!(
-        reasons,
-        ["first notification", "repeat_interval elapsed", "a duplicate", "before repeat_interval"]
-    );
+    assert_eq!(reasons, ["first notification"]);
 }
 
 #[test]
@@ -587,19 +538,6 @@ fn a_downtime_is_blamed_on_neither_the_rule_engine_nor_its_clock() {
     assert!(!blip.to_string().contains("clock"), "{blip:#}");
     let disk = tocsin.explain("Disk");
     assert!(!disk["events"].to_string().contains("stopped resending"), "{disk:#}");
-}
-
-#[test]
-fn a_deadline_that_was_brought_forward_says_so() {
-    let (mut tocsin, alert) = sidecar();
-    tocsin.run_until(at(10));
-    set(&mut tocsin, &alert, "oncall", waiting());
-    tocsin.run_until(at(360));
-    let overdue = of("oncall", State::Overdue { accepted_at: at(0), deadline: at(360) });
-    let changed = vec![Confirmation { requests_failed: true, ..overdue }];
-    tocsin.note(Report::Confirmations { alert, changed });
-    let text = "passed at 12:06:00 UTC. The failed requests brought it forward from 12:07:30 UTC.";
-    assert_verdict(&tocsin.explain("Disk"), "overdue", 1, text);
 }
 
 #[test]

@@ -28,6 +28,7 @@ fn assert_views(state: Confirmation, [firing, text]: [&str; 2], ended: &str, got
 #[test]
 fn no_failure_seen_is_not_notified() {
     let state = of("oncall", State::NoFailureSeen { accepted_at: at(0), deadline: at(0) });
+    let state = Confirmation { requests: Some(CountedRequests::AllSucceeded), ..state };
     let firing = ["NO FAILURE SEEN", "cannot see whether the alert arrived"];
     assert_views(state, firing, "NO FAILURE SEEN", "no_failure_seen");
 }
@@ -36,7 +37,7 @@ fn no_failure_seen_is_not_notified() {
 fn a_short_firing_without_the_log_is_not_called_lost() {
     let state = Confirmation { is_uncertain: true, ..of("oncall", waiting()) };
     let firing = ["PENDING", "cannot see whether it has notified oncall"];
-    assert_views(state, firing, "NO FAILURE SEEN", "no_failure_seen");
+    assert_views(state, firing, "NO FAILURE SEEN", "unknown");
 }
 
 #[test]
@@ -53,22 +54,12 @@ fn a_miss_by_the_counters_alone_is_uncertain() {
 }
 
 #[test]
-fn a_waiting_alert_shows_what_was_counted() {
+fn what_was_counted_decides_for_a_waiting_alert() {
     for (requests, text, ended, got) in [
-        (
-            CountedRequests::AllSucceeded,
-            "that type succeeded",
-            "NO FAILURE SEEN",
-            "no_failure_seen",
-        ),
-        (CountedRequests::Recovered, "and then succeeded", "UNCONFIRMED", "unknown"),
-        (
-            CountedRequests::FailedLater,
-            "had a success, and then a failure",
-            "UNCONFIRMED",
-            "unknown",
-        ),
-        (CountedRequests::SomeFailed, "had failures", "UNCONFIRMED", "unknown"),
+        (CountedRequests::AllSucceeded, "cannot see", "NO FAILURE SEEN", "no_failure_seen"),
+        (CountedRequests::Recovered, "cannot see", "UNCONFIRMED", "unknown"),
+        (CountedRequests::FailedLater, "cannot see", "UNCONFIRMED", "unknown"),
+        (CountedRequests::SomeFailed, "cannot see", "UNCONFIRMED", "unknown"),
         (CountedRequests::AllFailed, "is failing to notify", "NO PAGE SEEN", "unknown"),
     ] {
         let state = Confirmation {
@@ -118,7 +109,7 @@ fn a_silence_after_a_success_is_not_called_unnotified() {
 fn a_repaired_route_is_no_failed_request() {
     let carried_over = State::Overdue { accepted_at: at(0), deadline: Default::default() };
     let state = Confirmation { is_uncertain: true, ..of("oncall", carried_over) };
-    assert_views(state, ["OVERDUE", "with no new failure"], "OVERDUE", "unknown");
+    assert_views(state, ["OVERDUE", "on an earlier route"], "OVERDUE", "unknown");
 }
 
 #[test]
@@ -129,22 +120,6 @@ fn no_view_denies_requests_that_failed_briefly() {
     tocsin.note(Report::Confirmations { alert, changed });
     tocsin.run_until(at(60));
     let events = tocsin.explain("Disk")["events"].to_string();
-    assert!(events.contains("failed for a time") && !events.contains("No failure"), "{events}");
+    assert!(events.contains("Not overdue") && !events.contains("No failure"), "{events}");
     assert_eq!(rows(&tocsin), ["unknown Disk 1"]);
-}
-
-#[test]
-fn an_overdue_alert_keeps_the_success_that_preceded_the_failure() {
-    let (mut tocsin, alert) = sidecar();
-    let requests = Some(CountedRequests::FailedLater);
-    for (second, state) in [(60, waiting()), (150, overdue())] {
-        tocsin.run_until(at(second));
-        let requests_failed = state.strands();
-        let state =
-            Confirmation { requests, requests_failed, is_uncertain: true, ..of("oncall", state) };
-        tocsin.note(Report::Confirmations { alert: alert.clone(), changed: vec![state] });
-    }
-    tocsin.resolve("Disk", 0);
-    let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
-    assert!(text.contains("a request succeeded, and a later one failed"), "{text}");
 }

@@ -37,7 +37,7 @@ fn a_short_firing_in_an_outage_reached_no_one_and_a_long_one_the_backup() {
     assert_eq!(rows(&tocsin), ["no_one SiteDown 1", "backup Disk 1"]);
     let table = report(&tocsin)["shouldHavePaged"].take();
     assert_eq!(table[0]["examples"][0]["labels"]["site"], "eu");
-    assert_eq!(table[1]["why"], "Alertmanager is down or unreachable");
+    assert_eq!(table[1]["why"], "Alertmanager is down or unreachable, so tocsin paged pager.");
 }
 
 #[test]
@@ -61,7 +61,8 @@ fn a_failed_backup_reached_no_one() {
     let (mut tocsin, _) = fallback();
     tocsin.replies.insert(("pager", 0), Reply::BadRequest);
     tocsin.run_until(at(600));
-    assert_eq!(report(&tocsin)["shouldHavePaged"][0]["why"], "The backup failed too");
+    let why = "Alertmanager is down or unreachable. The backup's page failed too.";
+    assert_eq!(report(&tocsin)["shouldHavePaged"][0]["why"], why);
 }
 
 #[test]
@@ -76,7 +77,8 @@ fn a_backup_page_has_its_own_reason_and_the_time_of_its_delivery() {
     tocsin.run_until(at(600));
     let row = report(&tocsin)["shouldHavePaged"][0].take();
     assert!(row["firstAt"].as_str().unwrap() >= at(200).to_rfc3339_millis().as_str(), "{row}");
-    let why = "Alertmanager is down or unreachable. The pager may have got it before that";
+    let why = "Alertmanager is down or unreachable, so tocsin paged pager. \
+               oncall (pagerduty) probably got it.";
     assert_eq!(row["why"], why);
 }
 
@@ -122,11 +124,11 @@ fn the_states_at_the_pager_decide() {
     assert_eq!(
         rows(&tocsin),
         [
-            "no_one Critical 1",
             "no_one Lost 1",
-            "no_one Short 1",
             "unknown Joined 1",
-            "pager Paged 1"
+            "pager Paged 1",
+            "no_one Critical 1",
+            "no_one Short 1"
         ]
     );
 }

@@ -59,7 +59,7 @@ receivers:
     assert_eq!(reason(&receivers, "Chat"), "Alertmanager routed this alert only to chat (webhook)");
     assert_eq!(tocsin.metric("tocsin_confirmation_alerts", &["misrouted"]).await, Some(2.0));
     for (command, text) in [
-        (&["explain", "Chat"][..], "no route to a pager"),
+        (&["explain", "Chat"][..], "routed this alert only to chat"),
         (&["history", "--failed"], "misrouted at Alertmanager"),
         (&["report"], "routed this alert only to chat"),
     ] {
