@@ -16,7 +16,10 @@ fn flags_in(text: &str) -> String {
 
 #[test]
 fn the_short_help_and_getting_started_have_the_flags_of_the_readme() {
-    let recipe = flags_in(&read("README.md"));
+    let readme = read("README.md");
+    let (audit, steps) = readme.split_once("## Protect a Prometheus").expect("the recipe");
+    let recipe = flags_in(steps);
+    assert_eq!(flags_in(audit), format!("{recipe} --delivery.must-page=severity=critical"));
     assert_eq!(flags_in(&read("docs/getting-started.md")), recipe);
     assert_eq!(flags_in(&read("src/cli/help.rs").replace(r"\\", r"\")), recipe);
     let installed = recipe.replace("=fallback.yml", "=/etc/tocsin/fallback.yml");
