@@ -119,7 +119,8 @@ fn print_receivers(report: &AuditReport) {
     let mut names =
         Vec::from_iter(unreached.iter().map(|one| printable_line(&one.receiver.to_string())));
     if let more @ 1.. = names.len().saturating_sub(MAX_UNREACHED) {
-        names[MAX_UNREACHED - 1] += &format!(" and {more} more");
+        let last = &mut names[MAX_UNREACHED - 1];
+        *last = format!("{last} and {more} more");
     }
     rows.extend(names.into_iter().take(MAX_UNREACHED).map(|name| (name, Vec::new())));
     if rows.is_empty() {

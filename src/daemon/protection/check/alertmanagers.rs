@@ -33,7 +33,7 @@ pub(super) fn alertmanager_findings(
     let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
     let mut findings: Vec<Finding> = entries.flat_map(|entry| link.entry(entry)).collect();
     // Forwarding keeps the Alertmanagers of an earlier list for a while, which proves nothing.
-    match followed.or(observed.filter(|it| it.list == List::Empty)).map(|it| it.listed) {
+    match followed.or_else(|| observed.filter(|it| it.list == List::Empty)).map(|it| it.listed) {
         Some(Listed::None) if forwarding.active.is_empty() => {
             findings = vec![common::no_alertmanagers()]
         }

@@ -105,7 +105,7 @@ impl RuleCoverage {
             self.fates.insert(labels.clone(), (fate, error));
         }
         let mut findings = Vec::from_iter(unprotected_finding(&unprotected, judge.paging));
-        findings.extend(problem_findings(problems));
+        findings.extend(problem_findings(problems, judge.paging));
         findings
     }
 
@@ -236,24 +236,30 @@ fn rule_findings(tally: &Tally, paging: &Paging) -> Vec<Finding> {
     findings
 }
 
-fn misrouted_finding(tally: &Tally, paging: &Paging) -> Option<Finding> {
+fn misrouted_fix(paging: &Paging) -> String {
     let fix = match paging.flags().pagers.flag() {
         Some(flag) => format!("Route these rules to a pager, or add their receiver to {flag}."),
         None => "Route these rules to a pager.".to_owned(),
     };
-    let fix = fix + " If one feeds a dead man's switch, name it in --alerts.dead-mans-switch.";
+    fix + " If one feeds a dead man's switch, name it in --alerts.dead-mans-switch."
+}
+
+fn misrouted_finding(tally: &Tally, paging: &Paging) -> Option<Finding> {
     // A flag that matches nothing is the cause, and has its own finding.
     (tally.users.must_page > 0 && tally.users.routed == 0 && !paging.matches_nothing())
-        .then(|| Finding::failed("no must-page rule reaches a pager", &fix))
+        .then(|| Finding::failed("no must-page rule reaches a pager", &misrouted_fix(paging)))
 }
 
 /// They are only warnings here, because the other rules are still protected.
-fn problem_findings(problems: Problems) -> Vec<Finding> {
-    let is_risk = problems.has(Outcome::NoOne);
+fn problem_findings(problems: Problems, paging: &Paging) -> Vec<Finding> {
+    let is_risk = !problems.names(Outcome::NoOne).is_empty();
+    let misrouted = problems.names(Outcome::NoPager);
     let all = problems.into_sorted();
     let mut findings = Vec::new();
     for problem in all.iter().take(MAX_PROBLEMS) {
-        let finding = Finding::warning(problem.message.trim_end_matches('.'), "");
+        let is_misrouted = !problem.rules.is_disjoint(&misrouted);
+        let fix = if is_misrouted { misrouted_fix(paging) } else { String::new() };
+        let finding = Finding::warning(problem.message.trim_end_matches('.'), &fix);
         findings.push(if is_risk { finding.risking(Risk::NoReceiver) } else { finding });
     }
     if let more @ 1.. = all.len().saturating_sub(MAX_PROBLEMS) {

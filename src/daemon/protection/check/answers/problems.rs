@@ -20,7 +20,7 @@ pub(crate) struct Problem {
     kind: Kind,
     pub(crate) message: String,
     /// The names of all the rules that it affects.
-    rules: BTreeSet<String>,
+    pub(crate) rules: BTreeSet<String>,
 }
 
 /// In the order in which problems of one level are listed.
@@ -134,8 +134,8 @@ impl Problems {
         self.lost.contains_key(name)
     }
 
-    pub(crate) fn has(&self, outcome: Outcome) -> bool {
-        self.lost.values().any(|it| *it == outcome)
+    pub(crate) fn names(&self, outcome: Outcome) -> BTreeSet<String> {
+        self.lost.iter().filter(|(_, it)| **it == outcome).map(|(name, _)| name.clone()).collect()
     }
 
     pub(crate) fn into_sorted(self) -> Vec<Problem> {
