@@ -1,4 +1,5 @@
-//! Checks a recording against the rules in `docs/paging.md`. It shares no code with the engine.
+//! Checks a recording against the rules in `docs/reference/paging.md`. It shares no code
+//! with the engine.
 
 use std::collections::{BTreeMap, BTreeSet};
 
