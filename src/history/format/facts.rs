@@ -1,6 +1,7 @@
 //! The facts of each firing, as the engine recorded them.
 //!
-//! Few of them differ, so the table `facts` has each value once, as JSON, with its last use in `at`.
+//! Few of them differ, so firings share a row of `facts`. It has the journal's encoding, MessagePack,
+//! and its last use in `at`.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::RangeInclusive;
@@ -14,36 +15,70 @@ use crate::engine::RecordedFacts;
 use crate::model::{FiringFacts, Timestamp};
 
 /// A table of [`lists`]. In each item, `id` is a row of `facts`, and `target` is a [`firing_key`].
-pub(crate) const TABLE: &str = "firing_facts";
+const TABLE: &str = "firing_facts";
+/// Beyond this, the writer forgets its rows and adds new ones.
+const MAX_KNOWN_ROWS: usize = 1024;
 
 /// Tells the firings of one alert apart.
 fn firing_key(starts_at: Timestamp) -> u32 {
     millis(starts_at) as u32
 }
 
-pub(crate) fn write(
-    connection: &Connection,
-    list: &mut List,
-    all: &[&RecordedFacts],
-) -> rusqlite::Result<()> {
-    let Some(last_at) = all.iter().map(|one| millis(one.at)).max() else { return Ok(()) };
-    let mut put = connection.prepare_cached(
-        "INSERT INTO facts (at, facts) VALUES (?, ?) ON CONFLICT DO UPDATE SET at = excluded.at RETURNING id",
-    )?;
-    let mut ids: BTreeMap<&FiringFacts, u32> = BTreeMap::new();
-    for alike in all.chunk_by(|a, b| (a.at, a.starts_at, &a.facts) == (b.at, b.starts_at, &b.facts))
-    {
-        let RecordedFacts { at, starts_at, facts, .. } = alike[0];
-        if !ids.contains_key(&**facts) {
-            // No map is involved, so this cannot fail.
-            let json = serde_json::to_string(facts).unwrap_or_default();
-            ids.insert(facts, put.query_row(params![last_at, json], |row| row.get(0))?);
-        }
-        let item =
-            Item { at: millis(*at), id: ids[&**facts], target: firing_key(*starts_at), outcome: 0 };
-        list.push(connection, item, &Vec::from_iter(alike.iter().map(|one| (one.alert, true))))?;
+pub(crate) struct FactWriter {
+    list: List,
+    /// The ID and the last use of each row. An index would double the table's size.
+    rows: BTreeMap<Arc<FiringFacts>, (u32, i64)>,
+}
+
+impl FactWriter {
+    pub(crate) fn new() -> Self {
+        Self { list: List::new(TABLE), rows: BTreeMap::new() }
     }
-    list.write(connection)
+
+    pub(crate) fn write(
+        &mut self,
+        connection: &Connection,
+        all: &[&RecordedFacts],
+    ) -> rusqlite::Result<()> {
+        let Some(last_at) = all.iter().map(|one| millis(one.at)).max() else { return Ok(()) };
+        for alike in
+            all.chunk_by(|a, b| (a.at, a.starts_at, &a.facts) == (b.at, b.starts_at, &b.facts))
+        {
+            let RecordedFacts { at, starts_at, facts, .. } = alike[0];
+            let id = self.row(connection, facts, last_at)?;
+            let item = Item { at: millis(*at), id, target: firing_key(*starts_at), outcome: 0 };
+            self.list.push(
+                connection,
+                item,
+                &Vec::from_iter(alike.iter().map(|one| (one.alert, true))),
+            )?;
+        }
+        if self.rows.len() > MAX_KNOWN_ROWS {
+            self.rows.clear();
+        }
+        self.list.write(connection)
+    }
+
+    /// Notes a row's use. That also restores one that retention has removed.
+    fn row(
+        &mut self,
+        connection: &Connection,
+        facts: &Arc<FiringFacts>,
+        at: i64,
+    ) -> rusqlite::Result<u32> {
+        let known = match self.rows.get(facts) {
+            Some(&(id, used_at)) if used_at == at => return Ok(id),
+            known => known.map(|(id, _)| *id),
+        };
+        // Writing to a vector cannot fail.
+        let bytes = rmp_serde::to_vec(facts).unwrap_or_default();
+        let mut put = connection.prepare_cached(
+            "INSERT OR REPLACE INTO facts (id, at, facts) VALUES (?, ?, ?) RETURNING id",
+        )?;
+        let id = put.query_row(params![known, at, bytes], |row| row.get(0))?;
+        self.rows.insert(Arc::clone(facts), (id, at));
+        Ok(id)
+    }
 }
 
 /// The last facts of some firings.
@@ -75,10 +110,10 @@ impl LastFacts {
         let mut query = connection.prepare("SELECT facts FROM facts WHERE id = ?")?;
         for id in found.firings.iter().filter_map(|(.., id)| *id) {
             if !found.rows.contains_key(&id) {
-                let json: Option<String> = query.query_row([id], |row| row.get(0)).optional()?;
+                let bytes: Option<Vec<u8>> = query.query_row([id], |row| row.get(0)).optional()?;
                 found
                     .rows
-                    .extend(json.and_then(|json| Some((id, serde_json::from_str(&json).ok()?))));
+                    .extend(bytes.and_then(|it| Some((id, rmp_serde::from_slice(&it).ok()?))));
             }
         }
         Ok(found)

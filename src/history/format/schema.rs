@@ -166,7 +166,7 @@ const TO_VERSION_13: &str = "
 CREATE TABLE facts (
   id INTEGER PRIMARY KEY,
   at INTEGER NOT NULL,
-  facts TEXT NOT NULL UNIQUE);
+  facts BLOB NOT NULL);
 CREATE TABLE firing_facts (
   id INTEGER PRIMARY KEY,
   until INTEGER NOT NULL,

@@ -8,7 +8,7 @@ use crate::engine::{Report, RequestStatus};
 use crate::history::event::HistoryEvent;
 use crate::history::format::blocks::ChangeKind;
 use crate::history::format::schema::{millis, nanos};
-use crate::history::format::{decisions, facts, gaps};
+use crate::history::format::{decisions, gaps};
 use crate::model::{
     Change, HashedMap, LabelSet, Timestamp, format_label_set, hash_labels, prefetch,
     truncate_for_display,
@@ -35,7 +35,7 @@ impl RowWriter<'_> {
             Report::Facts(all) => &all[..],
             _ => &[],
         });
-        facts::write(self.transaction, &mut self.cache.facts, &Vec::from_iter(recorded))?;
+        self.cache.facts.write(self.transaction, &Vec::from_iter(recorded))?;
         self.cache.block.write(self.transaction)?;
         self.cache.notified.write(self.transaction)?;
         self.cache.forwarded.write(self.transaction)?;

@@ -9,9 +9,10 @@ use super::upstream_log::UpstreamLog;
 use crate::engine::Report;
 use crate::history::event::HistoryEvent;
 use crate::history::format::blocks::Block;
+use crate::history::format::facts::FactWriter;
 use crate::history::format::lists::List;
 use crate::history::format::schema::millis;
-use crate::history::format::{decisions, facts, forwarded, notified};
+use crate::history::format::{decisions, forwarded, notified};
 use crate::history::rules::Rule;
 use crate::model::{HashedMap, hash_labels};
 
@@ -30,7 +31,7 @@ pub(super) struct RowCache {
     pub(super) notified: List,
     pub(super) forwarded: List,
     pub(super) decisions: List,
-    pub(super) facts: List,
+    pub(super) facts: FactWriter,
 }
 
 impl RowCache {
@@ -46,7 +47,7 @@ impl RowCache {
             notified: List::new(notified::TABLE),
             forwarded: List::new(forwarded::TABLE),
             decisions: List::new(decisions::TABLE),
-            facts: List::new(facts::TABLE),
+            facts: FactWriter::new(),
         }
     }
 

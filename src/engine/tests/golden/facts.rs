@@ -25,11 +25,11 @@ pub(super) fn changes() -> FactChanges {
     }
 }
 
-/// The journal's encoding, followed by the history's.
+/// The history has the same encoding.
 fn sample(name: &str, value: impl Serialize) -> (String, Vec<u8>) {
     let mut writer = Writer::default();
     writer.value(&value);
-    (format!("value/{name}"), [writer.bytes, serde_json::to_vec(&value).unwrap()].concat())
+    (format!("value/{name}"), writer.bytes)
 }
 
 pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
