@@ -10,11 +10,16 @@ const MAX_REASONS: usize = 2;
 
 /// The most alarming reasons, each with its newest alert.
 pub(super) fn sentence(lapses: &[(Arc<Alert>, Arc<FiringFacts>)]) -> Option<String> {
-    let mut by_reason = BTreeMap::<_, Vec<_>>::new();
+    // In a storm, most alerts have the same facts.
+    let mut by_facts = BTreeMap::<_, Vec<_>>::new();
     for (alert, facts) in lapses {
         if !matches!(facts.backup, AtBackup::Held(Hold::Muted(_))) {
-            by_reason.entry(facts.judge().worded()).or_default().push(alert);
+            by_facts.entry(facts).or_default().push(alert);
         }
+    }
+    let mut by_reason = BTreeMap::<_, Vec<_>>::new();
+    for (facts, alerts) in by_facts {
+        by_reason.entry(facts.judge().worded()).or_default().extend(alerts);
     }
     let mut sentences = Vec::new();
     for (worded, alerts) in by_reason.iter().take(MAX_REASONS) {

@@ -233,7 +233,12 @@ impl Confirmer {
                     && let Some(at_pagers) = firing.to_store(pagers)
                     && *at_pagers != *firing.forwarded.at_pagers
                 {
-                    changes.at_pagers.push((id, set, sequence.0, at_pagers.into()));
+                    // The alerts of a storm share one value.
+                    let shared = match changes.at_pagers.last() {
+                        Some((.., last)) if **last == *at_pagers => Arc::clone(last),
+                        _ => at_pagers.into(),
+                    };
+                    changes.at_pagers.push((id, set, sequence.0, shared));
                 }
             }
         }
