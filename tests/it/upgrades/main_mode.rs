@@ -224,6 +224,26 @@ async fn the_check_warns_of_a_pager_that_missed_a_page_until_it_delivers() {
     .await;
 }
 
+#[tokio::test]
+#[ignore = "needs root"]
+async fn a_paged_alert_stays_paged_while_its_alertmanager_is_down() {
+    in_own_network(
+        module_path!(),
+        "a_paged_alert_stays_paged_while_its_alertmanager_is_down",
+        async {
+            for fixture in Fixture::all("pagers") {
+                let site = Upgraded::start(fixture, "15s").await;
+                eventually("Confirmed is Paged", || async {
+                    let answer = site.tocsin.printed(&["explain", "Confirmed"]).await;
+                    answer.starts_with("PAGED").then_some(())
+                })
+                .await;
+            }
+        },
+    )
+    .await;
+}
+
 /// Prometheus and the Alertmanager stay down, so all of this comes from the stored data.
 async fn check_failing_scenario(fixture: Fixture, got_confirmed: &str) {
     let mut site = Upgraded::start(fixture, "15s").await;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::watch::EntryRead;
 use crate::engine::protection::confirm::tracked::Tracked;
 use crate::engine::protection::failing::health::IntegrationHealth;
+use crate::engine::protection::fallback::evidence::Mark;
 use crate::engine::protection::outcome::open::OpenFiring;
 use crate::model::{
     AlertId, AtBackup, Confirmation, ConfirmationState, ConfirmationSubject, FiringFacts,
@@ -17,6 +18,8 @@ pub(super) struct PagerRead<'a> {
     /// When the alert fired again. `tracked` is about its latest firing.
     next_at: Option<Timestamp>,
     tracked: Option<&'a Tracked>,
+    /// What was stored about it, until an Alertmanager has been read.
+    mark: Option<Mark>,
     /// `None` unless it fires, and the entry has accepted it.
     state: Option<&'a Confirmation>,
     health: Option<&'a IntegrationHealth>,
@@ -36,10 +39,12 @@ impl<'a> PagerRead<'a> {
             let latest = read.entry.alerts.get(&id);
             let tracked =
                 latest.and_then(|it| it.subjects.iter().find(|it| it.expected.subject == *pager));
+            let unread = latest.filter(|it| it.subjects.is_empty() && next_at.is_none());
+            let mark = unread.and_then(|it| it.forwarded.mark);
             let states = latest.filter(|_| firing.span.ended_at.is_none());
             let state = states.and_then(|it| it.states.iter().find(|it| it.subject == *pager));
             let health = read.entry.health.of(pager.integration());
-            Self { read, firing, next_at, tracked, state, health, now: read.round.began_at }
+            Self { read, firing, next_at, tracked, mark, state, health, now: read.round.began_at }
         });
         all.max_by_key(|it| {
             (it.tracked.map(Tracked::is_overdue), it.is_logged(), it.health.is_some())
@@ -49,9 +54,13 @@ impl<'a> PagerRead<'a> {
     /// `earlier` is the alert's previous firing, while that is open. Returns false if an ended firing
     /// must be read again.
     pub(super) fn update(&self, at: &mut PagerFacts, earlier: Option<&FiringFacts>) -> bool {
-        if self.is_logged() {
-            at.evidence = PageEvidence::Logged;
-        }
+        at.evidence = match (self.mark, at.evidence) {
+            _ if self.is_logged() => PageEvidence::Logged,
+            // A release before 0.7.0 stored only the mark.
+            (Some(Mark::Paged(_)), PageEvidence::NotSent) => PageEvidence::Logged,
+            (Some(Mark::NoFailureSeen(_)), PageEvidence::NotSent) => PageEvidence::Success,
+            (_, known) => known,
+        };
         if self.firing.facts.phase == FiringPhase::Read {
             self.count_late_retry(at);
             return true;
