@@ -185,6 +185,7 @@ fn earlier(response: &Value) -> Vec<String> {
         let receivers = list(&firing["receivers"]).map(text).collect::<Vec<_>>().join(", ");
         let first = format_local(text(&firing["firstPageAt"]));
         let pages = match firing["pages"].as_u64().unwrap_or_default() {
+            _ if let Some(outcome) = headline(firing) => outcome,
             0 => "no new page recorded".to_owned(),
             1 => format!("paged {receivers} at {first}"),
             count => format!("paged {receivers} {count} times, first at {first}"),

@@ -11,7 +11,7 @@ import { distance, labelList, nameList, plural, safeLink, waitingFor } from './p
 import { canAcknowledge, canSilence, forwardsOnly } from './settings.js';
 import { panelStrip } from './strip.js';
 import { clock, duration, now, toMs, zone } from './time.js';
-import { routeList, verdictBox } from './verdict.js';
+import { PAGE_OUTCOMES, routeList, verdictBox } from './verdict.js';
 
 const EVENTS_SHOWN = 30;
 const FIRINGS_SHOWN = 5;
@@ -114,14 +114,14 @@ function firingLength({ from, to }, time = now()) {
   return to ? `fired for ${duration(length)}` : length < 0 ? `starts in ${duration(-length)}` : `firing for ${duration(length)}`;
 }
 
-/** Where firings have outcomes, the link leads to this one's. It may have paged without a record. */
+/** Where firings have outcomes, one from an older release may have paged without a record. */
 function firingItem(firing, { view, params }, { pageOutcome }) {
   const { from, to, pages, receivers = [] } = firing;
   const outcome = pages ? `${plural(pages, 'page')}: ${nameList(receivers, 2)}` : pages === 0 && !pageOutcome && 'no page';
   return html`
     <li>
       <span><a href=${linkTo(view, params, { time: to ?? from })}>${clock(from)}</a>${to && `, ${firingLength(firing)}`}</span>
-      <span>${outcome}</span>
+      <span title=${firing.pageReason}>${PAGE_OUTCOMES[firing.pageOutcome]?.name ?? outcome}</span>
     </li>
   `;
 }

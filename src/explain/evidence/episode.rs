@@ -37,7 +37,6 @@ pub(super) fn reconcile(
         past.notifications.clear();
         past.forwards.clear();
         past.decisions.clear();
-        past.facts = None;
         past.earlier.since = starts_at;
         past.upstream = UpstreamHistory::default();
     }

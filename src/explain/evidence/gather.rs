@@ -213,7 +213,7 @@ fn of_alert(
     Ok(Some(AlertEvidence {
         at,
         began,
-        facts: facts.or_else(|| past.facts.take()),
+        facts: facts.or_else(|| past.facts.get(&past.firings.first()?.starts_at).cloned()),
         earlier: take_earlier(&mut past),
         silences: silences(sources, labels, began, end),
         missing: Missing {

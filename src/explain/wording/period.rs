@@ -28,15 +28,21 @@ pub(super) fn pages(evidence: &AlertEvidence) -> usize {
     counts(&evidence.pages()).into_values().max().unwrap_or_default()
 }
 
-/// Renders the firings, the earlier ones with their pages.
+/// Renders the firings, the earlier ones with their outcomes and pages.
 pub(super) fn firings(evidence: &AlertEvidence) -> Vec<Value> {
     let all = Vec::from_iter(evidence.past.firings.iter().enumerate());
     let firings = all.chunk_by(|(_, later), (_, earlier)| later.resumes(earlier));
     let render = |parts: &[(usize, &RecordedFiring)]| {
-        let ((_, newest), (_, oldest)) = (parts.first()?, parts.last()?);
+        let ((position, newest), (_, oldest)) = (parts.first()?, parts.last()?);
         let to = newest.resolved_at.map(Timestamp::to_rfc3339_millis);
         let mut json = json!({ "from": oldest.starts_at.to_rfc3339_millis(), "to": to });
         json["timedOut"] = json!(newest.timed_out);
+        if let Some(facts) = evidence.past.facts.get(&newest.starts_at)
+            && *position > 0
+            && evidence.receiver.is_none()
+        {
+            facts.judge().worded().add_to(&mut json);
+        }
         let mut pages = Vec::new();
         for (index, _) in parts {
             let Some(known) = evidence.earlier_pages(*index) else { return Some(json) };

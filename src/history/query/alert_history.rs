@@ -1,6 +1,6 @@
 //! The history of one alert: its firings, its notifications, and its outcome at each Alertmanager.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use rusqlite::{Connection, OptionalExtension as _, Row};
@@ -55,8 +55,8 @@ pub struct AlertHistory {
     pub earlier: EarlierPages,
     /// What the Alertmanagers did with the latest firing.
     pub upstream: UpstreamHistory,
-    /// Of the latest firing, if they were recorded.
-    pub facts: Option<Arc<FiringFacts>>,
+    /// Those that were recorded for the latest firing and the week before it, by `startsAt`.
+    pub facts: BTreeMap<Timestamp, Arc<FiringFacts>>,
 }
 
 impl History {
@@ -99,7 +99,7 @@ struct Found {
     earlier: Vec<(IndexEntry, bool)>,
     forwards: Vec<(Item, bool)>,
     decisions: Vec<(Item, bool)>,
-    facts: Option<Arc<FiringFacts>>,
+    facts: BTreeMap<Timestamp, Arc<FiringFacts>>,
 }
 
 impl Found {
@@ -142,20 +142,32 @@ fn scan(connection: &Connection, alerts: &[u64], until: i64) -> rusqlite::Result
     })?;
     collect(connection, forwarded::TABLE, &mut all, until, |found| &mut found.forwards)?;
     collect(connection, decisions::TABLE, &mut all, until, |found| &mut found.decisions)?;
-    let latest =
-        all.iter().filter_map(|(alert, it)| Some((*alert, it.firings.last()?.times.starts_at)));
-    let since = all.values().map(Found::since).min().unwrap_or(i64::MAX);
-    let last = LastFacts::read(connection, latest.clone(), since..=i64::MAX)?;
-    let then = (until < i64::MAX)
-        .then(|| LastFacts::read(connection, latest, since..=until))
-        .transpose()?;
-    for (alert, found) in &mut all {
-        let Some(Span { times, .. }) = found.firings.last() else { continue };
-        // A firing that had ended by then has its final outcome.
-        let facts = then.as_ref().filter(|_| times.resolved_at.is_none()).unwrap_or(&last);
-        found.facts = facts.of(*alert, times.starts_at).cloned();
-    }
+    add_facts(connection, &mut all, earliest, until)?;
     Ok(all)
+}
+
+fn add_facts(
+    connection: &Connection,
+    all: &mut HashedMap<Found>,
+    since: i64,
+    until: i64,
+) -> rusqlite::Result<()> {
+    let spans = all.values().flat_map(|found| found.firings.iter().rev().take(MAX_RESULTS));
+    let firings = spans.map(|span| (span.alert, span.times.starts_at));
+    let last = LastFacts::read(connection, firings.clone(), since..=i64::MAX)?;
+    let then = (until < i64::MAX)
+        .then(|| LastFacts::read(connection, firings, since..=until))
+        .transpose()?;
+    for found in all.values_mut() {
+        for Span { alert, times, .. } in &found.firings {
+            // A firing that had ended by then has its final outcome.
+            let known = then.as_ref().filter(|_| times.resolved_at.is_none()).unwrap_or(&last);
+            if let Some(facts) = known.of(*alert, times.starts_at) {
+                found.facts.insert(times.starts_at, Arc::clone(facts));
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Adds a table's newest items about each alert's latest firing to its `list`.

@@ -327,7 +327,15 @@ impl AnswerChecker {
                 return Err(self.describe(world, index, "the web UI differs"));
             }
             let at = firing.next_at.map(|at| START + secs(at - 1));
-            let verdict = self.views.explain(world, firing.name, at);
+            let mut answer = self.views.explain(world, firing.name, at);
+            let verdict = answer["verdict"].take();
+            let previous = self.firings[..index].iter().rfind(|it| it.name == firing.name);
+            if let Some(previous) = previous
+                && answer["firings"][1]["pageOutcome"]
+                    != self.facts(previous).judge().outcome().name()
+            {
+                return Err(self.describe(world, index, "explain differs on the previous firing"));
+            }
             if &verdict["pageOutcome"] != expected.0 {
                 return Err(self.describe(
                     world,

@@ -39,7 +39,7 @@ impl Site {
     /// The report must agree with `explain`, unless it has no row for such an outcome.
     #[track_caller]
     fn assert(&mut self, name: &str, outcome: &str, reason: &str) {
-        let verdict = self.views.explain(&mut self.world, name, None);
+        let verdict = self.views.explain(&mut self.world, name, None)["verdict"].take();
         assert_eq!(verdict["pageOutcome"], outcome, "{verdict}");
         assert!(verdict["pageReason"].as_str().unwrap().contains(reason), "{verdict}");
         let report = self.views.report(&mut self.world);

@@ -65,7 +65,7 @@ impl Views {
         }
     }
 
-    /// The verdict on the alert's latest firing as of `at`.
+    /// Explains the alert's latest firing as of `at`.
     pub(super) fn explain(
         &mut self,
         world: &mut World,
@@ -93,7 +93,7 @@ impl Views {
         };
         let matchers = Matchers::from(vec![matcher(&format!("name={name}")).compile().unwrap()]);
         let evidence = gather(&sources, &Question { matchers, at, ..Question::default() }).unwrap();
-        render(&evidence, &Zone::named(None))["verdict"].take()
+        render(&evidence, &Zone::named(None))
     }
 
     pub(super) fn report(&mut self, world: &mut World) -> Value {
