@@ -121,5 +121,6 @@ fn no_view_denies_requests_that_failed_briefly() {
     tocsin.run_until(at(60));
     let events = tocsin.explain("Disk")["events"].to_string();
     assert!(events.contains("Not overdue") && !events.contains("No failure"), "{events}");
+    assert!(events.contains(r#""kind":"unknown""#), "{events}");
     assert_eq!(rows(&tocsin), ["unknown Disk 1"]);
 }

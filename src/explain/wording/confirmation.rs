@@ -40,7 +40,8 @@ pub(super) struct Upstream {
 
 impl Sentences<'_> {
     pub(super) fn upstream(&self) -> Upstream {
-        let (notified, states) = (self.notified(), self.states(|state| !state.strands()));
+        let (notified, states) =
+            (self.notified("Alertmanager notified"), self.states(|state| !state.strands()));
         // A muted or waiting pager matters more than who else was notified.
         let others =
             if self.verdict.is_held_upstream() { [states, notified] } else { [notified, states] };
@@ -50,18 +51,16 @@ impl Sentences<'_> {
     /// When they notified, what mutes the alert, and what they missed outside the pagers.
     pub(super) fn upstream_details(&self) -> Vec<String> {
         let is_wanted = |state: &State| matches!(state, State::Muted(_) | State::Excluded { .. });
-        [self.notified(), self.states(is_wanted)].concat()
+        [self.notified("The log shows a delivery to"), self.states(is_wanted)].concat()
     }
 
-    fn notified(&self) -> Vec<String> {
+    fn notified(&self, lead: &str) -> Vec<String> {
         let notified = self.evidence.confirmations.notified.iter();
         let notified =
             grouped(notified.map(|(id, at)| {
                 (self.notified_at(*at), Subject::Integration(id.clone()).to_string())
             }));
-        let notified = notified
-            .iter()
-            .map(|(at, names)| format!("Alertmanager notified {} {at}.", list(names)));
+        let notified = notified.iter().map(|(at, names)| format!("{lead} {} {at}.", list(names)));
         limited(notified.collect())
     }
 

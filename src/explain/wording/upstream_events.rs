@@ -73,7 +73,10 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
                 state("ended", "Not listed as muted", why)
             }
             (State::Confirmed { .. } | State::Waiting { .. }, _) => return None,
-            (State::NoFailureSeen { .. }, _) => state("sent", "Not overdue", "by its counters"),
+            (State::NoFailureSeen { .. }, _) => {
+                let kind = if one.has_counted_failure() { "unknown" } else { "sent" };
+                state(kind, "Not overdue", "by its counters")
+            }
             (State::Overdue { .. } | State::Excluded { .. }, _) if one.is_carried_over() => {
                 state("unknown", "Still overdue", "carried over until a delivery is seen")
             }
