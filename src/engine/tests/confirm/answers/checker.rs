@@ -94,6 +94,10 @@ fn mentions<'a>(messages: impl Iterator<Item = &'a Sent>, name: &str) -> Vec<(u6
     all
 }
 
+fn hung_requests(world: &World) -> impl Iterator<Item = &Sent> {
+    world.alertmanagers.iter().flat_map(|it| &it.sim.sent).filter(|it| !it.is_confirmed)
+}
+
 impl Firing {
     /// The first message for this firing.
     fn sent_at(&self, mentions: &[(u64, bool)]) -> Option<u64> {
@@ -258,7 +262,7 @@ impl AnswerChecker {
         if firing.false_since.is_some_and(|at| at + LAG <= now) { truth } else { Ok(()) }
     }
 
-    /// It has not been read yet, or a request that was being retried may have arrived after its end.
+    /// It has not been read yet, or a request that was under way at its end has since ended.
     fn may_change(&self, world: &World, firing: &Firing) -> bool {
         let outcome = self.facts(firing).judge().outcome();
         let mut sent = world.alertmanagers.iter().flat_map(|it| &it.sim.sent);
@@ -267,6 +271,12 @@ impl AnswerChecker {
             (_, Paged) => firing.sent_at(&firing.at_pager(world)) >= firing.ended_at,
             (Some(Missed), Unknown) => {
                 !self.has_log && sent.any(|it| Some(second(it.at)) >= firing.ended_at)
+            }
+            (Some(NoPageDue), Missed)
+            | (Some(NoPageDue | ProbablyPaged), Unknown | BackupPaged) => {
+                let ended_at = firing.ended_at.unwrap();
+                let under_way = ended_at.saturating_sub(GROUP_INTERVAL)..=ended_at + MINUTE;
+                hung_requests(world).any(|it| under_way.contains(&second(it.at)))
             }
             _ => false,
         }
