@@ -50,6 +50,8 @@ pub(super) struct Alertmanager {
     last_read: RefCell<Counters>,
     /// What `/metrics` returns while a load balancer picks another replica.
     pub(super) other_process: Option<Counters>,
+    /// When it last started without some of its log entries.
+    pub(super) lost_entries_at: Option<Timestamp>,
     reloads: u64,
     /// The webhook requests that reloads have failed since its startup.
     interrupted: u64,
@@ -72,6 +74,7 @@ impl Alertmanager {
             is_clustered: true,
             lagging: None,
             other_process: None,
+            lost_entries_at: None,
             last_read: RefCell::default(),
             reloads: u64::from(position + 1) << 32,
             interrupted: 0,
@@ -115,7 +118,12 @@ impl Alertmanager {
         sim.failed = std::mem::take(&mut self.sim.failed);
         sim.sent = std::mem::take(&mut self.sim.sent);
         state.into_iter().for_each(|event| drop(sim.handle(Event::Delivery(event))));
+        let newest = |it: &Self| it.log().iter().map(|(_, entry)| entry.timestamp).max();
+        let before = newest(self);
         self.sim = sim;
+        if newest(self) < before {
+            self.lost_entries_at = Some(now);
+        }
         self.interrupted = 0;
         self.reloads += 1;
         self.started_at = Some(now);

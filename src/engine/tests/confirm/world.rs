@@ -36,7 +36,7 @@ pub(super) struct World {
     pub(super) grace: u64,
     /// The second of each minute at which the logs are read, or `u64::MAX` for never.
     pub(super) read_phase: u64,
-    read_at: Timestamp,
+    pub(super) read_at: Timestamp,
     pub(super) only: Option<Regex>,
     /// `--delivery.pagers`
     pub(super) pagers: Option<Regex>,

@@ -58,6 +58,8 @@ struct Firing {
     excused_at: Option<u64>,
     /// Whether Alertmanager's log still listed an earlier firing when it began.
     is_in_old_log: bool,
+    /// Whether tocsin read the Alertmanagers while it fired.
+    was_read: bool,
     false_since: Option<u64>,
     /// The outcome once it had ended and been read.
     settled: Option<PageOutcome>,
@@ -111,6 +113,25 @@ impl Firing {
         let period = self.began_at..=self.next_at.unwrap_or(u64::MAX);
         before.is_some_and(|(_, fires)| *fires)
             || mentions.iter().any(|(at, fires)| *fires && period.contains(at))
+    }
+
+    /// Returns true if a page at or after its end can go unseen. In the log, that takes a resolve
+    /// before the next read.
+    fn has_hidden_page(&self, mentions: &[(u64, bool)], has_log: bool) -> bool {
+        let (Some(sent_at), Some(ended_at)) = (self.sent_at(mentions), self.ended_at) else {
+            return false;
+        };
+        let unread = sent_at..=sent_at + MINUTE;
+        let is_replaced = mentions.iter().any(|(at, fires)| !fires && unread.contains(at));
+        sent_at >= ended_at && (is_replaced || !has_log)
+    }
+
+    /// Returns true if an Alertmanager has lost log entries since the last page for the alert.
+    fn has_stale_log(&self, world: &World) -> bool {
+        let lost_at = world.alertmanagers.iter().filter_map(|it| it.lost_entries_at).max();
+        let last_page =
+            self.at_pager(world).into_iter().rfind(|(at, fires)| *fires && *at < self.began_at);
+        last_page.is_some_and(|(at, _)| lost_at.map(second) > Some(at))
     }
 
     fn at_pager(&self, world: &World) -> Vec<(u64, bool)> {
@@ -233,6 +254,7 @@ impl AnswerChecker {
             return;
         }
         (firing.ended_at, firing.settled) = (None, None);
+        firing.was_read |= second(world.read_at) > firing.began_at;
         if is_due(world, name) {
             firing.due_for += STEP;
             firing.longest_due = firing.longest_due.max(firing.due_for);
@@ -294,6 +316,12 @@ impl AnswerChecker {
         let was_paged = firing.sent_at(&pager).is_some() && firing.name != "Watchdog";
         let is_undisturbed = self.disturbed_at.is_none();
         Err(match outcome {
+            // docs/limitations.md lists these.
+            Paged if firing.has_stale_log(world) => return Ok(()),
+            Missed | NoPageDue if firing.has_hidden_page(&pager, self.has_log) => return Ok(()),
+            Missed if !firing.was_read && firing.longest_due == 0 => return Ok(()),
+            NoPageDue if !firing.was_read && was_paged => return Ok(()),
+
             Paged if !firing.was_known(&pager) => "Paged, but the pager does not have it",
             BackupPaged if !firing.was_known(&backup) => {
                 "Backup paged, but the backup does not have it"
@@ -372,7 +400,12 @@ impl AnswerChecker {
 fn is_due(world: &World, name: &str) -> bool {
     let (now, labels) = (world.sidecar.now, labels_of(name));
     let delivery = world.alertmanagers[0].sim.engine.delivery();
-    let is_inhibited = matches!(name, "a" | "page-target") && world.firing.contains_key("source");
+    // A source that is no longer resent inhibits until it times out.
+    let mut running = world.alertmanagers.iter().filter(|it| it.started_at.is_some());
+    let is_inhibited = matches!(name, "a" | "page-target")
+        && (world.firing.contains_key("source")
+            || running
+                .any(|it| !it.sim.engine.delivery().status(&labels, now).inhibited_by.is_empty()));
     let is_muted_by_time = name == "page-night" && world.elapsed() < 60 * MINUTE;
     delivery.plan().unwrap().receivers_of(&labels).iter().any(|it| is_pager(it))
         && delivery.status(&labels, now).silenced_by.is_empty()
