@@ -177,9 +177,7 @@ impl Judgment<'_> {
                     self.backup_time()
                 )
             }
-            PageReason::AwaitsFlush => {
-                format!("Alertmanager is due to notify {to} when it flushes the alert's group.")
-            }
+            PageReason::AwaitsFlush => awaits_flush(self.pager.map(|at| at.evidence), &to),
             PageReason::Failing { .. } => format!(
                 "Alertmanager's {kind} requests have failed, and no page to {to} is confirmed.{}",
                 self.backup_time()
@@ -253,6 +251,16 @@ impl Judgment<'_> {
             }
             _ => String::new(),
         }
+    }
+}
+
+fn awaits_flush(evidence: Option<PageEvidence>, to: &str) -> String {
+    if matches!(evidence, Some(PageEvidence::Mixed | PageEvidence::Lost(_))) {
+        format!(
+            "Alertmanager may already have notified {to}. If not, it is due to when it flushes the alert's group."
+        )
+    } else {
+        format!("Alertmanager is due to notify {to} when it flushes the alert's group.")
     }
 }
 

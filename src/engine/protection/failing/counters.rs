@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use smol_str::SmolStr;
 
-use crate::model::{IntegrationId, Timestamp};
+use crate::model::{FailureReason, IntegrationId, Timestamp};
 
 /// One read of an Alertmanager's `/metrics`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -66,6 +66,10 @@ impl SeriesCounts {
     const fn successes(&self) -> u64 {
         self.requests.saturating_sub(self.failed_requests)
     }
+
+    fn timeouts(&self) -> u64 {
+        self.given_up.get(FailureReason::ContextDeadlineExceeded.as_str()).copied().unwrap_or(0)
+    }
 }
 
 /// The two reads between which a counter rose.
@@ -90,6 +94,8 @@ pub(super) struct SeriesHistory {
     /// The last reads that showed another successful request, and another failed one.
     pub(super) succeeded_at: Timestamp,
     pub(super) request_failed_at: Timestamp,
+    /// The last read that showed a request that had hung until its flush ended.
+    pub(super) timed_out_at: Timestamp,
     given_up: Option<SeriesFailure>,
     /// The failed requests that Alertmanager still has time to retry, oldest first.
     retrying: VecDeque<Increase>,
@@ -118,6 +124,9 @@ impl SeriesHistory {
         let risen =
             reasons.find(|(reason, count)| *count > old.given_up.get(*reason).unwrap_or(&0));
         let reason = risen.map(|(reason, _)| reason.clone());
+        if new.timeouts() > old.timeouts() {
+            self.timed_out_at = when.seen_at;
+        }
         self.counts = new;
         if has_failed_request {
             self.request_failed_at = when.seen_at;

@@ -86,8 +86,9 @@ pub(in crate::engine) struct IntegrationHealth {
     pub(in crate::engine) succeeded_at: Timestamp,
     pub(in crate::engine) request_failed_at: Timestamp,
     pub(in crate::engine) failed_at: Timestamp,
-    /// The last read that showed a notification on which an Alertmanager gave up.
+    /// The last reads that showed a notification on which an Alertmanager gave up, and one that had hung.
     pub(in crate::engine) gave_up_at: Timestamp,
+    pub(in crate::engine) timed_out_at: Timestamp,
     /// The first success of the series since its last failure.
     pub(super) recovered_at: Option<Timestamp>,
     /// The first failure of the series since its last success.
@@ -150,6 +151,7 @@ impl IntegrationHealth {
             self.succeeded_at = self.succeeded_at.max(history.succeeded_at);
             self.request_failed_at = self.request_failed_at.max(history.request_failed_at);
             self.gave_up_at = self.gave_up_at.max(history.gave_up_at());
+            self.timed_out_at = self.timed_out_at.max(history.timed_out_at);
         }
         if let Some(failure) = reads.failure(id, routed, self.succeeded_at)
             && failure.when.seen_at > self.failed_at

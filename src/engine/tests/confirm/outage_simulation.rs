@@ -200,7 +200,8 @@ fn simulate_answers(seeds: impl Iterator<Item = u64>) {
 
 #[test]
 fn the_answers_are_true() {
-    simulate_answers(seeds::up_to(4));
+    // In seed 801, tocsin restarts just before a rejection. In 1079, a firing resumes long after its timeout.
+    simulate_answers(seeds::up_to(4).chain([801, 1079]));
 }
 
 #[test]

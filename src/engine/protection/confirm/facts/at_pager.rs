@@ -63,6 +63,7 @@ impl<'a> PagerRead<'a> {
         };
         if self.firing.facts.phase == FiringPhase::Read {
             self.count_late_retry(at);
+            self.count_late_timeout(at);
             return true;
         }
         if at.evidence == PageEvidence::Logged {
@@ -88,9 +89,9 @@ impl<'a> PagerRead<'a> {
 
     fn is_logged(&self) -> bool {
         let entry = self.tracked.and_then(|it| it.confirmation(&self.read.round));
-        // The first read after its end has decided whether an older entry counts.
-        let is_read = self.firing.facts.phase == FiringPhase::Read;
-        let entry = entry.filter(|entry| !is_read || entry.at >= self.firing.span.began_at);
+        // An older entry counts only if this read shows it, up to the first one after the end.
+        let takes_older = self.firing.facts.phase != FiringPhase::Read && self.read.error.is_none();
+        let entry = entry.filter(|entry| takes_older || entry.at >= self.firing.span.began_at);
         entry.is_some_and(|entry| self.next_at.is_none_or(|next| entry.at <= next))
     }
 
@@ -168,8 +169,9 @@ impl<'a> PagerRead<'a> {
 
     /// From which read on the counters can concern the alert. `None` if a mute has lasted.
     fn counted_from(&self, at: &PagerFacts, before: &PageStage) -> Option<Timestamp> {
-        let was_due =
-            self.read.previous_at > self.firing.span.began_at && self.now >= self.due_at(at);
+        let was_listed =
+            self.firing.span.accepted_at.is_some_and(|it| self.read.complete_at > Some(it));
+        let was_due = was_listed && self.now >= self.due_at(at);
         match (before, &at.stage) {
             (
                 PageStage::Muted(_) | PageStage::Unreadable(_) | PageStage::NotAccepted,
@@ -214,15 +216,19 @@ impl<'a> PagerRead<'a> {
         if span.accepted_at.is_some() && span.accepted_at <= *stopped_by {
             at.lose_evidence(LostEvidence::AlertmanagerStopped);
         }
+        // Alertmanager may have had an old alert before tocsin.
+        if *before == PageStage::GroupWait && self.due_at(at) < *previous_at {
+            at.lose_evidence(LostEvidence::NotWatched);
+        }
         if error.is_some() {
             return;
         }
+        // The first read of the counters is only a baseline. With the log, that can hide a failure.
+        let may_hide_failure = at.obstacle.is_none() && self.until() >= self.due_at(at);
+        if complete_at.is_none() && (round.by_counters || may_hide_failure) {
+            at.lose_evidence(LostEvidence::NotWatched);
+        }
         if round.by_counters {
-            // The first read is only a baseline. And Alertmanager may have had an old alert before tocsin.
-            let arrived_late = *before == PageStage::GroupWait && self.due_at(at) < *previous_at;
-            if complete_at.is_none() || arrived_late {
-                at.lose_evidence(LostEvidence::NotWatched);
-            }
             return;
         }
         // A group's next entry replaces the page's, and omits an alert that has ended or is muted.
@@ -268,10 +274,8 @@ impl<'a> PagerRead<'a> {
                 PageEvidence::Lost(LostEvidence::NotWatched)
             }
             PageEvidence::NotSent | PageEvidence::Lost(_) if has_failed => PageEvidence::Mixed,
-            // A request that hangs fails only at the next flush. A later failure is not its first page's.
             PageEvidence::Success
-                if self.failed_at() >= Some(from)
-                    && self.now <= self.flushed_by(at) + at.group_interval + retry_gap =>
+                if self.failed_at() >= Some(from) && self.may_be_first_page(at) =>
             {
                 PageEvidence::Mixed
             }
@@ -280,6 +284,12 @@ impl<'a> PagerRead<'a> {
             }
             _ => PageEvidence::Success,
         };
+    }
+
+    /// Returns true if a failure in this read can be its first page's. A request that hangs fails only
+    /// at the next flush.
+    fn may_be_first_page(&self, at: &PagerFacts) -> bool {
+        self.now <= self.flushed_by(at) + at.group_interval + self.read.round.fallback_after
     }
 
     /// Returns true if a failed request may still be retried, or a failed notification repeated.
@@ -296,6 +306,19 @@ impl<'a> PagerRead<'a> {
         !self.is_in_doubt(at, health)
             && self.read.error.is_none()
             && watched_for >= at.group_interval.saturating_add(round.fallback_after)
+    }
+
+    /// A request that times out within `group_interval` of the end was hanging while the alert fired.
+    fn count_late_timeout(&self, at: &mut PagerFacts) {
+        let was_hanging = self.health.is_some_and(|it| it.timed_out_at >= self.now)
+            && self.read.previous_at < self.until() + at.group_interval;
+        if !was_hanging || matches!(at.stage, PageStage::Muted(_)) {
+            return;
+        }
+        at.obstacle.get_or_insert(Obstacle::FailedRequests);
+        if at.evidence == PageEvidence::Success && self.may_be_first_page(at) {
+            at.evidence = PageEvidence::Mixed;
+        }
     }
 
     /// Without the log: a request that Alertmanager was still retrying may have arrived after the end.

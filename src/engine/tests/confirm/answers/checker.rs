@@ -86,8 +86,12 @@ fn is_pager(receiver: &str) -> bool {
 
 /// When these messages listed the alert, and whether as firing, oldest first.
 fn mentions<'a>(messages: impl Iterator<Item = &'a Sent>, name: &str) -> Vec<(u64, bool)> {
-    let to_pagers =
-        messages.filter(|it| it.is_confirmed && is_pager(&it.notification.integration.receiver));
+    requests(messages.filter(|it| it.is_confirmed), name)
+}
+
+/// Likewise, whether or not they got a response.
+fn requests<'a>(messages: impl Iterator<Item = &'a Sent>, name: &str) -> Vec<(u64, bool)> {
+    let to_pagers = messages.filter(|it| is_pager(&it.notification.integration.receiver));
     let mut all = Vec::from_iter(to_pagers.filter_map(|Sent { at, notification, .. }| {
         let alert = notification.alerts.iter().find(|alert| alert.name() == name)?;
         Some((second(*at), !notification.is_resolved(alert)))
@@ -140,7 +144,17 @@ impl Firing {
 
     fn was_rejected(&self, world: &World) -> bool {
         let failed = mentions(world.alertmanagers.iter().flat_map(|it| &it.sim.failed), self.name);
-        let sent_at = self.sent_at(&failed).filter(|at| self.ended_at.is_none_or(|end| *at < end));
+        self.was_due_in(&failed)
+    }
+
+    fn has_timed_out(&self, world: &World) -> bool {
+        let hung =
+            hung_requests(world).filter(|it| second(it.at) + GROUP_INTERVAL < world.elapsed());
+        self.was_due_in(&requests(hung, self.name))
+    }
+
+    fn was_due_in(&self, requests: &[(u64, bool)]) -> bool {
+        let sent_at = self.sent_at(requests).filter(|at| self.ended_at.is_none_or(|end| *at < end));
         sent_at.is_some_and(|at| self.excused_at.is_none_or(|excused| excused + DEADLINE < at))
             && self.longest_due > GROUP_WAIT
     }
@@ -330,6 +344,9 @@ impl AnswerChecker {
             Missed if firing.longest_due == 0 => "Missed, but never due",
             NoPageDue if was_paged && self.has_log && is_undisturbed => "No page due, but paged",
             NoPageDue if firing.was_rejected(world) => "No page due, but rejected",
+            NoPageDue if is_undisturbed && firing.has_timed_out(world) => {
+                "No page due, but its request hung"
+            }
             NoPageDue if firing.due_for > 2 * DEADLINE && !was_paged => "No page due, but overdue",
             Unknown if self.has_log && is_undisturbed && firing.was_rejected(world) => {
                 "Unknown, but rejected"

@@ -97,6 +97,27 @@ fn a_missed_page_stays_missed_beside_chat_and_after_a_reload() {
 }
 
 #[test]
+fn a_firing_that_ends_while_its_request_hangs_is_missed_once_that_times_out() {
+    for mut site in sites(config("slack"), Answer::Never) {
+        site.fire_for("a", 2 * MINUTE);
+        site.world.run(8);
+        site.assert("a", "missed", "webhook requests were failing");
+    }
+}
+
+#[test]
+fn the_first_page_after_a_repair_is_not_said_to_be_ahead() {
+    for mut site in sites(config("slack"), Answer::Refuse) {
+        site.fire_for("a", MINUTE);
+        site.world.answer("team", Answer::Ok);
+        site.world.fire("apart");
+        wait(&mut site.world, 90);
+        let outcome = if site.setup == Setup::Log { "paged" } else { "waiting" };
+        site.assert("apart", outcome, "notified team (webhook)");
+    }
+}
+
+#[test]
 fn an_old_alert_that_arrives_during_a_round_gets_the_routes_that_it_reads() {
     for mut site in sites(config("slack"), Answer::Ok) {
         site.world.reload(&routing("chat", vec![route("name=b", "team")]));

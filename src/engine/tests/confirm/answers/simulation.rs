@@ -126,7 +126,8 @@ fn the_outcomes_are_true_beside_broken_receivers() {
 
 #[test]
 fn the_outcomes_are_true_across_outages_lockouts_and_restarts() {
-    simulate(Faults::Programs, seeds::up_to(12));
+    // In seed 338, an alert fires again during a lockout. In 1502, one is muted throughout a lockout.
+    simulate(Faults::Programs, seeds::up_to(12).chain([338, 1502]));
 }
 
 #[test]
