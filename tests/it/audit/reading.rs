@@ -129,6 +129,7 @@ async fn pasted_addresses_and_files_work_and_a_prefix_may_be_named_like_a_page()
     for (scheme, prefix, page) in [
         ("", "", ""),
         ("http://", "", "/graph?g0.expr=up"),
+        ("http://", "", "/classic/graph"),
         ("", "/prometheus", "/alerts"),
         ("http://", "/alerts", ""),
         ("http://", "/query", "/query?g0.expr=probe{url='http://a'}"),

@@ -188,7 +188,8 @@ impl Client {
             Some((parent, page)) if UI_PAGES.contains(&page) && !parent.ends_with('/') => parent,
             _ => return &self.base,
         };
-        for root in [&self.base, parent] {
+        // Debian's Prometheus 2 has only the classic UI.
+        for root in [&self.base, parent].into_iter().chain(parent.strip_suffix("/classic")) {
             let url = format!("{root}/api/v1/rules?type=alert&exclude_alerts=true");
             let response = get(&self.configured, &url, TIMEOUT).await;
             match response.and_then(|it| ReadError::check(&it)).map_err(|error| error.kind) {
