@@ -30,16 +30,19 @@ UPGRADE_AT = 9 * MINUTE
 END_SLACK = 45
 # A setup's name is also its seed. The pager's status while it is broken:
 FAULTS = {"rejects": 403, "errors": 500, "hangs": None}
-QUIET_CHAT = {f"{kind}-{n}": status for kind, status in FAULTS.items() for n in (1, 2)}
+SOME_CHAT = {f"{kind}-{n}": status for kind, status in FAULTS.items() for n in (1, 2)}
+# The same seeds, without the firings for chat.
+SILENT_CHAT = {f"{setup}-silent": status for setup, status in SOME_CHAT.items()}
 BUSY_CHAT = {f"{kind}-busy": status for kind, status in FAULTS.items()}
-BROKEN = QUIET_CHAT | BUSY_CHAT
+BROKEN = SILENT_CHAT | SOME_CHAT | BUSY_CHAT
 # How many requests get a 429, 10m apart:
 ONE_429 = {f"one-429-{number}": 1 for number in (1, 2, 3)}
 THREE_429S = {"three-429s": 3}
 # The seconds that Prometheus needs to start after an upgrade, if there is one:
 CALM = {"calm": None, "upgrade": 20, "slow-upgrade": 210}
 TOTALS = {
-    "Broken pager, quiet chat": list(QUIET_CHAT),
+    "Broken pager, silent chat": list(SILENT_CHAT),
+    "Broken pager, some chat": list(SOME_CHAT),
     "Broken pager, busy chat": list(BUSY_CHAT),
     "One 429": list(ONE_429),
     "Three 429s": list(THREE_429S),
@@ -68,9 +71,13 @@ class Result:
         return text
 
 
+def seeded(setup: str) -> random.Random:
+    return random.Random(setup.removesuffix("-silent"))
+
+
 def firings(setup: str) -> dict[str, Firing]:
     """40 that page, 5 for chat and 5 inhibited ones, of 2m to 20m (log-uniform)."""
-    rng, found = random.Random(setup), {}
+    rng, found = seeded(setup), {}
     for number in range(50):
         length = round(2 * MINUTE * 10 ** rng.random())
         start = rng.randrange(MINUTE, END - 4 * MINUTE - length)
@@ -81,7 +88,8 @@ def firings(setup: str) -> dict[str, Firing]:
             "muted": "true" if 5 <= number < 10 else "false",
         }
         name = f"Alert{rng.randrange(12)}"
-        found[labels["key"]] = Firing(name, start, start + length, labels)
+        if labels["severity"] == "critical" or setup not in SILENT_CHAT:
+            found[labels["key"]] = Firing(name, start, start + length, labels)
     return found
 
 
@@ -124,7 +132,7 @@ async def upgrade(site: Deployment, startup: int) -> None:
 
 async def run(site: Deployment, setup: str) -> None:
     site.pager_type = "webhook"
-    start = random.Random(setup).randrange(4 * MINUTE, 8 * MINUTE)
+    start = seeded(setup).randrange(4 * MINUTE, 8 * MINUTE)
     if setup in BROKEN:
         site.fault = Fault(BROKEN[setup], start, start + 18 * MINUTE)
         site.has_inconsistent_reads = True
