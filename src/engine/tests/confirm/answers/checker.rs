@@ -391,7 +391,9 @@ impl AnswerChecker {
             {
                 return Err(self.describe(world, index, "explain differs on the previous firing"));
             }
-            if &verdict["pageOutcome"] != expected.0 {
+            // Only the next firing's answer has the end of one that lasted until it began.
+            let was_replaced = firing.next_at.is_some() && firing.ended_at >= firing.next_at;
+            if !was_replaced && &verdict["pageOutcome"] != expected.0 {
                 return Err(self.describe(
                     world,
                     index,
