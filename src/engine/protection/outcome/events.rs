@@ -235,7 +235,7 @@ impl Engine {
                 .outbox
                 .push(Action::LogMissed(stored.alert.name().into(), Arc::clone(&new)));
         }
-        if !Arc::ptr_eq(&old, &new) && old.judge().words() != new.judge().words() {
+        if old != new && open.reads_differently(&old, &new) {
             self.report_facts(now, key, new);
         }
     }

@@ -42,6 +42,8 @@ pub(crate) struct OpenFirings {
     pub(in crate::engine) all: BTreeMap<FiringKey, OpenFiring>,
     /// Most firings have the same facts.
     shared: BTreeSet<Arc<FiringFacts>>,
+    /// The last arguments and result of [`Self::reads_differently`].
+    compared: ([Arc<FiringFacts>; 2], bool),
     /// Whether the next review covers every firing.
     pub(super) needs_full_review: bool,
     /// Of the silence table, at the last review after a new silence.
@@ -78,6 +80,19 @@ impl OpenFirings {
         let facts = Arc::new(facts);
         self.shared.insert(Arc::clone(&facts));
         facts
+    }
+
+    /// Returns true if a view would show the change. The firings of a storm change alike.
+    pub(super) fn reads_differently(
+        &mut self,
+        old: &Arc<FiringFacts>,
+        new: &Arc<FiringFacts>,
+    ) -> bool {
+        if self.compared.0.each_ref() != [old, new] {
+            self.compared =
+                ([old, new].map(Arc::clone), old.judge().words() != new.judge().words());
+        }
+        self.compared.1
     }
 
     pub(super) fn forget_unused_facts(&mut self) {

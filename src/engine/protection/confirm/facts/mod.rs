@@ -27,8 +27,8 @@ pub(super) struct FactReader {
     watches: BTreeMap<EntryHash, Watch>,
     /// Of the previous round.
     paging: Option<Arc<Paging>>,
-    /// The firings that it had, sorted. A later one may have been routed by an older configuration.
-    routed: Vec<FiringKey>,
+    /// Whether it read a new configuration. A firing that arrived meanwhile has the old routes.
+    was_reloaded: bool,
     read_at: Timestamp,
 }
 
@@ -53,12 +53,11 @@ impl FactReader {
             .collect();
         let (mut changed, mut closed) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
         let mut names = None;
-        let routed = std::mem::replace(&mut self.routed, self.open.iter().map(|it| it.0).collect());
+        let may_have_moved = std::mem::replace(&mut self.was_reloaded, is_reloaded) || is_reloaded;
         for firings in std::mem::take(&mut self.open).chunk_by(|one, next| one.0.0 == next.0.0) {
             let (mut earlier, mut may_close) = (None, true);
             for (index, (key, old, labels)) in firings.iter().enumerate() {
                 let mut facts = FiringFacts::clone(&old.facts);
-                let may_have_moved = is_reloaded || routed.binary_search(key).is_err();
                 if facts.route == PageRoute::Pending
                     || (facts.phase == FiringPhase::Firing && may_have_moved)
                 {
