@@ -312,15 +312,14 @@ impl Confirmer {
     }
 
     fn collect_states(&mut self) {
-        let mut states: HashMap<LabelSet, Arc<[Confirmation]>> = HashMap::new();
+        let mut states =
+            HashMap::<LabelSet, Arc<[Confirmation]>>::with_capacity(self.states.0.len());
         let firings = self.entries.values().flat_map(|entry| entry.alerts.values());
         for firing in firings.filter(|firing| firing.is_firing()) {
-            let labels = firing.forwarded.alert.labels.clone();
-            let at_all_entries = match states.get(&labels) {
-                Some(known) => [&**known, &*firing.states].concat().into(),
-                None => Arc::clone(&firing.states),
-            };
-            states.insert(labels, at_all_entries);
+            states
+                .entry(firing.forwarded.alert.labels.clone())
+                .and_modify(|known| *known = [&**known, &*firing.states].concat().into())
+                .or_insert_with(|| Arc::clone(&firing.states));
         }
         self.counts = ConfirmationCounts::default();
         for (labels, of_alert) in &states {

@@ -75,9 +75,9 @@ impl Entry {
             self.sources.insert(url, source);
         }
         let round = Round::new(&self.sources, clock);
-        let mut alerts = std::mem::take(&mut self.alerts);
+        let mut alerts = Vec::with_capacity(forwarded.alerts.len());
         for alert in forwarded.alerts {
-            let mut firing = if let Some(mut known) = alerts.remove(&alert.id) {
+            let mut firing = if let Some(mut known) = self.alerts.remove(&alert.id) {
                 known.update(alert, &round);
                 known
             } else if let Some(labels) = self.rules.relabel(&alert.alert.labels) {
@@ -88,8 +88,9 @@ impl Entry {
             if firing.is_firing() {
                 firing.seen_firing_at = now;
             }
-            self.alerts.insert(firing.forwarded.id, firing);
+            alerts.push((firing.forwarded.id, firing));
         }
+        self.alerts = BTreeMap::from_iter(alerts);
     }
 
     pub(super) fn read(

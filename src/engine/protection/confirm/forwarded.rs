@@ -81,18 +81,25 @@ impl Engine {
     #[must_use]
     pub fn forwarded(&self, now: Timestamp) -> Forwarded {
         let entries = self.acceptances.entries.values();
-        let open =
-            self.delivery.outcomes.iter().flat_map(|open| &open.all).filter_map(|(key, firing)| {
-                Some((*key, firing.clone(), self.alerts.get_by_id(key.0)?.alert.labels.clone()))
-            });
         Forwarded {
-            open: open.collect(),
+            open: self.open_firings(),
             running_since: self.delivery.grace.started_at,
             entries: entries.map(|entry| self.forwarded_to(entry, now)).collect(),
             overdue: self.overdue().collect(),
             stored: self.evidence().map(|it| (it.copies.clone(), Arc::clone(&it.ends))),
             failing: self.evidence().map(|it| it.failing.clone()).unwrap_or_default(),
         }
+    }
+
+    fn open_firings(&self) -> Vec<(FiringKey, OpenFiring, LabelSet)> {
+        let Some(open) = &self.delivery.outcomes else { return Vec::new() };
+        let mut all = Vec::with_capacity(open.all.len());
+        for (key, firing) in &open.all {
+            if let Some(stored) = self.alerts.get_by_id(key.0) {
+                all.push((*key, firing.clone(), stored.alert.labels.clone()));
+            }
+        }
+        all
     }
 
     /// Returns true if, since the read `at` this time, an Alertmanager has returned or has accepted
@@ -134,7 +141,7 @@ impl Engine {
         let states: Vec<_> = states
             .filter(|state| state.destination.set == set && !state.destination.url.is_empty())
             .collect();
-        let mut alerts = Vec::new();
+        let mut alerts = Vec::with_capacity(self.alerts.len());
         for (slot, stored) in self.alerts.slots() {
             let accepted_at = entry.accepted_at(slot, stored);
             let is_accepted = accepted_at.is_some()

@@ -1,7 +1,5 @@
 //! Sums up an alert's states at all entries in the mark that the fallback stores.
 
-use std::collections::BTreeMap;
-
 use super::firing::ForwardedFiring;
 use super::pagers::PagerRouting;
 use crate::engine::protection::fallback::evidence::Mark;
@@ -12,17 +10,15 @@ pub(super) fn changes<'a>(
     firings: impl Iterator<Item = &'a ForwardedFiring>,
     pagers: PagerRouting<'_>,
 ) -> Vec<(AlertId, u64, Option<Mark>)> {
-    let mut by_alert: BTreeMap<AlertId, Vec<&ForwardedFiring>> = BTreeMap::new();
-    for firing in firings {
-        by_alert.entry(firing.forwarded.id).or_default().push(firing);
-    }
+    let mut firings = Vec::from_iter(firings);
+    firings.sort_by_key(|firing| firing.forwarded.id);
     let mut changes = Vec::new();
-    for (id, at_entries) in by_alert {
+    for at_entries in firings.chunk_by(|one, next| one.forwarded.id == next.forwarded.id) {
         let forwarded = &at_entries[0].forwarded;
         let Some(sequence) = forwarded.firing else { continue };
-        let mark = mark(&at_entries, pagers);
+        let mark = mark(at_entries, pagers);
         if mark != forwarded.mark {
-            changes.push((id, sequence.0, mark));
+            changes.push((forwarded.id, sequence.0, mark));
         }
     }
     changes

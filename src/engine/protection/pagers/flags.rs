@@ -41,7 +41,7 @@ impl Pagers {
     /// Returns true if a receiver's integrations of this kind are pagers.
     #[must_use]
     pub fn contains(&self, receiver: &str, kind: &str) -> bool {
-        self.regex().is_none_or(|regex| regex.is_match(&format!("{receiver}/{kind}")))
+        self.regex().is_none_or(|regex| regex.is_match(&[receiver, kind].join("/")))
     }
 }
 
