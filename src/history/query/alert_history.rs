@@ -153,9 +153,10 @@ fn add_facts(
     until: i64,
 ) -> rusqlite::Result<()> {
     let spans = all.values().flat_map(|found| found.firings.iter().rev().take(MAX_RESULTS));
+    let has_unended = spans.clone().any(|span| span.times.resolved_at.is_none());
     let firings = spans.map(|span| (span.alert, span.times.starts_at));
     let last = LastFacts::read(connection, firings.clone(), since..=i64::MAX)?;
-    let then = (until < i64::MAX)
+    let then = (has_unended && until < i64::MAX)
         .then(|| LastFacts::read(connection, firings, since..=until))
         .transpose()?;
     for found in all.values_mut() {

@@ -35,12 +35,10 @@ impl Activity {
                     labels.filter(|it| self.may_page.contains(&alert) || paging.is_exempt(it));
                 Arc::new(rows.decode(labels.map(|it| paging.facts(it)), until))
             };
-            // A firing that outlasts the upgrade has empty facts until it is routed.
-            let recorded = rows.facts.filter(|it| ***it != FiringFacts::default());
             PagedFiring {
                 alert,
                 times: rows.times,
-                facts: recorded.cloned().unwrap_or_else(decoded),
+                facts: rows.facts.cloned().unwrap_or_else(decoded),
                 paged_at: rows.pages().next().map(|page| page.at),
                 backup_paged_at: rows.own.iter().filter_map(|page| page.delivered_at).min(),
             }

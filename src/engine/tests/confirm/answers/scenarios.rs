@@ -2,13 +2,13 @@
 
 use super::simulation::{PROMETHEUS, poll_prometheus};
 use super::views::Views;
-use crate::engine::PlanDefinition;
 use crate::engine::tests::confirm::failing_pagers::{SETUPS, Setup, config, site, wait};
 use crate::engine::tests::confirm::must_page::{route, routing};
 use crate::engine::tests::confirm::outages::kill_alertmanagers;
 use crate::engine::tests::confirm::upgrades::CUT;
 use crate::engine::tests::confirm::world::{MINUTE, World};
 use crate::engine::tests::sim::{Answer, START, secs};
+use crate::engine::{DeliveryEvent, Event, PlanDefinition};
 use crate::model::PageOutcome;
 
 struct Site {
@@ -180,5 +180,19 @@ fn an_alert_that_falls_to_an_empty_receiver_is_missed() {
         site.assert("b", "missed", "only to null (no integrations)");
         site.assert("noise", "no_page_due", "to no pager");
         assert_eq!(site.world.sidecar.sent, []);
+    }
+}
+
+#[test]
+fn a_page_from_before_the_upgrade_counts_while_no_alertmanager_can_be_read() {
+    for mut site in sites(config("slack"), Answer::Ok) {
+        site.world.sidecar.handle(Event::Delivery(DeliveryEvent::HasOutcomes(false)));
+        site.world.fire("a");
+        site.world.run(15);
+        kill_alertmanagers(&mut site.world);
+        site.world.kill_sidecar();
+        site.world.confirm();
+        let paged = if site.setup == Setup::Log { "paged" } else { "probably_paged" };
+        site.assert("a", paged, "team (webhook)");
     }
 }
