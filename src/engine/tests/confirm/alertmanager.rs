@@ -50,8 +50,8 @@ pub(super) struct Alertmanager {
     last_read: RefCell<Counters>,
     /// What `/metrics` returns while a load balancer picks another replica.
     pub(super) other_process: Option<Counters>,
-    /// When it last started without some of its log entries.
-    pub(super) lost_entries_at: Option<Timestamp>,
+    /// By an alert's hash: when it last started with an old log entry that lists it as firing again.
+    pub(super) revived_at: BTreeMap<u64, Timestamp>,
     reloads: u64,
     /// The webhook requests that reloads have failed since its startup.
     interrupted: u64,
@@ -74,7 +74,7 @@ impl Alertmanager {
             is_clustered: true,
             lagging: None,
             other_process: None,
-            lost_entries_at: None,
+            revived_at: BTreeMap::new(),
             last_read: RefCell::default(),
             reloads: u64::from(position + 1) << 32,
             interrupted: 0,
@@ -118,11 +118,12 @@ impl Alertmanager {
         sim.failed = std::mem::take(&mut self.sim.failed);
         sim.sent = std::mem::take(&mut self.sim.sent);
         state.into_iter().for_each(|event| drop(sim.handle(Event::Delivery(event))));
-        let newest = |it: &Self| it.log().iter().map(|(_, entry)| entry.timestamp).max();
-        let before = newest(self);
+        let before = self.log();
         self.sim = sim;
-        if newest(self) < before {
-            self.lost_entries_at = Some(now);
+        for (key, entry) in self.log() {
+            let Some((_, lost)) = before.iter().find(|(it, _)| *it == key) else { continue };
+            let revived = entry.firing.iter().filter(|hash| !lost.firing.contains(hash));
+            self.revived_at.extend(revived.map(|hash| (*hash, now)));
         }
         self.interrupted = 0;
         self.reloads += 1;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::json;
 
 use super::views::Views;
+use crate::engine::dispatch::nflog::alert_hash;
 use crate::engine::tests::confirm::alertmanager::Link;
 use crate::engine::tests::confirm::must_page::routing;
 use crate::engine::tests::confirm::world::{DEADLINE, MINUTE, STEP, World, labels_of};
@@ -120,19 +121,23 @@ impl Firing {
     }
 
     /// Returns true if a page at or after its end can go unseen. In the log, that takes a resolve
-    /// before the next read.
-    fn has_hidden_page(&self, mentions: &[(u64, bool)], has_log: bool) -> bool {
-        let (Some(sent_at), Some(ended_at)) = (self.sent_at(mentions), self.ended_at) else {
-            return false;
-        };
-        let unread = sent_at..=sent_at + MINUTE;
-        let is_replaced = mentions.iter().any(|(at, fires)| !fires && unread.contains(at));
-        sent_at >= ended_at && (is_replaced || !has_log)
+    /// before the next read. In the counters, a timeout makes it look as if the retries had ended.
+    fn has_hidden_page(&self, world: &World, has_log: bool) -> bool {
+        let mentions = self.at_pager(world);
+        let is_late = |at: &u64| self.ended_at.is_some_and(|ended_at| *at >= ended_at);
+        let Some(sent_at) = self.sent_at(&mentions).filter(is_late) else { return false };
+        if has_log {
+            let unread = sent_at..=sent_at + MINUTE;
+            return mentions.iter().any(|(at, fires)| !fires && unread.contains(at));
+        }
+        hung_requests(world).any(|it| sent_at.abs_diff(second(it.at) + GROUP_INTERVAL) <= MINUTE)
     }
 
-    /// Returns true if an Alertmanager has lost log entries since the last page for the alert.
+    /// Returns true if an Alertmanager has lost the log entry that ended the alert's last incident.
     fn has_stale_log(&self, world: &World) -> bool {
-        let lost_at = world.alertmanagers.iter().filter_map(|it| it.lost_entries_at).max();
+        let hash = alert_hash(&labels_of(self.name));
+        let lost_at =
+            world.alertmanagers.iter().filter_map(|it| it.revived_at.get(&hash).copied()).max();
         let last_page =
             self.at_pager(world).into_iter().rfind(|(at, fires)| *fires && *at < self.began_at);
         last_page.is_some_and(|(at, _)| lost_at.map(second) > Some(at))
@@ -332,7 +337,7 @@ impl AnswerChecker {
         Err(match outcome {
             // docs/limitations.md lists these.
             Paged if firing.has_stale_log(world) => return Ok(()),
-            Missed | NoPageDue if firing.has_hidden_page(&pager, self.has_log) => return Ok(()),
+            Missed | NoPageDue if firing.has_hidden_page(world, self.has_log) => return Ok(()),
             Missed if !firing.was_read && firing.longest_due == 0 => return Ok(()),
             NoPageDue if !firing.was_read && was_paged => return Ok(()),
 
