@@ -9,7 +9,7 @@ global:
 rule_files:
   # Alert rules for tocsin itself. Add your own rule files.
   - tocsin.rules.yml
-  # If tocsin has receivers, such as a backup, add alertmanager.rules.yml too.
+  # If tocsin replaces Alertmanager, add alertmanager.rules.yml too.
 
 alerting:
   alertmanagers:
