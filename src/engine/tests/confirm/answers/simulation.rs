@@ -2,6 +2,7 @@
 
 use fastrand::Rng;
 
+use super::LONG_RUNS;
 use super::checker::{AnswerChecker, Totals};
 use crate::engine::tests::confirm::failing_pagers::{Setup, config, quiet_site};
 use crate::engine::tests::confirm::simulation::every;
@@ -133,17 +134,17 @@ fn the_outcomes_are_true_across_outages_lockouts_and_restarts() {
 #[test]
 #[ignore = "long"]
 fn long_calm_days() {
-    simulate(Faults::None, long_seeds());
+    simulate(Faults::None, long_seeds().take(LONG_RUNS));
 }
 
 #[test]
 #[ignore = "long"]
 fn long_runs_with_broken_receivers() {
-    simulate(Faults::Receivers, long_seeds());
+    simulate(Faults::Receivers, long_seeds().take(LONG_RUNS));
 }
 
 #[test]
 #[ignore = "long"]
 fn long_runs_with_outages_lockouts_and_restarts() {
-    simulate(Faults::Programs, long_seeds());
+    simulate(Faults::Programs, long_seeds().take(LONG_RUNS));
 }
