@@ -34,7 +34,10 @@ impl Pager {
         requests
             .map(|request| Notification {
                 at: request.at,
-                key: request.body["groupKey"].as_str().expect("a group key").to_owned(),
+                key: request.body["groupKey"]
+                    .as_str()
+                    .unwrap_or_else(|| panic!("no group key in {request:?}"))
+                    .to_owned(),
                 alerts: summarize(&request.body),
                 body: request.body,
             })

@@ -1,7 +1,6 @@
 //! A mock Alertmanager or webhook receiver that records requests and responds as the test sets.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -188,7 +187,7 @@ async fn accept(listener: TcpListener, state: Arc<Mutex<State>>) {
 async fn respond(
     request: Request<Incoming>,
     state: Arc<Mutex<State>>,
-) -> Result<Response<Full<Bytes>>, Infallible> {
+) -> Result<Response<Full<Bytes>>, hyper::Error> {
     let path = request.uri().path().to_owned();
     if path.ends_with("/api/v2/status") {
         // tocsin requests the status on each new connection. Recording that would disturb the
@@ -204,10 +203,8 @@ async fn respond(
             (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into_owned())
         })
         .collect();
-    let body = match request.into_body().collect().await {
-        Ok(body) => body.to_bytes(),
-        Err(_) => Bytes::new(),
-    };
+    // A sender that is killed in the middle of a request has delivered nothing.
+    let body = request.into_body().collect().await?.to_bytes();
     let at = tokio::time::Instant::now();
     let reply = {
         let state = state.lock().expect("an unpoisoned lock");
