@@ -3,7 +3,7 @@
 
 PROGRAM is tocsin or an Alertmanager. The scenarios run at the same time, each with a
 process and a receiver of its own. Needs ntfy, nginx and openssl. Alertmanager
-has no presets, so it cannot run 15-feishu.
+has no presets, so it skips 15-feishu.
 """
 
 import asyncio
@@ -112,6 +112,10 @@ SCENARIOS = {
     "17": Scenario("ntfy", 300, 290, EIGHT, "other", peers=3),
     "18": Scenario("pagerduty", 500, 240, (0, 0, 0), is_fallback=True),
 }
+
+
+def is_tocsin(program: str) -> bool:
+    return "tocsin" in Path(program).name
 
 
 def parse(content: bytes) -> tuple[str, list[str]]:
@@ -239,7 +243,7 @@ class Run:
             f"receivers: [{receivers}]"
         )
         flags = ["--config.file=alertmanager.yml"]
-        if self.scenario.is_fallback and "tocsin" in Path(program).name:
+        if self.scenario.is_fallback and is_tocsin(program):
             flags += self.fallback_flags()
         peers = [free_address() for _ in self.apis] if len(self.apis) > 1 else [""]
         for number, (api, peer) in enumerate(zip(self.apis, peers, strict=True)):
@@ -326,7 +330,8 @@ async def main() -> None:
         sys.exit(__doc__)
     resource.setrlimit(resource.RLIMIT_NOFILE, (16384, 16384))
     program = str(Path(sys.argv[1]).resolve())
-    await asyncio.gather(*(run(program, name) for name in sys.argv[2:] or SCENARIOS))
+    supported = [it for it in SCENARIOS if is_tocsin(program) or it != "15-feishu"]
+    await asyncio.gather(*(run(program, name) for name in sys.argv[2:] or supported))
 
 
 if __name__ == "__main__":
