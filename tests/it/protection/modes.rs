@@ -31,8 +31,9 @@ async fn a_standalone_tocsin_needs_a_push_from_a_rule_engine() {
 async fn a_sidecar_without_a_fallback_is_not_protected() {
     let alertmanager = Sink::start().await;
     let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
-    wait_for_check(&tocsin, 1, &["NOT PROTECTED  Mode: a sidecar without a fallback"]).await;
-    assert!(tocsin.printed(&["check"]).await.starts_with("Forwarding is untested: 1 Alertmanager"));
+    let untested = "Forwarding is untested: 1 Alertmanager";
+    let parts = [untested, "NOT PROTECTED  Mode: a sidecar without a fallback"];
+    assert!(wait_for_check(&tocsin, 1, &parts).await.starts_with(untested));
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
     wait_for_check(&tocsin, 1, &["Forwarding works: 1 of 1"]).await;
     alertmanager.set_reply(Reply::Status(503));
