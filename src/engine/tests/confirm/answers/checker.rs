@@ -121,7 +121,7 @@ impl Firing {
     }
 
     /// Returns true if a page at or after its end can go unseen. In the log, that takes a resolve
-    /// before the next read. In the counters, a timeout makes it look as if the retries had ended.
+    /// before the next read. In the counters, a retry can pass for another notification.
     fn has_hidden_page(&self, world: &World, has_log: bool) -> bool {
         let mentions = self.at_pager(world);
         let is_late = |at: &u64| self.ended_at.is_some_and(|ended_at| *at >= ended_at);
@@ -130,7 +130,8 @@ impl Firing {
             let unread = sent_at..=sent_at + MINUTE;
             return mentions.iter().any(|(at, fires)| !fires && unread.contains(at));
         }
-        hung_requests(world).any(|it| sent_at.abs_diff(second(it.at) + GROUP_INTERVAL) <= MINUTE)
+        let failed = requests(world.alertmanagers.iter().flat_map(|it| &it.sim.failed), self.name);
+        failed.iter().any(|&(at, fires)| fires && (at..at + GROUP_INTERVAL).contains(&sent_at))
     }
 
     /// Returns true if an Alertmanager has lost the log entry that ended the alert's last incident.

@@ -122,7 +122,8 @@ fn nothing_is_missed_or_unknown_on_a_calm_day() {
 
 #[test]
 fn the_outcomes_are_true_beside_broken_receivers() {
-    simulate(Faults::Receivers, seeds::up_to(12));
+    // In seeds 91 and 1269, the counters hide a retry that succeeds after the firing's end.
+    simulate(Faults::Receivers, seeds::up_to(12).chain([91, 1269]));
 }
 
 #[test]
