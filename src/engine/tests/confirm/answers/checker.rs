@@ -101,6 +101,10 @@ fn requests<'a>(messages: impl Iterator<Item = &'a Sent>, name: &str) -> Vec<(u6
     all
 }
 
+fn failed_requests(world: &World) -> impl Iterator<Item = &Sent> {
+    world.alertmanagers.iter().flat_map(|it| &it.sim.failed)
+}
+
 fn hung_requests(world: &World) -> impl Iterator<Item = &Sent> {
     world.alertmanagers.iter().flat_map(|it| &it.sim.sent).filter(|it| !it.is_confirmed)
 }
@@ -130,7 +134,7 @@ impl Firing {
             let unread = sent_at..=sent_at + MINUTE;
             return mentions.iter().any(|(at, fires)| !fires && unread.contains(at));
         }
-        let failed = requests(world.alertmanagers.iter().flat_map(|it| &it.sim.failed), self.name);
+        let failed = requests(failed_requests(world), self.name);
         failed.iter().any(|&(at, fires)| fires && (at..at + GROUP_INTERVAL).contains(&sent_at))
     }
 
@@ -149,7 +153,7 @@ impl Firing {
     }
 
     fn was_rejected(&self, world: &World) -> bool {
-        let failed = mentions(world.alertmanagers.iter().flat_map(|it| &it.sim.failed), self.name);
+        let failed = mentions(failed_requests(world), self.name);
         self.was_due_in(&failed)
     }
 
@@ -236,8 +240,7 @@ impl AnswerChecker {
         let firing = &self.firings[index];
         let (pager, backup) =
             (firing.at_pager(world), mentions(world.sidecar.sent.iter(), firing.name));
-        let failed =
-            mentions(world.alertmanagers.iter().flat_map(|it| &it.sim.failed), firing.name);
+        let failed = mentions(failed_requests(world), firing.name);
         format!(
             "{error} at {}s, log: {}, disturbed at {:?}: {:?} {firing:?}; pager {pager:?}, failed {failed:?}, backup {backup:?}",
             world.elapsed(),
