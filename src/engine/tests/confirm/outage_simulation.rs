@@ -207,5 +207,5 @@ fn the_answers_are_true() {
 #[test]
 #[ignore = "long"]
 fn long_answers() {
-    simulate_answers(long_seeds().take(super::answers::LONG_RUNS));
+    simulate_answers(super::answers::long_seeds());
 }

@@ -256,9 +256,13 @@ fn fixed_seed(cases: u32) -> ProptestConfig {
     ProptestConfig { cases, rng_seed: RngSeed::Fixed(1), ..seeded_config() }
 }
 
-/// The seeds of a long run. `TOCSIN_SEEDS=17..18` selects others.
 pub(super) fn long_seeds() -> Range<u64> {
-    let Ok(range) = std::env::var("TOCSIN_SEEDS") else { return 0..10_000 };
+    selected_seeds_or(0..10_000)
+}
+
+/// `TOCSIN_SEEDS=17..18` selects the seeds of a long run.
+pub(super) fn selected_seeds_or(default: Range<u64>) -> Range<u64> {
+    let Ok(range) = std::env::var("TOCSIN_SEEDS") else { return default };
     let (start, end) = range.split_once("..").unwrap();
     start.parse().unwrap()..end.parse().unwrap()
 }

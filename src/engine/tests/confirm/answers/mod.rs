@@ -5,7 +5,12 @@ mod scenarios;
 mod simulation;
 mod views;
 
+use std::ops::Range;
+
 pub(super) use self::checker::{AnswerChecker, Totals};
+use crate::engine::tests::simulation::selected_seeds_or;
 
 /// For each of four settings. The queries make a run five times as slow as in the other simulations.
-pub(super) const LONG_RUNS: usize = 2500;
+pub(super) fn long_seeds() -> Range<u64> {
+    selected_seeds_or(0..2500)
+}

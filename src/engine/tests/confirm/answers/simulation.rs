@@ -2,14 +2,13 @@
 
 use fastrand::Rng;
 
-use super::LONG_RUNS;
 use super::checker::{AnswerChecker, Totals};
+use super::long_seeds;
 use crate::engine::tests::confirm::failing_pagers::{Setup, config, quiet_site};
 use crate::engine::tests::confirm::simulation::every;
 use crate::engine::tests::confirm::upgrades::CUT;
 use crate::engine::tests::confirm::world::{MINUTE, STEP, World};
 use crate::engine::tests::sim::Answer;
-use crate::engine::tests::simulation::long_seeds;
 use crate::engine::{DeliveryEvent, DirectPath, Event};
 use crate::seeds;
 
@@ -135,17 +134,17 @@ fn the_outcomes_are_true_across_outages_lockouts_and_restarts() {
 #[test]
 #[ignore = "long"]
 fn long_calm_days() {
-    simulate(Faults::None, long_seeds().take(LONG_RUNS));
+    simulate(Faults::None, long_seeds());
 }
 
 #[test]
 #[ignore = "long"]
 fn long_runs_with_broken_receivers() {
-    simulate(Faults::Receivers, long_seeds().take(LONG_RUNS));
+    simulate(Faults::Receivers, long_seeds());
 }
 
 #[test]
 #[ignore = "long"]
 fn long_runs_with_outages_lockouts_and_restarts() {
-    simulate(Faults::Programs, long_seeds().take(LONG_RUNS));
+    simulate(Faults::Programs, long_seeds());
 }
