@@ -1,6 +1,6 @@
 //! An Alertmanager, played by a standalone engine, and the links to it.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,6 +47,8 @@ pub(super) struct Alertmanager {
     pub(super) is_clustered: bool,
     /// Makes the first response of each read inconsistent while requests fail.
     pub(super) lagging: Option<Lagging>,
+    /// The last read in which that hid a success, which only the next read can show.
+    pub(super) hid_success_at: Cell<Timestamp>,
     last_read: RefCell<Counters>,
     /// What `/metrics` returns while a load balancer picks another replica.
     pub(super) other_process: Option<Counters>,
@@ -75,6 +77,7 @@ impl Alertmanager {
             lagging: None,
             other_process: None,
             revived_at: BTreeMap::new(),
+            hid_success_at: Cell::default(),
             last_read: RefCell::default(),
             reloads: u64::from(position + 1) << 32,
             interrupted: 0,
@@ -190,10 +193,18 @@ impl Alertmanager {
         let mut counters = self.counters();
         let last = self.last_read.replace(counters.clone());
         for (series, counts) in &mut counters.series {
-            if last.series.get(series).is_some_and(|it| it.failed_requests < counts.failed_requests)
+            if let Some(last) = last.series.get(series)
+                && last.failed_requests < counts.failed_requests
             {
                 match self.lagging {
-                    Some(Lagging::Requests) => counts.requests -= 1,
+                    Some(Lagging::Requests) => {
+                        if last.requests - last.failed_requests
+                            < counts.requests - counts.failed_requests
+                        {
+                            self.hid_success_at.set(self.sim.now);
+                        }
+                        counts.requests -= 1;
+                    }
                     Some(Lagging::FailedRequests) => counts.failed_requests -= 1,
                     None => {}
                 }

@@ -140,10 +140,11 @@ impl Run {
     /// the read before `at`. A read must have had time to show the rejection.
     fn has_only_failed_since(&self, at: u64) -> bool {
         let [alertmanager] = &self.world.alertmanagers[..] else { return false };
-        let mut sent = alertmanager.sim.sent.iter();
+        let sent = alertmanager.sim.sent.iter().map(|sent| sent.at);
+        let succeeded_at = sent.fold(alertmanager.hid_success_at.get(), Ord::max);
         self.answer == Answer::Refuse
             && (at + STEP..=at + MINUTE).contains(&self.failed.0)
-            && sent.all(|sent| sent.at + secs(MINUTE) < START + secs(at))
+            && succeeded_at + secs(MINUTE) < START + secs(at)
     }
 
     fn check(&mut self, name: &'static str, faults: Faults) -> Result<(), &'static str> {
@@ -239,7 +240,8 @@ fn the_counters_add_no_page_without_a_failed_request() {
 
 #[test]
 fn a_broken_pagers_alerts_are_overdue_in_every_setup() {
-    assert!(simulate(Faults::Lasting, seeds::up_to(12)) > 0 || seeds::is_sample());
+    // In seed 7546, an inconsistent response hides a success until after an alert has fired.
+    assert!(simulate(Faults::Lasting, seeds::up_to(12).chain([7546])) > 0 || seeds::is_sample());
 }
 
 #[test]
