@@ -16,8 +16,8 @@ use crate::harness::{
 };
 use crate::seeds;
 
-const RELEASES: [&str; 7] =
-    ["e485d82", "dd421ce", "fa136ed", "06d56cfd", "f5d07dc7", "e8846880", "f1255104"];
+const RELEASES: [&str; 8] =
+    ["e485d82", "dd421ce", "fa136ed", "06d56cfd", "f5d07dc7", "e8846880", "f1255104", "0b48b744"];
 
 /// Where the receiver listened, since 0.4.0.
 const RECEIVER: &str = "127.0.0.1:9099";
@@ -51,6 +51,7 @@ impl Fixture {
             "main" | "silent" => 4,
             "pagers" => 5,
             "failing" | "counters" => 6,
+            "held" | "once" => 7,
             _ => 0,
         };
         RELEASES.into_iter().skip(first).flat_map(endings).inspect(|it| println!("{it:?}"))

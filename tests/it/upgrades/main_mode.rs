@@ -30,7 +30,7 @@ impl Upgraded {
     async fn start(fixture: Fixture, poll_interval: &str) -> Self {
         let receiver = Sink::start_at(RECEIVER.parse().expect("an address")).await;
         let what_pages = match fixture.scenario {
-            "pagers" => "--delivery.pagers=webhook",
+            "pagers" | "held" => "--delivery.pagers=webhook",
             "failing" | "counters" => "--delivery.pagers=webhook,pagerduty",
             _ => "--delivery.must-page=severity=\"critical\"",
         };
@@ -287,6 +287,32 @@ async fn a_failing_pager_and_its_missed_pages_are_kept() {
             for fixture in Fixture::all(scenario) {
                 check_failing_scenario(fixture, got_confirmed).await;
             }
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn outcomes_and_a_held_alert_are_kept() {
+    in_own_network(module_path!(), "outcomes_and_a_held_alert_are_kept", async {
+        for fixture in Fixture::all("held") {
+            let site = Upgraded::start(fixture, "15s").await;
+            for (name, outcome) in [
+                ("Confirmed", "PAGED"),
+                ("Unseen", "UNKNOWN"),
+                ("Held", "WAITING"),
+                ("Watchdog", "NO PAGE DUE"),
+            ] {
+                eventually(&format!("{name} is {outcome}"), || async {
+                    let answer = site.tocsin.printed(&["explain", name]).await;
+                    answer.starts_with(outcome).then_some(())
+                })
+                .await;
+            }
+            let alertmanager = Sink::start_at(ALERTMANAGER.parse().expect("an address")).await;
+            alertmanager.wait_for_body(|body| body.to_string().contains("\"Held\"")).await;
+            assert_eq!(site.receiver.count(), 0);
         }
     })
     .await;

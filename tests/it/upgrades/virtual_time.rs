@@ -433,3 +433,15 @@ fn an_old_set_aside_journal_restores_only_what_cannot_have_been_forgotten() {
         assert_eq!(silences(&running.engine), [""; 0]);
     }
 }
+
+#[test]
+fn alerts_without_an_end_stay_pending_until_they_time_out() {
+    for fixture in Fixture::all("once") {
+        let mut running = Running::start(recovered(fixture));
+        assert_eq!(firing(&running.engine), ["First", "Second"]);
+        running.run_for(3 * MINUTE);
+        assert_eq!(running.engine.ledger().balance().pending, 2);
+        running.run_for(3 * MINUTE);
+        assert_eq!(running.engine.ledger().balance().count(Outcome::Unnoticed), 2);
+    }
+}
