@@ -14,7 +14,7 @@ target=$(rustc -vV | sed -n 's/^host: //p')
 set -- -C target-feature=+crt-static --cfg 'getrandom_backend="linux_getrandom"' "$@"
 CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "$*")
 export CARGO_ENCODED_RUSTFLAGS
-cargo rustc --locked --profile dist --target "$target" --bin tocsin -- -C linker=packaging/linker.sh
+cargo rustc --locked --no-default-features --features dns-sd --profile dist --target "$target" --bin tocsin -- -C linker=packaging/linker.sh
 
 mkdir -p target/packages
 strip -o target/packages/tocsin "${CARGO_TARGET_DIR:-target}/$target/dist/tocsin"

@@ -13,7 +13,7 @@
 //! | `client` | Only the client for pushing alerts, without TLS. Set `default-features = false`. |
 //! | `sidecar` (default) | The server, the command line and the client for the rest of API v2 |
 //! | `dns-sd` (default) | DNS service discovery |
-//! | `internals` | Internal modules for tocsin's own tests, with no stability guarantee |
+//! | `internals` (default) | Hidden modules for tocsin's own tests, with no stability guarantee |
 //!
 //! The repository's `docs/README.md` is the manual, and `docs/dev/architecture.md` describes the
 //! internal modules.
@@ -51,18 +51,28 @@ cfg_if::cfg_if! {
         #[expect(dead_code, unused_imports)]
         pub mod model;
     } else if #[cfg(feature = "internals")] {
-        // For `tests`, `benches` and `fuzz`. Other builds keep these modules private, so that the
-        // compiler reports unused code.
+        // For `tests`, `benches` and `fuzz`. The linter's build keeps these modules private, so that
+        // it reports unused code.
+        #[doc(hidden)]
         pub mod api;
+        #[doc(hidden)]
         pub mod config;
+        #[doc(hidden)]
         pub mod daemon;
+        #[doc(hidden)]
         pub mod discovery;
+        #[doc(hidden)]
         pub mod engine;
+        #[doc(hidden)]
         pub mod gossip;
+        #[doc(hidden)]
         pub mod history;
+        #[doc(hidden)]
         pub mod journal;
         pub mod model;
+        #[doc(hidden)]
         pub mod notify;
+        #[doc(hidden)]
         pub mod template;
     } else {
         mod api;
@@ -80,4 +90,5 @@ cfg_if::cfg_if! {
 }
 
 #[cfg(feature = "internals")]
+#[doc(hidden)]
 pub use cli::{command, serve_until};

@@ -54,8 +54,11 @@ pub use time::Timestamp;
 
 cfg_if::cfg_if! {
     if #[cfg(feature = "internals")] {
+        #[doc(hidden)]
         pub mod statepb;
+        #[doc(hidden)]
         pub mod unicode;
+        #[doc(hidden)]
         pub use internal::*;
     } else {
         #[expect(unnameable_types, reason = "reachable only through `From`")]

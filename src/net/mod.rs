@@ -29,6 +29,7 @@ mod web;
 pub use crate::model::internal::Endpoint;
 
 #[cfg(feature = "internals")]
+#[doc(hidden)]
 pub use internal::*;
 #[cfg(not(feature = "internals"))]
 pub(crate) use internal::*;

@@ -1,5 +1,5 @@
 //! Uses the library as a dependent crate does, without the `internals` feature that tocsin's own
-//! tests enable.
+//! tests need.
 //!
 //! `examples/` holds an unmodified copy of each release's `examples/rule_engine.rs`.
 //!
