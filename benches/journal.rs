@@ -1,10 +1,9 @@
-//! The cost of a journal commit on a real disk: wall time by criterion, and the CPU time of all
-//! threads, which matters most next to a Prometheus.
+//! The cost of a journal commit on a real disk: wall time, and the CPU time of all threads,
+//! which matters most next to a Prometheus.
 
 use std::fs;
 use std::time::Duration;
 
-use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use tocsin::journal::{Disk, Durability, Journal, Options, SimulatedDisk};
 use tokio::time::Instant;
 
@@ -13,15 +12,9 @@ const BATCH: u64 = 256;
 /// The size of a record of 256 new alerts, and of 256 resends.
 const SIZES: [(&str, usize); 2] = [("new", 200_000), ("repeat", 2_000)];
 
-fn journal(criterion: &mut Criterion) {
+fn commits() {
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-    let mut group = criterion.benchmark_group("journal");
-    group
-        .sample_size(20)
-        .warm_up_time(Duration::from_millis(500))
-        .measurement_time(Duration::from_secs(2));
-    group.throughput(Throughput::Elements(BATCH));
     for (name, bytes) in SIZES {
         let directory =
             tempfile::tempdir_in(std::env::var("JOURNAL_BENCH_DIR").unwrap_or_else(|_| ".".into()))
@@ -34,22 +27,19 @@ fn journal(criterion: &mut Criterion) {
             let position = journal.append(record.clone());
             assert_eq!(runtime.block_on(journal.durable(position)), Durability::Synced);
         };
-        group.bench_function(format!("commit {name}"), |bencher| bencher.iter(commit));
-
-        let (cpu, rounds) = (cpu_time(), 500);
+        let (began, cpu, rounds) = (Instant::now(), cpu_time(), 500);
         (0..rounds).for_each(|_| commit());
-        let spent = (cpu_time() - cpu) / rounds;
+        let (took, spent) = (began.elapsed() / rounds, (cpu_time() - cpu) / rounds);
         println!(
-            "journal/commit {name}: {spent:?} of CPU per commit of {BATCH}, {:?} per alert",
+            "journal/commit {name}: {took:?} per commit of {BATCH}; CPU time {spent:?}, or {:?} per alert",
             spent / BATCH as u32
         );
     }
-    group.finish();
 }
 
 /// How long a push waits for a disk that hangs. `cargo bench` fails at two seconds; `cargo test`
 /// does not check the time.
-fn hanging_disk(_criterion: &mut Criterion) {
+fn hanging_disk() {
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let disk = SimulatedDisk::new();
@@ -76,5 +66,7 @@ fn cpu_time() -> Duration {
     Duration::from_millis(ticks * 10)
 }
 
-criterion_group!(benches, journal, hanging_disk);
-criterion_main!(benches);
+fn main() {
+    commits();
+    hanging_disk();
+}

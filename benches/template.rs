@@ -3,7 +3,6 @@
 
 use std::{hint::black_box, path::Path, process::Command, sync::Arc};
 
-use criterion::{BenchmarkId, Criterion, criterion_group, criterion_main};
 use tocsin::template::{Alert, Data, Environment, Kv, Template, TemplateSet, Time, Zone};
 use tokio::time::Instant;
 
@@ -67,28 +66,22 @@ fn templates() -> [(&'static str, Template); 2] {
     ]
 }
 
-fn render(criterion: &mut Criterion) {
-    let environment = environment();
-    let mut group = criterion.benchmark_group("template");
+fn render() {
     for (name, template) in templates() {
         for count in COUNTS {
-            let data = data(count);
-            group.bench_function(BenchmarkId::new(name, count), |bencher| {
-                bencher.iter(|| template.render(black_box(&data), &environment));
-            });
+            println!("{name} {count:3} alerts: {:7.1}µs", nanoseconds(&template, count) / 1e3);
         }
     }
-    group.finish();
 }
 
 /// Compares with Go, if `TOCSIN_TEMPLATE_ORACLE` names the binary built from
 /// `tests/template_oracle`.
-fn against_go(_: &mut Criterion) {
+fn main() {
     let Some(oracle) = std::env::var_os("TOCSIN_TEMPLATE_ORACLE") else {
         eprintln!(
             "skipping the comparison with Go (set TOCSIN_TEMPLATE_ORACLE; see tests/template_oracle/README.md)"
         );
-        return;
+        return render();
     };
     let source = |name| Path::new(env!("CARGO_MANIFEST_DIR")).join("src/template").join(name);
     let go = Command::new(oracle).args([source("default.tmpl"), source("email.tmpl")]).output();
@@ -131,6 +124,3 @@ fn nanoseconds(template: &Template, count: usize) -> f64 {
     let batch = (5e6 / mean(5)).max(1.0) as u32;
     (0..200).map(|_| mean(batch)).fold(f64::MAX, f64::min)
 }
-
-criterion_group!(benches, render, against_go);
-criterion_main!(benches);
