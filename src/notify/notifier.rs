@@ -3,7 +3,7 @@
 use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use http::StatusCode;
@@ -203,8 +203,6 @@ impl Build<'_> {
     /// Returns true if `source` only calls a default template, and the config's template files do
     /// not redefine that template or one that it calls.
     fn is_default(&self, source: &str, field: &Field) -> bool {
-        static BUILT_IN: LazyLock<TemplateSet> =
-            LazyLock::new(|| TemplateSet::with_defaults().unwrap_or_default());
         if !calls_default(source) {
             return false;
         }
@@ -213,7 +211,8 @@ impl Build<'_> {
         let environment = self.context.environment();
         let sample = Sample::Mixed.notification(id, (self.context.clock)());
         let sample = data(&sample, 0, self.context, &environment);
-        let built_in = Field::text(&BUILT_IN, &field.key, source).render(&sample, &environment);
+        let defaults = TemplateSet::with_defaults().unwrap_or_default();
+        let built_in = Field::text(&defaults, &field.key, source).render(&sample, &environment);
         // An empty default has nothing to escape, and a user's template may be empty for the sample.
         built_in.as_ref().is_ok_and(|text| !text.is_empty())
             && built_in == field.render(&sample, &environment)

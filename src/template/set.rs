@@ -1,6 +1,7 @@
 //! Sets of templates, and templates ready to render.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
+use std::sync::{Arc, LazyLock};
 
 use super::{
     data::Data,
@@ -69,10 +70,13 @@ impl TemplateSet {
     ///
     /// Never in practice, because the default templates are compiled in.
     pub fn with_defaults() -> Result<Self, Error> {
-        let mut set = Self::empty();
-        set.insert(parse("default.tmpl", DEFAULT, true)?);
-        set.insert(parse("email.tmpl", EMAIL, true)?);
-        Ok(set)
+        static DEFAULTS: LazyLock<Result<TemplateSet, Error>> = LazyLock::new(|| {
+            let mut set = TemplateSet::empty();
+            set.insert(parse("default.tmpl", DEFAULT, true)?);
+            set.insert(parse("email.tmpl", EMAIL, true)?);
+            Ok(set)
+        });
+        DEFAULTS.clone()
     }
 
     /// Adds a fallback's default messages; see [`Self::fallback_defaults`].
