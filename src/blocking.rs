@@ -10,6 +10,13 @@ pub const BLOCKING_THRESHOLD_BYTES: usize = 256 << 10;
 
 /// Runs `compute` with `block_in_place`, or directly if there is no multi-thread runtime.
 pub fn run_blocking<T>(compute: impl FnOnce() -> T) -> T {
+    let (mut compute, mut result) = (Some(compute), None);
+    block_in_place(&mut || result = compute.take().map(|compute| compute()));
+    result.expect("`block_in_place` calls the closure")
+}
+
+/// Not generic, because Tokio compiles a whole task for each type of closure.
+fn block_in_place(compute: &mut dyn FnMut()) {
     match Handle::try_current().map(|handle| handle.runtime_flavor()) {
         Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(compute),
         _ => compute(),

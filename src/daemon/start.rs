@@ -39,6 +39,7 @@ use super::{DeliveryMode, Options, clock};
 use crate::discovery::{ManagerTask, TargetSets};
 use crate::engine::{Cluster, DeliveryEvent, Engine, Event, WorkBudget};
 use crate::events::Recorder;
+use crate::forward::BoxFuture;
 use crate::history::{self, History};
 use crate::journal::{Durability, Files, Journal, SetAside, with_disk_timeout};
 use crate::net::host_name;
@@ -400,6 +401,8 @@ async fn recover(
 }
 
 fn spawn(task: impl Future<Output = ()> + Send + 'static) -> AbortOnDropHandle<()> {
+    // Tokio compiles a whole task for each type of future.
+    let task: BoxFuture<()> = Box::pin(task);
     AbortOnDropHandle::new(tokio::spawn(task))
 }
 
