@@ -7,12 +7,12 @@
 # Prometheus sends to the chart's Alertmanagers and to tocsin. Alertmanager deduplicates the two copies. If no Alertmanager
 # delivers a page, tocsin pages the backup.
 #
-# Set the image and --delivery.pagers, and create the Secret first. It holds the three files of docs/permanent.md, and its
+# Set the image and --delivery.pagers, and create the Secret first. It holds the three files of docs/deploying.md, and its
 # backup needs another key or service than your Alertmanager uses:
 #
-#   kubectl create secret generic tocsin-fallback -n YOUR-NAMESPACE --from-file=tocsin/
+#   kubectl create secret generic tocsin-fallback -n YOUR-NAMESPACE --from-file=fallback.yml --from-file=tocsin.yml --from-file=heartbeat.url
 #
-# These values do not change Alertmanager. If you applied those of tocsin 0.5.0 or earlier, read docs/upgrading.md first.
+# These values do not change Alertmanager. If you applied those of tocsin 0.5.0 or earlier, read the steps for 0.6.0 in CHANGELOG.md first.
 #
 # Your own values need prometheus.prometheusSpec.storageSpec, or the data volume is an emptyDir.
 #

@@ -66,7 +66,7 @@ spec:
     fsGroup: 2000
     seccompProfile:
       type: RuntimeDefault
-  # The fallback keeps its open incidents on this volume.
+  # tocsin keeps the backup's open incidents on this volume.
   storage:
     volumeClaimTemplate:
       spec:

@@ -8,7 +8,7 @@ extra_receivers:
   - name: lead
     webhook_configs: [{preset: ntfy, url: "https://ntfy.example.org/lead"}]
 
-# See docs/escalation.md.
+# See docs/replacing-alertmanager/escalation.md.
 escalations:
   # The on-call receiver is down, or its token has expired.
   - from: [oncall]
@@ -22,7 +22,7 @@ escalations:
     after: 15m
     matchers: ['severity="critical"']
 
-# Raises ExpectedAlertMissing if no matching alert arrives in time. See docs/heartbeats.md.
+# Raises ExpectedAlertMissing if no matching alert arrives in time. See docs/replacing-alertmanager/heartbeats.md.
 expected_alerts:
   - name: prometheus-eu
     matchers: ['alertname="Watchdog"', 'cluster="eu1"']

@@ -1,10 +1,10 @@
-# Prometheus and Alertmanager, protected by tocsin. docs/permanent.md explains each step.
+# Prometheus and Alertmanager, protected by tocsin. docs/deploying.md explains each step.
 #
 # Build the image in the repository's root. Then put your own keys and URLs in alertmanager/ and tocsin/, and run the rest here:
 #
 #   docker build -f packaging/Dockerfile -t tocsin .
 #   docker compose up -d
-#   docker compose exec tocsin /usr/bin/tocsin check --drill --wait=2m
+#   docker compose exec tocsin /usr/bin/tocsin check --wait=2m
 
 services:
   prometheus:

@@ -168,7 +168,7 @@ async fn a_broken_or_removed_rule_sends_its_resolve() {
 #[tokio::test]
 async fn the_example_and_the_manuals_test_pass() {
     let sink = Sink::start().await;
-    let page = include_str!("../../docs/escalation.md");
+    let page = include_str!("../../docs/replacing-alertmanager/escalation.md");
     let blocks: Vec<&str> =
         page.split("```yaml\n").filter_map(|rest| rest.split("```").next()).collect();
     let default_timers =

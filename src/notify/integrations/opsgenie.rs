@@ -303,8 +303,9 @@ mod tests {
 
     #[tokio::test]
     async fn the_documented_jira_service_management_config_works() {
-        let page = include_str!("../../../docs/presets/jira_service_management.md");
-        let yaml = page.split("```").nth(1).unwrap().trim_start_matches("yaml\n");
+        let page = include_str!("../../../docs/reference/receivers.md");
+        let (_, section) = page.split_once("## Moving from Opsgenie").unwrap();
+        let yaml = section.split("```").nth(1).unwrap().trim_start_matches("yaml\n");
         let yaml = yaml.replace("https://api.atlassian.com", "$URL");
         for (notification, path) in
             [(firing(), String::new()), (resolved(), format!("/{HASH}/close?identifierType=alias"))]

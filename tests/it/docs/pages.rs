@@ -9,6 +9,16 @@ use super::markdown::{Page, cells, files, read, root};
 
 const MAX_CELL_WORDS: usize = 30;
 
+/// The links that releases have shipped, each as a file and an anchor.
+fn released_links() -> Vec<(PathBuf, String)> {
+    let list = read("tests/it/docs/released_links.txt");
+    let links = list.lines().filter(|line| !line.starts_with('#'));
+    links
+        .map(|link| link.split_once('#').unwrap_or((link, "")))
+        .map(|(file, anchor)| (root().join(file), anchor.to_owned()))
+        .collect()
+}
+
 fn pages() -> Vec<PathBuf> {
     let pages = files(root(), "md");
     assert!(pages.contains(&root().join("docs/README.md")), "{pages:?}");
@@ -37,19 +47,24 @@ fn links(path: &Path) -> Vec<(PathBuf, String)> {
         .collect()
 }
 
+/// Describes each of `links` whose file or anchor does not exist.
+fn dead(source: &str, links: &[(PathBuf, String)]) -> Vec<String> {
+    let is_live = |file: &Path, anchor: &str| {
+        file.exists() && (anchor.is_empty() || Page::read(file).anchors().contains(anchor))
+    };
+    let dead = links.iter().filter(|(file, anchor)| !is_live(file, anchor));
+    dead.map(|(file, anchor)| format!("{source}: {}#{anchor}", file.display())).collect()
+}
+
 #[test]
 fn no_link_is_dead() {
-    let mut dead = Vec::new();
-    for page in pages() {
-        for (file, anchor) in links(&page) {
-            let is_live = file.exists()
-                && (anchor.is_empty() || Page::read(&file).anchors().contains(&anchor));
-            if !is_live {
-                dead.push(format!("{}: {}#{anchor}", page.display(), file.display()));
-            }
-        }
-    }
-    assert_none(&dead);
+    let dead = pages().into_iter().flat_map(|page| dead(&page.to_string_lossy(), &links(&page)));
+    assert_none(&dead.collect::<Vec<_>>());
+}
+
+#[test]
+fn the_links_of_every_release_lead_somewhere() {
+    assert_none(&dead("a release", &released_links()));
 }
 
 #[test]
@@ -65,7 +80,9 @@ fn every_page_has_a_title_and_is_reachable_from_the_index() {
     }
     let mut problems = Vec::new();
     for page in files(&root().join("docs"), "md") {
-        if !canonical(&page).is_some_and(|page| reached.contains(&page)) {
+        let has_moved = released_links().iter().any(|(file, _)| *file == page)
+            && read(&page).contains("\n\nThis page has moved to [");
+        if !has_moved && !canonical(&page).is_some_and(|page| reached.contains(&page)) {
             problems.push(format!("no page links to {}", page.display()));
         }
         if !read(&page).starts_with("# ") {

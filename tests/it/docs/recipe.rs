@@ -17,10 +17,9 @@ fn flags_in(text: &str) -> String {
 #[test]
 fn the_short_help_and_getting_started_have_the_flags_of_the_readme() {
     let readme = read("README.md");
-    let (audit, steps) = readme.split_once("## Protect a Prometheus").expect("the recipe");
+    let (_, steps) = readme.split_once("## Page a backup").expect("the recipe");
     let recipe = flags_in(steps);
-    assert_eq!(flags_in(audit), format!("{recipe} --delivery.must-page=severity=critical"));
-    assert_eq!(flags_in(&read("docs/getting-started.md")), recipe);
+    assert_eq!(flags_in(&read("docs/backup/README.md")), recipe);
     assert_eq!(flags_in(&read("src/cli/help.rs").replace(r"\\", r"\")), recipe);
     let installed = recipe.replace("=fallback.yml", "=/etc/tocsin/fallback.yml");
     assert!(read("packaging/default").contains(&format!("ARGS=\"{installed}\"")));
@@ -28,7 +27,7 @@ fn the_short_help_and_getting_started_have_the_flags_of_the_readme() {
 
 #[test]
 fn every_example_has_the_flags_of_the_permanent_recipe() {
-    let page = Page::read("docs/permanent.md");
+    let page = Page::read("docs/deploying.md");
     let default = page.blocks.iter().find(|block| block.text.starts_with("# /etc/default/tocsin"));
     let words = default.expect("the systemd recipe").text.split(['"', ' ', '\n']);
     // Each platform has its own address for Prometheus.
@@ -57,9 +56,9 @@ fn every_recipe_has_a_short_timeout_and_no_grace() {
     let entry = Regex::new(r#"targets: \["[\w.]+:9095"\].*\n +timeout: 2s"#).expect("a regex");
     for file in [
         "README.md",
-        "docs/deployment.md",
-        "docs/getting-started.md",
-        "docs/permanent.md",
+        "docs/notifier/prometheus.md",
+        "docs/backup/README.md",
+        "docs/deploying.md",
         "examples/compose/prometheus/prometheus.yml",
         "examples/kube-prometheus-stack.values.yml",
         "examples/kubernetes-sidecar.yml",
@@ -97,7 +96,7 @@ fn the_flags_of_the_guides_work_in_the_environment_file() {
     let quoted = r#"--config.file=a --delivery.must-page='severity="critical"'"#;
     assert_ne!(parsed_by_systemd(quoted), format!("\"{quoted}\""));
 
-    for page in ["README.md", "docs/getting-started.md", "docs/high-availability.md"] {
+    for page in ["README.md", "docs/backup/README.md", "docs/high-availability.md"] {
         let blocks = Page::read(page).blocks;
         let commands: Vec<_> =
             blocks.iter().filter(|block| block.text.starts_with("tocsin --")).collect();

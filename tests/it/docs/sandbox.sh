@@ -12,6 +12,7 @@ service_user=65534
 tocsin_pid=''
 service_pid=''
 prometheus_pid=''
+timers=(--delivery.confirm-interval=1s)
 trap '[ $? = 0 ] || { set +x; tail -n 15 "$work"/*.log >&2; }' EXIT
 
 mkdir layers
@@ -64,6 +65,12 @@ save() {
     if tail -n +2 <<<"$2" | grep . | grep -vxFf "$ROOT/$1" >&2; then return 1; fi
     return
   fi
+  # The rehearsal shows only the route and the receiver that it adds.
+  if [ "$1" = 'alertmanager.yml, additions' ]; then
+    cp paging.yml before.yml
+    sed -e '/^  routes:$/r '<(grep '^    - ' <<<"$2") -e '/^receivers:$/r '<(grep '^  - ' <<<"$2") before.yml >paging.yml
+    return
+  fi
   mkdir -p "$(dirname "$1")"
   printf %s "$2" >"$1"
   # The guides show only the part of a running Prometheus's file that changes.
@@ -82,7 +89,7 @@ stop() {
 # wait for the next read of the notification logs.
 tocsin() {
   [[ $1 == --* ]] || { command tocsin "$@"; return; }
-  [[ $* != *--delivery.@(confirm|pagers)* ]] || set -- "$@" --delivery.confirm-interval=1s
+  [[ $* != *--delivery.@(confirm|pagers)* ]] || set -- "$@" "${timers[@]}"
   [ -z "$tocsin_pid" ] || stop "$tocsin_pid"
   : >"$work/tocsin.log"
   /usr/local/bin/tocsin "$@" 2>>"$work/tocsin.log" &
@@ -177,9 +184,16 @@ before_getting_started() {
   ip -n alertmanagers link set lo up
   ip -n alertmanagers route add default dev remote
   save paging.yml '
-route: {receiver: chat, group_by: [alertname], group_wait: 0s, group_interval: 1s, routes: [{matchers: [severity=critical], receiver: on-call}]}
-receivers: [{name: chat, slack_configs: [{api_url: "http://hooks.example.org/chat"}]},
-  {name: on-call, pagerduty_configs: [{routing_key: key, url: "http://hooks.example.org/revoked"}]}]
+route:
+  receiver: chat
+  group_by: [alertname]
+  group_wait: 0s
+  group_interval: 1s
+  routes:
+    - {matchers: [severity=critical], receiver: on-call}
+receivers:
+  - {name: chat, slack_configs: [{api_url: "http://hooks.example.org/chat"}]}
+  - {name: on-call, pagerduty_configs: [{routing_key: key, url: "http://hooks.example.org/revoked"}]}
 '
   for index in 0 1; do
     ip -n alertmanagers address add 10.0.1.1$index/24 dev remote
@@ -202,6 +216,30 @@ alerting: {alertmanagers: [{static_configs: [{targets: ["alertmanager-0:9093", "
 
 after_getting_started() {
   [ "$(notifications_of TocsinTestNotification)" = 2 ]
+}
+
+# The same, with tocsin in Prometheus's list.
+with_tocsin_listed() {
+  before_getting_started
+  save /etc/prometheus/prometheus.yml \
+    $'alerting: {alertmanagers: [{static_configs: [{targets: ["alertmanager-0:9093", "alertmanager-1:9093", "127.0.0.1:9095"]}]}]}\n'
+}
+
+before_trial() {
+  with_tocsin_listed
+  read -ra timers <<<"$SHORT_TIMERS"
+}
+
+# Succeeds if the check passes, and does not mention $1.
+passes_without() { output=$(tocsin check) && [[ $output != *"$1"* ]]; }
+
+# The channel has the rehearsal's page, and the cleanup ends the warning.
+after_trial() {
+  grep '"channel":"#tocsin-trial"' "$work/webhook.log" | grep 'TocsinRehearsal.*rehearsal (pagerduty)' >/dev/null
+  shows alertmanager-1:9093/api/v2/silences RuleEngineSilent
+  cp before.yml paging.yml
+  curl --fail -X POST alertmanager-{0,1}:9093/-/reload
+  retry passes_without rehearsal
 }
 
 # A checkout in which tocsin and the example are built.
@@ -231,14 +269,12 @@ before_readme() { before_getting_started; }
 
 after_readme() {
   after_getting_started
-  retry grep -q BackupFailed "$work/webhook.log"
+  retry grep -q ExportFailed "$work/webhook.log"
 }
 
 # A host with the binary and the Prometheus of the first guide, and the Compose example with short timers.
 before_permanent() {
-  before_getting_started
-  save /etc/prometheus/prometheus.yml \
-    $'alerting: {alertmanagers: [{static_configs: [{targets: ["alertmanager-0:9093", "alertmanager-1:9093", "127.0.0.1:9095"]}]}]}\n'
+  with_tocsin_listed
   mkdir -p .cargo/bin
   ln -s "$TOCSIN" .cargo/bin/tocsin
   ln -s "$ROOT/packaging" packaging
@@ -253,6 +289,10 @@ before_permanent() {
 
 # Alertmanager's key is revoked in both setups, and then the one in Compose stops.
 after_permanent() {
+  systemd-analyze verify /etc/systemd/system/tocsin.{service,socket}
+  [ "$(stat -c %a:%G /etc/tocsin/heartbeat.url)" = 640:tocsin ]
+  # Each tocsin has sent one test page.
+  [ "$(grep -c '^{[^{]*"status":"firing".*TocsinTestNotification' "$work/webhook.log")" = 2 ]
   sed -i 's/^route: {/&group_wait: 0s, /' /etc/tocsin/fallback.yml
   sed -i 's/vector(0) > 1/vector(1)/' /etc/prometheus/rules.yml
   kill -HUP "$service_pid" "$prometheus_pid"

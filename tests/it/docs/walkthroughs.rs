@@ -48,14 +48,13 @@ fn script(page: &Page) -> String {
     steps.collect()
 }
 
-/// Runs the page `NAME.md` between the sandbox's functions `before_NAME` and `after_NAME`.
-async fn follow(path: &str) {
-    run_in_sandbox(path, &script(&Page::read(path))).await;
+/// Follows `pages` one after another, between the sandbox's functions `before_NAME` and `after_NAME`.
+async fn follow(name: &str, pages: &[&str]) {
+    let steps: String = pages.iter().map(|page| script(&Page::read(page))).collect();
+    run_in_sandbox(name, &steps).await;
 }
 
-async fn run_in_sandbox(path: &str, steps: &str) {
-    let name = path.trim_start_matches("docs/").trim_end_matches(".md");
-    let name = name.replace('-', "_").to_lowercase();
+async fn run_in_sandbox(name: &str, steps: &str) {
     let binary = std::env::var_os("TOCSIN_BINARY");
     let script = format!(
         ". {}\nbefore_{name}\nset -x\n{steps}after_{name}\n",
@@ -85,44 +84,55 @@ async fn run_in_sandbox(path: &str, steps: &str) {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn getting_started_works() {
-    follow("docs/getting-started.md").await;
+    follow("getting_started", &["docs/backup/README.md"]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn the_trial_and_the_rehearsal_work() {
+    follow("trial", &["docs/backup/trial.md"]).await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn every_deployment_works() {
-    follow("docs/deployment.md").await;
+    let pages = [
+        "docs/notifier/prometheus.md",
+        "docs/backup/other-setups.md",
+        "docs/replacing-alertmanager/README.md",
+    ];
+    follow("deployment", &pages).await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn the_migration_and_its_rollback_work() {
-    follow("docs/migration.md").await;
+    follow("migration", &["docs/replacing-alertmanager/migration.md"]).await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers, and `cargo build --example rule_engine`"]
 async fn the_notifier_works_without_root() {
-    let path = "docs/notifier.md";
-    run_in_sandbox(path, &format!("without_root {}\n", quote(&script(&Page::read(path))))).await;
+    let steps = script(&Page::read("docs/notifier/README.md"));
+    run_in_sandbox("notifier", &format!("without_root {}\n", quote(&steps))).await;
 }
 
 /// `.ci/run` runs the README's demo and test commands.
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn the_readme_works() {
-    follow("README.md").await;
+    follow("readme", &["README.md"]).await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers, systemd and docker-compose"]
 async fn the_systemd_and_compose_recipes_work() {
-    follow("docs/permanent.md").await;
+    follow("permanent", &["docs/deploying.md"]).await;
 }
 
 #[tokio::test]
 async fn the_config_test_example_prints_what_the_docs_show() {
-    let page = Page::read("docs/testing.md");
+    let page = Page::read("docs/replacing-alertmanager/testing.md");
     let directory = tempfile::tempdir().expect("a directory");
     for file in page.blocks.iter().filter(|block| block.language == "yaml") {
         std::fs::write(directory.path().join(file_name(file)), &file.text).expect("a file");

@@ -339,7 +339,7 @@ impl AnswerChecker {
         let was_paged = firing.sent_at(&pager).is_some() && firing.name != "Watchdog";
         let is_undisturbed = self.disturbed_at.is_none();
         Err(match outcome {
-            // docs/limitations.md lists these.
+            // docs/backup/limitations.md lists these.
             Paged if firing.has_stale_log(world) => return Ok(()),
             Missed | NoPageDue if firing.has_hidden_page(world, self.has_log) => return Ok(()),
             Missed if !firing.was_read && firing.longest_due == 0 => return Ok(()),
