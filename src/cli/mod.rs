@@ -67,8 +67,8 @@ Examples:
   tocsin --config.file=alertmanager.yml          Notify receivers, in place of Alertmanager
   tocsin explain alertname=DiskFull --at 03:12   Find out why an alert did or did not page";
 
-/// A Prometheus-side notifier sidecar that pages a backup when Alertmanager does not. It can also
-/// forward alerts durably to every Alertmanager, or notify receivers in Alertmanager's place.
+/// A Prometheus-side notifier sidecar. It forwards alerts durably to every Alertmanager, and pages
+/// a backup when Alertmanager does not. It can also notify receivers in Alertmanager's place.
 #[derive(Debug, Parser)]
 #[command(
     name = "tocsin",

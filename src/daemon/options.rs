@@ -328,37 +328,38 @@ pub struct Options {
         default_value = "fallback")]
     pub local: DeliveryMode,
 
-    /// How long an Alertmanager may accept nothing, or an alert may stay unaccepted, before the
-    /// fallback notifies. With --delivery.confirm, also how late a notification may be. At a pager
-    /// that is known to fail, three eighths of it apply.
+    /// How long tocsin waits before it pages the backup for an alert that no Alertmanager accepts.
+    /// It is also the extra time that Alertmanager gets, after its group timers, to deliver a page.
+    /// If the pager is known to be failing, that extra time is shorter: 45s with the default, and
+    /// in proportion with other values.
     #[arg(long = "delivery.fallback-after", help_heading = DELIVERY, value_name = "DURATION",
         default_value = "2m", value_parser = parse_positive)]
     pub fallback_after: Duration,
 
-    /// The name in the group label tocsin="fallback:NAME" of fallback notifications. Instances with
-    /// the same name share their incidents. Default: the host name and four random characters, kept
-    /// in --storage.path; in a cluster, --cluster.label or else "cluster".
+    /// The name in the group label tocsin="fallback:NAME" of the backup's pages. Instances with the
+    /// same name share their incidents. Default: the host name and four random characters, kept in
+    /// --storage.path. In a cluster, the default is --cluster.label, or else "cluster".
     #[arg(long = "delivery.fallback-name", help_heading = DELIVERY, value_name = "NAME",
         value_parser = fallback_name::parse)]
     pub fallback_name: Option<Arc<str>>,
 
-    /// Notify all alerts by fallback while a matching alert fires, such as
+    /// Treat the Alertmanagers as down while a matching alert fires, such as
     /// AlertmanagerClusterFailedToSendAlerts or 'Name{label="value"}'. Repeatable.
     #[arg(long = "delivery.fallback-on", help_heading = DELIVERY, value_name = "SELECTOR",
         value_parser = parse_trigger)]
     pub fallback_on: Vec<Matchers>,
 
     /// The Alertmanagers' integrations that wake a person, separated by commas: types such as
-    /// pagerduty, or regexes for RECEIVER/INTEGRATION such as oncall/slack. The fallback pages for
-    /// the alerts that Alertmanager routes to them, and for no others. Turns on --delivery.confirm.
+    /// pagerduty, or regexes for RECEIVER/INTEGRATION such as oncall/slack. tocsin pages the backup
+    /// if one of them misses an alert. Turns on --delivery.confirm.
     #[arg(long = "delivery.pagers", help_heading = DELIVERY, value_name = "LIST",
         conflicts_with = "confirm_only")]
     pub pagers: Option<PagerList>,
 
-    /// Confirm that the Alertmanagers delivered each alert. The fallback also notifies the alerts
-    /// that are overdue. tocsin reads their notification logs from their cluster ports, with
-    /// --cluster.label and --cluster.tls-config, and does not join their cluster. With
-    /// --delivery.pagers, their failure counters decide where there is no log.
+    /// Confirm that the Alertmanagers delivered each alert. If they did not, tocsin pages the
+    /// backup. It reads their notification logs from their cluster ports, with --cluster.label and
+    /// --cluster.tls-config, and does not join their cluster. If there is no log and
+    /// --delivery.pagers is set, it uses their failure counters.
     #[arg(long = "delivery.confirm", help_heading = DELIVERY, num_args = 0..=1,
         require_equals = true, default_missing_value = "true", default_value_t = false,
         default_value_if("prometheus_url", ArgPredicate::IsPresent, "true"),
@@ -372,21 +373,21 @@ pub struct Options {
         default_value = "1m", value_parser = parse_positive)]
     pub confirm_interval: Duration,
 
-    /// Regex for the RECEIVER/INTEGRATION pairs that can be overdue, such as '.*/pagerduty'. It
-    /// must match the whole pair. Unlike with --delivery.pagers, only the fallback's own routes
-    /// select the alerts in an outage. Default: all.
+    /// Older form of --delivery.pagers: a regex for the RECEIVER/INTEGRATION pairs to confirm, such
+    /// as '.*/pagerduty'. It must match the whole pair. In an outage, tocsin's own routes decide
+    /// which alerts page the backup. Default: all.
     #[arg(long = "delivery.confirm-only", help_heading = DELIVERY, value_name = "REGEX",
         value_parser = Regex::matcher)]
     pub confirm_only: Option<Regex>,
 
-    /// Alerts that must reach a pager, such as severity=critical. The fallback also pages for them
-    /// if Alertmanager routes them to none. Repeatable.
+    /// Alerts that must reach a pager, such as severity=critical. If Alertmanager routes one to no
+    /// pager, tocsin pages the backup. Repeatable.
     #[arg(long = "delivery.must-page", help_heading = DELIVERY, value_name = "MATCHERS",
         value_parser = parse_one_selector)]
     pub must_page: Vec<Matchers>,
 
     /// URL of an external dead man's switch. tocsin requests it every minute while `tocsin check`
-    /// passes.
+    /// passes, and also while the check fails only because a changed backup is untested.
     #[arg(long = "heartbeat.url", help_heading = HEARTBEAT, value_name = "URL",
         value_parser = HeartbeatUrl)]
     pub heartbeat_url: Option<SecretUrl>,
