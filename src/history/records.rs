@@ -38,7 +38,7 @@ pub enum NotificationOutcome {
     UpstreamNotified,
     /// An Alertmanager's log shows a notification with only resolved alerts.
     UpstreamResolved,
-    /// This and the rest store a [`ConfirmationState`](crate::model::ConfirmationState).
+    /// This and the other `Upstream` ones store a [`ConfirmationState`](crate::model::ConfirmationState).
     UpstreamWaiting,
     UpstreamConfirmed,
     UpstreamOverdue,
@@ -50,11 +50,14 @@ pub enum NotificationOutcome {
     UpstreamUnknown,
     UpstreamMisrouted,
     UpstreamNoFailureSeen,
+    /// This and the rest are never stored. A search derives them from a firing's facts.
+    Missed,
+    ProbablyPaged,
 }
 
 impl NotificationOutcome {
     /// In the order of the discriminants.
-    pub(super) const ALL: [Self; 21] = [
+    pub(super) const ALL: [Self; 23] = [
         Self::Pending,
         Self::Notified,
         Self::Resolved,
@@ -76,6 +79,8 @@ impl NotificationOutcome {
         Self::UpstreamUnknown,
         Self::UpstreamMisrouted,
         Self::UpstreamNoFailureSeen,
+        Self::Missed,
+        Self::ProbablyPaged,
     ];
 
     #[must_use]
@@ -102,6 +107,8 @@ impl NotificationOutcome {
             Self::UpstreamUnknown => "alertmanager_unknown",
             Self::UpstreamMisrouted => "alertmanager_misrouted",
             Self::UpstreamNoFailureSeen => "alertmanager_no_failure_seen",
+            Self::Missed => "missed",
+            Self::ProbablyPaged => "probably_paged",
         }
     }
 
@@ -120,13 +127,13 @@ impl NotificationOutcome {
     }
 
     /// Returns true if a notification failed, or is overdue at an Alertmanager.
-    pub(crate) const fn is_missed(self) -> bool {
+    pub(crate) const fn is_undelivered(self) -> bool {
         matches!(self, Self::Failed) || self.is_overdue()
     }
 
-    /// Returns true if a notification was delivered with a firing alert, or was missed.
+    /// Returns true if a notification was delivered with a firing alert, or is undelivered.
     pub(crate) const fn is_page(self) -> bool {
-        matches!(self, Self::Notified | Self::UpstreamNotified) || self.is_missed()
+        matches!(self, Self::Notified | Self::UpstreamNotified) || self.is_undelivered()
     }
 
     /// Returns true if this is the state of an alert at an Alertmanager.

@@ -21,43 +21,8 @@ pub struct Confirmation {
     /// While the alert waits: whether it has a failing pager's deadline. Once that is missed:
     /// whether an Alertmanager reports failed requests of this integration's type.
     pub requests_failed: bool,
-    /// Whether a waiting or overdue alert may have been delivered all the same, because there is no
-    /// log and the pager is not known to fail. For a muted one: whether a request succeeded before.
-    pub is_uncertain: bool,
-    /// Whether a waiting alert has ended, and a read since then has shown that it was never sent.
-    pub ended_unsent: bool,
-    /// `None` if the counters add nothing to the state, or were not read throughout.
-    pub requests: Option<CountedRequests>,
-}
-
-/// What Alertmanager has counted in an integration's series since an alert began to wait. The
-/// counters do not show which alerts a request was for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CountedRequests {
-    /// No request has ended.
-    Nothing,
-    AllSucceeded,
-    /// The integration has the series to itself, and so has delivered nothing.
-    AllFailed,
-    /// The integration has the series to itself, and a success has followed the failures.
-    Recovered,
-    /// Likewise, but a failure has followed the last success.
-    FailedLater,
-    /// Requests have only failed, but they may be another integration's, or interrupted by a reload.
-    NoneSucceeded,
-    SomeFailed,
-}
-
-impl CountedRequests {
-    #[must_use]
-    pub const fn has_failure(self) -> bool {
-        !matches!(self, Self::Nothing | Self::AllSucceeded)
-    }
-
-    #[must_use]
-    pub const fn ends_in_success(self) -> bool {
-        matches!(self, Self::AllSucceeded | Self::Recovered)
-    }
+    /// Whether only the counters could have shown a delivery, because no log was read.
+    pub by_counters: bool,
 }
 
 impl Confirmation {
@@ -67,27 +32,7 @@ impl Confirmation {
         subject: ConfirmationSubject,
         state: ConfirmationState,
     ) -> Self {
-        Self {
-            url,
-            subject,
-            state,
-            requests_failed: false,
-            is_uncertain: false,
-            ended_unsent: false,
-            requests: None,
-        }
-    }
-
-    /// For a waiting alert: returns true if the integration fails, and has delivered nothing since.
-    #[must_use]
-    pub fn is_failing(&self) -> bool {
-        self.requests_failed || self.requests == Some(CountedRequests::AllFailed)
-    }
-
-    /// Returns true if the counters show a failed request since the alert began to wait.
-    #[must_use]
-    pub fn has_counted_failure(&self) -> bool {
-        self.requests.is_some_and(CountedRequests::has_failure)
+        Self { url, subject, state, requests_failed: false, by_counters: false }
     }
 
     /// Returns true if the alert missed its deadline earlier: on another route, in another firing
@@ -95,13 +40,6 @@ impl Confirmation {
     #[must_use]
     pub fn is_carried_over(&self) -> bool {
         self.state.missed_deadline() == Some(Timestamp::ZERO)
-    }
-
-    /// Returns true if the alert has missed its deadline, and the integration delivers again.
-    #[must_use]
-    pub fn is_recovering(&self) -> bool {
-        self.state.missed_deadline().is_some()
-            && self.requests.is_some_and(CountedRequests::ends_in_success)
     }
 }
 

@@ -6,8 +6,8 @@ pub use super::change::{
     PendingAlerts, RejectedAlert, Sequence, Suppression, ui_url,
 };
 pub use super::confirmation::{
-    Confirmation, ConfirmationState, ConfirmationSubject, CountedRequests, Precedence, Unreceived,
-    UpstreamMute, UpstreamNotification,
+    Confirmation, ConfirmationState, ConfirmationSubject, Precedence, Unreceived, UpstreamMute,
+    UpstreamNotification,
 };
 pub use super::duration::{
     DurationError, format_duration, format_go_duration, parse_flag_duration, parse_go_duration,
@@ -45,6 +45,7 @@ pub use super::outcome::facts::{
     PageRoute, PageStage, PagerFacts,
 };
 pub use super::outcome::judge::{PageOutcome, PageReason};
+pub use super::outcome::released::{Got, Progress};
 pub use super::outcome::words::WordedOutcome;
 pub use super::percent::{percent_encode, query_escape};
 pub use super::printable::{printable, printable_line, truncate_for_display};

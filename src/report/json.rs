@@ -7,13 +7,15 @@ use serde_json::{Value, json};
 
 use super::coverage::{CURRENT, Counts, Periods, RecordedPeriod};
 use super::problems::{self, Problem};
-use super::should_page::{Got, Paged};
+use super::should_page::Paged;
 use super::{Request, unnotified};
 use crate::engine::Pagers;
 use crate::history::{
     Activity, ActivityRecord, Outage, RecordedFiring, integration_name, one_per_page,
 };
-use crate::model::{HashedMap, LabelSet, PageOutcome, Timestamp, truncate_for_display, ui_url};
+use crate::model::{
+    Got, HashedMap, LabelSet, PageOutcome, Timestamp, truncate_for_display, ui_url,
+};
 
 /// How many rows a list has, and how many a ranking of alerts.
 const MAX_ROWS: usize = 50;

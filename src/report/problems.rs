@@ -60,7 +60,8 @@ pub(super) fn find(activity: &Activity) -> Vec<Problem<'_>> {
             problem.instead.extend(receivers);
         }
         problem.delay = problem.delay.max(delay);
-        problem.may_have_arrived |= page.may_have_arrived;
+        problem.may_have_arrived |=
+            page.may_have_arrived && !activity.is_certainly_unsent(record, alert, starts_at);
     };
     for (index, record) in records.iter().enumerate() {
         if let Some(trouble) = &record.trouble {

@@ -1,24 +1,9 @@
-//! Selects the firings that should have paged, and projects their outcomes onto the field `got`.
+//! Selects the firings that should have paged.
 
 use std::collections::BTreeSet;
 
-use serde::Serialize;
-
 use crate::history::PagedFiring;
-use crate::model::{AtBackup, BackupCause, Hold, PageEvidence, PageOutcome, PageReason, Timestamp};
-
-/// The most serious comes first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum Got {
-    NoOne,
-    Backup,
-    Unknown,
-    NoFailureSeen,
-    Pager,
-    /// The table leaves it out, and a note counts it.
-    Muted,
-}
+use crate::model::{AtBackup, BackupCause, Got, PageEvidence, PageOutcome, PageReason, Timestamp};
 
 #[derive(Debug)]
 pub(super) struct Paged {
@@ -33,28 +18,9 @@ impl Paged {
     /// `None` if it is not for a pager, or is too short for a page so far.
     pub(super) fn new(firing: PagedFiring, must_page: bool) -> Option<Self> {
         let judgment = firing.facts.judge();
-        let got = match (judgment.outcome(), judgment.reason) {
-            (_, PageReason::BackupPaged(_, cause)) if is_repeat(&firing, cause) => Got::Pager,
-            (PageOutcome::BackupPaged, _) => Got::Backup,
-            (PageOutcome::Missed, _) => Got::NoOne,
-            (PageOutcome::Paged, _) => Got::Pager,
-            (PageOutcome::ProbablyPaged, _) => Got::NoFailureSeen,
-            (PageOutcome::Unknown, _) => Got::Unknown,
-            (_, PageReason::Muted(_) | PageReason::Held(Hold::Muted(_) | Hold::UnnamedMute))
-                if !must_page =>
-            {
-                Got::Muted
-            }
-            (_, PageReason::NoPager(_)) if must_page => Got::NoOne,
-            (
-                _,
-                PageReason::Muted(_)
-                | PageReason::Held(_)
-                | PageReason::EndedBetweenFlushes
-                | PageReason::NotAccepted { .. }
-                | PageReason::BackupDue(_),
-            ) => Got::NoOne,
-            (PageOutcome::NoPageDue | PageOutcome::Waiting, _) => return None,
+        let got = match judgment.reason {
+            PageReason::BackupPaged(_, cause) if is_repeat(&firing, cause) => Got::Pager,
+            _ => judgment.got(must_page)?,
         };
         let at = if got == Got::Pager { firing.paged_at } else { firing.backup_paged_at };
         Some(Self {

@@ -67,7 +67,7 @@ async function withLog({ page, tocsin, banner, row, hasOutcome, total, look }) {
   const down = critical('ShopDown', 'shop', 'The shop does not respond');
   await tocsin.push([{ ...misrouted, endsAt: new Date() }, down]);
   await banner.getByText(/ShopDown: .* not notified oncall \(webhook\).*, so tocsin paged backup/).waitFor();
-  await row('ShopDown').getByTitle(/1 page, .* 1 overdue or failed page/).waitFor({ state: 'attached' });
+  await row('ShopDown').getByTitle(/1 page, .* 1 failed page/).waitFor({ state: 'attached' });
   await row('ShopDown').getByLabel('Acknowledge').waitFor({ state: 'attached' });
   await hasOutcome('ShopDown', /Backup paged.* not notified oncall/s, ['warning']);
   assert.equal(await row('ShopDown').locator('.notifications li').count(), 1);

@@ -63,12 +63,12 @@ export const stripTests = {
     };
     assert.deepEqual(await marks('PodCrashLooping', /Up to 2\s600 alerts/), ['tall']);
     assert.deepEqual(await marks('LatencyHigh', /90 firings began/), ['jagged']);
-    assert.deepEqual(await marks('ShopDown', /1 overdue or failed page/), ['cross']);
+    assert.deepEqual(await marks('ShopDown', /1 failed page/), ['cross']);
     assert.deepEqual(await marks('DiskFull', /Last muted between/), ['hollow']);
     assert.equal(await row(page, 'DiskFull').locator('.label').first().innerText(), 'instance=db-1:9100');
     await picture('strips');
     await page.getByRole('link', { name: 'ShopDown', exact: true }).click();
-    await page.locator('.panel figcaption', { hasText: '1 overdue or failed page' }).waitFor();
+    await page.locator('.panel figcaption', { hasText: '1 failed page' }).waitFor();
     await picture('strips-panel');
   },
 

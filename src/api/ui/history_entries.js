@@ -35,6 +35,8 @@ import { clock, duration, toMs } from './time.js';
 
 /** @type {Record<string, string>} */
 export const OUTCOMES = {
+  missed: 'Missed',
+  probably_paged: 'Probably paged',
   notified: 'Notified',
   resolved: 'Resolved',
   withheld: 'Would have notified',
@@ -52,7 +54,6 @@ export const OUTCOMES = {
   alertmanager_inhibited: 'Alertmanager inhibited',
   alertmanager_muted: 'Alertmanager muted',
   alertmanager_no_integrations: 'No integrations',
-  alertmanager_no_failure_seen: 'Not overdue',
   alertmanager_unknown: 'Unconfirmed',
 };
 /** The `reason` of these outcomes is not about what muted the alert. */
@@ -133,7 +134,7 @@ function entryRow(entry, params, sorted) {
     <li class=${outcome}>
       <a data-row href=${linkTo('history', params, { alert, time })} aria-current=${isCurrent ? 'true' : null}>
         <time datetime=${at}>${clock(at)}</time>
-        ${icon(outcome.replace('alertmanager_', '').replace(/overdue|excluded|misrouted/, 'failed'))}
+        ${icon(outcome.replace('alertmanager_', '').replace(/overdue|excluded|misrouted/, 'failed').replace('probably_paged', 'resolved'))}
         <span class="what">
           <span class=${isMixed ? 'mixed' : null}>${alertNames(entry)}${!isMixed && labels}</span>
           <span class="faint">${isMixed && labels}<bdi>${leadingSummary(entry)}</bdi></span>

@@ -31,7 +31,7 @@ const LEGEND = {
   'Fired again': { firing: [1, 1], started: [2, 1] },
   Muted: { firing: [1, 1], muted: [1, 1] },
   Page: { pages: [1] },
-  'Overdue or failed': { missed: [1] },
+  'Failed page': { missed: [1] },
 };
 
 /** It has its own slow timer, and a late response never holds up the list or marks it as stale. */
@@ -184,7 +184,7 @@ function describe({ firing, started, muted, pages, missed }, timeline) {
   if (total(pages)) sentences.push(`${plural(total(pages), 'page')}, ${last(pages)}.`);
   // Without their log, the Alertmanagers' pages leave no record.
   else if (!confirms) sentences.push('No page recorded.');
-  if (total(missed)) sentences.push(`${plural(total(missed), 'overdue or failed page')}, ${last(missed)}.`);
+  if (total(missed)) sentences.push(`${plural(total(missed), 'failed page')}, ${last(missed)}.`);
   if (firstRecordedSlot(timeline) > 0) sentences.push(`Unknown before ${clock(timeline.recordedSince, { seconds: false })}.`);
   return sentences.join(' ');
 }

@@ -11,7 +11,8 @@ use crate::engine::{
 };
 use crate::explain::{host, receiver_of};
 use crate::model::{
-    Confirmation, ConfirmationState, ConfirmationSubject, CountedRequests, Timestamp, UpstreamMute,
+    Confirmation, ConfirmationState, ConfirmationSubject, FiringFacts, Progress, Timestamp,
+    UpstreamMute,
 };
 
 /// The state of one summary line. Lines are sorted in variant order, so problems come first.
@@ -120,7 +121,7 @@ pub(super) fn notifications(table: &AlertTable, indexes: &[usize]) -> Vec<Notifi
             add_alertmanagers(&mut upstream, table, alert);
         }
         if entry.held.is_none() {
-            add_confirmations(&mut upstream, table.confirmations(alert));
+            add_confirmations(&mut upstream, table.confirmations(alert), alert.facts.as_deref());
         }
     }
     let upstream = upstream.into_iter().map(|line| (true, line));
@@ -154,14 +155,18 @@ pub(super) fn undelivered(table: &AlertTable) -> Vec<Notification> {
 
 /// Adds the status of each of the Alertmanagers' receivers, which is that of its worst integration.
 /// A page is listed even so.
-fn add_confirmations(summaries: &mut Summaries, confirmations: &[Confirmation]) {
+fn add_confirmations(
+    summaries: &mut Summaries,
+    confirmations: &[Confirmation],
+    facts: Option<&FiringFacts>,
+) {
     let mut lines: Vec<_> =
-        confirmations.iter().filter_map(|one| Some((line_of(one)?, one))).collect();
+        confirmations.iter().filter_map(|one| Some((line_of(one, facts)?, one))).collect();
     lines.sort_by_key(|((state, name), _)| (*name, *state));
     lines.dedup_by(|((state, name), _), ((kept, other), _)| {
         name == other && (*state != LineState::Notified || state == kept)
     });
-    for &((state, name), Confirmation { subject, state: found, is_uncertain, .. }) in &lines {
+    for &((state, name), one @ Confirmation { subject, state: found, .. }) in &lines {
         let summary = count(summaries, state, name);
         let is_split = lines.iter().any(|((other, same), _)| *same == name && *other != state);
         if let ConfirmationSubject::Integration(id) = subject
@@ -176,7 +181,8 @@ fn add_confirmations(summaries: &mut Summaries, confirmations: &[Confirmation]) 
             ConfirmationState::Overdue { accepted_at, .. }
             | ConfirmationState::Excluded { accepted_at, .. }
             | ConfirmationState::Misrouted { accepted_at, .. } => {
-                summary.uncertain = *is_uncertain && (summary.alerts == 1 || summary.uncertain);
+                summary.uncertain =
+                    one.may_have_arrived(facts) && (summary.alerts == 1 || summary.uncertain);
                 let accepted_at = Some(*accepted_at).filter(|at| !at.is_zero());
                 summary.since = summary.since.into_iter().chain(accepted_at).min();
             }
@@ -186,7 +192,10 @@ fn add_confirmations(summaries: &mut Summaries, confirmations: &[Confirmation]) 
 }
 
 /// Returns the state and the name of a confirmation's line. `None` until the receivers are known.
-fn line_of(confirmation: &Confirmation) -> Option<(LineState, &str)> {
+fn line_of<'a>(
+    confirmation: &'a Confirmation,
+    facts: Option<&FiringFacts>,
+) -> Option<(LineState, &'a str)> {
     let receiver = receiver_of(&confirmation.subject);
     Some(match &confirmation.state {
         ConfirmationState::Misrouted { .. } => (LineState::Misrouted, ALERTMANAGER),
@@ -194,22 +203,15 @@ fn line_of(confirmation: &Confirmation) -> Option<(LineState, &str)> {
             (LineState::Overdue, receiver.unwrap_or(ALERTMANAGER))
         }
         ConfirmationState::Unknown(_) => (LineState::Unconfirmed, receiver.unwrap_or(ALERTMANAGER)),
-        ConfirmationState::Waiting { .. } if confirmation.is_failing() => {
-            (LineState::Failed, receiver?)
-        }
-        ConfirmationState::Waiting { .. } if confirmation.is_uncertain => {
-            let state = match confirmation.requests {
-                Some(CountedRequests::Nothing) => LineState::Pending,
-                Some(CountedRequests::AllSucceeded) => LineState::NoFailureSeen,
-                _ => LineState::Unconfirmed,
+        ConfirmationState::Waiting { .. } | ConfirmationState::NoFailureSeen { .. } => {
+            let state = match confirmation.progress(facts)? {
+                Progress::Failing => LineState::Failed,
+                Progress::Unconfirmed => LineState::Unconfirmed,
+                Progress::Pending => LineState::Pending,
+                Progress::NoFailureSeen => LineState::NoFailureSeen,
             };
             (state, receiver?)
         }
-        ConfirmationState::NoFailureSeen { .. } if confirmation.has_counted_failure() => {
-            (LineState::Unconfirmed, receiver?)
-        }
-        ConfirmationState::NoFailureSeen { .. } => (LineState::NoFailureSeen, receiver?),
-        ConfirmationState::Waiting { .. } => (LineState::Pending, receiver?),
         ConfirmationState::Confirmed { .. } => (LineState::Notified, receiver?),
         ConfirmationState::NoIntegrations => (LineState::Nobody, receiver?),
         ConfirmationState::Muted(UpstreamMute::Inhibition(_)) => {
@@ -312,7 +314,7 @@ fn add_alertmanagers(summaries: &mut Summaries, table: &AlertTable, alert: &Live
     }
     let is_dropped =
         table.live.at_alertmanagers(alert).all(|(_, at)| matches!(at, ForwardStatus::NotSent));
-    let has_receivers = table.confirmations(alert).iter().any(|one| line_of(one).is_some());
+    let has_receivers = table.confirmations(alert).iter().any(|one| line_of(one, None).is_some());
     for (url, at) in table.live.at_alertmanagers(alert) {
         let (kind, error) = match at {
             ForwardStatus::Accepted if has_receivers => continue,

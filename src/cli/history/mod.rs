@@ -56,7 +56,7 @@ pub(super) struct History {
     /// Only this receiver.
     #[arg(long, value_name = "NAME")]
     receiver: Option<String>,
-    /// Only notifications with a failed attempt, even if a retry succeeded.
+    /// Only missed pages, and notifications with a failed attempt, even if a retry succeeded.
     #[arg(long)]
     failed: bool,
     /// Keep printing new entries until Ctrl-C.
@@ -188,7 +188,7 @@ fn events(response: &Value) -> impl Iterator<Item = &Value> {
 fn row(event: &Value) -> [String; 6] {
     let outcome = text(&event["outcome"]);
     let cells = [
-        event["id"].to_string(),
+        if event["id"] == 0 { "-".to_owned() } else { event["id"].to_string() },
         format_local(shown_time(event)),
         targets(event),
         names(event),
@@ -229,7 +229,7 @@ fn outcome_name(outcome: &str) -> String {
         Some(sent @ ("notified" | "resolved")) => format!("{sent} by Alertmanager"),
         Some("excluded") => "overdue at Alertmanager (not a pager)".to_owned(),
         Some(state) => format!("{} at Alertmanager", state.replace('_', " ")),
-        None => outcome.to_owned(),
+        None => outcome.replace('_', " "),
     }
 }
 

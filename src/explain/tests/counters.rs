@@ -1,25 +1,23 @@
-//! The verdicts and the report at a failing pager, and without the notification log.
+//! The verdicts and the report without the notification log, for firings that have no facts.
 
 use super::confirmation::{notify, of, overdue, set, sidecar, waiting};
 use super::instance::at;
-use super::should_page::rows;
+use super::should_page::{rows, write_as_0_6_0};
 use crate::engine::Report;
-use crate::model::{Confirmation, ConfirmationState as State, CountedRequests, UpstreamMute};
+use crate::model::{Confirmation, ConfirmationState as State, UpstreamMute};
 
 /// Asserts the label and a part of the text while the alert fires, the label after its end, and
 /// who got it. No verdict is certain.
 #[track_caller]
 fn assert_views(state: Confirmation, [firing, text]: [&str; 2], ended: &str, got: &str) {
     let (mut tocsin, alert) = sidecar();
-    tocsin.note(Report::Confirmations { alert, changed: vec![state] });
+    let changed = vec![Confirmation { by_counters: true, ..state }];
+    tocsin.note(Report::Confirmations { alert, changed });
     tocsin.run_until(at(60));
     let verdict = tocsin.explain("Disk")["verdict"].take();
     assert_eq!(verdict["label"], firing);
     assert!(verdict["text"].to_string().contains(text), "{verdict:#}");
     assert_eq!([&verdict["notified"], &verdict["known"]], [false; 2]);
-    if firing == "NO FAILURE SEEN" {
-        assert_eq!(rows(&tocsin), ["no_failure_seen Disk 1"]);
-    }
     tocsin.resolve("Disk", 0);
     assert_eq!(tocsin.explain("Disk")["verdict"]["label"], ended);
     assert_eq!(rows(&tocsin), [format!("{got} Disk 1")]);
@@ -28,47 +26,43 @@ fn assert_views(state: Confirmation, [firing, text]: [&str; 2], ended: &str, got
 #[test]
 fn no_failure_seen_is_not_notified() {
     let state = of("oncall", State::NoFailureSeen { accepted_at: at(0), deadline: at(0) });
-    let state = Confirmation { requests: Some(CountedRequests::AllSucceeded), ..state };
     let firing = ["NO FAILURE SEEN", "cannot see whether the alert arrived"];
-    assert_views(state, firing, "NO FAILURE SEEN", "no_failure_seen");
-}
-
-#[test]
-fn a_short_firing_without_the_log_is_not_called_lost() {
-    let state = Confirmation { is_uncertain: true, ..of("oncall", waiting()) };
-    let firing = ["PENDING", "cannot see whether it has notified oncall"];
     assert_views(state, firing, "NO FAILURE SEEN", "unknown");
 }
 
 #[test]
+fn a_short_firing_without_the_log_is_not_called_lost() {
+    let firing = ["PENDING", "cannot see whether it has notified oncall"];
+    assert_views(of("oncall", waiting()), firing, "UNCONFIRMED", "unknown");
+}
+
+#[test]
 fn a_short_firing_at_a_failing_pager_reached_no_one() {
-    let state =
-        Confirmation { is_uncertain: true, requests_failed: true, ..of("oncall", waiting()) };
+    let state = Confirmation { requests_failed: true, ..of("oncall", waiting()) };
     assert_views(state, ["PENDING", "is failing to notify oncall"], "NO PAGE SEEN", "no_one");
 }
 
 #[test]
 fn a_miss_by_the_counters_alone_is_uncertain() {
-    let state = Confirmation { is_uncertain: true, ..of("oncall", overdue()) };
-    assert_views(state, ["OVERDUE", "may have missed"], "OVERDUE", "unknown");
+    assert_views(of("oncall", overdue()), ["OVERDUE", "may have missed"], "OVERDUE", "unknown");
 }
 
 #[test]
-fn what_was_counted_decides_for_a_waiting_alert() {
-    for (requests, text, ended, got) in [
-        (CountedRequests::AllSucceeded, "cannot see", "NO FAILURE SEEN", "no_failure_seen"),
-        (CountedRequests::Recovered, "cannot see", "UNCONFIRMED", "unknown"),
-        (CountedRequests::FailedLater, "cannot see", "UNCONFIRMED", "unknown"),
-        (CountedRequests::SomeFailed, "cannot see", "UNCONFIRMED", "unknown"),
-        (CountedRequests::AllFailed, "is failing to notify", "NO PAGE SEEN", "unknown"),
+fn what_an_older_release_counted_decides_for_a_waiting_alert() {
+    for (cause, rule, got) in [
+        ("all requests succeeded", "failure counters", "no_failure_seen"),
+        ("requests recovered", "failure counters", "unknown"),
+        ("later requests failed", "failure counters", "unknown"),
+        ("some requests failed", "failure counters", "unknown"),
+        ("all requests failed", "failure counters", "unknown"),
+        ("no request succeeded", "ended unsent", "no_one"),
     ] {
-        let state = Confirmation {
-            is_uncertain: true,
-            requests: Some(requests),
-            ..of("oncall", waiting())
-        };
-        let firing = if requests.has_failure() { "PENDING" } else { ended };
-        assert_views(state, [firing, text], ended, got);
+        let (mut tocsin, alert) = sidecar();
+        set(&mut tocsin, &alert, "oncall", waiting());
+        write_as_0_6_0(&tocsin, "Disk", cause, rule);
+        tocsin.run_until(at(60));
+        tocsin.resolve("Disk", 0);
+        assert_eq!(rows(&tocsin), [format!("{got} Disk 1")], "{cause}");
     }
 }
 
@@ -101,26 +95,17 @@ fn a_failed_read_after_a_restart_does_not_cast_doubt_on_a_page() {
 #[test]
 fn a_silence_after_a_success_is_not_called_unnotified() {
     let silenced = of("oncall", State::Muted(UpstreamMute::Silence("id".into())));
-    let state = Confirmation { is_uncertain: true, ..silenced };
-    assert_views(state, ["SILENCED", "may have been sent before"], "SILENCED", "no_failure_seen");
+    assert_views(
+        silenced,
+        ["SILENCED", "may have been sent before"],
+        "SILENCED",
+        "no_failure_seen",
+    );
 }
 
 #[test]
 fn a_repaired_route_is_no_failed_request() {
     let carried_over = State::Overdue { accepted_at: at(0), deadline: Default::default() };
-    let state = Confirmation { is_uncertain: true, ..of("oncall", carried_over) };
+    let state = of("oncall", carried_over);
     assert_views(state, ["OVERDUE", "on an earlier route"], "OVERDUE", "unknown");
-}
-
-#[test]
-fn no_view_denies_requests_that_failed_briefly() {
-    let (mut tocsin, alert) = sidecar();
-    let state = of("oncall", State::NoFailureSeen { accepted_at: at(0), deadline: at(0) });
-    let changed = vec![Confirmation { requests: Some(CountedRequests::Recovered), ..state }];
-    tocsin.note(Report::Confirmations { alert, changed });
-    tocsin.run_until(at(60));
-    let events = tocsin.explain("Disk")["events"].to_string();
-    assert!(events.contains("Not overdue") && !events.contains("No failure"), "{events}");
-    assert!(events.contains(r#""kind":"unknown""#), "{events}");
-    assert_eq!(rows(&tocsin), ["unknown Disk 1"]);
 }

@@ -4,14 +4,12 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::confirmation::{forward, notify, of, overdue, set, waiting};
+use super::confirmation::{forward, notify, overdue, set, waiting};
 use super::fallback::fallback;
 use super::instance::{Instance, Reply, at};
 use super::report::{log, matchers, report_with};
 use crate::engine::{DecisionReason, FiringDecision, Report};
-use crate::model::{
-    Confirmation, ConfirmationState as State, CountedRequests, UpstreamMute, hash_labels,
-};
+use crate::model::{ConfirmationState as State, UpstreamMute, hash_labels};
 
 /// No configuration of an Alertmanager is known, so every alert may page.
 fn report(tocsin: &Instance) -> Value {
@@ -25,6 +23,14 @@ pub(super) fn rows(tocsin: &Instance) -> Vec<String> {
     let row = |it: &Value| format!("{} {} {}", it["got"], it["alertname"], it["firings"]);
     let rows = report(tocsin)["shouldHavePaged"].take();
     rows.as_array().unwrap().iter().map(|it| row(it).replace('"', "")).collect()
+}
+
+/// Gives the alert's states the columns that a release without facts wrote.
+pub(super) fn write_as_0_6_0(tocsin: &Instance, name: &str, cause: &str, rule: &str) {
+    drop(tocsin.sources());
+    let file = rusqlite::Connection::open(tocsin.directory.path().join("history.db")).unwrap();
+    let update = "UPDATE notifications SET cause = ?, rule = ? WHERE name = ?";
+    assert_eq!(file.execute(update, [cause, rule, name]).unwrap(), 1);
 }
 
 #[test]
@@ -68,9 +74,8 @@ fn a_failed_backup_reached_no_one() {
 #[test]
 fn a_backup_page_has_its_own_reason_and_the_time_of_its_delivery() {
     let (mut tocsin, alert) = fallback();
-    let requests = Some(CountedRequests::AllSucceeded);
-    let changed = vec![Confirmation { requests, is_uncertain: true, ..of("oncall", waiting()) }];
-    tocsin.note(Report::Confirmations { alert, changed });
+    set(&mut tocsin, &alert, "oncall", waiting());
+    write_as_0_6_0(&tocsin, "Disk", "all requests succeeded", "failure counters");
     tocsin.replies.insert(("pager", 0), Reply::Unavailable);
     tocsin.run_until(at(200));
     tocsin.replies.clear();
@@ -117,10 +122,8 @@ fn the_states_at_the_pager_decide() {
     tocsin.resolve("Short", 0);
     tocsin.resolve("Joined", 0);
     tocsin.run_until(at(70));
-    let changed = vec![Confirmation { ended_unsent: true, ..of("oncall", waiting()) }];
-    tocsin.note(Report::Confirmations { alert: Arc::clone(&short), changed });
+    write_as_0_6_0(&tocsin, "Short", "", "ended unsent");
     log(&mut tocsin, 330, &[&paged], &[&joined, &short]);
-    assert!(tocsin.explain("Short").to_string().contains("had not notified oncall"));
     assert_eq!(
         rows(&tocsin),
         [

@@ -1,14 +1,16 @@
-//! Tests the web UI's strips with the same engine and history as `explain`.
+//! Tests the web UI's strips, and the history's outcomes, with the same engine and history as `explain`.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::confirmation::{overdue, set};
 use super::instance::{Instance, Reply, at, destination, labels};
 use super::report::{log, named_pagers, pagerduty};
-use crate::engine::{Pagers, Report};
-use crate::history::{Slots, Strip, TimelineRequest};
+use crate::engine::{Pagers, RecordedFacts, Report};
+use crate::history::{Search, SearchEntry, Slots, Strip, TimelineRequest};
 use crate::model::{
-    Confirmation, ConfirmationState as State, ConfirmationSubject, UpstreamMute, hash_labels,
+    Confirmation, ConfirmationState as State, ConfirmationSubject, FiringFacts, FiringPhase,
+    Obstacle, PageEvidence, PageRoute, PageStage, PagerFacts, UpstreamMute, hash_labels,
 };
 
 const SLOT: u64 = 600;
@@ -139,4 +141,51 @@ fn a_page_is_missed_once_although_its_reason_changes() {
         tocsin.note(Report::Confirmations { alert: Arc::clone(&alert), changed });
     }
     assert_eq!(strip(&tocsin, &["Disk"]).missed, [1, 0, 0, 0, 0, 0]);
+}
+
+/// Records that the firings have ended, and that requests to their pager had failed.
+fn end_at_failing_pager(tocsin: &mut Instance, alerts: &[&str], evidence: PageEvidence) {
+    let pager = ConfirmationSubject::Integration(pagerduty(0));
+    let pager = PagerFacts {
+        stage: PageStage::Flushed,
+        evidence,
+        obstacle: Some(Obstacle::FailedRequests),
+        ..PagerFacts::new(pager, Duration::ZERO, Duration::ZERO)
+    };
+    let (phase, route, pagers) = (FiringPhase::Read, PageRoute::Pagers, vec![pager]);
+    let facts = Arc::new(FiringFacts { phase, route, pagers, ..FiringFacts::default() });
+    let recorded = alerts.iter().map(|alert| RecordedFacts {
+        at: tocsin.now,
+        alert: hash_labels(&labels(alert)),
+        starts_at: at(0),
+        facts: Arc::clone(&facts),
+    });
+    tocsin.note(Report::Facts(recorded.collect()));
+}
+
+#[test]
+fn the_strip_and_the_history_follow_the_last_facts_of_a_firing() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    let alerts = ["Disk node=a", "Disk node=b"];
+    let [first, _] = alerts.map(|alert| tocsin.fire(alert).alert);
+    set(&mut tocsin, &first, "oncall", overdue());
+    tocsin.run_until(at(SLOT + 25));
+    let listed = |tocsin: &Instance, only_failures, receiver: &str| {
+        let (outcome, receiver) = (Some("missed,probably_paged".into()), Some(receiver.into()));
+        let search = Search { only_failures, outcome, receiver, ..Search::default() };
+        let entries = tocsin.sources().history.unwrap().search(&search).unwrap().entries;
+        let line =
+            |it: SearchEntry| format!("{} {} {}", it.outcome.as_str(), it.alertname, it.count);
+        Vec::from_iter(entries.into_iter().map(line)).join(", ")
+    };
+    for (evidence, crosses, all, failed) in [
+        (PageEvidence::NotSent, 1, "missed Disk 2", "missed Disk 2"),
+        (PageEvidence::Success, 0, "probably_paged Disk 2", ""),
+        (PageEvidence::Logged, 0, "", ""),
+    ] {
+        end_at_failing_pager(&mut tocsin, &alerts, evidence);
+        assert_eq!(strip(&tocsin, &alerts).missed, [0, crosses, 0, 0, 0, 0], "{evidence:?}");
+        assert_eq!([false, true].map(|only| listed(&tocsin, only, "oncall")), [all, failed]);
+        assert_eq!(listed(&tocsin, false, "chat"), "");
+    }
 }

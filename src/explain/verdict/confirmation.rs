@@ -5,8 +5,8 @@ use crate::engine::NotifyStatus;
 use crate::explain::evidence::{AlertEvidence, Mode};
 use crate::history::NotificationOutcome;
 use crate::model::{
-    Confirmation, ConfirmationState as State, ConfirmationSubject, IntegrationId, Timestamp,
-    UpstreamMute,
+    Confirmation, ConfirmationState as State, ConfirmationSubject, IntegrationId, Progress,
+    Timestamp, UpstreamMute,
 };
 
 /// Returns the states that a notification does not supersede, the most serious first.
@@ -66,6 +66,15 @@ pub(super) fn kind(evidence: &AlertEvidence) -> Option<Kind> {
     })
 }
 
+/// The pagers count, or else the other integrations.
+pub(super) fn progress(evidence: &AlertEvidence) -> Option<Progress> {
+    let facts = evidence.facts.as_deref();
+    let all = unconfirmed(evidence).into_iter().filter_map(|one| {
+        Some((facts.and_then(|it| it.at(&one.subject)).is_none(), one.progress(facts)?))
+    });
+    all.min().map(|(_, progress)| progress)
+}
+
 /// Returns true if a pager is unconfirmed, and the Alertmanagers have notified no pager.
 pub(super) fn awaits_pager(evidence: &AlertEvidence) -> bool {
     let is_pager = |id: &IntegrationId| evidence.following.pagers.contains(&id.receiver, &id.kind);
@@ -84,9 +93,9 @@ pub(super) fn awaits_pager(evidence: &AlertEvidence) -> bool {
 
 /// Returns true if only the counters suggest each missed deadline.
 pub(super) fn is_miss_uncertain(evidence: &AlertEvidence) -> bool {
-    unconfirmed(evidence)
-        .iter()
-        .all(|one| one.is_uncertain || one.state.missed_deadline().is_none())
+    unconfirmed(evidence).iter().all(|one| {
+        one.may_have_arrived(evidence.facts.as_deref()) || one.state.missed_deadline().is_none()
+    })
 }
 
 /// Returns true if the Alertmanagers' side says whether they notified.

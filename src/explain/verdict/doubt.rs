@@ -24,7 +24,7 @@ pub(super) fn doubt<'a>(evidence: &'a AlertEvidence, cause: &Cause<'_>) -> Optio
         Cause::Upstream(kind) if !is_conclusive(*kind) => Some(Doubt::Unlogged),
         Cause::Upstream(Kind::Overdue) if is_miss_uncertain(evidence) => Some(Doubt::Unlogged),
         Cause::Upstream(Kind::Silenced | Kind::Inhibited | Kind::Muted)
-            if evidence.confirmations.states.iter().any(|one| one.is_uncertain) =>
+            if evidence.confirmations.states.iter().any(|one| one.by_counters) =>
         {
             Some(Doubt::Unlogged)
         }

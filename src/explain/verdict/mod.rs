@@ -37,6 +37,7 @@ pub(super) fn decide(evidence: &AlertEvidence) -> Verdict<'_> {
     Verdict {
         missed_by_shadow: confirmation::missed_by_shadow(evidence, &cause, local.as_ref()),
         awaits_pager: confirmation::awaits_pager(evidence),
+        progress: confirmation::progress(evidence),
         unconfirmed: confirmation::unconfirmed(evidence),
         cause,
         local,

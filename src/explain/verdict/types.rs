@@ -8,7 +8,7 @@ use crate::engine::{DecisionReason, Disagreement, RouteOptions};
 use crate::explain::evidence::{AlertEvidence, Held, Mute, MuteKind};
 use crate::history::{ForwardRecord, Gap, NotificationRecord, Outage, Rule};
 use crate::model::{
-    Confirmation, ConfirmationState, CountedRequests, Escalation, Matcher, Silence, Timestamp,
+    Confirmation, ConfirmationState, Escalation, Matcher, Progress, Silence, Timestamp,
     UpstreamMute,
 };
 
@@ -23,6 +23,8 @@ pub(crate) struct Verdict<'a> {
     pub(crate) failures: Vec<Failure<'a>>,
     /// The states at the Alertmanagers other than notified, the most serious first.
     pub(crate) unconfirmed: Vec<&'a Confirmation>,
+    /// How far the alert has come where it waits at the Alertmanagers.
+    pub(crate) progress: Option<Progress>,
     /// True if a pager at the Alertmanagers is waiting, and none has been notified.
     pub(crate) awaits_pager: bool,
     /// The receivers that were notified, but that this shadow would not have notified.
@@ -395,28 +397,6 @@ impl Verdict<'_> {
         let is_muted = |one: &&Confirmation| matches!(one.state, ConfirmationState::Muted(_));
         matches!(self.cause, Cause::Upstream(_))
             && (self.awaits_pager || self.unconfirmed.iter().any(is_muted))
-    }
-
-    /// Returns true if the Alertmanagers' counters are all the evidence, and show no failure.
-    pub(crate) fn is_no_failure_seen(&self) -> bool {
-        let is_quiet = |one: &&Confirmation| {
-            one.is_uncertain || matches!(one.state, ConfirmationState::NoFailureSeen { .. })
-        };
-        self.unconfirmed.first().is_some_and(is_quiet)
-            && !self.unconfirmed.iter().any(|one| one.is_failing())
-    }
-
-    pub(crate) fn has_only_successes(&self) -> bool {
-        self.is_no_failure_seen()
-            && self
-                .unconfirmed
-                .iter()
-                .all(|one| one.requests == Some(CountedRequests::AllSucceeded))
-    }
-
-    /// Returns true if the counters show failed requests, which need not have cost this alert.
-    pub(crate) fn has_mixed_requests(&self) -> bool {
-        self.is_no_failure_seen() && self.unconfirmed.iter().any(|one| one.has_counted_failure())
     }
 
     /// Returns true if the Alertmanagers decide, and one of their integrations is overdue.

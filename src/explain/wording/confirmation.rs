@@ -1,5 +1,6 @@
 //! Words the state at each of the Alertmanagers' integrations: for a shadow, for a tocsin that
-//! notifies beside them, and for a question about one receiver. Any other firing has an outcome.
+//! notifies beside them, and for a question about one receiver. Where a pager has facts, they give
+//! the sentence.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,8 +10,8 @@ use super::text::{list, seconds, sentence};
 use crate::explain::evidence::{AlertEvidence, distinct};
 use crate::history::AlertHistory;
 use crate::model::{
-    Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, CountedRequests,
-    Timestamp, UpstreamMute, truncate_for_display,
+    Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, Timestamp,
+    UpstreamMute, truncate_for_display,
 };
 
 /// Further sentences of one kind are only counted.
@@ -65,26 +66,27 @@ impl Sentences<'_> {
     }
 
     fn states(&self, is_wanted: fn(&State) -> bool) -> Vec<String> {
-        let states = self.verdict.unconfirmed.iter();
-        let states = states.filter(|one| is_wanted(&one.state));
-        let states = grouped(states.map(|one| {
-            let alike =
-                Confirmation { url: Arc::default(), subject: Subject::Alert, ..(*one).clone() };
-            ((alike, self.resolve(&one.subject)), one.subject.to_string())
-        }));
-        let states =
-            states.iter().map(|((one, resolve), names)| self.state(one, *resolve, &list(names)));
-        limited(states.collect())
+        let facts = self.evidence.facts.as_deref();
+        let (mut sentences, mut plain) = (Vec::new(), Vec::new());
+        for &one in self.verdict.unconfirmed.iter().filter(|one| is_wanted(&one.state)) {
+            if let Some(words) = one.progress(facts).and_then(|_| facts?.words_at(&one.subject)) {
+                sentences.push(words);
+                continue;
+            }
+            let (url, by_counters) = (Arc::default(), one.may_have_arrived(facts));
+            let alike = Confirmation { url, subject: Subject::Alert, by_counters, ..one.clone() };
+            plain.push(((alike, self.resolve(&one.subject)), one.subject.to_string()));
+        }
+        for ((one, resolve), names) in grouped(plain.into_iter()) {
+            sentences.push(self.state(&one, resolve, &list(&names)));
+        }
+        limited(sentences)
     }
 
     /// Names the integration types whose requests fail, by the Alertmanagers' metrics. Those count
     /// by type, and not by receiver.
     pub(super) fn failed_requests(&self) -> String {
-        let failed = self
-            .verdict
-            .unconfirmed
-            .iter()
-            .filter(|one| one.requests_failed && !one.is_recovering());
+        let failed = self.verdict.unconfirmed.iter().filter(|one| one.requests_failed);
         let kinds = distinct(failed.filter_map(|one| match &one.subject {
             Subject::Integration(id) => Some(&*id.kind),
             _ => None,
@@ -128,9 +130,6 @@ impl Sentences<'_> {
         else {
             return String::new();
         };
-        if deadline.is_zero() && self.verdict.unconfirmed.iter().any(|one| one.is_recovering()) {
-            return "It stays overdue until one deadline has passed without a failure.".to_owned();
-        }
         if deadline.is_zero() && !accepted_at.is_zero() {
             return "The alert was already overdue or misrouted, in an earlier firing or on an earlier \
                     route. That lasts until one of --delivery.pagers is seen to work.".to_owned();
@@ -181,9 +180,9 @@ impl Sentences<'_> {
 
     fn still_waiting(&self, one: &Confirmation, deadline: Timestamp, to: &str) -> String {
         let [is, has] = if self.verdict.is_firing_now { ["is", "has"] } else { ["was", "had"] };
-        let state = if one.is_failing() {
+        let state = if one.requests_failed {
             format!("Alertmanager {is} failing to notify {to}.")
-        } else if one.is_uncertain {
+        } else if one.by_counters {
             format!("{NO_LOG} whether it {has} notified {to}.")
         } else {
             format!("Alertmanager {has} not notified {to} yet{}.", self.as_of_last_read())
@@ -209,27 +208,20 @@ impl Sentences<'_> {
     ) -> String {
         let lasted = end.since(self.evidence.began);
         let before = if end < deadline { "the deadline" } else { "tocsin could find it overdue" };
-        let state = if one.is_failing() && resolve == Some(Resolve::Sent) {
-            format!(
-                "Alertmanager was failing to notify {to}. A retry may have arrived after the end."
-            )
-        } else if one.is_failing() {
+        let state = if one.requests_failed {
             format!("Alertmanager was failing to notify {to}.")
-        } else if one.ended_unsent {
-            format!("Alertmanager had not notified {to}.")
         } else if resolve == Some(Resolve::Sent) {
             format!(
                 "It is unknown whether Alertmanager notified {to} by then. Its log shows only the \
                  resolve, which it sends either way."
             )
-        } else if one.is_uncertain {
+        } else if one.by_counters {
             format!("{NO_LOG} whether it notified {to}.")
         } else {
             format!("Alertmanager's log showed no notification to {to}.")
         };
-        let was_quiet = end >= deadline && one.requests == Some(CountedRequests::AllSucceeded);
         let was_overdue = self.evidence.confirmations.overdue_at.is_some();
-        if was_quiet || was_overdue || self.verdict.is_by_fallback() {
+        if was_overdue || self.verdict.is_by_fallback() {
             // Its end is not what kept the fallback from paging.
             return state;
         }
@@ -253,7 +245,7 @@ impl Sentences<'_> {
             (State::NoFailureSeen { .. }, _) => format!(
                 "Alertmanager {has} no recent failure at {to}. {NO_LOG} whether the alert arrived."
             ),
-            (State::Overdue { .. } | State::Excluded { .. }, _) if one.is_uncertain => {
+            (State::Overdue { .. } | State::Excluded { .. }, _) if one.by_counters => {
                 format!("Alertmanager may have missed the notification to {to}.")
             }
             (State::Overdue { .. }, _) if resolve == Some(Resolve::Missing) => format!(
@@ -274,7 +266,7 @@ impl Sentences<'_> {
             ),
             (State::Muted(mute), _) => {
                 let to = if to.is_empty() { String::new() } else { format!(" for {to}") };
-                let before = if one.is_uncertain { MAY_PRECEDE_MUTE } else { "" };
+                let before = if one.by_counters { MAY_PRECEDE_MUTE } else { "" };
                 format!(
                     "In Alertmanager, the alert {is} {}{to}.{before}",
                     muted(self.evidence, mute)

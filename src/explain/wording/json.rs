@@ -60,7 +60,10 @@ pub(crate) fn render(evidence: &AlertEvidence, zone: &Zone) -> Value {
     });
     let states = &evidence.confirmations.states;
     if !states.is_empty() {
-        response["confirmations"] = states.iter().map(upstream_events::to_json).collect();
+        response["confirmations"] = states
+            .iter()
+            .map(|one| upstream_events::to_json(one, evidence.facts.as_deref()))
+            .collect();
     }
     let routes = alertmanager_routes(evidence);
     if !routes.is_empty() {

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::explain::verdict::{Cause, Kind, Verdict};
 use crate::history::{Gap, Rule, Zone};
-use crate::model::{Timestamp, WordedOutcome, format_duration};
+use crate::model::{Progress, Timestamp, WordedOutcome, format_duration};
 
 /// Longer lists of names are cut off.
 const MAX_NAMES: usize = 4;
@@ -17,6 +17,7 @@ const MAX_SUMMARY_WORDS: usize = 25;
 /// Returns the headline of a verdict.
 fn label(kind: Kind, verdict: Option<&Verdict<'_>>) -> &'static str {
     let cause = verdict.map(|verdict| &verdict.cause);
+    let progress = verdict.and_then(|verdict| verdict.progress);
     let is_waiting = verdict.iter().flat_map(|it| &it.failures).all(|it| it.is_rate_limited);
     match kind {
         Kind::Notified if verdict.is_some_and(Verdict::is_held_upstream) => "PARTIAL",
@@ -30,10 +31,10 @@ fn label(kind: Kind, verdict: Option<&Verdict<'_>>) -> &'static str {
         Kind::Muted => "MUTED",
         Kind::Failed if matches!(cause, Some(Cause::Failed)) && is_waiting => "RETRYING",
         Kind::Failed => "FAILED",
-        Kind::Pending if verdict.is_some_and(Verdict::has_only_successes) => "NO FAILURE SEEN",
+        Kind::Pending if progress == Some(Progress::NoFailureSeen) => "NO FAILURE SEEN",
         Kind::Pending => "PENDING",
-        Kind::Forwarded if verdict.is_some_and(Verdict::has_mixed_requests) => "UNCONFIRMED",
-        Kind::Forwarded if verdict.is_some_and(Verdict::is_no_failure_seen) => "NO FAILURE SEEN",
+        Kind::Forwarded if progress == Some(Progress::Unconfirmed) => "UNCONFIRMED",
+        Kind::Forwarded if progress == Some(Progress::NoFailureSeen) => "NO FAILURE SEEN",
         Kind::Forwarded => match cause {
             // Where the log was read, the other label would sound like a success.
             Some(Cause::Upstream(_) | Cause::Forwarded { ended_unread: true, .. }) => {

@@ -9,8 +9,8 @@ use super::text::{Event, capitalize, event, host};
 use crate::explain::evidence::{AlertEvidence, receiver_of};
 use crate::history::Zone;
 use crate::model::{
-    Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, IntegrationId,
-    Timestamp, UpstreamMute,
+    Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, FiringFacts,
+    IntegrationId, Timestamp, UpstreamMute,
 };
 
 /// Says why the Alertmanagers sent the firing alert in the notification at this index, as far as
@@ -72,10 +72,8 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
                 let why = "the mute has ended, or Alertmanager has just restarted";
                 state("ended", "Not listed as muted", why)
             }
-            (State::Confirmed { .. } | State::Waiting { .. }, _) => return None,
-            (State::NoFailureSeen { .. }, _) => {
-                let kind = if one.has_counted_failure() { "unknown" } else { "sent" };
-                state(kind, "Not overdue", "by its counters")
+            (State::Confirmed { .. } | State::Waiting { .. } | State::NoFailureSeen { .. }, _) => {
+                return None;
             }
             (State::Overdue { .. } | State::Excluded { .. }, _) if one.is_carried_over() => {
                 state("unknown", "Still overdue", "carried over until a delivery is seen")
@@ -83,8 +81,7 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
             (State::Overdue { deadline, .. } | State::Excluded { deadline, .. }, _) => {
                 let by = zone.time_from(*deadline, *seen_at);
                 let why = if one.requests_failed { "; requests of its type failed" } else { "" };
-                let not = if one.is_uncertain { "possibly not" } else { "not" };
-                state("failed", "Overdue", &format!("{not} notified by {by}{why}"))
+                state("failed", "Overdue", &format!("no notification seen by {by}{why}"))
             }
             (State::Misrouted { .. }, _) => {
                 state("failed", "Misrouted", "no route leads to a pager")
@@ -128,13 +125,13 @@ fn state_name(state: &State) -> &'static str {
 }
 
 /// Returns an item of the JSON field `confirmations`.
-pub(super) fn to_json(confirmation: &Confirmation) -> Value {
-    let Confirmation { url, subject, state, requests_failed, is_uncertain, .. } = confirmation;
+pub(super) fn to_json(confirmation: &Confirmation, facts: Option<&FiringFacts>) -> Value {
+    let Confirmation { url, subject, state, requests_failed, .. } = confirmation;
     let mut json = json!({ "alertmanager": url, "state": state_name(state) });
     if *requests_failed {
         json["requestsFailed"] = json!(true);
     }
-    if *is_uncertain {
+    if confirmation.may_have_arrived(facts) {
         json["uncertain"] = json!(true);
     }
     if let Some(receiver) = receiver_of(subject) {

@@ -112,8 +112,9 @@ pub(crate) fn encode_new_alerts(new: &[usize], alerts: &[(u64, bool)]) -> Option
 }
 
 /// Which alerts of a notification were new to its integration.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) enum NewAlerts {
+    #[default]
     Unknown,
     AllFiring,
     Only(HashSet<u64>),

@@ -3,7 +3,7 @@
 //! Few of them differ, so firings share a row of `facts`. It has the journal's encoding, MessagePack,
 //! and its last use in `at`.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -18,6 +18,8 @@ use crate::model::{FiringFacts, Timestamp};
 const TABLE: &str = "firing_facts";
 /// Beyond this, the writer forgets its rows and adds new ones.
 const MAX_KNOWN_ROWS: usize = 1024;
+/// How many firings a search reads.
+const MAX_FOUND: usize = 200_000;
 
 /// Tells the firings of one alert apart.
 fn firing_key(starts_at: Timestamp) -> u32 {
@@ -81,11 +83,14 @@ impl FactWriter {
     }
 }
 
+/// An alert, and a [`firing_key`].
+type Firing = (u64, u32);
+
 /// The last facts of some firings.
 #[derive(Debug, Default)]
 pub(crate) struct LastFacts {
-    /// The alert, the [`firing_key`] and the row of each firing, sorted.
-    firings: Vec<(u64, u32, Option<u32>)>,
+    /// Each firing's alert and key, its row or 0, and when that was recorded. Sorted.
+    firings: Vec<(u64, u32, u32, i64)>,
     rows: HashMap<u32, Arc<FiringFacts>>,
 }
 
@@ -96,20 +101,58 @@ impl LastFacts {
         firings: impl Iterator<Item = (u64, Timestamp)>,
         period: RangeInclusive<i64>,
     ) -> rusqlite::Result<Self> {
-        let firings = firings.map(|(alert, starts_at)| (alert, firing_key(starts_at), None));
+        let firings = firings.map(|(alert, starts_at)| (alert, firing_key(starts_at)));
+        Self::read_keys(connection, firings, period)
+    }
+
+    /// Reads the newest firings that have had wanted facts since a time. Their last facts may differ.
+    pub(crate) fn find(
+        connection: &Connection,
+        since: i64,
+        is_alert: impl Fn(u64) -> bool,
+        is_wanted: impl Fn(&FiringFacts) -> bool,
+    ) -> rusqlite::Result<Self> {
+        let mut query = connection.prepare("SELECT id, facts FROM facts WHERE at >= ?")?;
+        let (mut rows, mut wanted) = (query.query([since])?, HashSet::<u32>::new());
+        while let Some(row) = rows.next()? {
+            if rmp_serde::from_slice(row.get_ref(1)?.as_blob()?).is_ok_and(|it| is_wanted(&it)) {
+                wanted.insert(row.get(0)?);
+            }
+        }
+        if wanted.is_empty() {
+            return Ok(Self::default());
+        }
+        let mut firings = Vec::new();
+        lists::visit(connection, TABLE, since, |item, alerts| {
+            if wanted.contains(&item.id) && firings.len() < MAX_FOUND {
+                let alerts = alerts.iter().filter(|(alert, _)| is_alert(*alert));
+                firings.extend(alerts.map(|(alert, _)| (alert, item.target)));
+            }
+        })?;
+        Self::read_keys(connection, firings.into_iter(), since..=i64::MAX)
+    }
+
+    fn read_keys(
+        connection: &Connection,
+        firings: impl Iterator<Item = Firing>,
+        period: RangeInclusive<i64>,
+    ) -> rusqlite::Result<Self> {
+        let firings = firings.map(|(alert, key)| (alert, key, 0, 0));
         let mut found = Self { firings: firings.collect(), rows: HashMap::new() };
         found.firings.sort_unstable();
         found.firings.dedup();
         lists::visit(connection, TABLE, *period.start(), |item, alerts| {
             for (alert, _) in alerts.iter().filter(|_| item.at <= *period.end()) {
-                if let Some(index) = found.index(alert, item.target) {
-                    found.firings[index].2.get_or_insert(item.id);
+                if let Some(index) = found.index((alert, item.target))
+                    && found.firings[index].2 == 0
+                {
+                    found.firings[index] = (alert, item.target, item.id, item.at);
                 }
             }
         })?;
         let mut query = connection.prepare("SELECT facts FROM facts WHERE id = ?")?;
-        for id in found.firings.iter().filter_map(|(.., id)| *id) {
-            if !found.rows.contains_key(&id) {
+        for &(_, _, id, _) in &found.firings {
+            if id != 0 && !found.rows.contains_key(&id) {
                 let bytes: Option<Vec<u8>> = query.query_row([id], |row| row.get(0)).optional()?;
                 found
                     .rows
@@ -119,13 +162,19 @@ impl LastFacts {
         Ok(found)
     }
 
-    fn index(&self, alert: u64, key: u32) -> Option<usize> {
-        self.firings.binary_search_by_key(&(alert, key), |(alert, key, _)| (*alert, *key)).ok()
+    fn index(&self, firing: Firing) -> Option<usize> {
+        self.firings.binary_search_by_key(&firing, |(alert, key, ..)| (*alert, *key)).ok()
     }
 
     pub(crate) fn of(&self, alert: u64, starts_at: Timestamp) -> Option<&Arc<FiringFacts>> {
-        let (.., id) = self.firings[self.index(alert, firing_key(starts_at))?];
-        self.rows.get(&id?)
+        self.rows.get(&self.firings[self.index((alert, firing_key(starts_at)))?].2)
+    }
+
+    /// Each firing's alert and facts, and when those were recorded.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (u64, &FiringFacts, i64)> {
+        self.firings
+            .iter()
+            .filter_map(|(alert, _, id, at)| Some((*alert, &**self.rows.get(id)?, *at)))
     }
 
     /// An estimate of its memory.

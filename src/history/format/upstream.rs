@@ -12,8 +12,8 @@ use rusqlite::Row;
 use super::schema::timestamp;
 use crate::history::records::{NotificationOutcome as Stored, UpstreamRecord};
 use crate::model::{
-    Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, CountedRequests,
-    IntegrationId, Timestamp, UpstreamMute,
+    Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, IntegrationId,
+    Timestamp, UpstreamMute,
 };
 
 /// The column `integration` of [`Subject::Pager`]. A real integration has an index.
@@ -22,30 +22,8 @@ pub(crate) const PAGER: &str = "pager";
 /// The column `cause` of a state with [`Confirmation::requests_failed`].
 pub(crate) const REQUESTS_FAILED: &str = "requests_failed";
 
-/// The column `rule` of a state that rests on the counters alone.
+/// The column `rule` of a state with [`Confirmation::by_counters`].
 pub(crate) const BY_COUNTERS: &str = "failure counters";
-
-/// The column `rule` of a state with [`Confirmation::ended_unsent`].
-pub(crate) const ENDED_UNSENT: &str = "ended unsent";
-
-/// The column `cause` of any other state with [`Confirmation::requests`].
-const REQUESTS: [(CountedRequests, &str); 7] = [
-    (CountedRequests::Nothing, "no requests"),
-    (CountedRequests::AllSucceeded, "all requests succeeded"),
-    (CountedRequests::AllFailed, "all requests failed"),
-    (CountedRequests::Recovered, "requests recovered"),
-    (CountedRequests::FailedLater, "later requests failed"),
-    (CountedRequests::NoneSucceeded, "no request succeeded"),
-    (CountedRequests::SomeFailed, "some requests failed"),
-];
-
-pub(crate) fn requests_cause(requests: CountedRequests) -> &'static str {
-    REQUESTS.iter().find(|(known, _)| *known == requests).map_or("", |(_, cause)| cause)
-}
-
-pub(crate) fn requests_of(cause: &str) -> Option<CountedRequests> {
-    REQUESTS.iter().find(|(_, known)| *known == cause).map(|(requests, _)| *requests)
-}
 
 /// The column `cause` of a notification with resolved alerts.
 pub(crate) const fn resolves(are_sent: bool) -> &'static str {
@@ -92,12 +70,9 @@ pub(crate) fn confirmation(row: &Row<'_>) -> rusqlite::Result<Option<Confirmatio
         _ => return Ok(None),
     };
     // For a mute, the column has its cause.
-    let cause = if matches!(state, State::Muted(_)) { String::new() } else { text("cause")? };
-    let (requests_failed, requests) = (cause == REQUESTS_FAILED, requests_of(&cause));
-    let confirmation = Confirmation::new(text("file")?.into(), subject(row)?, state);
-    let rule = text("rule")?;
-    let (is_uncertain, ended_unsent) = (rule == BY_COUNTERS, rule == ENDED_UNSENT);
-    Ok(Some(Confirmation { requests_failed, is_uncertain, ended_unsent, requests, ..confirmation }))
+    let requests_failed = !matches!(state, State::Muted(_)) && text("cause")? == REQUESTS_FAILED;
+    let (url, by_counters) = (text("file")?.into(), text("rule")? == BY_COUNTERS);
+    Ok(Some(Confirmation { url, subject: subject(row)?, state, requests_failed, by_counters }))
 }
 
 /// Reads a row for an alert that it lists as `firing` or resolved. Returns `None` unless it stores

@@ -397,7 +397,7 @@ fn record(
         return Ok(None);
     }
     let is_resolve = why == SomeAlertsResolved.as_str() || why == AllAlertsResolved.as_str();
-    let has_failed = entry.outcome.is_missed();
+    let has_failed = entry.outcome.is_undelivered();
     let answered_at = row.get::<_, Option<i64>>(2)?.unwrap_or(entry.at);
     let is_fallback: bool = row.get(6)?;
     let mut record = ActivityRecord {

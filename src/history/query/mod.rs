@@ -14,6 +14,7 @@ pub(super) mod notification;
 pub(super) mod observed;
 mod older_facts;
 pub(super) mod outages;
+mod outcomes;
 pub(super) mod paged_firings;
 pub(super) mod recorded;
 pub(super) mod search;

@@ -49,10 +49,13 @@ pub(super) fn add_names(
             alerts.extend(listed.iter());
         }
     })?;
-    let labels = labels_of(connection, alerts.values().flatten().map(|(alert, _)| *alert))?;
+    let firings = entries.iter().flat_map(|entry| &entry.firings);
+    let all = alerts.values().flatten().map(|(alert, _)| alert).chain(firings);
+    let labels = labels_of(connection, all.copied())?;
     let find_labels = |alert: u64| labels.get(&alert).and_then(Option::as_ref);
     for entry in entries {
-        let listed = alerts.remove(&entry.id.cast_unsigned()).unwrap_or_default();
+        let mut listed = alerts.remove(&entry.id.cast_unsigned()).unwrap_or_default();
+        listed.extend(entry.firings.iter().map(|alert| (*alert, true)));
         let listed = listed.into_iter().filter_map(|(alert, is_firing)| {
             let matches = wanted.is_some_and(|wanted| wanted.contains_key(&alert));
             let is_new = entry.new_alerts.contains(alert, is_firing);
@@ -68,6 +71,11 @@ pub(super) fn add_names(
             });
         }
         entry.labels = find_labels(entry.alert).cloned();
+        if let Some(labels) = entry.labels.as_ref().filter(|_| !entry.firings.is_empty()) {
+            let name = labels.get("alertname").unwrap_or_default();
+            entry.alertname = truncate_for_display(name).into_owned();
+            entry.fingerprint = Fingerprint::of(labels).to_string();
+        }
         entry.group_labels = (entry.stored_group_labels.as_deref())
             .and_then(|stored| details::decode_group_labels(stored, entry.labels.as_ref()));
     }

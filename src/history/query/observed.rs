@@ -5,14 +5,13 @@ use std::sync::Arc;
 use rusqlite::{Connection, OptionalExtension as _};
 use smol_str::SmolStr;
 
+use super::older_facts::counted;
 use crate::engine::Pagers;
 use crate::history::format::notified::{IndexEntry, receiver_hash};
 use crate::history::format::schema::timestamp;
-use crate::history::format::upstream::{
-    BY_COUNTERS, ENDED_UNSENT, PAGER, REQUESTS_FAILED, integration_kind, requests_of,
-};
+use crate::history::format::upstream::{BY_COUNTERS, PAGER, integration_kind};
 use crate::history::records::NotificationOutcome;
-use crate::model::{CountedRequests, Timestamp};
+use crate::model::{PageEvidence, Timestamp};
 
 /// One alert's part of an Alertmanager's state or notification.
 #[derive(Debug, Clone)]
@@ -32,17 +31,15 @@ pub struct ObservedPager {
     /// Empty for the pager that a must-page alert has no route to.
     pub receiver: SmolStr,
     pub integration: SmolStr,
-    pub requests_failed: bool,
-    /// True if only the Alertmanager's counters were available.
-    pub is_uncertain: bool,
-    pub ended_unsent: bool,
-    pub requests: Option<CountedRequests>,
+    pub by_counters: bool,
+    /// What the counters showed, and whether that included a failed request.
+    pub counted: (PageEvidence, bool),
 }
 
 impl Observed {
     pub(crate) fn is_by_counters(&self) -> bool {
         self.outcome == NotificationOutcome::UpstreamNoFailureSeen
-            || self.pager.as_ref().is_some_and(|pager| pager.is_uncertain)
+            || self.pager.as_ref().is_some_and(|pager| pager.by_counters)
     }
 
     /// Reads what the alerts of one row share.
@@ -79,10 +76,8 @@ fn pager(
         Ok(is_pager.then(|| ObservedPager {
             receiver: receiver.into(),
             integration: integration.into(),
-            requests_failed: cause == REQUESTS_FAILED,
-            is_uncertain: rule == BY_COUNTERS,
-            ended_unsent: rule == ENDED_UNSENT,
-            requests: requests_of(cause),
+            by_counters: rule == BY_COUNTERS,
+            counted: counted(cause, rule),
         }))
     });
     Ok(found.optional()?.flatten())

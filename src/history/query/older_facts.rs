@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use super::activity::ActivityRecord;
 use super::observed::{Observed, ObservedPager};
-use crate::history::format::upstream::subject_of;
+use crate::history::format::upstream::{REQUESTS_FAILED, subject_of};
 use crate::history::records::NotificationOutcome as Stored;
 use crate::history::types::RecordedFiring;
 use crate::model::{
-    AtBackup, BackupCause, ConfirmationSubject, CountedRequests, FiringFacts, FiringPhase, Hold,
-    LostEvidence, Obstacle, PageEvidence, PageRoute, PageStage, PagerFacts, Timestamp,
+    AtBackup, BackupCause, ConfirmationSubject, FiringFacts, FiringPhase, Hold, LostEvidence,
+    Obstacle, PageEvidence, PageRoute, PageStage, PagerFacts, Timestamp,
 };
 
 /// Such rows name an alert's other receivers only by their hashes.
@@ -148,35 +148,41 @@ const fn is_mute(outcome: Stored) -> bool {
     matches!(outcome, Stored::UpstreamSilenced | Stored::UpstreamInhibited | Stored::UpstreamMuted)
 }
 
+/// Decodes a state's columns `cause` and `rule`: what the counters showed since the alert began to
+/// wait, and whether that included a failed request.
+pub(super) fn counted(cause: &str, rule: &str) -> (PageEvidence, bool) {
+    let otherwise = if rule == "ended unsent" { PageEvidence::NotSent } else { NOT_RECORDED };
+    match cause {
+        "all requests succeeded" => (PageEvidence::Success, false),
+        "requests recovered" | "later requests failed" | "some requests failed" => {
+            (PageEvidence::Mixed, true)
+        }
+        REQUESTS_FAILED => (PageEvidence::NotSent, true),
+        "all requests failed" | "no request succeeded" => (otherwise, true),
+        _ => (otherwise, false),
+    }
+}
+
 /// Applies a pager's next row.
 fn apply(at: &mut PagerFacts, one: &Observed, row: &ObservedPager) {
-    let has_failures =
-        row.requests_failed || row.requests.is_some_and(CountedRequests::has_failure);
+    let (counted, has_failures) = row.counted;
     if has_failures {
         at.obstacle = Some(Obstacle::FailedRequests);
     }
-    let counted = match row.requests {
-        Some(CountedRequests::AllSucceeded) => PageEvidence::Success,
-        Some(
-            CountedRequests::Recovered | CountedRequests::FailedLater | CountedRequests::SomeFailed,
-        ) => PageEvidence::Mixed,
-        _ if row.requests_failed || row.ended_unsent => PageEvidence::NotSent,
-        _ => NOT_RECORDED,
-    };
     (at.stage, at.evidence) = match one.outcome {
         _ if is_page(one) => (PageStage::Flushed, PageEvidence::Logged),
         Stored::UpstreamOverdue | Stored::UpstreamMisrouted => {
             at.obstacle.get_or_insert(Obstacle::Deadline);
             let evidence =
-                if row.is_uncertain { PageEvidence::Mixed } else { PageEvidence::NotSent };
-            (PageStage::Overdue { is_certain: !row.is_uncertain, has_failures }, evidence)
+                if row.by_counters { PageEvidence::Mixed } else { PageEvidence::NotSent };
+            (PageStage::Overdue { is_certain: !row.by_counters, has_failures }, evidence)
         }
         _ if matches!(at.stage, PageStage::Overdue { .. }) => return,
         Stored::UpstreamWaiting => (PageStage::GroupInterval, counted),
         Stored::UpstreamNoFailureSeen => (PageStage::PastDeadline, counted),
         _ if at.evidence == PageEvidence::Success => return,
         // For a mute, the flag says that a request had succeeded before.
-        mute if is_mute(mute) && row.is_uncertain => {
+        mute if is_mute(mute) && row.by_counters => {
             (PageStage::GroupInterval, PageEvidence::Success)
         }
         _ => (PageStage::PastDeadline, NOT_RECORDED),

@@ -3,11 +3,12 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use super::activity::Activity;
+use super::activity::{Activity, ActivityRecord};
 use super::older_facts::FiringRows;
 use crate::engine::Paging;
+use crate::history::format::upstream::subject_of;
 use crate::history::types::RecordedFiring;
-use crate::model::{FiringFacts, HashedMap, Timestamp};
+use crate::model::{FiringFacts, HashedMap, PageEvidence, Timestamp};
 
 #[derive(Debug)]
 pub struct PagedFiring {
@@ -20,6 +21,18 @@ pub struct PagedFiring {
 }
 
 impl Activity {
+    /// Returns true if the firing's facts show that the record's pager did not get it.
+    pub(crate) fn is_certainly_unsent(
+        &self,
+        record: &ActivityRecord,
+        alert: u64,
+        starts_at: Timestamp,
+    ) -> bool {
+        let pager = subject_of(&record.receiver, &record.integration);
+        let at = self.facts.of(alert, starts_at).and_then(|facts| facts.at(&pager));
+        record.is_upstream() && at.is_some_and(|at| at.evidence == PageEvidence::NotSent)
+    }
+
     /// `paging` stands in only for the routes of firings without recorded facts.
     pub(crate) fn paged_firings(
         &self,

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BinaryHeap, HashSet};
 
 use rusqlite::{Connection, OptionalExtension as _, Row};
 
-use super::alerts;
 use super::names::{AlertName, add_names};
+use super::{alerts, outcomes};
 use crate::engine::DecisionReason;
 use crate::history::error::HistoryError;
 use crate::history::format::schema::{millis, timestamp};
@@ -40,7 +40,8 @@ pub struct Search {
     pub receiver: Option<String>,
     /// An outcome, or several with commas between them.
     pub outcome: Option<String>,
-    /// Only notifications with a failed attempt, even if a retry succeeded, and overdue ones.
+    /// Only notifications with a failed attempt, even if a retry succeeded, overdue ones, and
+    /// missed pages.
     pub only_failures: bool,
     /// Inclusive.
     pub since: Option<Timestamp>,
@@ -75,9 +76,9 @@ pub struct SearchResult {
 }
 
 /// One outcome for the same alerts at the same time, for one or more receivers.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct SearchEntry {
-    /// The ID of one of the merged rows.
+    /// The ID of one of the merged rows. 0 if the entry is the outcome of firings.
     pub id: i64,
     /// When the group was flushed.
     pub at: Timestamp,
@@ -97,6 +98,8 @@ pub struct SearchEntry {
     pub labels: Option<LabelSet>,
     /// The hash of its labels.
     pub(super) alert: u64,
+    /// The alerts of those firings.
+    pub(super) firings: Vec<u64>,
     /// Those that match the search come first, then those with new alerts.
     pub names: Vec<AlertName>,
     /// `None` if they were not recorded.
@@ -155,7 +158,7 @@ impl History {
 }
 
 fn find(connection: &Connection, search: &Search) -> Result<SearchResult, HistoryError> {
-    let outcomes = NotificationOutcome::ALL.map(|outcome| search.lists(outcome));
+    let listed = NotificationOutcome::ALL.map(|outcome| search.lists(outcome));
     let receiver = search.receiver.as_deref().map(notified::receiver_hash);
     let since = search.since.map_or(i64::MIN, millis);
     let until = search.until.map_or(i64::MAX, millis);
@@ -170,31 +173,35 @@ fn find(connection: &Connection, search: &Search) -> Result<SearchResult, Histor
     let (mut counts, mut hours) = ([0; NotificationOutcome::ALL.len()], BTreeMap::new());
     let mut newest = NewestRows::new(limit + EXTRA_ROWS);
     let mut matches = 0_u64;
+    // Returns true if the result lists it.
+    let mut tally = |outcome: NotificationOutcome, at: i64, count: u64| {
+        let (is_listed, is_in_period) = (listed[outcome as usize], (since..=until).contains(&at));
+        counts[outcome as usize] += if is_in_period { count } else { 0 };
+        if is_listed && at >= hours_from {
+            *hours.entry((at - hours_from).cast_unsigned() / 3_600_000).or_default() += 1;
+        }
+        is_listed && is_in_period
+    };
     notified::visit(connection, since.min(hours_from), |entry, alerts| {
         let is_wanted = receiver.is_none_or(|receiver| entry.receiver == receiver)
             && (entry.has_failed || entry.outcome.is_overdue() || !search.only_failures)
             && wanted
                 .as_ref()
                 .is_none_or(|wanted| alerts.iter().any(|(alert, _)| wanted.contains_key(&alert)));
-        if !is_wanted {
-            return;
-        }
-        let outcome = entry.outcome as usize;
-        if (since..=until).contains(&entry.at) {
-            counts[outcome] += 1;
-            if outcomes[outcome] {
-                matches += 1;
-                let has_firing_match = wanted.as_ref().is_none_or(|wanted| {
-                    alerts.iter().any(|(alert, firing)| firing && wanted.contains_key(&alert))
-                });
-                newest.push((entry.at, entry.id, has_firing_match));
-            }
-        }
-        if outcomes[outcome] && entry.at >= hours_from {
-            *hours.entry((entry.at - hours_from).cast_unsigned() / 3_600_000).or_default() += 1;
+        if is_wanted && tally(entry.outcome, entry.at, 1) {
+            matches += 1;
+            let has_firing_match = wanted.as_ref().is_none_or(|wanted| {
+                alerts.iter().any(|(alert, firing)| firing && wanted.contains_key(&alert))
+            });
+            newest.push((entry.at, entry.id, has_firing_match));
         }
     })?;
     let (mut entries, shown) = page(connection, newest, limit)?;
+    let judged = outcomes::entries(connection, search, since.min(hours_from), wanted.as_ref())?;
+    entries.extend(judged.into_iter().filter(|it| tally(it.outcome, millis(it.at), it.count)));
+    entries.sort_by_key(|entry| Reverse(entry.at));
+    let more = matches.saturating_sub(shown) + entries.len().saturating_sub(limit) as u64;
+    entries.truncate(limit);
     add_names(connection, &mut entries, wanted.as_ref())?;
     name_reminders(connection, &mut entries)?;
     let count = |outcome: NotificationOutcome| counts[outcome as usize];
@@ -204,12 +211,13 @@ fn find(connection: &Connection, search: &Search) -> Result<SearchResult, Histor
         .into_iter()
         .filter(|outcome| count(*outcome) > 0 && (!is_routine(*outcome) || search.lists(*outcome)));
     let counts = counted.map(|outcome| (outcome.as_str(), count(outcome))).collect();
-    Ok(SearchResult { counts, entries, more: matches.saturating_sub(shown), hours, is_unconfirmed })
+    Ok(SearchResult { counts, entries, more, hours, is_unconfirmed })
 }
 
 /// Every alert passes through these states, so they are listed only on request.
 const fn is_routine(outcome: NotificationOutcome) -> bool {
-    matches!(outcome, NotificationOutcome::UpstreamWaiting | NotificationOutcome::UpstreamConfirmed)
+    use NotificationOutcome::{UpstreamConfirmed, UpstreamNoFailureSeen, UpstreamWaiting};
+    matches!(outcome, UpstreamWaiting | UpstreamConfirmed | UpstreamNoFailureSeen)
 }
 
 /// A row calls the fallback's reminder a repeat. Only the engine's decision tells them apart.
@@ -315,6 +323,7 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
         fingerprint: row.get("fingerprint")?,
         labels: None,
         alert: row.get::<_, i64>("alert")?.cast_unsigned(),
+        firings: Vec::new(),
         names: Vec::new(),
         group_labels: None,
         stored_group_labels: row.get("group_labels")?,

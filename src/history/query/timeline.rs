@@ -1,6 +1,6 @@
 //! Divides a period into slots, and counts what happened to some alerts in each of them.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use crate::engine::Pagers;
 use crate::history::error::HistoryError;
 use crate::history::format::blocks::{self, Span};
 use crate::history::format::details;
+use crate::history::format::facts::LastFacts;
 use crate::history::format::notified::{self, IndexEntry};
 use crate::history::format::schema::{self, millis, timestamp};
 use crate::history::handle::History;
@@ -87,7 +88,8 @@ pub struct Strip {
     /// The alerts that were muted for all their receivers at some time in it.
     pub muted: Vec<u32>,
     pub pages: Vec<u32>,
-    /// The pages that failed, left the alerts out, or were overdue at an Alertmanager.
+    /// The pages that failed. Where firings have no facts, those are the notifications that failed,
+    /// left the alerts out, or were overdue at an Alertmanager.
     pub missed: Vec<u32>,
 }
 
@@ -124,13 +126,37 @@ impl Missed {
     /// Takes the rows oldest first. Returns true if this one only repeats a miss.
     fn is_repeat(&mut self, entry: IndexEntry, alert: u64, firings: &[Range<Timestamp>]) -> bool {
         let firing = firings.partition_point(|period| millis(period.start) <= entry.at);
-        if entry.outcome.is_missed() {
+        if entry.outcome.is_undelivered() {
             return !self.0.insert((alert, firing, entry.receiver, entry.outcome));
         }
         if entry.outcome == NotificationOutcome::Notified {
             self.0.remove(&(alert, firing, entry.receiver, NotificationOutcome::Failed));
         }
         false
+    }
+}
+
+/// What the facts of the firings show, by alert.
+#[derive(Default)]
+struct Judged {
+    /// The start of its first firing that has facts.
+    since: HashedMap<i64>,
+    failures: HashedMap<Vec<Timestamp>>,
+}
+
+impl Judged {
+    fn read(connection: &Connection, spans: &[Span], since: i64) -> rusqlite::Result<Self> {
+        let firings = spans.iter().map(|span| (span.alert, span.times.starts_at));
+        let last = LastFacts::read(connection, firings, since..=i64::MAX)?;
+        let mut judged = Self::default();
+        for span in spans.iter().filter(|span| last.of(span.alert, span.times.starts_at).is_some())
+        {
+            judged.since.entry(span.alert).or_insert_with(|| millis(span.times.began()));
+        }
+        for (alert, _, at) in last.iter().filter(|(_, facts, _)| facts.has_failed_page()) {
+            judged.failures.entry(alert).or_default().push(timestamp(at));
+        }
+        Ok(judged)
     }
 }
 
@@ -146,9 +172,16 @@ impl History {
                 strips_of.entry(*alert).or_default().push(index);
             }
         }
-        let firings = firings(&snapshot, request, &strips_of, limit)?;
+        let period = (millis(request.slots.since), millis(request.now));
+        let is_wanted = |alert| strips_of.contains_key(&alert);
+        let spans = blocks::some_firings_between(&snapshot, is_wanted, period, limit)?;
+        if spans.len() > limit {
+            return Err(HistoryError::TooManyEvents);
+        }
+        let judged = Judged::read(&snapshot, &spans, period.0)?;
+        let firings = firings(spans, request.now);
         let muted = muted_periods::read(&snapshot, &firings, &request.unmuted, request.now, limit)?;
-        let marks = marks(&snapshot, request, &strips_of, &firings, limit)?;
+        let marks = marks(&snapshot, request, &strips_of, &firings, &judged, limit)?;
         let slots = request.slots;
         let mut strips = Vec::new();
         for (index, alerts) in request.strips.iter().enumerate() {
@@ -165,6 +198,13 @@ impl History {
                     strip.started[slot] += 1;
                 }
             }
+            let failures = alerts.iter().filter_map(|alert| judged.failures.get(alert));
+            // The firings of a storm are judged together, and count as one page.
+            for slot in
+                BTreeSet::from_iter(failures.flatten()).iter().filter_map(|at| slots.of(**at))
+            {
+                strip.missed[slot] += 1;
+            }
             for periods in alerts.iter().filter_map(|alert| muted.get(alert)) {
                 slots.count_once(&mut strip.muted, periods);
             }
@@ -175,24 +215,13 @@ impl History {
 }
 
 /// Returns each alert's firings, oldest first. One that has not ended lasts until now.
-fn firings(
-    connection: &Connection,
-    request: &TimelineRequest,
-    strips_of: &HashedMap<Vec<usize>>,
-    limit: usize,
-) -> Result<HashedMap<Vec<Range<Timestamp>>>, HistoryError> {
-    let period = (millis(request.slots.since), millis(request.now));
-    let is_wanted = |alert| strips_of.contains_key(&alert);
-    let spans = blocks::some_firings_between(connection, is_wanted, period, limit)?;
-    if spans.len() > limit {
-        return Err(HistoryError::TooManyEvents);
-    }
+fn firings(spans: Vec<Span>, now: Timestamp) -> HashedMap<Vec<Range<Timestamp>>> {
     let mut firings: HashedMap<Vec<Range<Timestamp>>> = HashedMap::default();
     let mut latest: HashedMap<RecordedFiring> = HashedMap::default();
     for Span { alert, times, .. } in spans {
         let is_resumed = latest.insert(alert, times).is_some_and(|last| times.resumes(&last));
         let periods = firings.entry(alert).or_default();
-        let end = times.resolved_at.unwrap_or(request.now);
+        let end = times.resolved_at.unwrap_or(now);
         let start = match periods.last_mut() {
             Some(previous) if is_resumed => {
                 previous.end = end.max(previous.end);
@@ -203,7 +232,7 @@ fn firings(
         };
         periods.push(start..end.max(start));
     }
-    Ok(firings)
+    firings
 }
 
 fn marks(
@@ -211,6 +240,7 @@ fn marks(
     request: &TimelineRequest,
     strips_of: &HashedMap<Vec<usize>>,
     firings: &HashedMap<Vec<Range<Timestamp>>>,
+    judged: &Judged,
     limit: usize,
 ) -> Result<Marks, HistoryError> {
     let (mut marks, mut missed, mut count) = (Marks::new(), Missed::default(), 0);
@@ -218,7 +248,7 @@ fn marks(
         alerts.retain(|alert| {
             !missed.is_repeat(entry, *alert, firings.get(alert).map_or(&[], Vec::as_slice))
         });
-        for (key, mark) in marks_of(connection, entry, &alerts, strips_of)? {
+        for (key, mark) in marks_of(connection, entry, &alerts, strips_of, judged)? {
             if mark.part().is_to(&request.pagers) {
                 marks.entry(key).or_default().push(mark);
                 count += 1;
@@ -261,6 +291,7 @@ fn marks_of(
     entry: IndexEntry,
     alerts: &[u64],
     strips_of: &HashedMap<Vec<usize>>,
+    judged: &Judged,
 ) -> rusqlite::Result<BTreeMap<(usize, bool), Mark>> {
     let mut query = connection.prepare_cached(
         "SELECT why, receiver, integration, escalated_when, omitted FROM notifications WHERE id = ?",
@@ -274,7 +305,10 @@ fn marks_of(
         let (receiver, integration) = (row.get_ref(1)?.as_str()?, row.get_ref(2)?.as_str()?);
         let omitted = details::omitted(row)?;
         for &alert in alerts {
-            let is_missed = entry.outcome.is_missed() || omitted.contains(&alert);
+            let is_missed = entry.outcome.is_undelivered() || omitted.contains(&alert);
+            if is_missed && judged.since.get(&alert).is_some_and(|since| *since <= entry.at) {
+                continue;
+            }
             for strip in strips_of.get(&alert).into_iter().flatten() {
                 let mark = marks.entry((*strip, is_missed)).or_insert_with(|| Mark {
                     at: timestamp(entry.at),

@@ -138,12 +138,10 @@ impl RowWriter<'_> {
 
 /// A repeated notification has its own row, and a restart changes the times of an overdue alert.
 fn is_same(old: &Confirmation, new: &Confirmation) -> bool {
-    if (new.requests_failed && !old.requests_failed) || new.is_uncertain != old.is_uncertain {
+    if (new.requests_failed && !old.requests_failed) || new.by_counters != old.by_counters {
         return false;
     }
-    let has_same_evidence = old.requests_failed == new.requests_failed
-        && old.ended_unsent == new.ended_unsent
-        && old.requests == new.requests;
+    let has_same_evidence = old.requests_failed == new.requests_failed;
     let (old, new) = (&old.state, &new.state);
     match (old, new) {
         (State::Waiting { deadline: old, .. }, State::Waiting { deadline: new, .. }) => {
@@ -161,8 +159,7 @@ fn row<'a>(url: &str, subject: &'a Subject) -> NotificationRow<'a> {
 }
 
 fn state_row(confirmation: &Confirmation) -> NotificationRow<'_> {
-    let Confirmation { url, subject, state, requests_failed, is_uncertain, ended_unsent, requests } =
-        confirmation;
+    let Confirmation { url, subject, state, requests_failed, by_counters } = confirmation;
     let mut row = NotificationRow { outcome: upstream::outcome(state), ..row(url, subject) };
     match state {
         State::Waiting { accepted_at, deadline }
@@ -182,16 +179,10 @@ fn state_row(confirmation: &Confirmation) -> NotificationRow<'_> {
         State::NoIntegrations | State::Unknown(_) => {}
     }
     row.reason = match state {
-        State::NoFailureSeen { .. } if confirmation.has_counted_failure() => {
-            "requests failed for a time, so the delivery is unconfirmed".to_owned()
-        }
-        State::NoFailureSeen { .. } => "Alertmanager's counters show no failure".to_owned(),
-        State::Waiting { .. } if *is_uncertain => "the deadline has not passed".to_owned(),
-        State::Overdue { .. } | State::Excluded { .. } if *is_uncertain => {
-            "Alertmanager may have missed it".to_owned()
-        }
-        State::Waiting { .. } if *ended_unsent => {
-            "it ended before Alertmanager notified".to_owned()
+        State::NoFailureSeen { .. } => "Alertmanager's counters show no lasting failure".to_owned(),
+        State::Waiting { .. } if *by_counters => "the deadline has not passed".to_owned(),
+        State::Overdue { .. } | State::Excluded { .. } if *by_counters => {
+            "the deadline passed without a sign of a delivery".to_owned()
         }
         State::Waiting { .. } => "Alertmanager has not notified yet".to_owned(),
         State::Confirmed { .. } => "Alertmanager's log lists the alert".to_owned(),
@@ -208,16 +199,12 @@ fn state_row(confirmation: &Confirmation) -> NotificationRow<'_> {
         State::NoIntegrations => "Alertmanager's receiver has no integrations".to_owned(),
         State::Unknown(reason) => reason.to_string(),
     };
-    if *is_uncertain {
+    if *by_counters {
         upstream::BY_COUNTERS.clone_into(&mut row.rule.to_mut().text);
-    } else if *ended_unsent {
-        upstream::ENDED_UNSENT.clone_into(&mut row.rule.to_mut().text);
     }
     if *requests_failed {
         upstream::REQUESTS_FAILED.clone_into(&mut row.cause);
         row.reason.push_str("; it reports failed requests");
-    } else if let Some(requests) = requests {
-        upstream::requests_cause(*requests).clone_into(&mut row.cause);
     }
     row
 }

@@ -198,6 +198,11 @@ impl PagerFacts {
 }
 
 impl FiringFacts {
+    #[must_use]
+    pub fn at(&self, pager: &ConfirmationSubject) -> Option<&PagerFacts> {
+        self.pagers.iter().find(|at| at.pager == *pager)
+    }
+
     /// Returns false if it deliberately goes to no pager, and the backup has nothing to do with it.
     #[must_use]
     pub fn may_page(&self) -> bool {

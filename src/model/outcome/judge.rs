@@ -210,7 +210,7 @@ impl FiringFacts {
         }
     }
 
-    fn with_backup<'a>(&'a self, reason: PageReason<'a>) -> PageReason<'a> {
+    pub(super) fn with_backup<'a>(&'a self, reason: PageReason<'a>) -> PageReason<'a> {
         use PageOutcome::{Missed, NoPageDue, Paged, ProbablyPaged, Unknown, Waiting};
         match (&self.backup, reason.outcome()) {
             (AtBackup::Paged(to, cause), _) => PageReason::BackupPaged(to, cause),

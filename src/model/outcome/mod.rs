@@ -2,7 +2,9 @@
 //!
 //! The engine records `facts` as it decides them, and the history stores them unchanged. `judge`
 //! turns them into one outcome and one reason, and `words` words both. Views only lay them out.
+//! `released` derives the JSON values that are older than the outcomes.
 
 pub(super) mod facts;
 pub(super) mod judge;
+pub(super) mod released;
 pub(super) mod words;

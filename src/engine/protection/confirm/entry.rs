@@ -256,7 +256,7 @@ impl Entry {
         if purpose == Purpose::Paging {
             self.prepare(&mut stage);
             for firing in self.alerts.values_mut().filter(|firing| !firing.is_firing()) {
-                firing.close(&stage, decision);
+                firing.states = Arc::default();
             }
         }
         for firing in self.alerts.values_mut().filter(|firing| firing.is_firing()) {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::counters::{CounterHistory, Series, SeriesFailure};
 use super::summary::{FailingPager, FailingSeries};
-use crate::model::{CountedRequests, IntegrationId, Timestamp};
+use crate::model::{IntegrationId, Timestamp};
 
 /// An integration that a route leads to.
 #[derive(Debug)]
@@ -95,8 +95,6 @@ pub(in crate::engine) struct IntegrationHealth {
     open_failure: Option<SeriesFailure>,
     /// Its own last delivery. Without the log, that is the last success of the series.
     pub(in crate::engine) delivered_at: Timestamp,
-    /// The last delivery that ended its failing state.
-    repaired_at: Timestamp,
     /// The failure that makes the pager suspect.
     suspicion: Option<SeriesFailure>,
     failing: Option<FailingPager>,
@@ -105,27 +103,6 @@ pub(in crate::engine) struct IntegrationHealth {
 impl IntegrationHealth {
     pub(in crate::engine) const fn is_failing(&self) -> bool {
         self.failing.is_some()
-    }
-
-    /// `None` if nothing was counted after `at`, but the counters were not read by then.
-    pub(in crate::engine) fn requests_since(&self, at: Timestamp) -> Option<CountedRequests> {
-        let has_failed = self.request_failed_at.max(self.failed_at) > at;
-        let is_own = !self.is_sharing;
-        // The next flush follows a timeout at once, so one read shows both that and the repair.
-        let has_recovered = self.succeeded_at >= self.request_failed_at
-            && (self.succeeded_at > self.failed_at || self.repaired_at == self.failed_at);
-        Some(match (has_failed, self.succeeded_at > at) {
-            (false, false) if self.counted_since? > at => return None,
-            (false, false) => CountedRequests::Nothing,
-            (false, true) => CountedRequests::AllSucceeded,
-            (true, false) if is_own => CountedRequests::AllFailed,
-            (true, false) => CountedRequests::NoneSucceeded,
-            (true, true) if is_own && has_recovered => CountedRequests::Recovered,
-            (true, true) if is_own && self.succeeded_at < self.request_failed_at => {
-                CountedRequests::FailedLater
-            }
-            (true, true) => CountedRequests::SomeFailed,
-        })
     }
 
     /// Returns true if tocsin began to count so recently that the baseline may hide a failure.
@@ -174,9 +151,7 @@ impl IntegrationHealth {
             self.delivered_at = self.delivered_at.max(self.succeeded_at);
         }
         let delivered_at = self.delivered_at;
-        if self.failing.take_if(|it| !routed.is_pager || delivered_at > it.delivered_at).is_some() {
-            self.repaired_at = delivered_at;
-        }
+        self.failing.take_if(|it| !routed.is_pager || delivered_at > it.delivered_at);
         self.failing.take_if(|it| it.is_uncertain && reads.has_any_log);
         self.suspicion = None;
         if routed.is_pager && reads.are_complete {

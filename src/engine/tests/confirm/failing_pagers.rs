@@ -187,7 +187,10 @@ fn a_pager_is_failing_until_it_delivers_even_after_a_restart() {
 #[test]
 fn without_the_log_an_overdue_alert_may_have_been_delivered_after_a_repair() {
     let mut world = site(Setup::Counters, &config("slack"), Answer::Refuse);
-    let is_uncertain = |world: &World| world.confirmer.states().of(&labels_of("a"))[0].is_uncertain;
+    let is_uncertain = |world: &World| {
+        let facts = world.sidecar.engine.live(world.sidecar.now).alerts[0].facts.clone();
+        world.confirmer.states().of(&labels_of("a"))[0].may_have_arrived(facts.as_deref())
+    };
     world.fire("a");
     world.run(2);
     assert!(world.is_overdue("a") && !is_uncertain(&world));

@@ -68,7 +68,7 @@ impl<'a> PagerRead<'a> {
         }
         if at.evidence == PageEvidence::Logged {
             // The page that follows a withdrawn confirmation needs its reason.
-            at.stage = self.overdue().unwrap_or(PageStage::Flushed);
+            at.stage = self.overdue(at).unwrap_or(PageStage::Flushed);
             return true;
         }
         let before = at.stage.clone();
@@ -114,16 +114,27 @@ impl<'a> PagerRead<'a> {
         since.unwrap_or(self.now) + at.group_wait.max(at.group_interval)
     }
 
-    fn overdue(&self) -> Option<PageStage> {
-        let state = self.state.filter(|it| it.state.strands())?;
-        Some(PageStage::Overdue {
-            is_certain: !state.is_uncertain,
-            has_failures: state.requests_failed,
-        })
+    /// Only the log, or a failing pager's own counters, make a miss certain.
+    fn overdue(&self, at: &PagerFacts) -> Option<PageStage> {
+        self.state.filter(|it| it.state.strands())?;
+        let round = &self.read.round;
+        let (mut is_certain, mut has_failures) = match at.stage {
+            PageStage::Overdue { is_certain, has_failures } => {
+                (is_certain || round.has_logs(), has_failures)
+            }
+            _ => (true, false),
+        };
+        if let (Some(tracked), Some(health)) = (self.tracked, self.health) {
+            has_failures |= tracked.has_seen_failure(health);
+            if round.by_counters {
+                is_certain = tracked.has_failing_pager() && !health.is_sharing;
+            }
+        }
+        Some(PageStage::Overdue { is_certain, has_failures })
     }
 
     fn stage(&self, at: &PagerFacts) -> PageStage {
-        if let Some(overdue) = self.overdue() {
+        if let Some(overdue) = self.overdue(at) {
             return overdue;
         }
         match (self.state.map(|it| &it.state), &at.stage) {
@@ -242,7 +253,7 @@ impl<'a> PagerRead<'a> {
         if self.has_ended() && at.obstacle.is_none() && !has_counters {
             at.lose_evidence(LostEvidence::NoCounters);
         }
-        if self.overdue().is_some() {
+        if self.overdue(at).is_some() {
             at.evidence = PageEvidence::NotSent;
         }
     }

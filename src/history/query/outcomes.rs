@@ -1,0 +1,59 @@
+//! A search's entries for the firings whose outcome no notification shows.
+
+use std::collections::BTreeMap;
+
+use rusqlite::Connection;
+
+use super::search::{Search, SearchEntry};
+use crate::history::format::facts::LastFacts;
+use crate::history::format::schema::timestamp;
+use crate::history::records::NotificationOutcome;
+use crate::model::{FiringFacts, HashedMap, IntegrationId, PageOutcome};
+
+/// Returns the entries from `since` on. Firings share one if their facts were recorded together.
+pub(super) fn entries(
+    connection: &Connection,
+    search: &Search,
+    since: i64,
+    alerts: Option<&HashedMap<()>>,
+) -> rusqlite::Result<Vec<SearchEntry>> {
+    let outcome = |facts: &FiringFacts| {
+        let is_for = |name: &String| pagers(facts).any(|id| *id.receiver == **name);
+        match facts.judge().outcome() {
+            _ if !search.receiver.as_ref().is_none_or(is_for) => None,
+            PageOutcome::Missed => Some(NotificationOutcome::Missed),
+            PageOutcome::ProbablyPaged if !search.only_failures => {
+                Some(NotificationOutcome::ProbablyPaged)
+            }
+            _ => None,
+        }
+    };
+    let is_alert = |alert| alerts.is_none_or(|wanted| wanted.contains_key(&alert));
+    let found = LastFacts::find(connection, since, is_alert, |facts| outcome(facts).is_some())?;
+    let mut shared = BTreeMap::<_, Vec<u64>>::new();
+    for (alert, facts, at) in found.iter() {
+        shared.entry((at, facts)).or_default().push(alert);
+    }
+    let entries = shared.into_iter().filter_map(|((at, facts), alerts)| {
+        let mut receivers = Vec::from_iter(pagers(facts).map(|id| id.receiver.to_string()));
+        receivers.dedup();
+        let name = |id: &IntegrationId| format!("{}/{}", id.receiver, id.short_name());
+        Some(SearchEntry {
+            at: timestamp(at),
+            answered_at: timestamp(at),
+            outcome: outcome(facts)?,
+            receivers,
+            integrations: pagers(facts).map(name).collect(),
+            alert: *alerts.first()?,
+            count: alerts.len() as u64,
+            reason: facts.judge().words(),
+            firings: alerts,
+            ..SearchEntry::default()
+        })
+    });
+    Ok(entries.collect())
+}
+
+fn pagers(facts: &FiringFacts) -> impl Iterator<Item = &IntegrationId> {
+    facts.pagers.iter().filter_map(|at| at.pager.integration())
+}

@@ -1,0 +1,112 @@
+//! Projects the facts onto the JSON values that are older than the outcomes.
+//!
+//! Chat has no facts, and neither has a tocsin without outcomes. The plain state stands in for them.
+
+use serde::Serialize;
+
+use super::facts::{FiringFacts, Hold, PageEvidence, PageStage};
+use super::judge::{Judgment, PageOutcome, PageReason};
+use crate::model::confirmation::{Confirmation, ConfirmationState as State};
+
+/// The report's field `got`. The most serious comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Got {
+    NoOne,
+    Backup,
+    Unknown,
+    NoFailureSeen,
+    Pager,
+    /// The table leaves it out, and a note counts it.
+    Muted,
+}
+
+/// What a line of `/api/v1/groups` and the `label` of `explain` say about an alert that is neither
+/// confirmed nor overdue. The most serious comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Progress {
+    Failing,
+    Unconfirmed,
+    Pending,
+    NoFailureSeen,
+}
+
+impl Judgment<'_> {
+    /// `None` if the firing is not for a pager, or is too short for a page so far.
+    #[must_use]
+    pub const fn got(&self, must_page: bool) -> Option<Got> {
+        Some(match (self.outcome(), self.reason) {
+            (PageOutcome::BackupPaged, _) => Got::Backup,
+            (PageOutcome::Missed, _) => Got::NoOne,
+            (PageOutcome::Paged, _) => Got::Pager,
+            (PageOutcome::ProbablyPaged, _) => Got::NoFailureSeen,
+            (PageOutcome::Unknown, _) => Got::Unknown,
+            (_, PageReason::Muted(_) | PageReason::Held(Hold::Muted(_) | Hold::UnnamedMute))
+                if !must_page =>
+            {
+                Got::Muted
+            }
+            (_, PageReason::NoPager(_)) if must_page => Got::NoOne,
+            (
+                _,
+                PageReason::Muted(_)
+                | PageReason::Held(_)
+                | PageReason::EndedBetweenFlushes
+                | PageReason::NotAccepted { .. }
+                | PageReason::BackupDue(_),
+            ) => Got::NoOne,
+            (PageOutcome::NoPageDue | PageOutcome::Waiting, _) => return None,
+        })
+    }
+}
+
+impl FiringFacts {
+    /// Whether a strip counts the firing in `missed`. A backup's page that only repeats the pagers'
+    /// does not count.
+    #[must_use]
+    pub fn has_failed_page(&self) -> bool {
+        let is_paged = self.pagers.iter().all(|at| {
+            matches!(at.evidence, PageEvidence::Logged | PageEvidence::Success)
+                && at.obstacle.is_none()
+        });
+        match self.judge().outcome() {
+            PageOutcome::Missed => true,
+            PageOutcome::BackupPaged => self.pagers.is_empty() || !is_paged,
+            _ => false,
+        }
+    }
+}
+
+impl Confirmation {
+    /// `None` if the alert does not wait here.
+    #[must_use]
+    pub fn progress(&self, facts: Option<&FiringFacts>) -> Option<Progress> {
+        let is_past_deadline = match self.state {
+            State::Waiting { .. } => false,
+            State::NoFailureSeen { .. } => true,
+            _ => return None,
+        };
+        let has_log = !self.by_counters && !is_past_deadline;
+        let at = facts.and_then(|facts| facts.at(&self.subject));
+        Some(match facts.zip(at).map(|(facts, at)| (at.evidence, facts.at_pager(at))) {
+            Some((PageEvidence::Mixed, _)) => Progress::Unconfirmed,
+            Some((_, PageReason::Failing { .. } | PageReason::NotSent(_))) => Progress::Failing,
+            Some((_, PageReason::Success { .. })) => Progress::NoFailureSeen,
+            Some((PageEvidence::NotSent, _)) if !is_past_deadline => Progress::Pending,
+            None if self.requests_failed => Progress::Failing,
+            None if is_past_deadline => Progress::NoFailureSeen,
+            _ if has_log => Progress::Pending,
+            _ => Progress::Unconfirmed,
+        })
+    }
+
+    /// The field `uncertain`. If it is true, `explain` does not know that no one was notified.
+    #[must_use]
+    pub fn may_have_arrived(&self, facts: Option<&FiringFacts>) -> bool {
+        match (&self.state, facts.and_then(|facts| facts.at(&self.subject)).map(|at| &at.stage)) {
+            (State::Overdue { .. }, Some(PageStage::Overdue { is_certain, .. })) => !is_certain,
+            (State::NoFailureSeen { .. }, _) => false,
+            _ => self.by_counters && self.progress(facts) != Some(Progress::Failing),
+        }
+    }
+}
