@@ -1,4 +1,7 @@
 //! Test helpers: a mock HTTP server on loopback that records requests, and a certificate authority.
+//!
+//! The integration tests have their own mock server. This one serves through tocsin's `Listener` and
+//! `TlsServer`, so the client's tests also cover those.
 
 use std::net::SocketAddr;
 use std::path::Path;

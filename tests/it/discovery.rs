@@ -148,7 +148,7 @@ async fn relabeling_rewrites_drops_and_merges_targets() {
     assert_eq!(urls(&tocsin, "droppedAlertmanagers").await, [url(dropped.address())]);
     let mut by_path: BTreeMap<String, usize> = BTreeMap::new();
     for request in kept.received() {
-        *by_path.entry(request.path).or_default() += request.alerts.len();
+        *by_path.entry(request.path.clone()).or_default() += request.alerts().len();
     }
     assert_eq!(
         by_path,

@@ -124,7 +124,7 @@ async fn batches_are_filled_to_the_maximum_size() {
     assert_eq!(tocsin.push(&firing(0, 513)).await, Ok(200));
     sink.set_reply(Reply::Ok);
     sink.wait_for(514).await;
-    let sizes: Vec<_> = sink.received().iter().map(|request| request.alerts.len()).collect();
+    let sizes: Vec<_> = sink.received().iter().map(|request| request.alerts().len()).collect();
     assert_eq!(sizes, [1, 256, 256, 1]);
 }
 

@@ -8,7 +8,8 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::harness::{
-    Reply, Sink, Tocsin, TocsinBuilder, eventually, firing, free_port, numbers, swap_config_map,
+    Received, Reply, Sink, Tocsin, TocsinBuilder, eventually, firing, free_port, numbers,
+    swap_config_map,
 };
 
 const SUCCESSFUL: &str = "prometheus_config_last_reload_successful";
@@ -353,7 +354,7 @@ async fn all_firing_alerts_are_sent_to_a_changed_path() {
         let received = sink.received();
         let new = received.iter().filter(|request| request.path == "/new/api/v2/alerts");
         let found: BTreeSet<_> = new
-            .flat_map(|request| &request.alerts)
+            .flat_map(Received::alerts)
             .filter_map(|alert| alert["labels"]["n"].as_str())
             .collect();
         (found.len() == 100).then_some(())

@@ -236,7 +236,7 @@ async fn proxy_variables_apply_only_with_proxy_from_environment() {
 }
 
 /// A proxy that tunnels every CONNECT to `target`. Returns its address and the head of the last
-/// request.
+/// request. Unlike [`crate::harness::Proxy`], it takes part in the protocol under test.
 pub(crate) async fn tunnel(target: String) -> (String, Arc<Mutex<String>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a loopback port");
     let address = listener.local_addr().expect("a local address").to_string();

@@ -3,8 +3,10 @@
 use serde_json::json;
 
 use super::{audit, rule};
-use crate::harness::{MockServer, Reply, Sink, TocsinBuilder, ago, ok};
-use crate::protection::{flags, paging, prove, start_alertmanager, wait_for_check, wait_for_pages};
+use crate::harness::{
+    MockServer, Reply, Sink, TocsinBuilder, ago, ok, prove, wait_for_check, wait_for_pages,
+};
+use crate::protection::{flags, paging, start_alertmanager};
 
 #[derive(Clone, Copy)]
 struct Ruler {

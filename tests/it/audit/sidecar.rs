@@ -5,52 +5,32 @@ use serde_json::json;
 
 use super::{CRITICAL, Printed, Setup, audit, config, run};
 use crate::harness::{
-    Alertmanager, Api, MockServer, Release, Sink, Tocsin, TocsinBuilder, free_addr,
+    Alertmanager, MockServer, Release, Site, backup, free_addr, prove, wait_for_check,
 };
-use crate::protection::{prove, wait_for_check};
 
 const RULES: [&str; 2] = ["DiskFull severity=critical team=web", "ReplicaLag team=db"];
 
-struct Site {
-    tocsin: Tocsin,
-    alertmanager: Alertmanager,
-    prometheus: MockServer,
-    _backup: Sink,
+/// Returns the site, and the mock Prometheus that its tocsin polls.
+async fn start(routes: &[&str], rules: &[&str], flags: &[&str]) -> (Site, MockServer) {
+    let (mut site, setup) = (Site::new().await, Setup::new("nobody", routes, rules));
+    site.add_alertmanager(Release::Newest, &setup.config, &[]).await;
+    let prometheus =
+        setup.prometheus(&[site.alertmanagers[0].address(), site.tocsin.address()]).await;
+    let fallback = backup(&site.sink, "").replace("{url:", "{send_resolved: false, url:");
+    let url = format!("--prometheus.url=http://{}", prometheus.address());
+    let usual = [&url, "--prometheus.poll-interval=1s", "--delivery.fallback-after=2m"];
+    site.start_sidecar(&fallback, &[&usual, flags].concat()).await;
+    (site, prometheus)
 }
 
-impl Site {
-    async fn start(routes: &[&str], rules: &[&str], flags: &[&str]) -> Self {
-        let setup = Setup::new("nobody", routes, rules);
-        let cluster = format!("--cluster.listen-address={}", free_addr());
-        let cluster = [cluster, "--cluster.settle-timeout=0s".to_owned()];
-        let alertmanager = Alertmanager::start_with(Release::Newest, &setup.config, &cluster).await;
-        let address = free_addr().to_string();
-        let prometheus = setup.prometheus(&[alertmanager.address(), address.clone()]).await;
-        let backup = Sink::start().await;
-        let webhook =
-            json!({ "url": format!("http://{}/", backup.address()), "send_resolved": false });
-        let fallback = format!(
-            "route: {{receiver: backup}}\nreceivers: [{{name: backup, webhook_configs: [{webhook}]}}]"
-        );
-        let builder = TocsinBuilder::new(&fallback)
-            .flag(format!("--prometheus.url=http://{}", prometheus.address()))
-            .flag(format!("--web.listen-address={address}"))
-            .flag("--prometheus.poll-interval=1s")
-            .flag("--delivery.confirm-interval=500ms");
-        let tocsin = flags.iter().copied().fold(builder, TocsinBuilder::flag).start().await;
-        Self { tocsin, alertmanager, prometheus, _backup: backup }
-    }
+async fn run_at(site: &Site, arguments: &[&str]) -> Printed {
+    let [url, timeout] = site.tocsin.connection_flags();
+    run(&[arguments, &[&url, &timeout]].concat()).await
+}
 
-    async fn run(&self, arguments: &[&str]) -> Printed {
-        let [url, timeout] = self.tocsin.connection_flags();
-        run(&[arguments, &[&url, &timeout]].concat()).await
-    }
-
-    async fn reload_routes(&self, routes: &[&str]) {
-        self.alertmanager.set_config(&config("nobody", routes));
-        let api = Api::new(self.alertmanager.port());
-        assert_eq!(api.reload().await.0, 200);
-    }
+async fn reload_routes(site: &Site, routes: &[&str]) {
+    site.alertmanagers[0].set_config(&config("nobody", routes));
+    assert_eq!(site.alertmanagers[0].api().reload().await.0, 200);
 }
 
 #[tokio::test]
@@ -60,25 +40,25 @@ async fn the_sidecar_gives_the_audits_answers_and_names_the_backup() {
     let mut rules = vec!["DiskFull severity=critical", "Typo severity=Critical team=web"];
     rules.extend(many.iter().map(String::as_str));
     let flag = "--delivery.pagers=pagerduty";
-    let site =
-        Site::start(&["{matchers: [team=db], receiver: chat}", CRITICAL], &rules, &[flag]).await;
+    let (site, prometheus) =
+        start(&["{matchers: [team=db], receiver: chat}", CRITICAL], &rules, &[flag]).await;
     prove(&site.tocsin).await;
     let lines = [
         "✓ Pagers watching oncall (pagerduty); not watching chat (slack)",
         "1 of 602 rules may page",
         "DiskFull (critical) may page backup oncall (pagerduty) chat (slack) if team=\"db\"",
     ];
-    site.run(&["check", "--rules"]).await.assert(0, &lines);
+    run_at(&site, &["check", "--rules"]).await.assert(0, &lines);
     let explained = "Alertmanager would route DiskFull (critical) to oncall (pagerduty). Other labels \
                      lead to chat (slack) if team=\"db\". If a page is missed, tocsin pages backup.";
-    site.run(&["explain", "DiskFull"]).await.assert(3, &[explained]);
+    run_at(&site, &["explain", "DiskFull"]).await.assert(3, &[explained]);
 
-    let mut checked = site.run(&["check", "--rules", "--json"]).await.json();
+    let mut checked = run_at(&site, &["check", "--rules", "--json"]).await.json();
     assert_eq!(checked["rules"][1]["backups"].take(), json!(["backup"]));
-    let audited = audit(&site.prometheus.address(), &[flag, "--json"]).await.json();
+    let audited = audit(&prometheus.address(), &[flag, "--json"]).await.json();
     assert_eq!(checked["rules"], audited["rules"]);
 
-    site.reload_routes(&[CRITICAL]).await;
+    reload_routes(&site, &[CRITICAL]).await;
     wait_for_check(&site.tocsin, 0, &["1 of 602 rules page\n"]).await;
     let found = site.tocsin.json("/api/v1/check/rules?text=ONCALL+disk").await;
     assert_eq!((&found["matching"], &found["rules"][0]["outcome"]), (&json!(1), &json!("pages")));
@@ -92,7 +72,7 @@ async fn an_item_that_matches_nothing_is_in_the_first_line_and_the_log() {
     {
         let route = format!("{{matchers: [team=db], receiver: {receiver}}}");
         let flag = format!("--delivery.pagers=pagerduty,{item}");
-        let site = Site::start(&[&route, CRITICAL], &RULES, &[&flag]).await;
+        let (site, _prometheus) = start(&[&route, CRITICAL], &RULES, &[&flag]).await;
         prove(&site.tocsin).await;
         let first = format!("tocsin does. Warning: {item} in --delivery.pagers matches no routed");
         let choices = format!("among these: {choice}, oncall/pagerduty.");
@@ -107,13 +87,14 @@ async fn an_item_that_matches_nothing_is_in_the_first_line_and_the_log() {
 #[ignore = "needs real peers"]
 async fn a_suggested_pair_works_and_a_new_on_call_service_is_noticed() {
     let phones = "{matchers: [severity=critical], receiver: Phones (EU)}";
-    let wrong = Site::start(&[phones], &RULES, &["--delivery.pagers=victorops"]).await;
+    let (wrong, _prometheus) = start(&[phones], &RULES, &["--delivery.pagers=victorops"]).await;
     wait_for_check(&wrong.tocsin, 1, &["✗ Pagers", "among these: Phones (EU)/webhook."]).await;
 
-    let site = Site::start(&[phones], &RULES, &["--delivery.pagers=Phones (EU)/webhook"]).await;
+    let (site, _prometheus) =
+        start(&[phones], &RULES, &["--delivery.pagers=Phones (EU)/webhook"]).await;
     prove(&site.tocsin).await;
     wait_for_check(&site.tocsin, 0, &["✓ Pagers         watching Phones (EU) (webhook)\n"]).await;
-    site.reload_routes(&["{matchers: [team=db], receiver: dba}", phones]).await;
+    reload_routes(&site, &["{matchers: [team=db], receiver: dba}", phones]).await;
     wait_for_check(&site.tocsin, 0, &["! Pagers", "Add opsgenie to --delivery.pagers."]).await;
     assert_eq!(site.tocsin.metric("tocsin_pages_at_risk", &["unwatched_service"]).await, Some(1.0));
 }
@@ -123,7 +104,7 @@ async fn a_suggested_pair_works_and_a_new_on_call_service_is_noticed() {
 async fn coverage_warns_of_needless_pages_and_of_case_but_not_of_an_excluded_name() {
     let rules = [RULES[0], "PipelineAlive severity=critical", "Typo severity=Critical", "Watchdog"];
     let flag = "--delivery.must-page={severity=critical,alertname!=PipelineAlive}";
-    let site = Site::start(&[CRITICAL], &rules, &[flag]).await;
+    let (site, _prometheus) = start(&[CRITICAL], &rules, &[flag]).await;
     let lines = [
         "case keeps these from paging: Typo\n",
         "an outage would page for rules that Alertmanager discards: Watchdog\n",
@@ -157,20 +138,15 @@ async fn the_audit_asks_for_receiver_names_only_if_shared_counters_would_decide(
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn an_unlisted_peer_and_a_failed_reload_are_warnings() {
-    let site = Site::start(&[CRITICAL], &RULES, &["--delivery.pagers=pagerduty"]).await;
+    let (mut site, prometheus) = start(&[CRITICAL], &RULES, &["--delivery.pagers=pagerduty"]).await;
     prove(&site.tocsin).await;
     wait_for_check(&site.tocsin, 0, &["✓ Alertmanagers"]).await;
-    let api = Api::new(site.alertmanager.port());
-    let status = api.json("/api/v2/status").await;
-    let address = status["cluster"]["peers"][0]["address"].as_str().expect("an address");
-    let flags =
-        [format!("--cluster.listen-address={}", free_addr()), format!("--cluster.peer={address}")];
-    let _peer = Alertmanager::start_with(Release::Newest, &config("nobody", &[]), &flags).await;
+    site.add_alertmanager(Release::Newest, &config("nobody", &[]), &[]).await;
     // The status is read again after a reload.
-    site.reload_routes(&[CRITICAL]).await;
-    site.alertmanager.set_config(&config("undefined", &[]));
-    assert_eq!(api.reload().await.0, 500);
+    reload_routes(&site, &[CRITICAL]).await;
+    site.alertmanagers[0].set_config(&config("undefined", &[]));
+    assert_eq!(site.alertmanagers[0].api().reload().await.0, 500);
     let failed = "Alertmanager's last reload failed";
     wait_for_check(&site.tocsin, 0, &["has 2 peers", "false resolves", failed]).await;
-    audit(&site.prometheus.address(), &[]).await.assert(0, &[failed]);
+    audit(&prometheus.address(), &[]).await.assert(0, &[failed]);
 }

@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use super::site::{Clustering, Service, Site, config, send};
-use super::{Receivers, silence};
-use crate::harness::{Api, Release, Reply, ago, eventually};
+use super::services::{Clustering, config, send, start_alertmanagers};
+use crate::harness::{Api, Release, Reply, Service, Site, ago, eventually, silence};
 
 /// Without `send_resolved`.
 const WORKS: Service = Service { name: "works", kind: "webhook" };
@@ -32,11 +31,11 @@ async fn wait_for(api: &Api, service: Service, is_wanted: impl Fn([u32; 4]) -> b
 }
 
 async fn run(release: Release) {
-    let receivers = Receivers::start().await;
+    let mut site = Site::new().await;
     let services =
         [(WORKS, "1s"), (REJECTS, "12h"), (RECOVERS, "12h"), (FAILS, "10s"), (HANGS, "10s")];
-    let config = config(&receivers, &services);
-    let site = Site::start(receivers, &config, release, Clustering::Off, "").await;
+    let config = config(&site.sink, &services);
+    start_alertmanagers(&mut site, &config, release, Clustering::Off, "").await;
     let api = site.apis().remove(0);
     site.set_reply(REJECTS, Reply::Status(403));
     site.set_reply(FAILS, Reply::Status(500));

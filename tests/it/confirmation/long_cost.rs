@@ -8,8 +8,11 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::{cluster_flags, silence, wait_for_readiness};
-use crate::harness::{Alertmanager, Api, Release, Sink, Tocsin, TocsinBuilder, ago, eventually};
+use super::wait_for_readiness;
+use crate::harness::{
+    Alertmanager, Api, Release, Sink, Tocsin, TocsinBuilder, ago, cluster_flags, eventually,
+    silence,
+};
 
 const GROUP_SIZE: usize = 10;
 const WINDOW: Duration = Duration::from_secs(30);

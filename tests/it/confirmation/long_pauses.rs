@@ -6,9 +6,9 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
-use super::site::{Clustering, Service, Site, config};
-use super::{Receivers, silence, wait_for_read_after};
-use crate::harness::{Alertmanager, Api, Release, Reply, Tocsin, ago, shell};
+use super::services::{Clustering, config, start_alertmanagers, start_forwarder};
+use super::{sorted_alerts, wait_for_read_after};
+use crate::harness::{Alertmanager, Api, Release, Reply, Service, Site, ago, shell, silence};
 
 const REVOKED: Service = Service { name: "revoked", kind: "pagerduty" };
 const CHAT: Service = Service { name: "chat", kind: "webhook" };
@@ -27,7 +27,7 @@ async fn resend(to: &Api, firing: &RefCell<Vec<Value>>) {
 }
 
 /// Some pauses exceed `--delivery.fallback-after`, a request's timeout and the limit of a clock gap.
-async fn pause_repeatedly(site: &Site, tocsin: &Tocsin, firing: &RefCell<Vec<Value>>, seed: u64) {
+async fn pause_repeatedly(site: &Site, firing: &RefCell<Vec<Value>>, seed: u64) {
     let mut rng = fastrand::Rng::with_seed(seed);
     let alertmanagers = Vec::from_iter(site.alertmanagers.iter().map(Alertmanager::id));
     for round in 0..ROUNDS {
@@ -37,10 +37,10 @@ async fn pause_repeatedly(site: &Site, tocsin: &Tocsin, firing: &RefCell<Vec<Val
         firing.borrow_mut().extend(alerts);
         sleep(Duration::from_millis(rng.u64(0..6000))).await;
         let paused = match rng.u8(0..4) {
-            0 => vec![tocsin.id()],
+            0 => vec![site.tocsin.id()],
             1 => vec![alertmanagers[0]],
             2 => alertmanagers.clone(),
-            _ => [&alertmanagers[..], &[tocsin.id()]].concat(),
+            _ => [&alertmanagers[..], &[site.tocsin.id()]].concat(),
         };
         let paused = Vec::from_iter(paused.iter().map(u32::to_string)).join(" ");
         shell(&format!("kill -STOP {paused}")).await;
@@ -50,13 +50,13 @@ async fn pause_repeatedly(site: &Site, tocsin: &Tocsin, firing: &RefCell<Vec<Val
     for round in 0..ROUNDS {
         site.wait_for_page(&format!("Page{round}")).await;
     }
-    wait_for_read_after(tocsin, Duration::from_secs(15)).await;
+    wait_for_read_after(&site.tocsin, Duration::from_secs(15)).await;
 }
 
 async fn run(clustering: Clustering, seed: u64) {
-    let receivers = Receivers::start().await;
-    let config = config(&receivers, &[(REVOKED, "5s"), (CHAT, "5s")]);
-    let site = Site::start(receivers, &config, Release::Newest, clustering, "1s").await;
+    let mut site = Site::new().await;
+    let config = config(&site.sink, &[(REVOKED, "5s"), (CHAT, "5s")]);
+    start_alertmanagers(&mut site, &config, Release::Newest, clustering, "1s").await;
     site.set_reply(REVOKED, Reply::Status(400));
     let apis = site.apis();
     silence(&apis[0], "Silenced.*", true).await;
@@ -65,17 +65,17 @@ async fn run(clustering: Clustering, seed: u64) {
         "--delivery.fallback-after=8s",
         "--delivery.confirm-interval=2s",
     ];
-    let tocsin = site.sidecar("group_wait: 0s, group_interval: 1s", &flags).await;
+    start_forwarder(&mut site, "group_wait: 0s, group_interval: 1s", &flags).await;
     let firing = RefCell::new(vec![CHAT.alert("Source")]);
     tokio::select! {
-        () = resend(&tocsin, &firing) => {}
+        () = resend(&site.tocsin, &firing) => {}
         () = resend(&apis[0], &firing) => {}
         () = resend(&apis[apis.len() - 1], &firing), if apis.len() > 1 => {}
-        () = pause_repeatedly(&site, &tocsin, &firing, seed) => {}
+        () = pause_repeatedly(&site, &firing, seed) => {}
     }
-    let mut wrong = site.receivers.notified("/fallback");
+    let mut wrong = sorted_alerts(&site.sink, "/fallback");
     wrong.retain(|alert| !alert.starts_with("+Page"));
-    assert!(wrong.is_empty(), "{}, seed {seed}: {wrong:?}\n{}", site.name, tocsin.log());
+    assert!(wrong.is_empty(), "{}, seed {seed}: {wrong:?}\n{}", site.name(), site.tocsin.log());
 }
 
 #[tokio::test]

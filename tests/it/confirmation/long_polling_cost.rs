@@ -7,9 +7,11 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::long_cost::cpu_time;
-use super::site::{Service, send};
-use super::{cluster_flags, wait_for_readiness};
-use crate::harness::{Alertmanager, Api, Prometheus, Release, Sink, TocsinBuilder};
+use super::services::send;
+use super::wait_for_readiness;
+use crate::harness::{
+    Alertmanager, Api, Prometheus, Release, Service, Sink, TocsinBuilder, cluster_flags,
+};
 use crate::protection::paging;
 
 const PAGER: Service = Service { name: "team0", kind: "pagerduty" };

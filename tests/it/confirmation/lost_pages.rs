@@ -6,14 +6,13 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::{
-    ALERT_DEADLINE, Receivers, cluster_flags, fire, push, resolve, silence, wait_for_read_after,
-    wait_for_readiness,
+    ALERT_DEADLINE, Receivers, fire, push, resolve, wait_for_read_after, wait_for_readiness,
 };
-use crate::harness::{Alertmanager, Api, Release, ago, eventually};
+use crate::harness::{Alertmanager, Api, Release, Sink, ago, cluster_flags, eventually, silence};
 
 /// The annotation `fallback_reason` of the fallback's first notification of an alert.
-pub(super) fn reason(receivers: &Receivers, name: &str) -> String {
-    let mut requests = receivers.0.received().into_iter();
+pub(super) fn reason(sink: &Sink, name: &str) -> String {
+    let mut requests = sink.received().into_iter();
     let page =
         requests.find(|it| it.path == "/fallback" && it.body["commonLabels"]["alertname"] == name);
     let alert = &page.expect("a page").body["alerts"][0];
@@ -56,7 +55,10 @@ receivers:
     wait_for_readiness(&tocsin, &["1 confirmed, 0 waiting, 4 muted, 0 overdue", "2 misrouted"])
         .await;
     assert_eq!(receivers.notified("/fallback"), ["+Chat", "+Unrouted"]);
-    assert_eq!(reason(&receivers, "Chat"), "Alertmanager routed this alert only to chat (webhook)");
+    assert_eq!(
+        reason(&receivers.0, "Chat"),
+        "Alertmanager routed this alert only to chat (webhook)"
+    );
     assert_eq!(tocsin.metric("tocsin_confirmation_alerts", &["misrouted"]).await, Some(2.0));
     for (command, text) in [
         (&["explain", "Chat"][..], "routed this alert only to chat"),
@@ -89,7 +91,7 @@ async fn a_new_firing_is_paged_although_the_log_lists_the_previous_one() {
     let expiry = api.request(reqwest::Method::DELETE, &format!("/api/v2/silence/{silence}"));
     assert_eq!(expiry.send().await.expect("a response").status(), 200);
     receivers.wait_for_fallback(&["+Again"]).await;
-    assert_eq!(reason(&receivers, "Again"), "Alertmanager has not notified works (webhook)");
+    assert_eq!(reason(&receivers.0, "Again"), "Alertmanager has not notified works (webhook)");
 }
 
 #[tokio::test]

@@ -3,7 +3,6 @@
 //!
 //! To show that an alert pages no one, a test waits for a read that began after its deadline.
 
-mod balancer;
 mod counters;
 mod failing_pagers;
 mod long_cost;
@@ -15,8 +14,8 @@ mod long_shared_counters;
 mod lost_pages;
 mod ports;
 mod reading;
+mod services;
 mod shared_counters;
-mod site;
 mod status;
 mod unknown;
 mod verdicts;
@@ -24,17 +23,13 @@ mod views;
 
 use std::time::Duration;
 
-use jiff::Timestamp;
-use reqwest::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::harness::{
-    Alertmanager, Api, DEADLINE, Release, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually,
-    free_addr,
+    Alertmanager, Api, DEADLINE, FALLBACK_AFTER, Release, Reply, Sink, Tocsin, TocsinBuilder, ago,
+    cluster_flags, eventually, notified, wait_for_round_after,
 };
 
-/// Long enough for a healthy Alertmanager on a busy machine.
-const FALLBACK_AFTER: Duration = Duration::from_secs(8);
 /// With the `group_interval` of [`Receivers::alertmanager_yml`].
 const ALERT_DEADLINE: Duration = FALLBACK_AFTER.saturating_add(Duration::from_secs(1));
 
@@ -101,38 +96,27 @@ receivers:
             .flag("--config.file=alertmanager.yml")
     }
 
-    /// The alerts that `path` has accepted, sorted: `+A` is firing, and `-A` has resolved.
     fn notified(&self, path: &str) -> Vec<String> {
-        let requests = self.0.received().into_iter();
-        let accepted = requests.filter(|request| request.accepted && request.path == path);
-        let alerts = accepted.flat_map(|it| it.body["alerts"].as_array().cloned().expect("alerts"));
-        let describe = |alert: Value| {
-            let sign = if alert["status"] == "firing" { '+' } else { '-' };
-            format!("{sign}{}", alert["labels"]["alertname"].as_str().expect("a name"))
-        };
-        let mut alerts: Vec<String> = alerts.map(describe).collect();
-        alerts.sort();
-        alerts
+        sorted_alerts(&self.0, path)
     }
 
-    /// Waits for as many fallback notifications as `wanted` has, and compares them.
     async fn wait_for_fallback(&self, wanted: &[&str]) {
-        let what = format!("{wanted:?} from the fallback");
-        let notified = eventually(&what, || async {
-            Some(self.notified("/fallback")).filter(|notified| notified.len() >= wanted.len())
-        });
-        assert_eq!(notified.await, wanted);
+        wait_for_fallback(&self.0, wanted).await;
     }
 }
 
-/// Turns clustering on, unless `flags` has a listen address.
-fn cluster_flags(flags: &[String]) -> Vec<String> {
-    let mut all = vec!["--cluster.settle-timeout=0s".to_owned()];
-    if !flags.iter().any(|flag| flag.starts_with("--cluster.listen-address")) {
-        all.push(format!("--cluster.listen-address={}", free_addr()));
-    }
-    all.extend_from_slice(flags);
-    all
+/// As [`notified`], sorted.
+fn sorted_alerts(sink: &Sink, path: &str) -> Vec<String> {
+    let mut alerts = notified(sink, path);
+    alerts.sort();
+    alerts
+}
+
+/// Waits for as many fallback notifications as `wanted` has, and compares them.
+async fn wait_for_fallback(sink: &Sink, wanted: &[&str]) {
+    let enough =
+        || async { Some(sorted_alerts(sink, "/fallback")).filter(|all| all.len() >= wanted.len()) };
+    assert_eq!(eventually(&format!("{wanted:?} from the fallback"), enough).await, wanted);
 }
 
 fn sidecar(alertmanagers: &[String]) -> TocsinBuilder {
@@ -153,17 +137,6 @@ async fn fire(to: &Api, names: &[&str]) {
 
 async fn resolve(to: &Api, names: &[&str]) {
     push(to, names, &ago(0)).await;
-}
-
-/// Returns the ID of the new silence.
-async fn silence(at: &Api, name: &str, is_regex: bool) -> String {
-    let silence = json!({
-        "startsAt": ago(0), "endsAt": ago(-3600), "createdBy": "test", "comment": "maintenance",
-        "matchers": [{ "name": "alertname", "value": name, "isRegex": is_regex, "isEqual": true }],
-    });
-    let response = at.request(Method::POST, "/api/v2/silences").json(&silence).send().await;
-    let created: Value = response.expect("a response").json().await.expect("JSON");
-    created["silenceID"].as_str().expect("an ID").to_owned()
 }
 
 async fn readiness(tocsin: &Tocsin) -> String {
@@ -188,19 +161,4 @@ async fn wait_for_readiness(tocsin: &Tocsin, parts: &[&str]) {
 async fn wait_for_read_after(tocsin: &Tocsin, delay: Duration) {
     wait_for_round_after(tocsin, delay, |log| log["error"].is_null() || log["byCounters"] == true)
         .await;
-}
-
-/// Waits for a round that begins more than `delay` from now, and has a wanted result for each
-/// Alertmanager.
-async fn wait_for_round_after(tocsin: &Tocsin, delay: Duration, is_wanted: fn(&Value) -> bool) {
-    let wanted = Timestamp::now() + delay;
-    tokio::time::sleep(delay).await;
-    eventually("a later read", || async {
-        let queues = tocsin.json("/api/v1/queues").await;
-        let round = &queues["data"]["confirmation"];
-        let read_at: Timestamp = round["readAt"].as_str()?.parse().expect("a time");
-        let logs = round["logs"].as_array().expect("the logs");
-        (read_at > wanted && logs.iter().all(is_wanted)).then_some(())
-    })
-    .await;
 }

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
-use super::{Receivers, fire, sidecar, silence, wait_for_read_after, wait_for_readiness};
-use crate::harness::{Api, Authority, LOOPBACK, Release, TocsinBuilder, eventually};
+use super::{Receivers, fire, sidecar, wait_for_read_after, wait_for_readiness};
+use crate::harness::{Api, Authority, LOOPBACK, Release, TocsinBuilder, eventually, silence};
 
 /// Only the list of groups shows an inhibition, so the filter for this name has to work.
 const INHIBITED: &str = "Inhibited \"é\", {a\\.b}-c";

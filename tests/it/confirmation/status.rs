@@ -6,8 +6,10 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::net::TcpListener;
 
-use super::{fire, readiness, wait_for_readiness, wait_for_round_after};
-use crate::harness::{MockServer, Sink, Tocsin, TocsinBuilder, eventually, in_own_network, ok};
+use super::{fire, readiness, wait_for_readiness};
+use crate::harness::{
+    MockServer, Sink, Tocsin, TocsinBuilder, eventually, in_own_network, ok, wait_for_round_after,
+};
 use crate::protection::paging;
 
 /// An Alertmanager behind a proxy that keeps its connections open.

@@ -9,11 +9,11 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{
-    ALERT_DEADLINE, Receivers, cluster_flags, fire, readiness, sidecar, wait_for_readiness,
+use super::{ALERT_DEADLINE, Receivers, fire, readiness, sidecar, wait_for_readiness};
+use crate::harness::{
+    MockServer, Release, Tocsin, TocsinBuilder, cluster_flags, eventually, free_addr, ok,
     wait_for_round_after,
 };
-use crate::harness::{MockServer, Release, Tocsin, TocsinBuilder, eventually, free_addr, ok};
 
 const NO_RECEIVERS: &str = "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n";
 

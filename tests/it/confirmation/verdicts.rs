@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use super::{
-    ALERT_DEADLINE, Receivers, cluster_flags, fire, readiness, resolve, silence,
-    wait_for_read_after, wait_for_readiness,
+    ALERT_DEADLINE, Receivers, fire, readiness, resolve, wait_for_read_after, wait_for_readiness,
 };
-use crate::harness::{Api, Release, TocsinBuilder, eventually, free_addr};
+use crate::harness::{Api, Release, TocsinBuilder, cluster_flags, eventually, free_addr, silence};
 
 const ALERTS: [&str; 7] =
     ["Delivered", "Broken", "HalfBroken", "Discarded", "Silenced", "Inhibited", "OffHours"];

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::{Receivers, cluster_flags, fire};
-use crate::harness::{Api, Tocsin, TocsinBuilder, eventually};
+use super::{Receivers, fire};
+use crate::harness::{Api, Tocsin, TocsinBuilder, cluster_flags, eventually};
 
 /// Lines such as `overdue broken`.
 fn lines(notifications: &Value) -> Vec<String> {

@@ -5,13 +5,14 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::{
-    Server, alertmanager_yml, fires, notifying, push, resolved, sent, wait_for_notifications,
+    alertmanager_yml, fires, mock_alertmanager, notifying, push, resolved, sent,
+    wait_for_notifications,
 };
-use crate::harness::{Tocsin, TocsinBuilder, eventually, free_addr};
+use crate::harness::{Sink, Tocsin, TocsinBuilder, eventually, free_addr};
 
 /// Asserts that firing, resent and resolved alerts pushed to `first` are notified at the end of the
 /// chain.
-async fn assert_everything_arrives(first: &Tocsin, hook: &Server) {
+async fn assert_everything_arrives(first: &Tocsin, hook: &Sink) {
     push(first, &[fires("a", "Down", 3600.0)]).await;
     assert_eq!(wait_for_notifications(hook, 1).await, ["Down firing"]);
     push(first, &[fires("a", "Down", 3600.0)]).await;
@@ -25,7 +26,7 @@ async fn assert_everything_arrives(first: &Tocsin, hook: &Server) {
 
 #[tokio::test]
 async fn three_in_a_row_deliver_everything() {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let last = notifying(&alertmanager_yml(&hook)).start().await;
     let regional = TocsinBuilder::forwarding_to(&[last.address()]).start().await;
     let sidecar = TocsinBuilder::forwarding_to(&[regional.address()]).start().await;
@@ -37,8 +38,8 @@ async fn three_in_a_row_deliver_everything() {
 
 #[tokio::test]
 async fn three_in_a_row_deliver_everything_to_an_alertmanager() {
-    let alertmanager = Server::start().await;
-    let last = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
+    let alertmanager = mock_alertmanager().await;
+    let last = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
     let regional = TocsinBuilder::forwarding_to(&[last.address()]).start().await;
     let sidecar = TocsinBuilder::forwarding_to(&[regional.address()]).start().await;
     for round in 1..4 {
@@ -59,7 +60,7 @@ async fn three_in_a_row_deliver_everything_to_an_alertmanager() {
 }
 
 /// A tocsin in fallback mode.
-async fn with_fallback(alertmanagers: &[String], hook: &Server) -> Tocsin {
+async fn with_fallback(alertmanagers: &[String], hook: &Sink) -> Tocsin {
     TocsinBuilder::forwarding_to(alertmanagers)
         .file("alertmanager.yml", alertmanager_yml(hook))
         .flag("--config.file=alertmanager.yml")
@@ -69,7 +70,7 @@ async fn with_fallback(alertmanagers: &[String], hook: &Server) -> Tocsin {
 }
 
 /// Resends an alert as a rule engine does, until the receiver gets a notification.
-async fn resend_until_notified(tocsins: &[&Tocsin], name: &str, hook: &Server) {
+async fn resend_until_notified(tocsins: &[&Tocsin], name: &str, hook: &Sink) {
     eventually("a page", || async {
         for tocsin in tocsins {
             push(tocsin, &[fires("a", name, 3600.0)]).await;
@@ -82,8 +83,9 @@ async fn resend_until_notified(tocsins: &[&Tocsin], name: &str, hook: &Server) {
 /// The regional tocsin accepts all alerts, whether or not its Alertmanager is up.
 #[tokio::test]
 async fn the_fallback_detects_a_dead_alertmanager_behind_another_tocsin() {
-    let (hook, alertmanager) = (Server::start().await, Server::start().await);
-    let regional = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
+    let (hook, alertmanager) = (Sink::start().await, mock_alertmanager().await);
+    let regional =
+        TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
     let sidecar = with_fallback(&[regional.address()], &hook).await;
     for _ in 0..20 {
         push(&sidecar, &[fires("a", "Down", 3600.0)]).await;
@@ -99,7 +101,7 @@ async fn the_fallback_detects_a_dead_alertmanager_behind_another_tocsin() {
 /// No instance may count the others as working Alertmanagers.
 #[tokio::test]
 async fn three_that_list_each_other_fall_back_when_the_alertmanager_is_dead() {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let dead = free_addr().to_string();
     let (one, two, three) = tokio::join!(
         with_fallback(&[], &hook),
@@ -136,7 +138,7 @@ fn copy(from: &Path, to: &Path) {
 /// As when both hosts were cloned from one image that includes the data directory.
 #[tokio::test]
 async fn two_with_a_copied_data_directory_deliver_everything() {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let mut last = notifying(&alertmanager_yml(&hook)).start().await;
     assert_eq!(last.stop().await, Some(0));
     let sidecar = TocsinBuilder::forwarding_to(&[last.address()]);
@@ -150,9 +152,11 @@ async fn two_with_a_copied_data_directory_deliver_everything() {
 /// Two tocsins list each other. The loop is cut, and the Alertmanager gets no duplicates.
 #[tokio::test]
 async fn a_loop_ends() {
-    let alertmanager = Server::start().await;
+    let alertmanager = mock_alertmanager().await;
     let one = TocsinBuilder::forwarding_to(&[]).start().await;
-    let two = TocsinBuilder::forwarding_to(&[one.address(), alertmanager.address()]).start().await;
+    let two = TocsinBuilder::forwarding_to(&[one.address(), alertmanager.address().to_string()])
+        .start()
+        .await;
     one.set_targets(&[two.address()]);
     one.wait_for_metric("prometheus_notifications_alertmanagers_discovered", 1.0).await;
     push(&one, &[fires("a", "Down", 3600.0)]).await;

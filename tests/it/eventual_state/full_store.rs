@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::{
-    Reply, Server, fires, notifying, push, resolved, routes_yml, sent, wait_for_notifications,
+    fires, mock_alertmanager, notifying, push, resolved, routes_yml, sent, wait_for_notifications,
 };
-use crate::harness::{TocsinBuilder, eventually, free_addr};
+use crate::harness::{Reply, Sink, TocsinBuilder, eventually, free_addr};
 
 const CAPACITY: usize = 1000;
 
@@ -21,11 +21,12 @@ fn fires_long(job: &str, name: &str) -> Value {
 /// it.
 #[tokio::test]
 async fn resolves_pending_for_a_dead_alertmanager_do_not_block_new_alerts() {
-    let healthy = Server::start().await;
-    let tocsin = TocsinBuilder::forwarding_to(&[healthy.address(), free_addr().to_string()])
-        .flag(format!("--alerts.max={CAPACITY}"))
-        .start()
-        .await;
+    let healthy = mock_alertmanager().await;
+    let tocsin =
+        TocsinBuilder::forwarding_to(&[healthy.address().to_string(), free_addr().to_string()])
+            .flag(format!("--alerts.max={CAPACITY}"))
+            .start()
+            .await;
     let mut changes = 0;
     for round in 0..5 {
         for change in [fires_long, resolved] {
@@ -33,7 +34,10 @@ async fn resolves_pending_for_a_dead_alertmanager_do_not_block_new_alerts() {
             changes += CAPACITY;
             eventually("the healthy Alertmanager has accepted the changes", || async {
                 let sent = tocsin
-                    .metric("prometheus_notifications_sent_total", &[&healthy.address()])
+                    .metric(
+                        "prometheus_notifications_sent_total",
+                        &[&healthy.address().to_string()],
+                    )
                     .await?;
                 (sent >= changes as f64).then_some(())
             })
@@ -51,7 +55,7 @@ async fn resolves_pending_for_a_dead_alertmanager_do_not_block_new_alerts() {
 /// A receiver's token is revoked after it was paged, so its resolves stay pending.
 #[tokio::test]
 async fn resolves_pending_for_a_failing_receiver_do_not_block_new_alerts() {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let tocsin = notifying(&routes_yml(&hook, "- {matchers: [job=shop], receiver: other}"))
         .flag(format!("--alerts.max={CAPACITY}"))
         .start()
@@ -60,7 +64,7 @@ async fn resolves_pending_for_a_failing_receiver_do_not_block_new_alerts() {
     eventually("the page", || async { (!hook.messages("/other").is_empty()).then_some(()) }).await;
     tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
     hook.set_handler(
-        |request| if request.path == "/other" { Reply::Status(401, 0) } else { Reply::Ok },
+        |request| if request.path == "/other" { Reply::Status(401) } else { Reply::Ok },
     );
     push(&tocsin, &all(resolved, 0)).await;
     push(&tocsin, &[fires("critical", "Critical", 3600.0)]).await;

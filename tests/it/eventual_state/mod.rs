@@ -14,7 +14,6 @@ mod rejections;
 mod reloads;
 mod restarts;
 mod retry_after;
-mod server;
 mod sidecars;
 mod storms;
 mod timeout_grace;
@@ -25,8 +24,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::harness::{Api, Tocsin, TocsinBuilder, eventually};
-use server::{Reply, Server};
+use crate::harness::{Api, Sink, Tocsin, TocsinBuilder, eventually};
 
 /// Longer than the interval of every group.
 const FLUSH_WAIT: Duration = Duration::from_secs(2);
@@ -58,13 +56,13 @@ fn resolved(job: &str, name: &str) -> Value {
 }
 
 /// Routes everything to the path `/team` without a wait, except the clock alert.
-fn alertmanager_yml(hook: &Server) -> String {
+fn alertmanager_yml(hook: &Sink) -> String {
     routes_yml(hook, "")
 }
 
 /// Like [`alertmanager_yml`] with more routes, one per line, such as `- {receiver: other}`. The
 /// receivers `team` and `other` use the paths `/team` and `/other`.
-fn routes_yml(hook: &Server, routes: &str) -> String {
+fn routes_yml(hook: &Sink, routes: &str) -> String {
     let receiver = |name: &str| {
         format!(
             "  - {{name: {name}, webhook_configs: [{{url: 'http://{}/{name}'}}]}}\n",
@@ -80,6 +78,15 @@ fn routes_yml(hook: &Server, routes: &str) -> String {
         receiver("other"),
         receiver("clock")
     )
+}
+
+async fn mock_alertmanager() -> Sink {
+    mock_alertmanager_at("127.0.0.1:0", 0.0).await
+}
+
+/// An Alertmanager that has just started, with a clock that is `clock_offset` seconds ahead.
+async fn mock_alertmanager_at(address: &str, clock_offset: f64) -> Sink {
+    Sink::start_with_uptime(address.parse().expect("an address"), from_now(clock_offset)).await
 }
 
 /// A standalone tocsin.
@@ -101,7 +108,7 @@ async fn wait_until_accepting(tocsin: &Api) {
 }
 
 /// Waits until [`FLUSH_WAIT`] has passed on tocsin's timers, so that every other group has flushed.
-async fn let_groups_flush(tocsin: &Api, hook: &Server) {
+async fn let_groups_flush(tocsin: &Api, hook: &Sink) {
     let name = format!("Tick{}", fastrand::u64(..));
     push(tocsin, &[json!({ "labels": { "alertname": name, "job": "clock" } })]).await;
     eventually("the clock alert is notified", || async {
@@ -111,7 +118,7 @@ async fn let_groups_flush(tocsin: &Api, hook: &Server) {
 }
 
 /// Waits until the receiver at `/team` has at least `count` notifications, and returns them.
-async fn wait_for_notifications(hook: &Server, count: usize) -> Vec<String> {
+async fn wait_for_notifications(hook: &Sink, count: usize) -> Vec<String> {
     eventually(&format!("{count} notifications"), || async {
         let messages = hook.messages("/team");
         (messages.len() >= count).then_some(messages)
@@ -120,7 +127,7 @@ async fn wait_for_notifications(hook: &Server, count: usize) -> Vec<String> {
 }
 
 /// Lets all groups flush, then waits until the last notification at `/team` is `expected`.
-async fn assert_last_notification(tocsin: &Api, hook: &Server, expected: &str) {
+async fn assert_last_notification(tocsin: &Api, hook: &Sink, expected: &str) {
     let_groups_flush(tocsin, hook).await;
     eventually(&format!("{expected:?} follows {:?}", hook.messages("/team")), || async {
         (hook.messages("/team").pop()? == expected).then_some(())
@@ -136,7 +143,7 @@ async fn sync_outcomes(tocsin: &Tocsin, repeated: &[Value]) {
 }
 
 /// The alerts that an Alertmanager accepted, in order.
-fn sent(alertmanager: &Server) -> Vec<String> {
+fn sent(alertmanager: &Sink) -> Vec<String> {
     let requests = alertmanager.messages("/api/v2/alerts");
     requests.iter().flat_map(|request| request.split(", ")).map(str::to_owned).collect()
 }

@@ -3,8 +3,12 @@
 
 use std::time::Duration;
 
-use super::{Reply, Server, alert, fires, from_now, push, resolved, sent};
-use crate::harness::{DEADLINE, TocsinBuilder, eventually, eventually_within, free_addr};
+use super::{
+    alert, fires, from_now, mock_alertmanager, mock_alertmanager_at, push, resolved, sent,
+};
+use crate::harness::{
+    DEADLINE, Reply, Sink, TocsinBuilder, eventually, eventually_within, free_addr,
+};
 
 /// The timeout is long, because a request that times out is sent again.
 fn sidecar(alertmanager: &str) -> TocsinBuilder {
@@ -17,7 +21,7 @@ fn entry(alertmanager: &str, timeout: &str) -> String {
     )
 }
 
-async fn wait_for_alert(alertmanager: &Server, alert: &str) {
+async fn wait_for_alert(alertmanager: &Sink, alert: &str) {
     eventually(&format!("{alert:?} at the Alertmanager"), || async {
         sent(alertmanager).iter().any(|sent| sent == alert).then_some(())
     })
@@ -29,8 +33,8 @@ async fn wait_for_alert(alertmanager: &Server, alert: &str) {
 #[tokio::test]
 async fn a_failed_request_is_not_mistaken_for_a_restart() {
     // The Alertmanager's clock is an hour ahead, so its start time must not be compared with ours.
-    let alertmanager = Server::start_at("127.0.0.1:0", 3600.0).await;
-    let tocsin = sidecar(&alertmanager.address()).start().await;
+    let alertmanager = mock_alertmanager_at("127.0.0.1:0", 3600.0).await;
+    let tocsin = sidecar(&alertmanager.address().to_string()).start().await;
     push(&tocsin, &[fires("shop", "Fires", 3600.0), fires("shop", "Over", 3600.0)]).await;
     push(&tocsin, &[resolved("shop", "Over")]).await;
     wait_for_alert(&alertmanager, "Over resolved").await;
@@ -54,7 +58,7 @@ async fn a_failed_request_is_not_mistaken_for_a_restart() {
         "after a failed request"
     );
 
-    tocsin.set_config(&entry(&alertmanager.address(), "2m"));
+    tocsin.set_config(&entry(&alertmanager.address().to_string(), "2m"));
     assert_eq!(tocsin.reload().await, (200, String::new()));
     push(&tocsin, &[fires("shop", "Newest", 3600.0)]).await;
     wait_for_alert(&alertmanager, "Newest firing").await;
@@ -74,14 +78,14 @@ async fn a_failed_request_is_not_mistaken_for_a_restart() {
 #[tokio::test]
 async fn a_restarted_alertmanager_receives_firing_alerts_first() {
     let address = free_addr().to_string();
-    let alertmanager = Server::start_at(&address, -3600.0).await;
+    let alertmanager = mock_alertmanager_at(&address, -3600.0).await;
     let tocsin = sidecar(&address).start().await;
     push(&tocsin, &[fires("shop", "Fires", 3600.0), fires("shop", "Over", 3600.0)]).await;
     wait_for_alert(&alertmanager, "Over firing").await;
     tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
     drop(alertmanager);
     push(&tocsin, &[resolved("shop", "Over")]).await;
-    let alertmanager = Server::start_at(&address, -3600.0).await;
+    let alertmanager = mock_alertmanager_at(&address, -3600.0).await;
     wait_for_alert(&alertmanager, "Over resolved").await;
     let requests = alertmanager.messages("/api/v2/alerts");
     assert_eq!(requests[0], "Fires firing", "{requests:?}");
@@ -91,7 +95,7 @@ async fn a_restarted_alertmanager_receives_firing_alerts_first() {
 #[tokio::test]
 async fn the_log_has_a_restart_and_the_firing_that_it_hid() {
     let address = free_addr().to_string();
-    let alertmanager = Server::start_at(&address, 0.0).await;
+    let alertmanager = mock_alertmanager_at(&address, 0.0).await;
     let tocsin = sidecar(&address).start().await;
     push(&tocsin, &[fires("shop", "Long", 3600.0)]).await;
     wait_for_alert(&alertmanager, "Long firing").await;
@@ -102,7 +106,7 @@ async fn the_log_has_a_restart_and_the_firing_that_it_hid() {
     push(&tocsin, &[resolved("shop", "Short")]).await;
     drop(alertmanager);
     push(&tocsin, &[resolved("shop", "Long")]).await;
-    let _alertmanager = Server::start_at(&address, 0.0).await;
+    let _alertmanager = mock_alertmanager_at(&address, 0.0).await;
     tocsin.wait_for_log(&["Alertmanager has restarted"]).await;
     tocsin.wait_for_log(&["ended before", "alerts=Short", "num_alerts=1"]).await;
 }
@@ -111,16 +115,16 @@ async fn the_log_has_a_restart_and_the_firing_that_it_hid() {
 /// discovered.
 #[tokio::test]
 async fn a_resolve_follows_an_alertmanager_to_its_new_address() {
-    let old = Server::start().await;
-    let tocsin = TocsinBuilder::forwarding_to(&[old.address()]).start().await;
+    let old = mock_alertmanager().await;
+    let tocsin = TocsinBuilder::forwarding_to(&[old.address().to_string()]).start().await;
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
     wait_for_alert(&old, "Down firing").await;
     tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
     tocsin.set_targets(&[]);
     tocsin.wait_for_metric("prometheus_notifications_alertmanagers_discovered", 0.0).await;
     push(&tocsin, &[resolved("shop", "Down")]).await;
-    let new = Server::start().await;
-    tocsin.set_targets(&[new.address()]);
+    let new = mock_alertmanager().await;
+    tocsin.set_targets(&[new.address().to_string()]);
     wait_for_alert(&new, "Down resolved").await;
     tocsin.assert_balance().await;
 }
@@ -129,19 +133,21 @@ async fn a_resolve_follows_an_alertmanager_to_its_new_address() {
 /// entry has accepted the alert, sending it late to another would extend it.
 #[tokio::test]
 async fn an_alert_without_an_end_is_not_sent_late() {
-    let (first, late) = (Server::start().await, free_addr().to_string());
-    let tocsin = TocsinBuilder::forwarding_to(&[first.address(), late.clone()]).start().await;
+    let (first, late) = (mock_alertmanager().await, free_addr().to_string());
+    let tocsin =
+        TocsinBuilder::forwarding_to(&[first.address().to_string(), late.clone()]).start().await;
     let mut open = fires("shop", "Open", 0.0);
     open.as_object_mut().expect("an alert").remove("endsAt");
     push(&tocsin, &[open]).await;
     wait_for_alert(&first, "Open firing").await;
     eventually("the first Alertmanager has accepted the alert", || async {
-        let sent =
-            tocsin.metric("prometheus_notifications_sent_total", &[&first.address()]).await?;
+        let sent = tocsin
+            .metric("prometheus_notifications_sent_total", &[&first.address().to_string()])
+            .await?;
         (sent >= 1.0).then_some(())
     })
     .await;
-    let late = Server::start_at(&late, 0.0).await;
+    let late = mock_alertmanager_at(&late, 0.0).await;
     push(&tocsin, &[fires("shop", "New", 3600.0)]).await;
     wait_for_alert(&late, "New firing").await;
     push(&tocsin, &[fires("shop", "Newer", 3600.0)]).await;
@@ -153,8 +159,8 @@ async fn an_alert_without_an_end_is_not_sent_late() {
 /// tocsin sends no resolve, and does not send the expired alert after an outage.
 #[tokio::test]
 async fn an_expired_alert_is_never_sent() {
-    let alertmanager = Server::start().await;
-    let tocsin = sidecar(&alertmanager.address()).start().await;
+    let alertmanager = mock_alertmanager().await;
+    let tocsin = sidecar(&alertmanager.address().to_string()).start().await;
     push(&tocsin, &[fires("shop", "Acknowledged", 2.0)]).await;
     wait_for_alert(&alertmanager, "Acknowledged firing").await;
     alertmanager.set_handler(|_| Reply::Close);
@@ -186,9 +192,9 @@ async fn an_explicit_end_survives_an_outage() {
     let mut open = alert("shop", "Down", &end);
     open.as_object_mut().expect("an alert").remove("endsAt");
     push(&tocsin, &[open]).await;
-    let alertmanager = Server::start_at(&address, 0.0).await;
+    let alertmanager = mock_alertmanager_at(&address, 0.0).await;
     wait_for_alert(&alertmanager, "Down firing").await;
-    let accepted = alertmanager.accepted();
+    let accepted = alertmanager.deliveries();
     assert_eq!(accepted[0].alerts()[0]["endsAt"], end.as_str(), "{accepted:?}");
 }
 
@@ -206,7 +212,7 @@ async fn changing_an_entry_drops_no_pending_alerts() {
         let alertmanagers = tocsin.json("/api/v1/alertmanagers").await;
         assert_eq!(alertmanagers["data"]["activeAlertmanagers"].as_array().map(Vec::len), Some(1));
     }
-    let alertmanager = Server::start_at(&address, 0.0).await;
+    let alertmanager = mock_alertmanager_at(&address, 0.0).await;
     eventually("all alerts", || async { (sent(&alertmanager).len() >= 50).then_some(()) }).await;
     tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
     let expired = tocsin.metric("tocsin_changes_total", &["outcome=\"expired\""]).await;
@@ -224,7 +230,7 @@ async fn an_incident_that_was_never_notified_is_counted() {
     let tocsin = sidecar(&address).start().await;
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
     push(&tocsin, &[resolved("shop", "Down")]).await;
-    let alertmanager = Server::start_at(&address, 0.0).await;
+    let alertmanager = mock_alertmanager_at(&address, 0.0).await;
     push(&tocsin, &[fires("shop", "Mark", 3600.0)]).await;
     wait_for_alert(&alertmanager, "Mark firing").await;
     tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;

@@ -1,9 +1,9 @@
 //! Startup on a disk that is read-only or full.
 
 use super::{
-    Server, alertmanager_yml, fires, let_groups_flush, notifying, push, resolved,
-    wait_for_notifications,
+    alertmanager_yml, fires, let_groups_flush, notifying, push, resolved, wait_for_notifications,
 };
+use crate::harness::Sink;
 
 /// Executes its arguments, with `data` mounted read-only if the file `read-only` exists.
 const MAYBE_READ_ONLY: &str = "if [ -e read-only ]; then mount --bind data data && mount -o remount,ro,bind data; fi; exec \"$@\"";
@@ -12,7 +12,7 @@ const MAYBE_READ_ONLY: &str = "if [ -e read-only ]; then mount --bind data data 
 #[ignore = "needs root"]
 async fn a_full_disk_stops_the_journal_and_history_but_not_notifications() {
     const FULL: &str = r#"mkdir data; mount -t tmpfs -o size=64k none data && cat /dev/zero >data/fill; exec "$@""#;
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let tocsin = notifying(&alertmanager_yml(&hook))
         .launched_by(&["unshare", "--mount", "sh", "-c", FULL, "sh"])
         .start()
@@ -27,7 +27,7 @@ async fn a_full_disk_stops_the_journal_and_history_but_not_notifications() {
 #[tokio::test]
 #[ignore = "needs root"]
 async fn a_read_only_disk_does_not_prevent_startup() {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let mut tocsin = notifying(&alertmanager_yml(&hook))
         .launched_by(&["unshare", "--mount", "sh", "-c", MAYBE_READ_ONLY, "sh"])
         .start()

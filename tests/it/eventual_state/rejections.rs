@@ -6,18 +6,19 @@ use std::sync::{Arc, Mutex};
 
 use serde_json::Value;
 
-use super::{Reply, Server, fires, push, sent};
-use crate::harness::{TocsinBuilder, eventually, scaled};
+use super::{fires, mock_alertmanager, push, sent};
+use crate::harness::{Reply, TocsinBuilder, eventually, scaled};
 
 /// Every request that contains the alert `Refused` gets `reply`.
 async fn assert_only_the_bad_alert_is_dropped(reply: Reply) {
-    let alertmanager = Server::start().await;
+    let alertmanager = mock_alertmanager().await;
+    let what = format!("the others arrive although one alert gets {reply:?}");
     alertmanager.set_handler(move |request| {
         let is_rejected =
             request.alerts().iter().any(|alert| alert["labels"]["alertname"] == "Refused");
-        if is_rejected { reply } else { Reply::Ok }
+        if is_rejected { reply.clone() } else { Reply::Ok }
     });
-    let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
+    let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
     push(&tocsin, &[fires("shop", "Refused", 3600.0)]).await;
     let others = scaled(6000);
     let name = |number: usize| format!("Other{number}");
@@ -27,7 +28,7 @@ async fn assert_only_the_bad_alert_is_dropped(reply: Reply) {
             .collect();
         push(&tocsin, &batch).await;
     }
-    eventually(&format!("the others arrive although one alert gets {reply:?}"), || async {
+    eventually(&what, || async {
         let sent: BTreeSet<String> = sent(&alertmanager).into_iter().collect();
         (sent.len() == others).then_some(())
     })
@@ -41,27 +42,27 @@ async fn assert_only_the_bad_alert_is_dropped(reply: Reply) {
 
 #[tokio::test]
 async fn a_403_for_one_alert_drops_only_that_alert() {
-    assert_only_the_bad_alert_is_dropped(Reply::Status(403, 0)).await;
+    assert_only_the_bad_alert_is_dropped(Reply::Status(403)).await;
 }
 
 #[tokio::test]
 async fn a_405_for_one_alert_drops_only_that_alert() {
-    assert_only_the_bad_alert_is_dropped(Reply::Status(405, 0)).await;
+    assert_only_the_bad_alert_is_dropped(Reply::Status(405)).await;
 }
 
 #[tokio::test]
 async fn a_431_for_one_alert_drops_only_that_alert() {
-    assert_only_the_bad_alert_is_dropped(Reply::Status(431, 0)).await;
+    assert_only_the_bad_alert_is_dropped(Reply::Status(431)).await;
 }
 
 #[tokio::test]
 async fn a_500_for_one_alert_drops_only_that_alert() {
-    assert_only_the_bad_alert_is_dropped(Reply::Status(500, 0)).await;
+    assert_only_the_bad_alert_is_dropped(Reply::Status(500)).await;
 }
 
 #[tokio::test]
 async fn a_501_for_one_alert_drops_only_that_alert() {
-    assert_only_the_bad_alert_is_dropped(Reply::Status(501, 0)).await;
+    assert_only_the_bad_alert_is_dropped(Reply::Status(501)).await;
 }
 
 #[tokio::test]
@@ -72,13 +73,14 @@ async fn a_closed_connection_for_one_alert_drops_only_that_alert() {
 /// The rejected alert is still shown after a restart, with the reason.
 #[tokio::test]
 async fn a_rejected_alert_is_remembered_across_a_restart() {
-    let alertmanager = Server::start().await;
+    let alertmanager = mock_alertmanager().await;
     alertmanager.set_handler(|request| {
         let is_rejected =
             request.alerts().iter().any(|alert| alert["labels"]["alertname"] == "Refused");
-        if is_rejected { Reply::Status(400, 0) } else { Reply::Ok }
+        if is_rejected { Reply::Status(400) } else { Reply::Ok }
     });
-    let mut tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
+    let mut tocsin =
+        TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
     push(&tocsin, &[fires("shop", "Refused", 3600.0), fires("shop", "Other", 3600.0)]).await;
     tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
     push(&tocsin, &[fires("shop", "Another", 3600.0)]).await;
@@ -95,15 +97,15 @@ async fn a_rejected_alert_is_remembered_across_a_restart() {
 /// Random failures say nothing about an alert, so none may be dropped.
 #[tokio::test]
 async fn an_alertmanager_that_fails_at_random_receives_everything() {
-    let alertmanager = Server::start().await;
-    let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()])
+    let alertmanager = mock_alertmanager().await;
+    let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()])
         .flag("--alertmanager.notification-batch-size=10")
         .start()
         .await;
     let random = Mutex::new(fastrand::Rng::with_seed(7));
     alertmanager.set_handler(move |_| {
         let fails = random.lock().expect("an unpoisoned lock").bool();
-        if fails { Reply::Status(500, 0) } else { Reply::Ok }
+        if fails { Reply::Status(500) } else { Reply::Ok }
     });
     let alerts: Vec<Value> =
         (0..60).map(|number| fires("shop", &format!("Alert{number}"), 3600.0)).collect();
@@ -119,13 +121,13 @@ async fn an_alertmanager_that_fails_at_random_receives_everything() {
 /// Every request fails for a while, as with a revoked token.
 #[tokio::test]
 async fn alerts_arrive_after_an_alertmanager_rejected_every_request() {
-    let alertmanager = Server::start().await;
-    let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
+    let alertmanager = mock_alertmanager().await;
+    let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
     let attempts = Arc::new(AtomicUsize::new(0));
     let count = Arc::clone(&attempts);
     alertmanager.set_handler(move |_| {
         count.fetch_add(1, Ordering::Relaxed);
-        Reply::Status(401, 0)
+        Reply::Status(401)
     });
     for number in 0..4 {
         push(&tocsin, &[fires("shop", &format!("Alert{number}"), 3600.0)]).await;

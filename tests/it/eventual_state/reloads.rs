@@ -7,10 +7,10 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::{
-    Reply, Server, assert_last_notification, fires, let_groups_flush, notifying, push, resolved,
-    routes_yml, wait_for_notifications,
+    assert_last_notification, fires, let_groups_flush, notifying, push, resolved, routes_yml,
+    wait_for_notifications,
 };
-use crate::harness::{Tocsin, eventually};
+use crate::harness::{Reply, Sink, Tocsin, eventually};
 
 /// Shortens `repeat_interval`, so that an unwanted repeat shows soon.
 fn repeating(yaml: &str) -> String {
@@ -23,7 +23,7 @@ async fn reload(tocsin: &Tocsin, alertmanager_yml: &str) {
 }
 
 /// Waits until the receiver at `/other` has at least `count` notifications, and returns them.
-async fn wait_for_other(hook: &Server, count: usize) -> Vec<String> {
+async fn wait_for_other(hook: &Sink, count: usize) -> Vec<String> {
     eventually(&format!("{count} notifications at the other receiver"), || async {
         let messages = hook.messages("/other");
         (messages.len() >= count).then_some(messages)
@@ -33,7 +33,7 @@ async fn wait_for_other(hook: &Server, count: usize) -> Vec<String> {
 
 #[tokio::test]
 async fn an_alert_routed_to_another_team_repeats_only_there() {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let tocsin = notifying(&repeating(&routes_yml(&hook, ""))).start().await;
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
     wait_for_notifications(&hook, 1).await;
@@ -49,9 +49,9 @@ async fn an_alert_routed_to_another_team_repeats_only_there() {
         hook.messages("/other").contains(&"Down resolved".to_owned()).then_some(())
     })
     .await;
-    let before = hook.accepted().len();
+    let before = hook.deliveries().len();
     let_groups_flush(&tocsin, &hook).await;
-    assert_eq!(hook.accepted().len(), before + 1, "only the clock alert is notified");
+    assert_eq!(hook.deliveries().len(), before + 1, "only the clock alert is notified");
     tocsin.assert_balance().await;
 }
 
@@ -59,7 +59,7 @@ async fn an_alert_routed_to_another_team_repeats_only_there() {
 /// opened it.
 #[tokio::test]
 async fn a_changed_group_by_repeats_only_in_the_new_groups() {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let yaml = repeating(&routes_yml(&hook, ""));
     let tocsin = notifying(&yaml).start().await;
     push(&tocsin, &[fires("shop", "Down", 3600.0), fires("shop", "Slow", 3600.0)]).await;
@@ -76,7 +76,7 @@ async fn a_changed_group_by_repeats_only_in_the_new_groups() {
     push(&tocsin, &[resolved("shop", "Down"), resolved("shop", "Slow")]).await;
     let closed = || {
         let keys = |status: &str| -> BTreeSet<String> {
-            let accepted = hook.accepted();
+            let accepted = hook.deliveries();
             let of = accepted
                 .iter()
                 .filter(|request| request.path == "/team" && request.body["status"] == status);
@@ -96,7 +96,7 @@ async fn a_changed_group_by_repeats_only_in_the_new_groups() {
 /// which only the old group flushes. The receiver must not be left with "resolved".
 #[tokio::test]
 async fn a_flapping_alert_ends_as_firing_after_a_matcher_is_edited() {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let tocsin =
         notifying(&routes_yml(&hook, "- {matchers: ['job=shop'], receiver: team}")).start().await;
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
@@ -118,7 +118,7 @@ async fn a_flapping_alert_ends_as_firing_after_a_matcher_is_edited() {
 /// A route is removed, and its receiver stays defined. With `restarts`, a restart applies the
 /// change. Otherwise a reload does, and a restart follows.
 async fn assert_a_removed_route_sends_its_resolve(restarts: bool) {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let mut tocsin =
         notifying(&routes_yml(&hook, "- {matchers: [job=shop], receiver: other}")).start().await;
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
@@ -159,7 +159,7 @@ async fn a_route_removed_before_a_restart_sends_its_resolve() {
 /// retried forever.
 #[tokio::test]
 async fn the_resolve_for_a_broken_unrouted_receiver_is_dropped() {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let mut tocsin =
         notifying(&routes_yml(&hook, "- {matchers: [job=shop], receiver: other}")).start().await;
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
@@ -183,7 +183,7 @@ async fn the_resolve_for_a_broken_unrouted_receiver_is_dropped() {
 /// after the restart.
 #[tokio::test]
 async fn a_page_in_flight_is_resolved_although_its_route_is_removed() {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let routes = "- {matchers: [job=shop], receiver: other}";
     let mut tocsin = notifying(&routes_yml(
         &hook,
@@ -191,7 +191,7 @@ async fn a_page_in_flight_is_resolved_although_its_route_is_removed() {
     ))
     .start()
     .await;
-    hook.set_handler(|request| if request.path == "/other" { Reply::Hold } else { Reply::Ok });
+    hook.set_handler(|request| if request.path == "/other" { Reply::Held } else { Reply::Ok });
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
     wait_for_other(&hook, 1).await;
     tocsin.kill().await;

@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::{
-    Server, alertmanager_yml, fires, let_groups_flush, notifying, push, resolved, sync_outcomes,
+    alertmanager_yml, fires, let_groups_flush, notifying, push, resolved, sync_outcomes,
     wait_for_notifications, wait_until_accepting,
 };
-use crate::harness::{Tocsin, TocsinBuilder, eventually, free_addr};
+use crate::harness::{Received, Sink, Tocsin, TocsinBuilder, eventually, free_addr};
 
 #[derive(Debug, Clone, Copy)]
 enum Stop {
@@ -37,7 +37,7 @@ fn open_ended(name: &str) -> Value {
 /// An alert expires while tocsin is down, and its rule engine resends it only some time after the
 /// restart.
 async fn assert_expiry_while_down_is_not_notified(stop: Stop) {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let mut tocsin = notifying(&alertmanager_yml(&hook)).start().await;
     push(&tocsin, &[open_ended("Down")]).await;
     wait_for_notifications(&hook, 1).await;
@@ -68,7 +68,7 @@ async fn an_expiry_after_a_kill_is_not_notified() {
 /// The process is suspended for longer than the alert is valid, while a push waits in its socket.
 #[tokio::test]
 async fn an_expiry_during_a_suspension_is_not_notified() {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let tocsin = notifying(&alertmanager_yml(&hook)).start().await;
     push(&tocsin, &[open_ended("Down")]).await;
     wait_for_notifications(&hook, 1).await;
@@ -96,7 +96,7 @@ async fn an_expiry_during_a_suspension_is_not_notified() {
 /// notification with only the first would close the incident.
 #[tokio::test]
 async fn a_restored_alert_counts_as_firing_in_its_groups_notification() {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let mut tocsin = notifying(&alertmanager_yml(&hook)).start().await;
     push(&tocsin, &["Down", "Slow"].map(open_ended)).await;
     assert_eq!(wait_for_notifications(&hook, 1).await, ["Down firing, Slow firing"]);
@@ -117,7 +117,7 @@ async fn a_restored_alert_counts_as_firing_in_its_groups_notification() {
 /// and an expired one only when it is resent.
 #[tokio::test]
 async fn the_first_page_is_sent_after_a_restart_if_the_alert_is_valid() {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let yaml = alertmanager_yml(&hook).replace("group_wait: 0s", "group_wait: 3s");
     let mut tocsin = notifying(&yaml).start().await;
     let new = |name: &str, seconds: f64| {
@@ -159,7 +159,7 @@ async fn wait_until_settled(tocsin: &Tocsin) {
 /// the other.
 #[tokio::test]
 async fn a_restarted_peer_sends_no_false_resolve() {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let (yaml, [one, two]) = (alertmanager_yml(&hook), [free_addr(), free_addr()]);
     let mut restarted = peer(&yaml, one, two).start().await;
     let other_peer = peer(&yaml, two, one).start().await;
@@ -192,7 +192,7 @@ async fn a_restarted_peer_sends_no_false_resolve() {
 /// firing.
 #[tokio::test]
 async fn a_restarted_peer_does_not_page_for_a_resolved_alert() {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let (yaml, [one, two]) = (alertmanager_yml(&hook), [free_addr(), free_addr()]);
     let mut restarted = peer(&yaml, one, two).start().await;
     let other_peer = peer(&yaml, two, one).start().await;
@@ -222,7 +222,7 @@ async fn a_restarted_peer_does_not_page_for_a_resolved_alert() {
 #[tokio::test]
 #[ignore = "long"]
 async fn long_a_resumed_peer_syncs_before_it_notifies() {
-    let (hook, [one, two]) = (Server::start().await, [free_addr(), free_addr()]);
+    let (hook, [one, two]) = (Sink::start().await, [free_addr(), free_addr()]);
     let yaml = alertmanager_yml(&hook).replace("group_wait: 0s", "group_wait: 5s");
     let restarted = peer(&yaml, one, two).flag("--cluster.peer-name=a").start().await;
     let other_peer = peer(&yaml, two, one).flag("--cluster.peer-name=b").start().await;
@@ -246,7 +246,7 @@ async fn long_a_resumed_peer_syncs_before_it_notifies() {
 /// until it sends again.
 #[tokio::test]
 async fn a_rule_engine_that_falls_silent_is_reported() {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let tocsin = notifying(&alertmanager_yml(&hook)).start().await;
     let of_prometheus = |mut alert: Value| {
         alert["generatorURL"] = json!("http://prometheus-0:9090/graph?g0.expr=up");
@@ -259,8 +259,8 @@ async fn a_rule_engine_that_falls_silent_is_reported() {
     let reported = |status: &'static str| {
         let hook = &hook;
         async move {
-            let accepted = hook.accepted();
-            let mut alerts = accepted.iter().flat_map(super::server::Request::alerts);
+            let accepted = hook.deliveries();
+            let mut alerts = accepted.iter().flat_map(Received::alerts);
             let is_report = |alert: &&Value| {
                 alert["labels"]["alertname"] == "RuleEngineSilent"
                     && alert["labels"]["rule_engine"] == "http://prometheus-0:9090"

@@ -7,32 +7,32 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{
-    Reply, Server, alertmanager_yml, fires, notifying, push, sent, wait_for_notifications,
+    alertmanager_yml, fires, mock_alertmanager, notifying, push, sent, wait_for_notifications,
 };
-use crate::harness::{TocsinBuilder, eventually};
+use crate::harness::{Reply, Sink, TocsinBuilder, eventually};
 
 /// The long interval ensures that only a retry within the same flush can deliver.
 const ROUTE: &str = "route: {receiver: team, group_by: [job], group_wait: 0s, group_interval: 1h, repeat_interval: 4h}\n";
 
 /// Responds to the first request for each path with `reply`, and accepts the rest.
-fn once_at_each_path(server: &Server, reply: Reply) {
+fn once_at_each_path(server: &Sink, reply: Reply) {
     let counts = Mutex::new(BTreeMap::new());
     server.set_handler(move |request| {
         let mut counts = counts.lock().expect("an unpoisoned lock");
         let times: &mut usize = counts.entry(request.path.clone()).or_default();
         *times += 1;
-        if *times == 1 { reply } else { Reply::Ok }
+        if *times == 1 { reply.clone() } else { Reply::Ok }
     });
 }
 
 #[tokio::test]
 async fn every_integration_retries_after_a_429() {
-    let services = Server::start().await;
-    once_at_each_path(&services, Reply::Status(429, 1));
+    let services = Sink::start().await;
+    once_at_each_path(&services, Reply::RetryAfter(429, 1));
     let url = format!("http://{}", services.address());
     let yaml = format!(
         "{ROUTE}receivers:\n  - name: team\n    \
-         slack_configs: [{{api_url: '{url}/slack', channel: '#team'}}]\n    \
+         slack_configs: [{{api_url: '{url}/slack/slack-webhook', channel: '#team'}}]\n    \
          discord_configs: [{{webhook_url: '{url}/discord'}}]\n    \
          msteams_configs: [{{webhook_url: '{url}/msteams'}}]\n    \
          msteamsv2_configs: [{{webhook_url: '{url}/msteamsv2'}}]\n    \
@@ -44,7 +44,7 @@ async fn every_integration_retries_after_a_429() {
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
     let wanted = ["discord", "mattermost", "msteams", "msteamsv2", "slack", "victorops", "webhook"];
     eventually("every service has the notification", || async {
-        let accepted = services.accepted();
+        let accepted = services.deliveries();
         let mut paths: Vec<&str> =
             accepted.iter().filter_map(|request| request.path.split('/').nth(1)).collect();
         paths.sort_unstable();
@@ -58,8 +58,8 @@ async fn every_integration_retries_after_a_429() {
 #[tokio::test]
 #[ignore = "long"]
 async fn long_a_receiver_is_retried_within_half_a_minute() {
-    let hook = Server::start().await;
-    once_at_each_path(&hook, Reply::Status(503, 3600));
+    let hook = Sink::start().await;
+    once_at_each_path(&hook, Reply::RetryAfter(503, 3600));
     let yaml = alertmanager_yml(&hook).replace("group_interval: 1s", "group_interval: 5m");
     let tocsin = notifying(&yaml).start().await;
     let began = Instant::now();
@@ -71,9 +71,9 @@ async fn long_a_receiver_is_retried_within_half_a_minute() {
 #[tokio::test]
 #[ignore = "long"]
 async fn long_an_alertmanager_is_retried_within_half_a_minute() {
-    let alertmanager = Server::start().await;
-    let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
-    alertmanager.set_handler(|_| Reply::Status(503, 3600));
+    let alertmanager = mock_alertmanager().await;
+    let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
+    alertmanager.set_handler(|_| Reply::RetryAfter(503, 3600));
     let began = Instant::now();
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
     eventually("a failed request", || async {

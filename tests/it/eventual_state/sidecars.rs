@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::{Server, alertmanager_yml, fires, push, resolved, sent};
-use crate::harness::{Alertmanager, Api, Release, Tocsin, TocsinBuilder, eventually};
+use super::{alertmanager_yml, fires, mock_alertmanager, push, resolved, sent};
+use crate::harness::{Alertmanager, Api, Release, Sink, Tocsin, TocsinBuilder, eventually};
 
 /// Pushes a marker alert and waits until the Alertmanager has it. Everything that was pending
 /// before has then been sent.
-async fn mark(tocsin: &Tocsin, alertmanager: &Server, name: &str) {
+async fn mark(tocsin: &Tocsin, alertmanager: &Sink, name: &str) {
     push(tocsin, &[fires("mark", name, 60.0)]).await;
     eventually("the mark at the Alertmanager", || async {
         sent(alertmanager).contains(&format!("{name} firing")).then_some(())
@@ -20,8 +20,9 @@ async fn mark(tocsin: &Tocsin, alertmanager: &Server, name: &str) {
 
 /// Nothing that the Alertmanager has accepted is resent after a restart, whatever its state.
 async fn assert_a_restart_resends_nothing(is_clean: bool) {
-    let alertmanager = Server::start().await;
-    let mut tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
+    let alertmanager = mock_alertmanager().await;
+    let mut tocsin =
+        TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
     push(
         &tocsin,
         &[fires("a", "TimesOut", 2.0), fires("a", "Fires", 60.0), fires("a", "Over", 60.0)],
@@ -78,11 +79,12 @@ async fn active(alertmanager: &Alertmanager) -> Vec<String> {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn a_restarted_sidecar_does_not_overwrite_the_other_hosts_alerts() {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let alertmanager = Alertmanager::start(Release::Newest, &alertmanager_yml(&hook)).await;
     let other = Api::new(alertmanager.port());
     for is_clean in [true, false] {
-        let mut tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
+        let mut tocsin =
+            TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
         let wait_for_active = async |names: &'static [&'static str]| {
             eventually(&format!("{names:?} at the Alertmanager"), || async {
                 (active(&alertmanager).await == names).then_some(())

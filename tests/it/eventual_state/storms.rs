@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{Reply, Server, alertmanager_yml, fires, notifying, push, routes_yml};
-use crate::harness::{Tocsin, eventually, full};
+use super::{alertmanager_yml, fires, notifying, push, routes_yml};
+use crate::harness::{Reply, Sink, Tocsin, eventually, full};
 
 /// Lengthens `group_interval`, so that a later flush cannot hide a lost notification.
 fn with_long_interval(alertmanager_yml: &str) -> String {
@@ -18,10 +18,10 @@ fn storm(groups: usize) -> Vec<Value> {
 }
 
 /// Releases the held requests, and asserts that each group was notified once.
-async fn assert_each_once(tocsin: &Tocsin, hook: &Server, groups: usize) {
+async fn assert_each_once(tocsin: &Tocsin, hook: &Sink, groups: usize) {
     hook.release();
     tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
-    let accepted = hook.accepted();
+    let accepted = hook.deliveries();
     let notified: BTreeSet<String> =
         accepted.iter().map(|request| request.body["groupKey"].to_string()).collect();
     assert_eq!((notified.len(), accepted.len()), (groups, groups));
@@ -33,12 +33,12 @@ async fn assert_each_once(tocsin: &Tocsin, hook: &Server, groups: usize) {
 async fn a_slow_receiver_has_all_notifications_at_once() {
     rlimit::increase_nofile_limit(u64::MAX).expect("a higher limit on open files");
     let groups = if full() { 2000 } else { 400 };
-    let hook = Server::start().await;
-    hook.set_handler(|_| Reply::Hold);
+    let hook = Sink::start().await;
+    hook.set_handler(|_| Reply::Held);
     let tocsin = notifying(&with_long_interval(&alertmanager_yml(&hook))).start().await;
     push(&tocsin, &storm(groups)).await;
     eventually("all notifications are in flight", || async {
-        (hook.accepted().len() >= groups).then_some(())
+        (hook.deliveries().len() >= groups).then_some(())
     })
     .await;
     assert_each_once(&tocsin, &hook, groups).await;
@@ -47,15 +47,16 @@ async fn a_slow_receiver_has_all_notifications_at_once() {
 /// Hanging requests delay only their own groups.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_critical_alert_does_not_wait_for_requests_that_hang() {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     hook.set_handler(|request| {
         let is_critical =
             request.alerts().iter().any(|alert| alert["labels"]["alertname"] == "Critical");
-        if is_critical { Reply::Ok } else { Reply::Hold }
+        if is_critical { Reply::Ok } else { Reply::Held }
     });
     let tocsin = notifying(&with_long_interval(&alertmanager_yml(&hook))).start().await;
     push(&tocsin, &storm(200)).await;
-    eventually("the others hang", || async { (hook.accepted().len() >= 200).then_some(()) }).await;
+    eventually("the others hang", || async { (hook.deliveries().len() >= 200).then_some(()) })
+        .await;
     push(&tocsin, &[fires("critical", "Critical", 3600.0)]).await;
     eventually("the critical alert is notified while the others hang", || async {
         hook.messages("/team").contains(&"Critical firing".to_owned()).then_some(())
@@ -67,29 +68,29 @@ async fn a_critical_alert_does_not_wait_for_requests_that_hang() {
 /// pushes.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_hanging_receiver_does_not_exhaust_file_descriptors() {
-    let hook = Server::start().await;
-    hook.set_handler(|request| if request.path == "/team" { Reply::Hold } else { Reply::Ok });
+    let hook = Sink::start().await;
+    hook.set_handler(|request| if request.path == "/team" { Reply::Held } else { Reply::Ok });
     let routes = routes_yml(&hook, "- {matchers: [alertname=Critical], receiver: other}");
     let tocsin = notifying(&with_long_interval(&routes))
         .launched_by(&["sh", "-c", r#"ulimit -n 128; exec "$@""#, "sh"])
         .start()
         .await;
     push(&tocsin, &storm(200)).await;
-    eventually("some hang", || async { (hook.accepted().len() >= 10).then_some(()) }).await;
+    eventually("some hang", || async { (hook.deliveries().len() >= 10).then_some(()) }).await;
     push(&tocsin, &[fires("critical", "Critical", 3600.0)]).await;
     eventually("the critical alert is notified", || async {
         hook.messages("/other").contains(&"Critical firing".to_owned()).then_some(())
     })
     .await;
-    assert!(hook.accepted().len() < 128, "the requests in flight are limited");
+    assert!(hook.deliveries().len() < 128, "the requests in flight are limited");
     assert_each_once(&tocsin, &hook, 201).await;
 }
 
 /// A backlog of retries would otherwise use up a rate limit, even under a silence.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_page_passes_a_rate_limited_storm_which_a_silence_ends() {
-    let hook = Server::start().await;
-    hook.set_handler(|_| Reply::Status(429, 0));
+    let hook = Sink::start().await;
+    hook.set_handler(|_| Reply::Status(429));
     let tocsin = notifying(&with_long_interval(&routes_yml(&hook, ""))).start().await;
     push(&tocsin, &storm(50)).await;
     let failed = || tocsin.metric("alertmanager_notification_requests_failed_total", &["webhook"]);
@@ -108,7 +109,7 @@ async fn a_page_passes_a_rate_limited_storm_which_a_silence_ends() {
     push(&tocsin, &[fires("critical", "Critical", 3600.0)]).await;
     eventually("every flush has ended", || async {
         let log = tocsin.log();
-        (log.matches("notify failed after").count() >= 50 && !hook.accepted().is_empty())
+        (log.matches("notify failed after").count() >= 50 && !hook.deliveries().is_empty())
             .then_some(())
     })
     .await;
@@ -117,8 +118,8 @@ async fn a_page_passes_a_rate_limited_storm_which_a_silence_ends() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pages_that_resolve_while_they_wait_for_open_files_are_sent() {
-    let hook = Server::start().await;
-    hook.set_handler(|_| Reply::Hold);
+    let hook = Sink::start().await;
+    hook.set_handler(|_| Reply::Held);
     let tocsin = notifying(&with_long_interval(&routes_yml(&hook, "")))
         .launched_by(&["sh", "-c", r#"ulimit -n 128; exec "$@""#, "sh"])
         .start()

@@ -6,10 +6,9 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::{
-    Server, alertmanager_yml, fires, let_groups_flush, push, resolved, routes_yml,
-    wait_for_notifications,
+    alertmanager_yml, fires, let_groups_flush, push, resolved, routes_yml, wait_for_notifications,
 };
-use crate::harness::{Tocsin, TocsinBuilder, eventually, full};
+use crate::harness::{Sink, Tocsin, TocsinBuilder, eventually, full};
 
 const SUCCESSFUL: &str = "alertmanager_config_last_reload_successful";
 
@@ -20,7 +19,7 @@ fn write(tocsin: &Tocsin, text: &str) {
 
 /// `remainder` would otherwise be valid as a `prometheus.yml` without Alertmanagers.
 async fn assert_rejected(remainder: &str) {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let yaml = alertmanager_yml(&hook);
     let mut tocsin = TocsinBuilder::new(&yaml).start().await;
     push(&tocsin, &[fires("a", "Before", 3600.0)]).await;
@@ -58,7 +57,7 @@ async fn a_file_truncated_after_global_is_rejected() {
 /// would page the wrong receiver.
 #[tokio::test]
 async fn a_half_written_file_is_not_read() {
-    let hook = Server::start().await;
+    let hook = Sink::start().await;
     let yaml = routes_yml(&hook, "");
     let (route, receivers) = yaml.split_at(yaml.find("receivers:").expect("receivers"));
     let whole = format!("{receivers}{route}    - {{matchers: [job=shop], receiver: other}}\n");

@@ -7,10 +7,9 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::{
-    Server, alertmanager_yml, let_groups_flush, notifying, wait_for_notifications,
-    wait_until_accepting,
+    alertmanager_yml, let_groups_flush, notifying, wait_for_notifications, wait_until_accepting,
 };
-use crate::harness::{Alertmanager, Prometheus, Release};
+use crate::harness::{Alertmanager, Prometheus, Release, Sink};
 
 /// A rule that fires until the Unix time `end`.
 fn rules(end: i64) -> String {
@@ -23,9 +22,9 @@ fn rules(end: i64) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs real peers"]
 async fn downtime_causes_no_extra_notifications() {
-    let control = Server::start().await;
+    let control = Sink::start().await;
     let alertmanager = Alertmanager::start(Release::Newest, &alertmanager_yml(&control)).await;
-    let hooks = [Server::start().await, Server::start().await, Server::start().await];
+    let hooks = [Sink::start().await, Sink::start().await, Sink::start().await];
     let mut tocsins = Vec::new();
     for hook in &hooks {
         tocsins.push(notifying(&alertmanager_yml(hook)).start().await);
@@ -36,7 +35,7 @@ async fn downtime_causes_no_extra_notifications() {
     let yaml = format!(
         "global: {{evaluation_interval: 2s}}\nrule_files: [rules.yml]\nalerting:\n  alertmanagers:\n    - timeout: 500ms\n      \
          static_configs:\n        - targets: {targets:?}\n    - static_configs:\n        - targets: ['{}']\n",
-        alertmanager.address()
+        alertmanager.address().to_string()
     );
     let prometheus = Prometheus::start("3.", &yaml, &rules(i64::from(u32::MAX))).await;
     for hook in hooks.iter().chain([&control]) {

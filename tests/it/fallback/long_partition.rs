@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::link::Link;
 use super::pager::{Notification, Pager};
-use crate::harness::{Alertmanager, Prometheus, Release, TocsinBuilder};
+use crate::harness::{Alertmanager, Prometheus, Proxy, ProxyMode, Release, TocsinBuilder};
 
 const ALERTS: [&str; 2] = ["Old", "Young"];
 const MINUTE: Duration = Duration::from_secs(60);
@@ -67,7 +66,7 @@ async fn every_firing_alert_has_an_open_incident_from_minute_2_on() {
         pager.url()
     );
     let alertmanager = Alertmanager::start(Release::Newest, &config).await;
-    let link = Link::to(alertmanager.address()).await;
+    let link = Proxy::to(alertmanager.address()).await;
     let tocsin = TocsinBuilder::forwarding_to(&[link.address()])
         .file("alertmanager.yml", &config)
         .flag("--config.file=alertmanager.yml")
@@ -81,7 +80,7 @@ async fn every_firing_alert_has_an_open_incident_from_minute_2_on() {
         sleep(Duration::from_secs(1)).await;
     }
 
-    link.cut();
+    link.set_mode(ProxyMode::Hang);
     let cut_at = Instant::now();
     sleep(MINUTE * 12 + DELIVERY).await;
     println!("Since the cut:\n{}", pager.timeline(cut_at));
@@ -89,7 +88,7 @@ async fn every_firing_alert_has_an_open_incident_from_minute_2_on() {
         assert_incident_stayed_open(&pager, name, cut_at);
     }
 
-    link.restore();
+    link.set_mode(ProxyMode::Pass);
     let restored_at = Instant::now();
     for name in ALERTS {
         assert_eq!(pager.wait_for(&regular_key(name), 3).await[2..], [format!("+{name}")]);

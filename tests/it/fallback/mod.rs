@@ -5,7 +5,6 @@
 
 mod flags;
 mod interruptions;
-mod link;
 mod long_partition;
 mod long_soak;
 mod message;

@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::link::Link;
 use super::{
     AFTER, FALLBACK, Pager, REGULAR, alertmanager_yml, fire, let_groups_flush, push, resolve,
 };
 use super::{sidecar, unnamed_sidecar};
-use crate::harness::{Alertmanager, Api, Release, Reply, Sink, TocsinBuilder, eventually};
+use crate::harness::{
+    Alertmanager, Api, Proxy, ProxyMode, Release, Reply, Sink, TocsinBuilder, eventually,
+};
 
 /// Runs `steps` while resending `A` as a rule engine does, with a validity of 10s.
 async fn while_a_fires(tocsin: &Api, steps: impl Future<Output = ()>) {
@@ -57,16 +58,16 @@ async fn the_false_resolve_of_a_cut_off_alertmanager_leaves_the_fallback_inciden
     let pager = Pager::start().await;
     let config = alertmanager_yml(&pager);
     let alertmanager = Alertmanager::start(Release::Newest, &config).await;
-    let link = Link::to(alertmanager.address()).await;
+    let link = Proxy::to(alertmanager.address()).await;
     let tocsin = sidecar(&link.address(), &config, AFTER).start().await;
     while_a_fires(&tocsin, async {
         pager.wait_for_open(&[(REGULAR, "A")]).await;
-        link.cut();
+        link.set_mode(ProxyMode::Hang);
         pager.wait_for_open(&[(FALLBACK, "A")]).await;
         pager.wait_for(FALLBACK, 2).await;
         let last = pager.notifications().pop().expect("the reminder");
         assert_eq!((last.key.as_str(), last.alerts.as_str()), (FALLBACK, "+A"));
-        link.restore();
+        link.set_mode(ProxyMode::Pass);
         pager.wait_for_open(&[(REGULAR, "A"), (FALLBACK, "A")]).await;
     })
     .await;

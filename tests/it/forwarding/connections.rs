@@ -3,9 +3,10 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde_json::json;
-use tokio::net::{TcpListener, TcpStream};
 
-use crate::harness::{MockServer, TocsinBuilder, eventually, firing, in_own_network, ok, shell};
+use crate::harness::{
+    ANY_PORT, MockServer, Proxy, TocsinBuilder, eventually, firing, in_own_network, ok, shell,
+};
 
 #[tokio::test]
 async fn a_target_without_a_host_is_on_localhost() {
@@ -38,19 +39,10 @@ async fn a_connection_that_only_gets_503_is_replaced() {
     let gone = MockServer::start(|_| (503, Vec::new(), String::new())).await;
     let healthy = MockServer::start(|_| ok("")).await;
     // Like a service mesh, the proxy ties each connection to one backend.
-    let proxy = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-    let address = proxy.local_addr().expect("an address").to_string();
     let (mut backend, next) = (gone.address(), healthy.address());
-    tokio::spawn(async move {
-        while let Ok((mut client, _)) = proxy.accept().await {
-            let backend = std::mem::replace(&mut backend, next.clone());
-            let mut server = TcpStream::connect(backend).await.expect("a connection");
-            tokio::spawn(
-                async move { tokio::io::copy_bidirectional(&mut client, &mut server).await },
-            );
-        }
-    });
-    let tocsin = TocsinBuilder::forwarding_to(&[address]).start().await;
+    let proxy =
+        Proxy::start_at(ANY_PORT, move || std::mem::replace(&mut backend, next.clone())).await;
+    let tocsin = TocsinBuilder::forwarding_to(&[proxy.address()]).start().await;
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
     healthy.wait_for(1).await;
     assert!(!gone.pushes().is_empty());

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::alertmanager::{Alertmanager, eventually, within};
 use super::node::{Node, mesh_silence, options, silence};
-use super::proxy::Proxy;
+use super::proxy::GossipProxy;
 use super::{measured, run, scenarios};
 use crate::harness::{Package, free_addr};
 
@@ -42,7 +42,7 @@ async fn without_udp_probes_over_tcp_keep_a_node_alive(package: Package) {
     let theirs = Alertmanager::start(&package, &[], &[], None).await;
     let mut ours = options("ours", &[theirs.gossip]);
     ours.listen = free_addr();
-    let proxy = Proxy::start(free_addr(), ours.listen).await;
+    let proxy = GossipProxy::start(free_addr(), ours.listen).await;
     proxy.pass_udp(false);
     ours.advertise = Some(proxy.addr);
     let ours = Node::start(ours).await;
@@ -66,11 +66,11 @@ async fn a_partition_heals(package: Package) {
     let (their_address, our_address) = (free_addr(), free_addr());
     let advertise = format!("--cluster.advertise-address={their_address}");
     let theirs = Alertmanager::start(&package, &[&advertise], &[], None).await;
-    let to_them = Proxy::start(their_address, theirs.gossip).await;
+    let to_them = GossipProxy::start(their_address, theirs.gossip).await;
     let mut ours = options("ours", &[their_address]);
     ours.listen = free_addr();
     ours.advertise = Some(our_address);
-    let to_us = Proxy::start(our_address, ours.listen).await;
+    let to_us = GossipProxy::start(our_address, ours.listen).await;
     let ours = Node::start(ours).await;
     ours.wait_for_peers(2).await;
     wait_for_peers(&theirs, 2).await;

@@ -1,60 +1,42 @@
-//! A UDP and TCP proxy between two nodes, in which a test can block either protocol.
+//! Adds UDP to the harness's proxy, because gossip uses both protocols on one port. A test can block
+//! either.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use tokio::io::copy_bidirectional;
-use tokio::net::{TcpListener, TcpStream, UdpSocket};
+use tokio::net::UdpSocket;
 
-#[derive(Debug)]
-pub(crate) struct Proxy {
+use crate::harness::{Proxy, ProxyMode};
+
+pub(crate) struct GossipProxy {
     pub addr: SocketAddr,
-    passes: Arc<Allowed>,
+    tcp: Proxy,
+    passes_udp: Arc<AtomicBool>,
 }
 
-#[derive(Debug)]
-struct Allowed {
-    udp: AtomicBool,
-    tcp: AtomicBool,
-}
-
-impl Proxy {
+impl GossipProxy {
     /// Forwards everything that arrives at `addr` to `to`.
     pub(crate) async fn start(addr: SocketAddr, to: SocketAddr) -> Self {
-        let passes = Arc::new(Allowed { udp: AtomicBool::new(true), tcp: AtomicBool::new(true) });
+        let passes_udp = Arc::new(AtomicBool::new(true));
+        let passes = Arc::clone(&passes_udp);
         let udp = UdpSocket::bind(addr).await.expect("the proxy's UDP port");
-        let tcp = TcpListener::bind(addr).await.expect("the proxy's TCP port");
-        let proxy = Self { addr, passes: passes.clone() };
         tokio::spawn(async move {
             let mut buffer = vec![0; 65_536];
             while let Ok((len, _)) = udp.recv_from(&mut buffer).await {
-                if passes.udp.load(Ordering::Relaxed) {
+                if passes.load(Ordering::Relaxed) {
                     udp.send_to(&buffer[..len], to).await.ok();
                 }
             }
         });
-        let passes = proxy.passes.clone();
-        tokio::spawn(async move {
-            while let Ok((mut connection, _)) = tcp.accept().await {
-                let passes = passes.clone();
-                tokio::spawn(async move {
-                    if passes.tcp.load(Ordering::Relaxed)
-                        && let Ok(mut onward) = TcpStream::connect(to).await
-                    {
-                        copy_bidirectional(&mut connection, &mut onward).await.ok();
-                    }
-                });
-            }
-        });
-        proxy
+        Self { addr, tcp: Proxy::start_at(addr, move || to.to_string()).await, passes_udp }
     }
 
     pub(crate) fn pass_udp(&self, passes: bool) {
-        self.passes.udp.store(passes, Ordering::Relaxed);
+        self.passes_udp.store(passes, Ordering::Relaxed);
     }
 
     pub(crate) fn pass_tcp(&self, passes: bool) {
-        self.passes.tcp.store(passes, Ordering::Relaxed);
+        self.tcp.set_mode(if passes { ProxyMode::Pass } else { ProxyMode::Close });
     }
 }

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-use super::{eventually, plain_client};
+use super::{ago, eventually, plain_client};
 
 #[derive(Debug, Clone)]
 pub(crate) struct Api {
@@ -115,4 +115,16 @@ impl Api {
         })
         .await;
     }
+}
+
+/// Silences the alerts called `name` for an hour. Returns the ID of the new silence.
+pub(crate) async fn silence(at: &Api, name: &str, is_regex: bool) -> String {
+    let silence = json!({
+        "startsAt": ago(0), "endsAt": ago(-3600), "createdBy": "test", "comment": "maintenance",
+        "matchers": [{ "name": "alertname", "value": name, "isRegex": is_regex, "isEqual": true }],
+    });
+    let response =
+        at.request(reqwest::Method::POST, "/api/v2/silences").json(&silence).send().await;
+    let created: Value = response.expect("a response").json().await.expect("JSON");
+    created["silenceID"].as_str().expect("an ID").to_owned()
 }

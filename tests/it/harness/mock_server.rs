@@ -1,5 +1,7 @@
 //! A mock HTTP server on loopback that responds with a test's handler, optionally over TLS.
 
+use std::future::ready;
+use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
@@ -15,11 +17,11 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ServerConfig, WebPkiClientVerifier};
 use serde_json::Value;
-use tokio::net::{TcpListener, TcpStream};
-use tokio::task::AbortHandle;
+use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 
 use super::authority::{Authority, CertifiedKey};
+use super::listener::{ANY_PORT, Listener};
 
 /// The names in the certificate of a server or client on loopback.
 pub(crate) const LOOPBACK: &[&str] = &["localhost", "127.0.0.1"];
@@ -55,53 +57,57 @@ pub(crate) fn ok(body: impl Into<String>) -> MockResponse {
     (200, Vec::new(), body.into())
 }
 
-type Handler = dyn Fn(&RecordedRequest) -> MockResponse + Send + Sync;
-
-#[derive(Default)]
-struct State {
-    requests: Mutex<Vec<(RecordedRequest, u16)>>,
-    tls: Mutex<Option<Arc<ServerConfig>>>,
-}
-
 /// Stops when it is dropped.
 pub(crate) struct MockServer {
-    address: SocketAddr,
-    state: Arc<State>,
-    task: AbortHandle,
-}
-
-impl Drop for MockServer {
-    fn drop(&mut self) {
-        self.task.abort();
-    }
+    pub(super) listener: Listener,
+    tls: Arc<Mutex<Option<Arc<ServerConfig>>>>,
+    /// Each with the status of its response.
+    requests: Arc<Mutex<Vec<(RecordedRequest, u16)>>>,
 }
 
 impl MockServer {
+    /// Records every request.
     pub(crate) async fn start(
         handler: impl Fn(&RecordedRequest) -> MockResponse + Send + Sync + 'static,
     ) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a loopback port");
-        let address = listener.local_addr().expect("a local address");
-        let state = Arc::new(State::default());
-        let task = tokio::spawn(accept(listener, Arc::clone(&state), Arc::new(handler)));
-        Self { address, state, task: task.abort_handle() }
+        let requests = Arc::new(Mutex::new(Vec::new()));
+        let recorded = Arc::clone(&requests);
+        let record = move |request| {
+            let response = handler(&request);
+            recorded.lock().expect("an unpoisoned lock").push((request, response.0));
+            ready(Some(response))
+        };
+        Self { requests, ..Self::start_at(ANY_PORT, record).await }
+    }
+
+    /// Records nothing. If `handler` returns `None`, the connection is closed without a response.
+    pub(super) async fn start_at<F: Future<Output = Option<MockResponse>> + Send + 'static>(
+        address: SocketAddr,
+        handler: impl Fn(RecordedRequest) -> F + Send + Sync + 'static,
+    ) -> Self {
+        let tls = Arc::new(Mutex::new(None));
+        let (current, handler) = (Arc::clone(&tls), Arc::new(handler));
+        let accept = move |stream| {
+            let tls = current.lock().expect("an unpoisoned lock").clone();
+            serve(stream, tls, Arc::clone(&handler))
+        };
+        Self { listener: Listener::start(address, accept).await, tls, requests: Arc::default() }
     }
 
     /// Serves new connections over TLS with this certificate. With `clients`, it requires a client
     /// certificate from that CA.
     pub(crate) fn set_tls(&self, pair: &CertifiedKey, clients: Option<&Authority>) {
-        *self.state.tls.lock().expect("an unpoisoned lock") =
+        *self.tls.lock().expect("an unpoisoned lock") =
             Some(Arc::new(server_config(pair, clients)));
     }
 
     /// `127.0.0.1:PORT`
     pub(crate) fn address(&self) -> String {
-        self.address.to_string()
+        self.listener.address.to_string()
     }
 
     pub(crate) fn requests(&self) -> Vec<RecordedRequest> {
-        self.state
-            .requests
+        self.requests
             .lock()
             .expect("an unpoisoned lock")
             .iter()
@@ -116,7 +122,7 @@ impl MockServer {
 
     /// The number of alerts in requests that got a 200.
     pub(crate) fn accepted(&self) -> usize {
-        let recorded = self.state.requests.lock().expect("an unpoisoned lock");
+        let recorded = self.requests.lock().expect("an unpoisoned lock");
         recorded
             .iter()
             .filter(|(_, status)| *status == 200)
@@ -156,40 +162,31 @@ pub(crate) fn server_config(pair: &CertifiedKey, clients: Option<&Authority>) ->
     builder.with_single_cert(vec![certificate], key).expect("a configuration")
 }
 
-async fn accept(listener: TcpListener, state: Arc<State>, handler: Arc<Handler>) {
-    let mut connections = tokio::task::JoinSet::new();
-    while let Ok((stream, _)) = listener.accept().await {
-        connections.spawn(serve(stream, Arc::clone(&state), Arc::clone(&handler)));
-    }
-}
-
-/// Serves one connection. Errors are ignored, because tests break connections on purpose.
-async fn serve(stream: TcpStream, state: Arc<State>, handler: Arc<Handler>) {
-    let tls = state.tls.lock().expect("an unpoisoned lock").clone();
-    let service =
-        service_fn(move |request| respond(request, Arc::clone(&state), Arc::clone(&handler)));
+async fn serve<F: Future<Output = Option<MockResponse>> + Send + 'static>(
+    stream: TcpStream,
+    tls: Option<Arc<ServerConfig>>,
+    handler: Arc<impl Fn(RecordedRequest) -> F + Send + Sync + 'static>,
+) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+    let service = service_fn(move |request| respond(request, Arc::clone(&handler)));
     let builder = auto::Builder::new(TokioExecutor::new());
-    match tls {
-        None => drop(builder.serve_connection(TokioIo::new(stream), service).await),
-        Some(tls) => {
-            if let Ok(stream) = TlsAcceptor::from(tls).accept(stream).await {
-                drop(builder.serve_connection(TokioIo::new(stream), service).await);
-            }
-        }
-    }
+    let Some(tls) = tls else {
+        return builder.serve_connection(TokioIo::new(stream), service).await;
+    };
+    let stream = TlsAcceptor::from(tls).accept(stream).await?;
+    builder.serve_connection(TokioIo::new(stream), service).await
 }
 
-async fn respond(
+async fn respond<F: Future<Output = Option<MockResponse>>>(
     request: hyper::Request<Incoming>,
-    state: Arc<State>,
-    handler: Arc<Handler>,
-) -> Result<Response<Full<Bytes>>, hyper::Error> {
+    handler: Arc<impl Fn(RecordedRequest) -> F>,
+) -> io::Result<Response<Full<Bytes>>> {
     let (head, body) = request.into_parts();
-    let body = body.collect().await?.to_bytes();
+    // A sender that is killed in the middle of a request has delivered nothing.
+    let body = body.collect().await.map_err(io::Error::other)?.to_bytes();
     let recorded =
         RecordedRequest { method: head.method, uri: head.uri, headers: head.headers, body };
-    let (status, headers, body) = handler(&recorded);
-    state.requests.lock().expect("an unpoisoned lock").push((recorded, status));
+    let (status, headers, body) =
+        handler(recorded).await.ok_or(io::ErrorKind::ConnectionAborted)?;
     let mut response = Response::builder().status(status);
     for (name, value) in headers {
         response = response.header(name, value);

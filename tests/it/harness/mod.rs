@@ -1,18 +1,24 @@
-//! Shared by the integration tests: processes, mock servers and waiting for conditions.
+//! Shared by the integration tests: processes, sites, mock servers, a proxy and waiting for
+//! conditions.
 
 mod api;
 #[path = "../../../src/discovery/kubernetes/mock.rs"]
 mod api_server;
 #[path = "../../../src/net/testing/authority.rs"]
 mod authority;
+mod check;
 mod in_process;
+mod listener;
 #[path = "../../../src/net/smtp/mock.rs"]
 mod mail_server;
 mod mock_server;
 mod namespace;
 mod peers;
+mod proxy;
 mod releases;
+mod service;
 mod sink;
+mod site;
 mod tocsin;
 
 use std::collections::BTreeSet;
@@ -27,18 +33,23 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-pub(crate) use api::Api;
+pub(crate) use api::{Api, silence};
 pub(crate) use api_server::{ApiServer, Fault};
 pub(crate) use authority::{Authority, CertifiedKey, self_signed};
+pub(crate) use check::{prove, wait_for_check, wait_for_round_after};
 pub(crate) use in_process::InProcess;
+pub(crate) use listener::ANY_PORT;
 pub(crate) use mail_server::{Behaviour, MailServer};
 pub(crate) use mock_server::{
     LOOPBACK, MockResponse, MockServer, RecordedRequest, ok, server_config,
 };
 pub(crate) use namespace::{in_own_network, shell, spawn_logged};
-pub(crate) use peers::{Alertmanager, Prometheus};
+pub(crate) use peers::{Alertmanager, NO_CLUSTERING, Prometheus, cluster_flags};
+pub(crate) use proxy::{Proxy, ProxyMode};
 pub(crate) use releases::{Package, Release, alertmanagers, peers_directory, program};
-pub(crate) use sink::{Reply, Sink};
+pub(crate) use service::Service;
+pub(crate) use sink::{Received, Reply, Sink, notified, pages, wait_for_pages};
+pub(crate) use site::{BACKUP_TIMERS, FALLBACK_AFTER, Site, backup, sidecar_flags};
 pub(crate) use tocsin::{Tocsin, TocsinBuilder, binary};
 
 /// How long a test waits for a condition. It is generous, so that a loaded machine passes.

@@ -7,7 +7,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 
-use super::{Api, Release, eventually, free_port, plain_client, program};
+use super::{Api, Release, eventually, free_addr, free_port, plain_client, program};
 
 /// Debian's builds read their templates and web assets from `/usr/share/prometheus`. The package is
 /// only unpacked, so its copy is bind-mounted there, in a private mount namespace.
@@ -43,10 +43,22 @@ async fn terminate(child: &mut Option<Child>) {
     }
 }
 
+pub(crate) const NO_CLUSTERING: &str = "--cluster.listen-address=";
+
+/// Turns clustering on, unless `flags` has a listen address.
+pub(crate) fn cluster_flags(flags: &[String]) -> Vec<String> {
+    let mut all = vec!["--cluster.settle-timeout=0s".to_owned()];
+    if !flags.iter().any(|flag| flag.starts_with("--cluster.listen-address")) {
+        all.push(format!("--cluster.listen-address={}", free_addr()));
+    }
+    all.extend_from_slice(flags);
+    all
+}
+
 /// A real Alertmanager process.
 #[derive(Debug)]
 pub(crate) struct Alertmanager {
-    program: PathBuf,
+    release: Release,
     directory: TempDir,
     port: u16,
     flags: Vec<String>,
@@ -56,7 +68,7 @@ pub(crate) struct Alertmanager {
 impl Alertmanager {
     /// Starts it without clustering.
     pub(crate) async fn start(release: Release, alertmanager_yml: &str) -> Self {
-        Self::start_with(release, alertmanager_yml, &["--cluster.listen-address=".to_owned()]).await
+        Self::start_with(release, alertmanager_yml, &[NO_CLUSTERING.to_owned()]).await
     }
 
     /// Like [`Self::start`], with custom flags. Clustering is on unless a flag disables it.
@@ -65,12 +77,11 @@ impl Alertmanager {
         alertmanager_yml: &str,
         flags: &[String],
     ) -> Self {
-        let program = release.server();
         let directory = tempfile::tempdir().expect("a directory");
         std::fs::write(directory.path().join("alertmanager.yml"), alertmanager_yml)
             .expect("the config file");
         let mut alertmanager =
-            Self { program, directory, port: free_port(), flags: flags.to_vec(), child: None };
+            Self { release, directory, port: free_port(), flags: flags.to_vec(), child: None };
         alertmanager.start_again().await;
         alertmanager
     }
@@ -83,7 +94,7 @@ impl Alertmanager {
             format!("--web.listen-address=127.0.0.1:{}", self.port),
         ];
         arguments.extend_from_slice(&self.flags);
-        self.child = Some(spawn(&self.program, self.directory.path(), &arguments));
+        self.child = Some(spawn(&self.release.server(), self.directory.path(), &arguments));
         let prefix = self.flags.iter().find_map(|flag| flag.strip_prefix("--web.route-prefix="));
         let ready = format!("{}/-/ready", prefix.unwrap_or_default());
         eventually("the Alertmanager is ready", || async { self.get(&ready).await }).await;
@@ -121,6 +132,21 @@ impl Alertmanager {
         self.port
     }
 
+    pub(crate) fn api(&self) -> Api {
+        Api::new(self.port)
+    }
+
+    pub(super) fn release(&self) -> Release {
+        self.release
+    }
+
+    /// The value of `--cluster.listen-address`, or `None` if clustering is off.
+    pub(crate) fn cluster_address(&self) -> Option<&str> {
+        let mut flags = self.flags.iter();
+        let address = flags.find_map(|flag| flag.strip_prefix("--cluster.listen-address="));
+        address.filter(|address| !address.is_empty())
+    }
+
     /// The process ID.
     pub(crate) fn id(&self) -> u32 {
         self.child.as_ref().and_then(Child::id).expect("a running Alertmanager")
@@ -139,7 +165,7 @@ impl Alertmanager {
 
     /// See [`Api::metric`].
     pub(crate) async fn metric(&self, name: &str, labels: &[&str]) -> Option<f64> {
-        Api::new(self.port).metric(name, labels).await
+        self.api().metric(name, labels).await
     }
 
     /// The response to `GET /api/v2/alerts`, or an empty list if the request fails.
@@ -178,20 +204,35 @@ impl Prometheus {
         rules_yml: &str,
         flags: &[String],
     ) -> Self {
-        let program = program("prometheus", version, "prometheus");
-        let directory = tempfile::tempdir().expect("a directory");
-        std::fs::write(directory.path().join("prometheus.yml"), prometheus_yml)
-            .expect("the config file");
-        std::fs::write(directory.path().join("rules.yml"), rules_yml).expect("the rule file");
-        let mut prometheus = Self {
-            program,
-            directory,
-            api: Api::new(free_port()),
-            flags: flags.to_vec(),
-            child: None,
-        };
-        prometheus.start_again().await;
+        let mut prometheus = Self::new();
+        prometheus.launch(version, prometheus_yml, rules_yml, flags).await;
         prometheus
+    }
+
+    /// Reserves a port and a directory for [`Self::launch`].
+    pub(super) fn new() -> Self {
+        Self {
+            program: PathBuf::new(),
+            directory: tempfile::tempdir().expect("a directory"),
+            api: Api::new(free_port()),
+            flags: Vec::new(),
+            child: None,
+        }
+    }
+
+    /// Like [`Self::start_with`], for the Prometheus of a [`super::Site`].
+    pub(crate) async fn launch(
+        &mut self,
+        version: &str,
+        prometheus_yml: &str,
+        rules_yml: &str,
+        flags: &[impl ToString],
+    ) {
+        self.program = program("prometheus", version, "prometheus");
+        self.flags = flags.iter().map(ToString::to_string).collect();
+        self.write_config(prometheus_yml);
+        self.write_rules(rules_yml);
+        self.start_again().await;
     }
 
     /// Restarts it on the same data after [`Self::kill`].

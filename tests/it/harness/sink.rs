@@ -1,19 +1,16 @@
-//! A mock Alertmanager or webhook receiver that records requests and responds as the test sets.
+//! A mock Alertmanager or receiver: a [`MockServer`] that decodes requests and responds as the test
+//! sets.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use bytes::Bytes;
-use http_body_util::{BodyExt as _, Full};
-use hyper::body::Incoming;
-use hyper::service::service_fn;
-use hyper::{Request, Response};
-use hyper_util::rt::TokioIo;
-use serde_json::Value;
-use tokio::net::TcpListener;
-use tokio::task::JoinHandle;
+use jiff::Timestamp;
+use serde_json::{Value, json};
+use tokio::sync::watch;
+
+use super::{ANY_PORT, MockResponse, MockServer, RecordedRequest, eventually, ok};
 
 /// How the sink responds.
 #[derive(Debug, Clone)]
@@ -22,9 +19,13 @@ pub(crate) enum Reply {
     Ok,
     /// Rejects the alerts with this status.
     Status(u16),
+    /// Rejects the alerts with this status, and a `Retry-After` of these seconds.
+    RetryAfter(u16, u32),
+    /// Closes the connection without a response.
+    Close,
     /// Accepts the alerts, and responds after this delay.
     Slow(Duration),
-    /// Accepts the alerts, and responds once the test has set another reply.
+    /// Accepts the alerts, and responds after [`Sink::release`] or the next [`Sink::set_reply`].
     Held,
     /// Never responds.
     Never,
@@ -39,43 +40,126 @@ pub(crate) enum Reply {
 pub(crate) struct Received {
     /// The time of arrival.
     pub(crate) at: tokio::time::Instant,
+    /// The same on the wall clock.
+    time: Timestamp,
     pub(crate) path: String,
     /// The names are in lower case.
     pub(crate) headers: BTreeMap<String, String>,
     /// Null if the body is not JSON.
     pub(crate) body: Value,
-    /// The elements of the body, if it is an array.
-    pub(crate) alerts: Vec<Value>,
     /// True if the status is 200.
     pub(crate) accepted: bool,
 }
 
-#[derive(Debug)]
+impl Received {
+    fn new(request: &RecordedRequest) -> Self {
+        let headers = request.headers.iter().map(|(name, value)| {
+            (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into_owned())
+        });
+        Self {
+            at: tokio::time::Instant::now(),
+            time: Timestamp::now(),
+            path: request.uri.path().to_owned(),
+            headers: headers.collect(),
+            body: serde_json::from_slice(&request.body).unwrap_or_default(),
+            accepted: false,
+        }
+    }
+
+    /// The alerts of a push, or of a notification.
+    pub(crate) fn alerts(&self) -> &[Value] {
+        let alerts = if self.body.is_array() { &self.body } else { &self.body["alerts"] };
+        alerts.as_array().map_or(&[], Vec::as_slice)
+    }
+
+    /// False for a rejected request, a read, and an empty push, which is only a probe.
+    fn is_delivery(&self) -> bool {
+        self.accepted && !self.body.is_null() && self.body != json!([])
+    }
+
+    /// The name and state of each alert on arrival: `A firing, B resolved`.
+    fn message(&self) -> String {
+        let describe = |alert: &Value| {
+            // A missing `endsAt` may also be sent as the year 1.
+            let end = alert["endsAt"].as_str().filter(|end| !end.starts_with("0001"));
+            let end = end.map(|end| end.parse::<Timestamp>().expect("a time"));
+            let pushed =
+                if end.is_some_and(|end| end <= self.time) { "resolved" } else { "firing" };
+            let name = alert["labels"]["alertname"].as_str().unwrap_or_default();
+            format!("{name} {}", alert["status"].as_str().unwrap_or(pushed))
+        };
+        let mut states: Vec<String> = self.alerts().iter().map(describe).collect();
+        states.sort();
+        states.join(", ")
+    }
+
+    fn has_alert(&self, name: &str) -> bool {
+        self.alerts().iter().any(|alert| alert["labels"]["alertname"] == name)
+    }
+}
+
+type Handler = dyn Fn(&Received) -> Reply + Send;
+
 struct State {
     reply: Reply,
     /// Overrides `reply` for single paths.
     replies: BTreeMap<String, Reply>,
+    /// Overrides both.
+    handler: Option<Box<Handler>>,
+    /// The start time in the response to `/api/v2/status`.
+    uptime: String,
     received: Vec<Received>,
 }
 
-/// Listens on a loopback port, and stops when it is dropped.
-#[derive(Debug)]
-pub(crate) struct Sink {
-    address: SocketAddr,
-    state: Arc<Mutex<State>>,
-    server: JoinHandle<()>,
+impl State {
+    fn receive(&mut self, request: &RecordedRequest) -> (Reply, MockResponse) {
+        let path = request.uri.path();
+        // tocsin requests the status on each new connection. Recording that would disturb the counts.
+        let is_status = path.ends_with("/api/v2/status");
+        let reply =
+            if is_status { &Reply::Ok } else { self.replies.get(path).unwrap_or(&self.reply) };
+        if matches!(reply, Reply::Discard) {
+            let body =
+                r#"{"ok":true,"success":true,"errcode":0,"issues":[],"access_token":"t0ken"}"#;
+            return (Reply::Discard, ok(body));
+        }
+        let mut received = Received::new(request);
+        let reply =
+            self.handler.as_ref().map_or_else(|| reply.clone(), |handler| handler(&received));
+        let response = match &reply {
+            Reply::Status(status) => (*status, Vec::new(), "as wanted".to_owned()),
+            Reply::RetryAfter(status, seconds) => {
+                (*status, vec![("retry-after", seconds.to_string())], String::new())
+            }
+            Reply::Close | Reply::Never => (500, Vec::new(), String::new()),
+            Reply::Reject(name) if received.has_alert(name) => {
+                (400, Vec::new(), "\"start time must be before end time\"".to_owned())
+            }
+            _ if is_status => ok(json!({ "uptime": self.uptime }).to_string()),
+            // In fallback mode, tocsin polls the Alertmanager's silences.
+            _ if path.ends_with("/api/v2/silences") => ok("[]"),
+            _ if path.ends_with("/slack-webhook") => ok("ok"),
+            _ => ok(""),
+        };
+        if !is_status {
+            received.accepted = response.0 == 200;
+            self.received.push(received);
+        }
+        (reply, response)
+    }
 }
 
-impl Drop for Sink {
-    fn drop(&mut self) {
-        self.server.abort();
-    }
+/// Listens on a loopback port, and stops when it is dropped.
+pub(crate) struct Sink {
+    server: MockServer,
+    state: Arc<Mutex<State>>,
+    is_released: watch::Sender<bool>,
 }
 
 impl Sink {
     /// Starts on a free port.
     pub(crate) async fn start() -> Self {
-        Self::start_at("127.0.0.1:0".parse().expect("an address")).await
+        Self::start_at(ANY_PORT).await
     }
 
     /// A sink that records nothing, for tests that send gigabytes.
@@ -87,43 +171,60 @@ impl Sink {
 
     /// Starts at `address`, waiting for the previous listener to release the port.
     pub(crate) async fn start_at(address: SocketAddr) -> Self {
-        let listener = super::eventually("a port for the sink", || async {
-            TcpListener::bind(address).await.ok()
-        })
-        .await;
-        let address = listener.local_addr().expect("a local address");
-        let state = Arc::new(Mutex::new(State {
-            reply: Reply::Ok,
-            replies: BTreeMap::new(),
-            received: Vec::new(),
-        }));
-        let server = tokio::spawn(accept(listener, Arc::clone(&state)));
-        Self { address, state, server }
+        Self::start_with_uptime(address, "2026-01-01T00:00:00.000Z".to_owned()).await
+    }
+
+    /// Like [`Self::start_at`], with this start time in the status. A new one means a restart.
+    pub(crate) async fn start_with_uptime(address: SocketAddr, uptime: String) -> Self {
+        let (replies, received) = (BTreeMap::new(), Vec::new());
+        let state = State { reply: Reply::Ok, replies, handler: None, uptime, received };
+        let state = Arc::new(Mutex::new(state));
+        let (shared, (is_released, release)) = (Arc::clone(&state), watch::channel(false));
+        let server = MockServer::start_at(address, move |request| {
+            let (reply, response) = shared.lock().expect("an unpoisoned lock").receive(&request);
+            respond(reply, response, release.clone())
+        });
+        Self { server: server.await, state, is_released }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().expect("an unpoisoned lock")
     }
 
     /// `127.0.0.1:PORT`
     pub(crate) fn address(&self) -> SocketAddr {
-        self.address
+        self.server.listener.address
     }
 
-    /// Sets the reply to future requests.
+    /// Sets the reply to future requests, except those for the status.
     pub(crate) fn set_reply(&self, reply: Reply) {
-        self.state.lock().expect("an unpoisoned lock").reply = reply;
+        self.is_released.send_replace(!matches!(reply, Reply::Held));
+        self.state().reply = reply;
+    }
+
+    /// Lets `handler` choose the reply to every future request, also for the status.
+    pub(crate) fn set_handler(&self, handler: impl Fn(&Received) -> Reply + Send + 'static) {
+        self.state().handler = Some(Box::new(handler));
+    }
+
+    /// Responds to all held requests, and to future ones at once.
+    pub(crate) fn release(&self) {
+        self.is_released.send_replace(true);
     }
 
     /// Sets the reply to future requests for `path`.
     pub(crate) fn set_reply_at(&self, path: &str, reply: Reply) {
-        self.state.lock().expect("an unpoisoned lock").replies.insert(path.to_owned(), reply);
+        self.state().replies.insert(path.to_owned(), reply);
     }
 
     /// All requests so far.
     pub(crate) fn received(&self) -> Vec<Received> {
-        self.state.lock().expect("an unpoisoned lock").received.clone()
+        self.state().received.clone()
     }
 
     /// The number of requests so far.
     pub(crate) fn count(&self) -> usize {
-        self.state.lock().expect("an unpoisoned lock").received.len()
+        self.state().received.len()
     }
 
     /// The bodies of all requests so far.
@@ -133,21 +234,30 @@ impl Sink {
 
     /// Waits for a request whose body satisfies `is_wanted`.
     pub(crate) async fn wait_for_body(&self, is_wanted: impl Fn(&Value) -> bool) {
-        super::eventually("a request at the sink", || async {
+        eventually("a request at the sink", || async {
             self.bodies().iter().any(&is_wanted).then_some(())
         })
         .await;
     }
 
-    /// All alerts accepted so far, in order of arrival.
+    /// The accepted pushes and notifications, including held ones, in order of arrival.
+    pub(crate) fn deliveries(&self) -> Vec<Received> {
+        self.state().received.iter().filter(|request| request.is_delivery()).cloned().collect()
+    }
+
+    /// The deliveries at `path`, each as `A firing, B resolved`. `RuleEngineSilent` is left out, for
+    /// tests that let alerts expire.
+    pub(crate) fn messages(&self, path: &str) -> Vec<String> {
+        let state = self.state();
+        let own = state.received.iter().filter(|it| it.path == path && it.is_delivery());
+        own.map(Received::message).filter(|it| !it.starts_with("RuleEngineSilent ")).collect()
+    }
+
+    /// The alerts of all accepted pushes, in order of arrival.
     pub(crate) fn accepted(&self) -> Vec<Value> {
-        let state = self.state.lock().expect("an unpoisoned lock");
-        state
-            .received
-            .iter()
-            .filter(|request| request.accepted)
-            .flat_map(|request| request.alerts.clone())
-            .collect()
+        let state = self.state();
+        let accepted = state.received.iter().filter(|request| request.accepted);
+        accepted.filter_map(|request| request.body.as_array()).flatten().cloned().collect()
     }
 
     /// The value of `label` of every alert accepted so far, in order of arrival.
@@ -160,7 +270,7 @@ impl Sink {
 
     /// Waits until `count` alerts have been accepted, and returns them.
     pub(crate) async fn wait_for(&self, count: usize) -> Vec<Value> {
-        super::eventually(&format!("{count} alerts at the sink"), || async {
+        eventually(&format!("{count} alerts at the sink"), || async {
             let accepted = self.accepted();
             (accepted.len() >= count).then_some(accepted)
         })
@@ -168,90 +278,42 @@ impl Sink {
     }
 }
 
-async fn accept(listener: TcpListener, state: Arc<Mutex<State>>) {
-    let mut connections = tokio::task::JoinSet::new();
-    while let Ok((stream, _)) = listener.accept().await {
-        let state = Arc::clone(&state);
-        connections.spawn(async move {
-            let service = service_fn(move |request| respond(request, Arc::clone(&state)));
-            // Errors are ignored, because tests break connections on purpose.
-            drop(
-                hyper::server::conn::http1::Builder::new()
-                    .serve_connection(TokioIo::new(stream), service)
-                    .await,
-            );
-        });
-    }
-}
-
 async fn respond(
-    request: Request<Incoming>,
-    state: Arc<Mutex<State>>,
-) -> Result<Response<Full<Bytes>>, hyper::Error> {
-    let path = request.uri().path().to_owned();
-    if path.ends_with("/api/v2/status") {
-        // tocsin requests the status on each new connection. Recording that would disturb the
-        // counts.
-        return Ok(Response::new(Full::new(Bytes::from_static(
-            br#"{"uptime":"2026-01-01T00:00:00.000Z"}"#,
-        ))));
-    }
-    let headers = request
-        .headers()
-        .iter()
-        .map(|(name, value)| {
-            (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into_owned())
-        })
-        .collect();
-    // A sender that is killed in the middle of a request has delivered nothing.
-    let body = request.into_body().collect().await?.to_bytes();
-    let at = tokio::time::Instant::now();
-    let reply = {
-        let state = state.lock().expect("an unpoisoned lock");
-        state.replies.get(&path).unwrap_or(&state.reply).clone()
-    };
-    if matches!(reply, Reply::Discard) {
-        return Ok(Response::new(Full::new(Bytes::from_static(
-            br#"{"ok":true,"success":true,"errcode":0,"issues":[],"access_token":"t0ken"}"#,
-        ))));
-    }
-    let body: Value = serde_json::from_slice(&body).unwrap_or_default();
-    let alerts = body.as_array().cloned().unwrap_or_default();
-    let (status, text) = match &reply {
-        // In fallback mode, tocsin polls the Alertmanager's silences.
-        Reply::Ok | Reply::Slow(_) | Reply::Held if path.ends_with("/api/v2/silences") => {
-            (200, "[]")
-        }
-        Reply::Ok | Reply::Slow(_) if path.ends_with("/slack-webhook") => (200, "ok"),
-        Reply::Ok | Reply::Slow(_) | Reply::Held => (200, ""),
-        Reply::Status(status) => (*status, "as wanted"),
-        Reply::Never => (500, ""),
-        Reply::Reject(name)
-            if alerts.iter().any(|alert| alert["labels"]["alertname"] == name.as_str()) =>
-        {
-            (400, "\"start time must be before end time\"")
-        }
-        Reply::Reject(_) | Reply::Discard => (200, ""),
-    };
-    state.lock().expect("an unpoisoned lock").received.push(Received {
-        at,
-        path,
-        headers,
-        body,
-        alerts,
-        accepted: status == 200,
-    });
+    reply: Reply,
+    response: MockResponse,
+    mut is_released: watch::Receiver<bool>,
+) -> Option<MockResponse> {
     match reply {
         Reply::Slow(pause) => tokio::time::sleep(pause).await,
-        Reply::Held => {
-            while matches!(state.lock().expect("an unpoisoned lock").reply, Reply::Held) {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-        }
+        Reply::Held => drop(is_released.wait_for(|is_released| *is_released).await.ok()?),
         Reply::Never => std::future::pending().await,
-        Reply::Ok | Reply::Status(_) | Reply::Reject(_) | Reply::Discard => {}
+        Reply::Close => return None,
+        _ => {}
     }
-    let mut response = Response::new(Full::new(Bytes::from(text)));
-    *response.status_mut() = http::StatusCode::from_u16(status).expect("a status");
-    Ok(response)
+    Some(response)
+}
+
+/// The alerts that `path` has accepted, in order: `+A` is firing, and `-A` has resolved.
+pub(crate) fn notified(sink: &Sink, path: &str) -> Vec<String> {
+    let accepted = sink.received().into_iter().filter(|it| it.accepted && it.path == path);
+    let alerts = accepted.flat_map(|it| it.body["alerts"].as_array().cloned().expect("alerts"));
+    let describe = |alert: Value| {
+        let sign = if alert["status"] == "firing" { '+' } else { '-' };
+        format!("{sign}{}", alert["labels"]["alertname"].as_str().expect("a name"))
+    };
+    alerts.map(describe).collect()
+}
+
+/// As [`notified`], without drills.
+pub(crate) fn pages(sink: &Sink, path: &str) -> Vec<String> {
+    let mut all = notified(sink, path);
+    all.retain(|alert| !alert.ends_with("TocsinTestNotification"));
+    all
+}
+
+/// Waits for as many [`pages`] as `wanted` has, and compares them.
+pub(crate) async fn wait_for_pages(sink: &Sink, path: &str, wanted: &[&str]) {
+    let what = format!("{wanted:?} at {path}");
+    let enough = || async { Some(pages(sink, path)).filter(|all| all.len() >= wanted.len()) };
+    assert_eq!(eventually(&what, enough).await, wanted);
 }

@@ -123,7 +123,8 @@ pub(crate) fn binary() -> String {
     std::env::var("TOCSIN_BINARY").unwrap_or_else(|_| env!("CARGO_BIN_EXE_tocsin").to_owned())
 }
 
-fn write_targets(directory: &Path, addresses: &[String]) {
+/// Replaces `alertmanagers.json`, a file for file discovery.
+pub(super) fn write_targets(directory: &Path, addresses: &[String]) {
     replace(&directory.join("alertmanagers.json"), &json!([{ "targets": addresses }]).to_string());
 }
 
@@ -225,6 +226,12 @@ impl Tocsin {
         if let Some(mut child) = self.child.take() {
             child.kill().await.expect("a process to kill");
         }
+    }
+
+    /// Kills it and starts it again.
+    pub(crate) async fn crash_and_restart(&mut self) {
+        self.kill().await;
+        self.start().await;
     }
 
     /// Sends SIGTERM, waits for the exit, and returns the exit code.

@@ -9,16 +9,12 @@ mod upgrades;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use jiff::Timestamp;
 use serde_json::{Value, json};
-use tempfile::TempDir;
 
 use crate::harness::{
-    Alertmanager, Api, Prometheus, Release, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr,
+    FALLBACK_AFTER, Received, Release, Site, backup, eventually, wait_for_round_after,
 };
 
-/// Long enough for a healthy Alertmanager on a busy machine.
-const FALLBACK_AFTER: Duration = Duration::from_secs(8);
 /// With Alertmanager's `group_interval`, and a second to spare.
 const ALERT_DEADLINE: Duration = FALLBACK_AFTER.saturating_add(Duration::from_secs(2));
 /// When `RuleEngineSilent` fires, with one poll per second. Longer than any upgrade here.
@@ -42,58 +38,27 @@ fn rules(firing: &[&str], targets: usize) -> String {
     json!({ "groups": [{ "name": "all", "rules": rules }] }).to_string()
 }
 
-struct Site {
-    sink: Sink,
-    /// The cluster address of the first Alertmanager.
-    peer: String,
-    alertmanagers: Vec<Alertmanager>,
-    prometheus: Prometheus,
-    tocsin: Tocsin,
-    targets: usize,
-    directory: TempDir,
+/// Returns when tocsin has read both Alertmanagers. `flags` are added to the recipe's.
+async fn start(flags: &[&str]) -> Site {
+    let mut site = Site::new().await;
+    let config = format!(
+        "global: {{evaluation_interval: 1s}}\nrule_files: [rules.yml]\n\
+         alerting: {{alertmanagers: [{{{}}}]}}",
+        site.discovery()
+    );
+    site.prometheus.launch("3.", &config, &rules(&[], 0), &["--rules.alert.resend-delay=5s"]).await;
+    let fallback = backup(&site.sink, "group_wait: 1s, group_interval: 1s");
+    let usual = ["--delivery.pagers=pagerduty", "--prometheus.poll-interval=1s"];
+    site.start_sidecar(&fallback, &[&usual, flags].concat()).await;
+    add_two_alertmanagers(&mut site).await;
+    list(&site).await;
+    site
 }
 
-impl Site {
-    /// Returns when tocsin has read both Alertmanagers. `flags` are added to the recipe's.
-    async fn start(targets: usize, flags: &[&str]) -> Self {
-        let sink = Sink::start().await;
-        let directory = tempfile::tempdir().expect("a directory");
-        let config = format!(
-            "global: {{evaluation_interval: 1s}}\nrule_files: [rules.yml]\n\
-             alerting: {{alertmanagers: [{{file_sd_configs: [{{files: ['{}/list.json'], \
-             refresh_interval: 1s}}]}}]}}",
-            directory.path().display()
-        );
-        let delay = ["--rules.alert.resend-delay=5s".to_owned()];
-        let prometheus = Prometheus::start_with("3.", &config, &rules(&[], targets), &delay).await;
-        let fallback = format!(
-            "route: {{receiver: backup, group_by: [alertname], group_wait: 1s, group_interval: 1s}}\n\
-             receivers: [{{name: backup, webhook_configs: [{{url: 'http://{}/fallback'}}]}}]",
-            sink.address()
-        );
-        let builder = TocsinBuilder::new(&fallback)
-            .flag(format!("--prometheus.url=http://{}", prometheus.api().address()))
-            .flag("--delivery.pagers=pagerduty")
-            .flag("--prometheus.poll-interval=1s")
-            .flag("--delivery.confirm-interval=500ms")
-            .flag(format!("--delivery.fallback-after={}s", FALLBACK_AFTER.as_secs()));
-        let tocsin = flags.iter().fold(builder, |builder, flag| builder.flag(*flag)).start().await;
-        let peer = free_addr().to_string();
-        let alertmanagers = Vec::new();
-        let mut site = Self { sink, peer, alertmanagers, prometheus, tocsin, targets, directory };
-        for address in [site.peer.clone(), free_addr().to_string()] {
-            let alertmanager = site.alertmanager(&address).await;
-            site.alertmanagers.push(alertmanager);
-        }
-        site.list().await;
-        site
-    }
-
-    /// Starts an Alertmanager that joins the first one.
-    async fn alertmanager(&self, cluster_address: &str) -> Alertmanager {
-        let at = self.sink.address();
-        let config = format!(
-            "route:
+async fn add_two_alertmanagers(site: &mut Site) {
+    let at = site.sink.address();
+    let config = format!(
+        "route:
   receiver: chat
   group_by: [alertname]
   group_wait: 1s
@@ -107,113 +72,67 @@ receivers:
   pagerduty_configs:
   - {{routing_key: key, url: 'http://{at}/pager', description: '{{{{ .GroupLabels.alertname }}}}'}}
 "
-        );
-        let flags = [
-            format!("--cluster.listen-address={cluster_address}"),
-            format!("--cluster.peer={}", self.peer),
-            "--cluster.settle-timeout=0s".to_owned(),
-            "--cluster.peer-timeout=2s".to_owned(),
-        ];
-        Alertmanager::start_with(Release::Newest, &config, &flags).await
+    );
+    for _ in 0..2 {
+        site.add_alertmanager(Release::Newest, &config, &["--cluster.peer-timeout=2s"]).await;
     }
+}
 
-    /// Lists the Alertmanagers and tocsin in Prometheus, and waits until tocsin reads exactly those.
-    async fn list(&self) {
-        let mut addresses: Vec<_> = self.alertmanagers.iter().map(Alertmanager::address).collect();
-        let urls = addresses.iter().map(|address| format!("http://{address}/api/v2/alerts"));
-        let wanted: BTreeSet<String> = urls.collect();
-        addresses.push(self.tocsin.address());
-        let partial = self.directory.path().join("partial");
-        std::fs::write(&partial, json!([{ "targets": addresses }]).to_string()).expect("a file");
-        std::fs::rename(partial, self.directory.path().join("list.json")).expect("a rename");
-        self.wait_for_confirmation("every log is read", |summary| {
-            let logs = summary["logs"].as_array().into_iter().flatten();
-            let read = logs.filter(|log| log["error"].is_null());
-            read.filter_map(|log| log["alertmanager"].as_str()).eq(wanted.iter().map(|url| &**url))
-        })
-        .await;
-    }
+/// Lists the Alertmanagers and tocsin in Prometheus, and waits until tocsin reads exactly those.
+async fn list(site: &Site) {
+    let url = |address| format!("http://{address}/api/v2/alerts");
+    let wanted: BTreeSet<String> = site.addresses().into_iter().map(url).collect();
+    site.list_all();
+    wait_for_confirmation(site, "every log is read", |summary| {
+        let logs = summary["logs"].as_array().into_iter().flatten();
+        let read = logs.filter(|log| log["error"].is_null());
+        read.filter_map(|log| log["alertmanager"].as_str()).eq(wanted.iter().map(|url| &**url))
+    })
+    .await;
+}
 
-    async fn wait_for_confirmation(&self, what: &str, is_wanted: impl Fn(&Value) -> bool) {
-        eventually(what, || async {
-            let queues = self.tocsin.json("/api/v1/queues").await;
-            is_wanted(&queues["data"]["confirmation"]).then_some(())
-        })
-        .await;
-    }
+async fn wait_for_confirmation(site: &Site, what: &str, is_wanted: impl Fn(&Value) -> bool) {
+    eventually(what, || async {
+        let queues = site.tocsin.json("/api/v1/queues").await;
+        is_wanted(&queues["data"]["confirmation"]).then_some(())
+    })
+    .await;
+}
 
-    async fn wait_for_state(&self, state: &str, count: usize) {
-        let what = format!("{count} {state}");
-        self.wait_for_confirmation(&what, |summary| summary["alerts"][state] == count).await;
-    }
+async fn wait_for_state(site: &Site, state: &str, count: usize) {
+    let what = format!("{count} {state}");
+    wait_for_confirmation(site, &what, |summary| summary["alerts"][state] == count).await;
+}
 
-    /// Waits for the result of a round that begins more than `delay` from now.
-    async fn wait_for_round_after(&self, delay: Duration) {
-        let wanted = Timestamp::now() + delay;
-        self.wait_for_confirmation("a later round", |summary| {
-            let read_at = summary["readAt"].as_str();
-            read_at.is_some_and(|at| at.parse::<Timestamp>().expect("a time") > wanted)
-        })
-        .await;
-    }
+/// Waits for a round that begins more than `delay` from now, whatever its result.
+async fn wait_for_round(site: &Site, delay: Duration) {
+    wait_for_round_after(&site.tocsin, delay, |_| true).await;
+}
 
-    async fn fire(&self, names: &[&str]) {
-        self.prometheus.set_rules(&rules(names, self.targets)).await;
-    }
+/// The alerts that the fallback has paged for, as `Name/number`.
+fn pages(site: &Site) -> Vec<String> {
+    let requests = site.sink.received();
+    let alerts = requests.iter().filter(|it| it.path == "/fallback").flat_map(Received::alerts);
+    let names = alerts.filter(|alert| alert["status"] == "firing").map(|alert| {
+        let label = |name: &str| alert["labels"][name].as_str().unwrap_or("0").to_owned();
+        format!("{}/{}", label("alertname"), label("number"))
+    });
+    Vec::from_iter(names.collect::<BTreeSet<_>>())
+}
 
-    /// Returns the ID of the new silence.
-    async fn silence(&self, name: &str) -> String {
-        let silence = json!({
-            "startsAt": ago(0), "endsAt": ago(-3600), "createdBy": "test", "comment": "maintenance",
-            "matchers": [{ "name": "alertname", "value": name, "isRegex": false }],
-        });
-        let request = self.api(0).request(reqwest::Method::POST, "/api/v2/silences");
-        let response = request.json(&silence).send().await.expect("a response");
-        let created: Value = response.json().await.expect("JSON");
-        created["silenceID"].as_str().expect("an ID").to_owned()
-    }
+/// Waits until the fallback has paged for `count` alerts, and for as long as any other could take.
+async fn settled_pages(site: &Site, count: usize) -> Vec<String> {
+    site.wait_until(&format!("{count} fallback pages"), || pages(site).len() >= count).await;
+    wait_for_round(site, ALERT_DEADLINE).await;
+    pages(site)
+}
 
-    fn api(&self, index: usize) -> Api {
-        Api::new(self.alertmanagers[index].port())
-    }
-
-    async fn kill_alertmanagers(&mut self) {
-        for alertmanager in &mut self.alertmanagers {
-            alertmanager.kill().await;
-        }
-    }
-
-    async fn restart_tocsin(&mut self) {
-        self.tocsin.kill().await;
-        self.tocsin.start().await;
-    }
-
-    /// The alerts that the fallback has paged for, as `Name/number`.
-    fn pages(&self) -> Vec<String> {
-        let requests = self.sink.received().into_iter().filter(|it| it.path == "/fallback");
-        let alerts = requests.flat_map(|it| it.body["alerts"].as_array().cloned().expect("alerts"));
-        let names = alerts.filter(|alert| alert["status"] == "firing").map(|alert| {
-            let label = |name: &str| alert["labels"][name].as_str().unwrap_or("0").to_owned();
-            format!("{}/{}", label("alertname"), label("number"))
-        });
-        Vec::from_iter(names.collect::<BTreeSet<_>>())
-    }
-
-    /// Waits until the fallback has paged for `count` alerts, and for as long as any other could take.
-    async fn settled_pages(&self, count: usize) -> Vec<String> {
-        let what = format!("{count} fallback pages");
-        eventually(&what, || async { (self.pages().len() >= count).then_some(()) }).await;
-        self.wait_for_round_after(ALERT_DEADLINE).await;
-        self.pages()
-    }
-
-    /// The events that PagerDuty has accepted about an alert, without repeats.
-    fn events(&self, name: &str) -> Vec<String> {
-        let requests = self.sink.received().into_iter().filter(|it| it.accepted);
-        let own = requests.filter(|it| it.body["payload"]["summary"] == name);
-        let action = |body: &Value| body["event_action"].as_str().expect("an action").to_owned();
-        let mut events: Vec<String> = own.map(|it| action(&it.body)).collect();
-        events.dedup();
-        events
-    }
+/// The events that PagerDuty has accepted about an alert, without repeats.
+fn events(site: &Site, name: &str) -> Vec<String> {
+    let requests = site.sink.deliveries().into_iter();
+    let own = requests.filter(|it| it.body["payload"]["summary"] == name);
+    let action = |body: &Value| body["event_action"].as_str().expect("an action").to_owned();
+    let mut events: Vec<String> = own.map(|it| action(&it.body)).collect();
+    events.dedup();
+    events
 }

@@ -6,9 +6,10 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::harness::{
-    MockResponse, MockServer, RecordedRequest, Sink, Tocsin, TocsinBuilder, eventually, ok,
+    MockResponse, MockServer, RecordedRequest, Sink, Tocsin, TocsinBuilder, eventually, ok, pages,
+    wait_for_check, wait_for_pages,
 };
-use crate::protection::{flags, pages, paging, wait_for_check, wait_for_pages};
+use crate::protection::{flags, paging};
 
 const CONFIG: &str = "/api/v1/status/config";
 

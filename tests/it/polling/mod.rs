@@ -2,18 +2,18 @@
 
 mod mocked;
 mod outages;
-mod relay;
 mod setups;
 
 use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::harness::{Alertmanager, Prometheus, Sink, Tocsin, TocsinBuilder, eventually};
-use crate::protection::{flags, pages, paging, start_alertmanager};
+use crate::harness::{Site, eventually, pages};
+use crate::protection::{flags, paging, start_alertmanager};
 
 /// With this, `RuleEngineSilent` takes 12s. So does the timeout rule, as alerts are valid for 4s.
 const POLL_INTERVAL: &str = "--prometheus.poll-interval=250ms";
+const RESEND_DELAY: &str = "--rules.alert.resend-delay=1s";
 const SILENT_AFTER: Duration = Duration::from_secs(12);
 
 /// It must page, and never fires.
@@ -40,69 +40,57 @@ fn config(entries: &[String], keys: &str) -> String {
     )
 }
 
-async fn start_prometheus(version: &str, config: &str, all: &[&str], flags: &[&str]) -> Prometheus {
-    let flags = ["--rules.alert.resend-delay=1s"].iter().chain(flags);
-    let flags: Vec<String> = flags.map(ToString::to_string).collect();
-    Prometheus::start_with(version, config, &rules(all), &flags).await
+/// An Alertmanager. Prometheus and tocsin have not started yet.
+async fn new_site() -> Site {
+    let mut site = Site::new().await;
+    site.alertmanagers.push(start_alertmanager(&site.sink, &[]).await);
+    site
 }
 
-/// An Alertmanager, and a tocsin with a fallback that has not started yet.
-struct Site {
-    sink: Sink,
-    alertmanager: Alertmanager,
-    tocsin: Tocsin,
+async fn start_prometheus(site: &mut Site, version: &str, config: &str, all: &[&str]) {
+    site.prometheus.launch(version, config, &rules(all), &[RESEND_DELAY]).await;
 }
 
-impl Site {
-    async fn new() -> Self {
-        let sink = Sink::start().await;
-        let alertmanager = start_alertmanager(&sink, &[]).await;
-        let tocsin = TocsinBuilder::new(&paging(&sink, "/fallback")).build();
-        Self { sink, alertmanager, tocsin }
-    }
+/// Starts the whole recipe with these rules, and with the flags that `changed` replaces.
+async fn start(rules: &[&str], changed: &[&str]) -> Site {
+    let mut site = new_site().await;
+    let config = config(&entries(&site), "");
+    start_prometheus(&mut site, "3.", &config, rules).await;
+    poll(&mut site, changed).await;
+    site
+}
 
-    /// Starts the whole recipe with these rules.
-    async fn start(rules: &[&str]) -> (Self, Prometheus) {
-        let mut site = Self::new().await;
-        let prometheus = start_prometheus("3.", &config(&site.entries(), ""), rules, &[]).await;
-        site.poll(&prometheus.api().address(), &[]).await;
-        (site, prometheus)
-    }
+/// The entries for the Alertmanager and for tocsin.
+fn entries(site: &Site) -> [String; 2] {
+    [entry(&site.alertmanagers[0].address(), ""), entry(&site.tocsin.address(), "")]
+}
 
-    /// The entries for the Alertmanager and for tocsin.
-    fn entries(&self) -> [String; 2] {
-        [entry(&self.alertmanager.address(), ""), entry(&self.tocsin.address(), "")]
-    }
+/// Starts tocsin with the recipe's flags, except those that `changed` replaces.
+async fn poll(site: &mut Site, changed: &[&str]) {
+    let flags = flags(&site.prometheus.api().address(), &[&[POLL_INTERVAL], changed].concat());
+    site.start_tocsin(&paging(&site.sink, "/fallback"), &flags).await;
+}
 
-    /// Starts tocsin with the recipe's flags, except those that `changed` replaces.
-    async fn poll(&mut self, address: &str, changed: &[&str]) {
-        let all = flags(address, &[&[POLL_INTERVAL], changed].concat());
-        self.tocsin.set_flags(&all.iter().map(String::as_str).collect::<Vec<_>>());
-        self.tocsin.start().await;
-    }
+/// The timeout rule watches a sender from its second push on.
+async fn wait_for_resend(site: &Site) {
+    eventually("a resend", || async {
+        let count = site.tocsin.metric("alertmanager_alerts_received_total", &["firing"]).await?;
+        (count >= 3.0).then_some(())
+    })
+    .await;
+}
 
-    /// The timeout rule watches a sender from its second push on.
-    async fn wait_for_resend(&self) {
-        eventually("a resend", || async {
-            let count =
-                self.tocsin.metric("alertmanager_alerts_received_total", &["firing"]).await?;
-            (count >= 3.0).then_some(())
-        })
-        .await;
-    }
+/// The first `RuleEngineSilent` that a pager has received.
+fn silent_alert(site: &Site) -> Value {
+    let mut alerts = site.sink.bodies().into_iter().map(|body| body["alerts"][0].clone());
+    alerts.find(|alert| alert["labels"]["alertname"] == "RuleEngineSilent").expect("the alert")
+}
 
-    /// The first `RuleEngineSilent` that a pager has received.
-    fn silent_alert(&self) -> Value {
-        let mut alerts = self.sink.bodies().into_iter().map(|body| body["alerts"][0].clone());
-        alerts.find(|alert| alert["labels"]["alertname"] == "RuleEngineSilent").expect("the alert")
-    }
-
-    /// Waits for longer than either rule for `RuleEngineSilent` takes.
-    async fn assert_never_silent(&self) {
-        tokio::time::sleep(SILENT_AFTER + SILENT_AFTER / 2).await;
-        let firing = self.tocsin.firing("alertname").await;
-        assert!(!firing.contains(&"RuleEngineSilent".to_owned()), "{}", self.tocsin.log());
-        assert_eq!(pages(&self.sink, "/alertmanager"), [""; 0]);
-        assert_eq!(pages(&self.sink, "/fallback"), [""; 0]);
-    }
+/// Waits for longer than either rule for `RuleEngineSilent` takes.
+async fn assert_never_silent(site: &Site) {
+    tokio::time::sleep(SILENT_AFTER + SILENT_AFTER / 2).await;
+    let firing = site.tocsin.firing("alertname").await;
+    assert!(!firing.contains(&"RuleEngineSilent".to_owned()), "{}", site.tocsin.log());
+    assert_eq!(pages(&site.sink, "/alertmanager"), [""; 0]);
+    assert_eq!(pages(&site.sink, "/fallback"), [""; 0]);
 }

@@ -3,38 +3,45 @@
 use std::time::Duration;
 
 use super::heartbeat::Switch;
-use super::verdicts::{backup, recipe, rules};
-use super::{paging, prove, start_alertmanager, wait_for_check, wait_for_pages};
-use crate::harness::{MockServer, Sink, TocsinBuilder, free_addr, ok};
+use super::verdicts::{recipe, rules};
+use super::{paging, start_alertmanager};
+use crate::harness::{
+    BACKUP_TIMERS, MockServer, Sink, TocsinBuilder, backup, free_addr, ok, prove, wait_for_check,
+    wait_for_pages,
+};
 
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn a_renamed_backup_and_a_rejected_resolve_keep_the_heartbeat() {
     let switch = Switch::start().await;
-    let (site, mut tocsin) = recipe(&[&format!("--heartbeat.url={}", switch.url("a"))]).await;
+    let mut site = recipe(&[&format!("--heartbeat.url={}", switch.url("a"))]).await;
     let service = MockServer::start(|request| {
         let is_resolve = String::from_utf8_lossy(&request.body).contains(r#""status":"resolved""#);
         if is_resolve { (400, Vec::new(), String::new()) } else { ok("") }
     })
     .await;
-    let moved = backup(&site.sink).replace(&site.sink.address().to_string(), &service.address());
-    tocsin.set_config(&moved.replace("backup", "renamed"));
-    assert_eq!(tocsin.reload().await.0, 200);
-    wait_for_check(&tocsin, 1, &["renamed (webhook) has never delivered"]).await;
+    let moved = backup(&site.sink, BACKUP_TIMERS)
+        .replace(&site.sink.address().to_string(), &service.address());
+    site.tocsin.set_config(&moved.replace("backup", "renamed"));
+    assert_eq!(site.tocsin.reload().await.0, 200);
+    wait_for_check(&site.tocsin, 1, &["renamed (webhook) has never delivered"]).await;
     // The first may have been in flight.
     switch.wait_for_beat().await;
     switch.wait_for_beat().await;
-    assert_eq!(tocsin.metric("tocsin_backup_untested", &[]).await, Some(1.0));
+    assert_eq!(site.tocsin.metric("tocsin_backup_untested", &[]).await, Some(1.0));
 
-    tocsin.command(&["check", "--drill"]).await;
+    site.tocsin.command(&["check", "--drill"]).await;
     let warning = ["! Receivers      renamed (webhook) rejected a resolve", "400"];
-    wait_for_check(&tocsin, 0, &warning).await;
-    tocsin.stop().await;
-    tocsin.start().await;
-    wait_for_check(&tocsin, 0, &warning).await;
+    wait_for_check(&site.tocsin, 0, &warning).await;
+    site.tocsin.stop().await;
+    site.tocsin.start().await;
+    wait_for_check(&site.tocsin, 0, &warning).await;
     switch.wait_for_beat().await;
-    assert_eq!(tocsin.metric("tocsin_backup_untested", &[]).await, Some(0.0));
-    assert_eq!(tocsin.metric("tocsin_receiver_rejects_resolves", &["renamed"]).await, Some(1.0));
+    assert_eq!(site.tocsin.metric("tocsin_backup_untested", &[]).await, Some(0.0));
+    assert_eq!(
+        site.tocsin.metric("tocsin_receiver_rejects_resolves", &["renamed"]).await,
+        Some(1.0)
+    );
 }
 
 #[tokio::test]
@@ -42,29 +49,29 @@ async fn a_renamed_backup_and_a_rejected_resolve_keep_the_heartbeat() {
 async fn a_named_switch_is_no_coverage_no_last_page_and_never_pages_the_backup() {
     let flags =
         ["--alerts.dead-mans-switch=PipelineAlive", "--delivery.must-page=severity=critical"];
-    let (mut site, tocsin) = recipe(&flags).await;
+    let mut site = recipe(&flags).await;
     let with_disk = |is_firing| {
         rules(&[("PipelineAlive", "critical", true), ("DiskFull", "critical", is_firing)])
     };
     site.prometheus.set_rules(&rules(&[("PipelineAlive", "critical", true)])).await;
     wait_for_pages(&site.sink, "/alertmanager", &["+PipelineAlive"]).await;
-    wait_for_check(&tocsin, 1, &["✗ Coverage"]).await;
+    wait_for_check(&site.tocsin, 1, &["✗ Coverage"]).await;
     site.prometheus.set_rules(&with_disk(false)).await;
-    prove(&tocsin).await;
+    prove(&site.tocsin).await;
     tokio::time::sleep(Duration::from_secs(1)).await;
-    assert!(tocsin.json("/api/v1/check").await["pagers"][0]["lastPageAt"].is_null());
+    assert!(site.tocsin.json("/api/v1/check").await["pagers"][0]["lastPageAt"].is_null());
 
-    site.alertmanager.kill().await;
+    site.alertmanagers[0].kill().await;
     site.prometheus.set_rules(&with_disk(true)).await;
     wait_for_pages(&site.sink, "/fallback", &["+DiskFull"]).await;
-    assert_eq!(tocsin.metric("tocsin_fallback_stranded_alerts", &[]).await, Some(1.0));
+    assert_eq!(site.tocsin.metric("tocsin_fallback_stranded_alerts", &[]).await, Some(1.0));
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn the_check_says_how_to_name_a_switch_that_must_page() {
-    let (_site, tocsin) = recipe(&["--delivery.must-page=severity=~critical|info"]).await;
-    wait_for_check(&tocsin, 0, &["Always", "--alerts.dead-mans-switch"]).await;
+    let site = recipe(&["--delivery.must-page=severity=~critical|info"]).await;
+    wait_for_check(&site.tocsin, 0, &["Always", "--alerts.dead-mans-switch"]).await;
 }
 
 #[tokio::test]

@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
-use super::{paging, wait_for_check};
+use super::paging;
 use crate::harness::{
     Authority, LOOPBACK, MockServer, Reply, Sink, Tocsin, TocsinBuilder, eventually, firing, ok,
+    wait_for_check,
 };
 
 /// With this, the heartbeat is due at every verdict.

@@ -2,20 +2,17 @@
 
 use serde_json::json;
 
-use super::{
-    FALLBACK_AFTER, MUST_PAGE, Site, flags, pages, paging, prove, rules, wait_for_check,
-    wait_for_pages,
-};
+use super::{MUST_PAGE, flags, listed_site, paging, rules, start_site, start_tocsin};
 use crate::harness::{
-    MockServer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr, ok,
+    FALLBACK_AFTER, MockServer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr, ok,
+    pages, prove, wait_for_check, wait_for_pages,
 };
 
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn each_broken_link_is_named() {
-    let site = Site::start("3.", "").await;
-    let mut tocsin = site.listed_tocsin(&[]).await;
-    prove(&tocsin).await;
+    let mut site = listed_site(&[]).await;
+    prove(&site.tocsin).await;
     let prometheus = site.prometheus.api().address();
     for (flag, link, cause) in [
         ("--cluster.label=other", "✗ Confirmation", "--cluster.label"),
@@ -24,13 +21,12 @@ async fn each_broken_link_is_named() {
         ("--delivery.must-page=severity=critcal", "✗ Coverage", "no rule has labels that match"),
         ("--delivery.local=shadow", "NOT PROTECTED  Mode", "a shadow sends no notifications"),
     ] {
-        tocsin.stop().await;
+        site.tocsin.stop().await;
         let mut all = flags(&prometheus, &[flag]);
         // tocsin does not start with both.
         all.retain(|other| flag != "--delivery.confirm=false" || other != MUST_PAGE);
-        tocsin.set_flags(&all.iter().map(String::as_str).collect::<Vec<_>>());
-        tocsin.start().await;
-        wait_for_check(&tocsin, 1, &[link, cause]).await;
+        site.start_tocsin(&paging(&site.sink, "/fallback"), &all).await;
+        wait_for_check(&site.tocsin, 1, &[link, cause]).await;
     }
     assert_eq!(pages(&site.sink, "/fallback"), [""; 0]);
 }
@@ -38,47 +34,48 @@ async fn each_broken_link_is_named() {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn a_receiver_must_deliver_with_its_present_settings() {
-    let site = Site::start("3.", "").await;
-    let tocsin = site.listed_tocsin(&[]).await;
-    prove(&tocsin).await;
+    let site = listed_site(&[]).await;
+    prove(&site.tocsin).await;
     let usual = paging(&site.sink, "/fallback");
     let reload = async |config: String| {
-        tocsin.set_config(&config);
-        assert_eq!(tocsin.reload().await.0, 200);
+        site.tocsin.set_config(&config);
+        assert_eq!(site.tocsin.reload().await.0, 200);
     };
     let timed = usual.replace("receiver: pager}", "receiver: pager, active_time_intervals: [day]}");
     reload(timed + "time_intervals: [{name: day, time_intervals: [{weekdays: [monday]}]}]\n").await;
-    wait_for_check(&tocsin, 0, &["! Coverage       time intervals can mute"]).await;
+    wait_for_check(&site.tocsin, 0, &["! Coverage       time intervals can mute"]).await;
     reload(usual.replace("critical", "critcal")).await;
     let gap = "can end at the fallback's root route";
-    wait_for_check(&tocsin, 1, &["✗ Coverage", gap, "✓ Receivers"]).await;
+    wait_for_check(&site.tocsin, 1, &["✗ Coverage", gap, "✓ Receivers"]).await;
 
     let changed = ["? Receivers      pager (webhook) is not yet proven with its present settings"];
     let url = |path: &str| format!("http://{}{path}", site.sink.address());
     reload(usual.replace(&format!("url: '{}'", url("/fallback")), "url_file: secret")).await;
-    wait_for_check(&tocsin, 1, &["✗ Receivers", "is unusable", "secret: No such file"]).await;
-    tocsin.set_file("secret", &url("/one"));
-    wait_for_check(&tocsin, 1, &changed).await;
-    prove(&tocsin).await;
-    tocsin.set_file("secret", &url("/gone"));
-    wait_for_check(&tocsin, 1, &changed).await;
+    wait_for_check(&site.tocsin, 1, &["✗ Receivers", "is unusable", "secret: No such file"]).await;
+    site.tocsin.set_file("secret", &url("/one"));
+    wait_for_check(&site.tocsin, 1, &changed).await;
+    prove(&site.tocsin).await;
+    site.tocsin.set_file("secret", &url("/gone"));
+    wait_for_check(&site.tocsin, 1, &changed).await;
 
     site.sink.set_reply_at("/gone", Reply::Status(404));
-    let printed = tocsin.printed(&["check", "--drill"]).await;
+    let printed = site.tocsin.printed(&["check", "--drill"]).await;
     assert!(printed.starts_with("✗ pager/webhook[0] firing failed"), "{printed}");
-    wait_for_check(&tocsin, 1, &["✗ Receivers      pager (webhook) is failing", "404"]).await;
+    wait_for_check(&site.tocsin, 1, &["✗ Receivers      pager (webhook) is failing", "404"]).await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn a_listed_address_that_does_not_reach_tocsin_is_named() {
-    let site = Site::start("3.", "").await;
-    let mut tocsin =
-        site.tocsin(&["--web.route-prefix=/tocsin", "--prometheus.poll-interval=200ms"]);
-    site.list(&[site.alertmanager.address(), tocsin.address()]);
-    tocsin.spawn();
+    let mut site = start_site("3.", "").await;
+    let changed = ["--web.route-prefix=/tocsin", "--prometheus.poll-interval=200ms"];
+    let flags = flags(&site.prometheus.api().address(), &changed);
+    let builder = TocsinBuilder::new(&paging(&site.sink, "/fallback"));
+    site.tocsin = flags.into_iter().fold(builder, TocsinBuilder::flag).build();
+    site.list_all();
+    site.tocsin.spawn();
     eventually("the cause", || async {
-        let verdict = tocsin.get("/tocsin/api/v1/check").await?;
+        let verdict = site.tocsin.get("/tocsin/api/v1/check").await?;
         verdict.contains("Prometheus: Watchdog is firing, but no push arrives").then_some(())
     })
     .await;
@@ -87,18 +84,20 @@ async fn a_listed_address_that_does_not_reach_tocsin_is_named() {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn the_audit_finds_a_rule_that_alertmanager_routes_to_no_pager() {
-    let site = Site::start("3.", "").await;
+    let mut site = start_site("3.", "").await;
     let config = paging(&site.sink, "/alertmanager");
-    site.alertmanager.set_config(&config.replace("severity=\"critical\"", "alertname=\"Routed\""));
+    site.alertmanagers[0]
+        .set_config(&config.replace("severity=\"critical\"", "alertname=\"Routed\""));
     let routed = "rules: [{alert: Routed, expr: 'vector(0) > 0', labels: {severity: critical}}, ";
     site.prometheus.set_rules(&rules(false).replace("rules: [", routed)).await;
-    let api = crate::harness::Api::new(site.alertmanager.port());
+    let api = site.alertmanagers[0].api();
     assert_eq!(api.reload().await.0, 200);
-    let tocsin = site.listed_tocsin(&[]).await;
-    prove(&tocsin).await;
+    start_tocsin(&mut site, &[]).await;
+    site.list_all();
+    prove(&site.tocsin).await;
     let warning =
         "! Coverage       DiskFull must page, but reaches no pager. The routes lead only to none";
-    wait_for_check(&tocsin, 0, &[warning]).await;
+    wait_for_check(&site.tocsin, 0, &[warning]).await;
 }
 
 #[tokio::test]
@@ -106,17 +105,18 @@ async fn the_audit_finds_a_rule_that_alertmanager_routes_to_no_pager() {
 async fn relabeling_in_an_entry_stops_forwarding_and_pages_no_one() {
     let entry =
         "alert_relabel_configs: [{source_labels: [alertname], regex: Private, action: drop}]";
-    let site = Site::start("3.", entry).await;
-    let tocsin = site.listed_tocsin(&["--delivery.fallback-after=1s"]).await;
-    wait_for_check(&tocsin, 1, &["✗ Alertmanagers", "own alert_relabel_configs"]).await;
+    let mut site = start_site("3.", entry).await;
+    start_tocsin(&mut site, &["--delivery.fallback-after=1s"]).await;
+    site.list_all();
+    wait_for_check(&site.tocsin, 1, &["✗ Alertmanagers", "own alert_relabel_configs"]).await;
     site.prometheus.set_rules(&rules(true)).await;
-    fire(&tocsin, "Private").await;
+    fire(&site.tocsin, "Private").await;
     eventually("DiskFull", || async {
-        tocsin.firing("alertname").await.contains(&"DiskFull".to_owned()).then_some(())
+        site.tocsin.firing("alertname").await.contains(&"DiskFull".to_owned()).then_some(())
     })
     .await;
-    assert_only_own_alerts_page(&tocsin, &site.sink).await;
-    let alerts = site.alertmanager.alerts().await;
+    assert_only_own_alerts_page(&site.tocsin, &site.sink).await;
+    let alerts = site.alertmanagers[0].alerts().await;
     assert!(alerts.iter().all(|alert| alert["labels"]["alertname"] != "Private"), "{alerts:?}");
 }
 

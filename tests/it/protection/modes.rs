@@ -6,8 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{notified, paging, wait_for_check};
-use crate::harness::{MockServer, Reply, Sink, TocsinBuilder, eventually, firing, ok};
+use super::paging;
+use crate::harness::{
+    MockServer, Reply, Sink, TocsinBuilder, eventually, firing, notified, ok, wait_for_check,
+};
 
 #[tokio::test]
 async fn a_standalone_tocsin_needs_a_push_from_a_rule_engine() {

@@ -3,8 +3,8 @@
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 
-use super::{paging, wait_for_check};
-use crate::harness::{Sink, TocsinBuilder, firing};
+use super::paging;
+use crate::harness::{Sink, TocsinBuilder, firing, wait_for_check};
 
 #[tokio::test]
 async fn quotes_in_a_flag_are_named_and_tocsin_still_starts() {

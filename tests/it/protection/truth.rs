@@ -7,9 +7,9 @@ mod model;
 use std::time::Duration;
 
 use self::model::{Backup, Program, Route, Setup};
-use super::{Site, pages};
+use super::{start_listed, start_prometheus};
 use crate::harness::{
-    Alertmanager, Api, Release, Reply, Sink, Tocsin, eventually, eventually_within,
+    NO_CLUSTERING, Release, Reply, Sink, Site, Tocsin, eventually, eventually_within, pages,
 };
 
 fn config(routes: &Route, sink: &Sink) -> String {
@@ -32,40 +32,39 @@ fn rules(setup: &Setup, is_firing: bool) -> String {
 }
 
 /// Runs the setup's history up to the verdict.
-async fn drift(setup: &Setup) -> (Site, Tocsin) {
-    let sink = Sink::start().await;
-    let [alertmanager, fallback] = setup.earlier.each_ref().map(|routes| config(routes, &sink));
+async fn drift(setup: &Setup) -> Site {
+    let mut site = Site::new().await;
+    let [alertmanager, fallback] = &setup.earlier;
     let release = if setup.is_old { Release::Oldest } else { Release::Newest };
-    let mut site = Site::start_with(sink, release, &alertmanager, &rules(setup, false)).await;
-    if !setup.is_clustered {
-        site.alertmanager = Alertmanager::start(release, &alertmanager).await;
-    }
+    let clustering = if setup.is_clustered { &[][..] } else { &[NO_CLUSTERING] };
+    site.add_alertmanager(release, &config(alertmanager, &site.sink), clustering).await;
+    start_prometheus(&mut site, "3.", "", &rules(setup, false)).await;
     let flags = setup.flags();
-    let mut tocsin =
-        site.listed_with(&fallback, &Vec::from_iter(flags.iter().map(String::as_str))).await;
+    let flags = Vec::from_iter(flags.iter().map(String::as_str));
+    start_listed(&mut site, |sink| config(fallback, sink), &flags).await;
     let drill = ["check", "--drill", "--receiver=backup"];
     if setup.backup != Backup::Untried {
-        tocsin.command(&drill).await;
+        site.tocsin.command(&drill).await;
     }
     if setup.backup != Backup::Drilled {
         site.sink.set_reply_at("/backup", Reply::Status(401));
     }
     if setup.backup == Backup::Revoked {
-        tocsin.command(&drill).await;
+        site.tocsin.command(&drill).await;
     }
     let mut fallback = config(&setup.fallback, &site.sink);
     if setup.backup == Backup::Rekeyed {
         fallback = fallback.replace("/backup'", "/backup?key=second'");
     }
-    tocsin.set_config(&fallback);
-    assert_eq!(tocsin.reload().await.0, 200);
-    site.alertmanager.set_config(&config(&setup.alertmanager, &site.sink));
-    assert_eq!(Api::new(site.alertmanager.port()).reload().await.0, 200);
+    site.tocsin.set_config(&fallback);
+    assert_eq!(site.tocsin.reload().await.0, 200);
+    site.alertmanagers[0].set_config(&config(&setup.alertmanager, &site.sink));
+    assert_eq!(site.alertmanagers[0].api().reload().await.0, 200);
     if setup.restarts {
-        tocsin.stop().await;
-        tocsin.start().await;
+        site.tocsin.stop().await;
+        site.tocsin.start().await;
     }
-    (site, tocsin)
+    site
 }
 
 /// The output of `tocsin check`, once tocsin has read everything since the drift.
@@ -88,8 +87,8 @@ async fn settled_check(tocsin: &Tocsin) -> String {
 
 /// Returns true if the setup is PROTECTED. Panics if it then loses a page.
 async fn is_protected(seed: u64, setup: &Setup) -> bool {
-    let (mut site, mut tocsin) = drift(setup).await;
-    let printed = settled_check(&tocsin).await;
+    let mut site = drift(setup).await;
+    let printed = settled_check(&site.tocsin).await;
     println!("seed {seed}: {}", printed.lines().next().unwrap_or_default());
     // A stale item of the flag passes, with a warning in the first line.
     if !printed.starts_with("PROTECTED") || printed.contains("oncall/pagerduty") {
@@ -100,16 +99,15 @@ async fn is_protected(seed: u64, setup: &Setup) -> bool {
         site.sink.set_reply_at(&format!("/{pager}"), Reply::Status(403));
     }
     if setup.has_outage {
-        site.alertmanager.kill().await;
+        site.alertmanagers[0].kill().await;
     }
     site.prometheus.set_rules(&rules(setup, true)).await;
     tokio::time::sleep(Duration::from_secs(2)).await;
     if setup.crashes == Some(Program::Tocsin) {
-        tocsin.kill().await;
-        tocsin.start().await;
+        site.tocsin.crash_and_restart().await;
     } else if setup.crashes == Some(Program::Alertmanager) && !setup.has_outage {
-        site.alertmanager.kill().await;
-        site.alertmanager.start_again().await;
+        site.alertmanagers[0].kill().await;
+        site.alertmanagers[0].start_again().await;
     }
     let what = format!("seed {seed}: pages for {promised:?}, after\n{printed}");
     eventually_within(Duration::from_mins(2), &what, || async {

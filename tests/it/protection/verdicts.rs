@@ -3,8 +3,11 @@
 use std::time::Duration;
 
 use super::heartbeat::Switch;
-use super::{Site, pages, paging, prove, wait_for_check, wait_for_pages};
-use crate::harness::{Release, Reply, Sink, Tocsin, eventually};
+use super::{paging, start_listed, start_prometheus};
+use crate::harness::{
+    BACKUP_TIMERS, Release, Reply, Sink, Site, Tocsin, backup, eventually, pages, prove,
+    wait_for_check, wait_for_pages,
+};
 
 const PAGERS: &str = "--delivery.pagers=webhook";
 const MUST_PAGE: &str = "--delivery.must-page=severity=critical";
@@ -12,14 +15,12 @@ const CONFIRM_ONLY: &str = "--delivery.confirm-only=pager/webhook";
 /// Four of the tests' poll intervals.
 const HEARTBEAT_PERIOD: Duration = Duration::from_secs(2);
 
-/// The README's fallback.
-pub(super) fn backup(sink: &Sink) -> String {
-    format!(
-        "route: {{receiver: backup, group_by: [alertname], group_wait: 0s, group_interval: 1s}}
-receivers: [{{name: backup, webhook_configs: [{{url: 'http://{}/fallback'}}]}}]
-",
-        sink.address()
-    )
+fn prompt_backup(sink: &Sink) -> String {
+    backup(sink, BACKUP_TIMERS)
+}
+
+fn critical_only(sink: &Sink) -> String {
+    paging(sink, "/fallback")
 }
 
 /// `Always` fires and does not page. The other rules are `(name, severity, is_firing)`.
@@ -40,51 +41,53 @@ fn disk_full(is_firing: bool) -> String {
 
 /// Alertmanager pages for critical alerts, after this `edit` of its configuration.
 async fn start(release: Release, edit: impl Fn(String) -> String, rules: &str) -> Site {
-    let sink = Sink::start().await;
-    let config = edit(paging(&sink, "/alertmanager"));
-    Site::start_with(sink, release, &config, rules).await
+    let mut site = Site::new().await;
+    site.add_alertmanager(release, &edit(paging(&site.sink, "/alertmanager")), &[]).await;
+    start_prometheus(&mut site, "3.", "", rules).await;
+    site
 }
 
 /// The README's recipe, after its drill.
-pub(super) async fn recipe(flags: &[&str]) -> (Site, Tocsin) {
-    let site = start(Release::Newest, |config| config, &disk_full(false)).await;
-    let tocsin = site.listed_with(&backup(&site.sink), &[&[PAGERS], flags].concat()).await;
-    prove(&tocsin).await;
-    (site, tocsin)
+pub(super) async fn recipe(flags: &[&str]) -> Site {
+    let mut site = start(Release::Newest, |config| config, &disk_full(false)).await;
+    start_listed(&mut site, prompt_backup, &[&[PAGERS], flags].concat()).await;
+    prove(&site.tocsin).await;
+    site
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn the_readme_setup_has_no_warning_and_remembers_a_missed_page() {
-    let (site, mut tocsin) = recipe(&[]).await;
+    let mut site = recipe(&[]).await;
     site.prometheus.set_rules(&disk_full(true)).await;
     wait_for_pages(&site.sink, "/alertmanager", &["+DiskFull"]).await;
     let pager = async |tocsin: &Tocsin| tocsin.json("/api/v1/check").await["pagers"][0].clone();
-    eventually("the page", || async { pager(&tocsin).await["lastPageAt"].as_str().map(drop) })
+    eventually("the page", || async { pager(&site.tocsin).await["lastPageAt"].as_str().map(drop) })
         .await;
-    let printed = wait_for_check(&tocsin, 0, &["✓ Coverage       1 of 2 rules page\n"]).await;
+    let printed = wait_for_check(&site.tocsin, 0, &["✓ Coverage       1 of 2 rules page\n"]).await;
     let links: Vec<&str> = printed.lines().skip(2).collect();
     assert!(links.len() == 7 && links.iter().all(|line| line.starts_with('✓')), "{printed}");
-    let verdict = tocsin.json("/api/v1/check").await;
+    let verdict = site.tocsin.json("/api/v1/check").await;
     assert_eq!(verdict["lastPage"]["name"], "pager (webhook)");
     assert_eq!(verdict["lastPage"]["by"], "alertmanager");
-    assert_eq!(tocsin.metric("tocsin_protected", &["expected=\"true\""]).await, Some(1.0));
+    assert_eq!(site.tocsin.metric("tocsin_protected", &["expected=\"true\""]).await, Some(1.0));
 
     site.sink.set_reply_at("/alertmanager", Reply::Status(403));
     site.prometheus.set_rules(&rules(&[("Missed", "critical", true)])).await;
-    wait_for_check(&tocsin, 0, &["not notified pager (webhook)", "so tocsin paged backup."]).await;
+    wait_for_check(&site.tocsin, 0, &["not notified pager (webhook)", "so tocsin paged backup."])
+        .await;
     site.prometheus.set_rules(&rules(&[("Missed", "critical", false)])).await;
     let missed = "! Confirmation   pager (webhook) is failing";
     let lines = ["PROTECTED  If Alertmanager does not page", missed];
-    wait_for_check(&tocsin, 0, &lines).await;
-    tocsin.stop().await;
-    tocsin.start().await;
-    wait_for_check(&tocsin, 0, &lines).await;
-    assert!(pager(&tocsin).await["missedAt"].is_string());
+    wait_for_check(&site.tocsin, 0, &lines).await;
+    site.tocsin.stop().await;
+    site.tocsin.start().await;
+    wait_for_check(&site.tocsin, 0, &lines).await;
+    assert!(pager(&site.tocsin).await["missedAt"].is_string());
 
     site.sink.set_reply_at("/alertmanager", Reply::Ok);
     site.prometheus.set_rules(&rules(&[("Repaired", "critical", true)])).await;
-    wait_for_check(&tocsin, 0, &["✓ Confirmation"]).await;
+    wait_for_check(&site.tocsin, 0, &["✓ Confirmation"]).await;
 }
 
 #[tokio::test]
@@ -92,17 +95,16 @@ async fn the_readme_setup_has_no_warning_and_remembers_a_missed_page() {
 async fn a_rule_that_pages_and_that_the_fallback_ignores_is_named() {
     let edit = |config: String| config.replace("=\"critical\"", "=~\"critical|page\"");
     let all = [("DiskFull", "critical", false), ("Load", "page", false), ("Memory", "page", false)];
-    let site = start(Release::Newest, edit, &rules(&all)).await;
-    let fallback = paging(&site.sink, "/fallback");
-    let tocsin = site.listed_with(&fallback, &[MUST_PAGE, CONFIRM_ONLY]).await;
+    let mut site = start(Release::Newest, edit, &rules(&all)).await;
+    start_listed(&mut site, critical_only, &[MUST_PAGE, CONFIRM_ONLY]).await;
     let cause = "✗ Coverage       Alertmanager pages for Load, Memory, but the fallback would";
-    wait_for_check(&tocsin, 1, &[cause, "--delivery.pagers"]).await;
+    wait_for_check(&site.tocsin, 1, &[cause, "--delivery.pagers"]).await;
 
     let opt_out = "receiver: pager}, {matchers: [severity=page], receiver: none}";
-    tocsin.set_config(&fallback.replace("receiver: pager}", opt_out));
-    assert_eq!(tocsin.reload().await.0, 200);
-    prove(&tocsin).await;
-    wait_for_check(&tocsin, 0, &["✓ Coverage       1 of 4 rules page\n"]).await;
+    site.tocsin.set_config(&critical_only(&site.sink).replace("receiver: pager}", opt_out));
+    assert_eq!(site.tocsin.reload().await.0, 200);
+    prove(&site.tocsin).await;
+    wait_for_check(&site.tocsin, 0, &["✓ Coverage       1 of 4 rules page\n"]).await;
 }
 
 #[tokio::test]
@@ -113,10 +115,10 @@ async fn must_page_rules_that_alertmanager_discards_fail_the_check() {
                    {matchers: [severity=critical], receiver: none}, ";
     let edit = |config: String| config.replace("routes: [", &format!("routes: {discard}"));
     let all = [("KubeAPIDown", "critical", false), ("TocsinDown", "critical", false)];
-    let site = start(Release::Newest, edit, &rules(&all)).await;
-    let tocsin = site.listed_with(&backup(&site.sink), &[PAGERS, MUST_PAGE]).await;
+    let mut site = start(Release::Newest, edit, &rules(&all)).await;
+    start_listed(&mut site, prompt_backup, &[PAGERS, MUST_PAGE]).await;
     let cause = "KubeAPIDown must page, but reaches no pager. The routes lead only to none";
-    wait_for_check(&tocsin, 1, &["✗ Coverage       no must-page rule reaches a pager", cause])
+    wait_for_check(&site.tocsin, 1, &["✗ Coverage       no must-page rule reaches a pager", cause])
         .await;
 }
 
@@ -124,28 +126,28 @@ async fn must_page_rules_that_alertmanager_discards_fail_the_check() {
 #[ignore = "needs real peers"]
 async fn a_rejected_page_fails_the_check_and_stops_the_heartbeat_until_the_backup_delivers() {
     let switch = Switch::start().await;
-    let (site, mut tocsin) = recipe(&[&format!("--heartbeat.url={}", switch.url("a"))]).await;
+    let mut site = recipe(&[&format!("--heartbeat.url={}", switch.url("a"))]).await;
     switch.wait_for_beat().await;
     site.sink.set_reply(Reply::Status(401));
     site.prometheus.set_rules(&disk_full(true)).await;
-    wait_for_check(&tocsin, 1, &["✗ Receivers", "The backup's page failed too."]).await;
+    wait_for_check(&site.tocsin, 1, &["✗ Receivers", "The backup's page failed too."]).await;
     site.prometheus.set_rules(&disk_full(false)).await;
     eventually("its resolve", || async {
-        (!tocsin.firing("alertname").await.contains(&"DiskFull".to_owned())).then_some(())
+        (!site.tocsin.firing("alertname").await.contains(&"DiskFull".to_owned())).then_some(())
     })
     .await;
-    tocsin.stop().await;
-    tocsin.start().await;
+    site.tocsin.stop().await;
+    site.tocsin.start().await;
     let cause = "✗ Receivers      backup (webhook) rejected its last request";
-    wait_for_check(&tocsin, 1, &[cause, "401", "✓ Prometheus", "logs are readable"]).await;
+    wait_for_check(&site.tocsin, 1, &[cause, "401", "✓ Prometheus", "logs are readable"]).await;
     switch.assert_stopped(HEARTBEAT_PERIOD).await;
 
     site.sink.set_reply(Reply::Ok);
-    prove(&tocsin).await;
+    prove(&site.tocsin).await;
     switch.wait_for_beat().await;
-    tocsin.kill().await;
+    site.tocsin.kill().await;
     switch.assert_stopped(HEARTBEAT_PERIOD).await;
-    tocsin.start().await;
+    site.tocsin.start().await;
     switch.wait_for_beat().await;
 }
 
@@ -154,12 +156,12 @@ async fn a_rejected_page_fails_the_check_and_stops_the_heartbeat_until_the_backu
 async fn leaving_prometheus_s_list_raises_protection_lost_and_pages_no_one() {
     let switch = Switch::start().await;
     let heartbeat = format!("--heartbeat.url={}", switch.url("a"));
-    let (site, mut tocsin) = recipe(&[&heartbeat, "--prometheus.poll-interval=200ms"]).await;
-    site.list(&[site.alertmanager.address()]);
-    wait_for_check(&tocsin, 1, &["is not among its Alertmanagers"]).await;
+    let mut site = recipe(&[&heartbeat, "--prometheus.poll-interval=200ms"]).await;
+    site.list(&[site.alertmanagers[0].address()]);
+    wait_for_check(&site.tocsin, 1, &["is not among its Alertmanagers"]).await;
     switch.assert_stopped(HEARTBEAT_PERIOD / 2).await;
     let lost = async || {
-        let mut alerts = site.alertmanager.alerts().await.into_iter();
+        let mut alerts = site.alertmanagers[0].alerts().await.into_iter();
         alerts.find(|alert| alert["labels"]["alertname"] == "ProtectionLost")
     };
     let alert = eventually("ProtectionLost", &lost).await;
@@ -171,9 +173,9 @@ async fn leaving_prometheus_s_list_raises_protection_lost_and_pages_no_one() {
     let summary = alert["annotations"]["summary"].as_str().expect("a summary");
     assert!(summary.starts_with("NOT PROTECTED  Prometheus: "), "{summary}");
 
-    tocsin.stop().await;
-    tocsin.start().await;
-    site.list(&[site.alertmanager.address(), tocsin.address()]);
+    site.tocsin.stop().await;
+    site.tocsin.start().await;
+    site.list_all();
     switch.wait_for_beat().await;
     eventually("its resolve", || async { lost().await.is_none().then_some(()) }).await;
     assert_eq!([pages(&site.sink, "/fallback"), pages(&site.sink, "/alertmanager")], [[""; 0]; 2]);
@@ -186,14 +188,14 @@ async fn a_time_interval_on_a_pager_s_route_needs_alertmanager_0_28() {
         config.replace("receiver: pager}", "receiver: pager, mute_time_intervals: [past]}")
             + "time_intervals: [{name: past, time_intervals: [{years: ['2001']}]}]\n"
     };
-    let site = start(Release::Oldest, edit, &disk_full(false)).await;
-    let tocsin = site.listed_with(&backup(&site.sink), &[PAGERS]).await;
+    let mut site = start(Release::Oldest, edit, &disk_full(false)).await;
+    start_listed(&mut site, prompt_backup, &[PAGERS]).await;
     let lines = ["✗ Confirmation", "route {severity=\"critical\"}", "Upgrade Alertmanager to 0.28"];
-    wait_for_check(&tocsin, 1, &lines).await;
+    wait_for_check(&site.tocsin, 1, &lines).await;
 
-    let site = start(Release::Newest, edit, &disk_full(false)).await;
-    let tocsin = site.listed_with(&backup(&site.sink), &[PAGERS]).await;
-    wait_for_check(&tocsin, 1, &["✓ Confirmation"]).await;
+    let mut site = start(Release::Newest, edit, &disk_full(false)).await;
+    start_listed(&mut site, prompt_backup, &[PAGERS]).await;
+    wait_for_check(&site.tocsin, 1, &["✓ Confirmation"]).await;
 }
 
 #[tokio::test]
@@ -203,23 +205,22 @@ async fn a_long_deadline_and_a_templated_severity_are_warnings() {
         config.replace("receiver: pager}", "receiver: pager, group_interval: 24h}")
     };
     let severity = "{{ if gt $value 90.0 }}critical{{ else }}warning{{ end }}";
-    let site = start(Release::Newest, edit, &rules(&[("DiskFull", severity, false)])).await;
-    let tocsin =
-        site.listed_with(&paging(&site.sink, "/fallback"), &[MUST_PAGE, CONFIRM_ONLY]).await;
-    prove(&tocsin).await;
+    let mut site = start(Release::Newest, edit, &rules(&[("DiskFull", severity, false)])).await;
+    start_listed(&mut site, critical_only, &[MUST_PAGE, CONFIRM_ONLY]).await;
+    prove(&site.tocsin).await;
     let lines = [
         "! Confirmation   the fallback would wait 1d8s for Alertmanager's route {severity=\"critical\"}",
         "! Coverage       no rule is known to page; these may page: DiskFull (its severity is a template)",
         "1 of 2 rules may page",
     ];
-    let printed = wait_for_check(&tocsin, 0, &lines).await;
+    let printed = wait_for_check(&site.tocsin, 0, &lines).await;
     assert!(!printed.contains("--delivery.must-page"), "{printed}");
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn a_rule_that_pages_and_cannot_be_evaluated_is_named() {
-    let (site, tocsin) = recipe(&[]).await;
+    let site = recipe(&[]).await;
     // The rule's own label makes the two series equal.
     let twice = r#"label_replace(vector(1), "severity", "a", "", "") or label_replace(vector(1), "severity", "b", "", "")"#;
     let broken = |others: &[_]| {
@@ -232,8 +233,12 @@ async fn a_rule_that_pages_and_cannot_be_evaluated_is_named() {
     let error =
         "Broken cannot fire. Prometheus reports: vector contains metrics with the same labelset";
     site.prometheus.set_rules(&broken(&[("DiskFull", "critical", false)])).await;
-    wait_for_check(&tocsin, 0, &["! Coverage", error]).await;
+    wait_for_check(&site.tocsin, 0, &["! Coverage", error]).await;
     site.prometheus.set_rules(&broken(&[])).await;
-    wait_for_check(&tocsin, 1, &["✗ Coverage       Prometheus cannot evaluate any rule", error])
-        .await;
+    wait_for_check(
+        &site.tocsin,
+        1,
+        &["✗ Coverage       Prometheus cannot evaluate any rule", error],
+    )
+    .await;
 }

@@ -7,11 +7,11 @@ use tokio::process::{Child, Command};
 use tokio::time::sleep;
 
 use super::setup::Setup;
-use super::site::start_alertmanager;
+use super::traffic::start_alertmanager;
 use crate::harness::{
-    Prometheus, Sink, TocsinBuilder, eventually, free_addr, program, spawn_logged,
+    Prometheus, Sink, TocsinBuilder, eventually, free_addr, pages, program, prove, spawn_logged,
+    wait_for_pages,
 };
-use crate::protection::{pages, prove, wait_for_pages};
 
 const SETUP: Setup = Setup::USUAL;
 

@@ -4,11 +4,10 @@
 //! README's sidecar and the shipped rules. The pagers of both must receive the same, and the backup
 //! nothing.
 
-mod firewall;
 mod long_vmalert;
 mod operations;
 mod setup;
-mod site;
+mod traffic;
 
 use std::time::Duration;
 
@@ -19,17 +18,17 @@ use self::operations::{
     restart_both, restart_with_an_inhibitor, roll_everything, suspend_tocsin,
 };
 use self::setup::{Setup, Timers};
-use self::site::Site;
+use self::traffic::Twin;
 use crate::harness::ago;
 
 /// Returns the differences between the two sites.
-async fn differences(setup: Setup, operation: impl AsyncFn(&mut Site)) -> Vec<String> {
+async fn differences(setup: Setup, operation: impl AsyncFn(&mut Twin)) -> Vec<String> {
     let run = async |has_tocsin| {
-        let mut site = Site::start(setup, has_tocsin).await;
-        site.change_traffic().await;
-        operation(&mut site).await;
-        site.change_traffic().await;
-        site
+        let mut twin = Twin::start(setup, has_tocsin).await;
+        twin.change_traffic().await;
+        operation(&mut twin).await;
+        twin.change_traffic().await;
+        twin
     };
     let (plain, with_tocsin) = tokio::join!(Box::pin(run(false)), Box::pin(run(true)));
     let (expected, mut received) = (plain.notifications(), with_tocsin.notifications());
@@ -38,7 +37,7 @@ async fn differences(setup: Setup, operation: impl AsyncFn(&mut Site)) -> Vec<St
     received.retain(|(_, alert), _| Some(alert.as_str()) != setup.failure_alert);
     let mut differences = Vec::new();
     if received != expected {
-        println!("{}", with_tocsin.tocsin.as_ref().expect("a tocsin").log());
+        println!("{}", with_tocsin.site.tocsin.log());
         differences.push(format!("{received:?} instead of {expected:?}"));
     }
     for ((what, usual), (_, wait)) in plain.waits.iter().zip(&with_tocsin.waits) {
@@ -51,7 +50,7 @@ async fn differences(setup: Setup, operation: impl AsyncFn(&mut Site)) -> Vec<St
     differences
 }
 
-async fn assert_harmless(setup: Setup, operation: impl AsyncFn(&mut Site)) {
+async fn assert_harmless(setup: Setup, operation: impl AsyncFn(&mut Twin)) {
     assert_eq!(differences(setup, operation).await, [""; 0]);
 }
 
@@ -138,32 +137,32 @@ async fn long_a_lockout() {
 #[tokio::test]
 #[ignore = "long"]
 async fn long_the_backup_is_told_when_relabeling_ends_all_forwarding() {
-    let mut site = Site::start(Setup::USUAL, true).await;
-    let config = site.prometheus_yml(&site.alertmanager.address());
+    let mut twin = Twin::start(Setup::USUAL, true).await;
+    let config = twin.prometheus_yml(&twin.site.alertmanagers[0].address());
     let mut config: serde_json::Value = serde_json::from_str(&config).expect("JSON");
     config["alerting"]["alertmanagers"][0]["alert_relabel_configs"] =
         json!([{ "action": "labeldrop", "regex": "replica" }]);
-    site.prometheus.set_config(&config.to_string()).await;
-    site.expect_at("/backup", "ProtectionLost", "+").await;
+    twin.site.prometheus.set_config(&config.to_string()).await;
+    twin.expect_at("/backup", "ProtectionLost", "+").await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn a_script_still_reaches_a_restarted_alertmanager_and_the_backup() {
-    let push = async |site: &Site, name: &str| {
+    let push = async |twin: &Twin, name: &str| {
         let labels = json!({ "alertname": name, "severity": "critical" });
         let alerts = json!([{ "labels": labels, "endsAt": ago(-3600) }]);
-        assert_eq!(site.tocsin.as_ref().expect("a tocsin").push(&alerts).await, Ok(200));
+        assert_eq!(twin.site.tocsin.push(&alerts).await, Ok(200));
     };
-    let mut site = Site::start(Setup::USUAL, true).await;
-    push(&site, "Script").await;
-    site.fire("Page").await;
-    site.expect("Script", "+").await;
-    site.replace_alertmanager().await;
-    site.expect("Script", "++").await;
+    let mut twin = Twin::start(Setup::USUAL, true).await;
+    push(&twin, "Script").await;
+    twin.fire("Page").await;
+    twin.expect("Script", "+").await;
+    twin.replace_alertmanager().await;
+    twin.expect("Script", "++").await;
 
-    site.prometheus.kill().await;
-    site.alertmanager.kill().await;
-    push(&site, "Outage").await;
-    site.expect_at("/backup", "Outage", "+").await;
+    twin.site.prometheus.kill().await;
+    twin.site.alertmanagers[0].kill().await;
+    push(&twin, "Outage").await;
+    twin.expect_at("/backup", "Outage", "+").await;
 }

@@ -6,9 +6,10 @@ use serde_json::json;
 use tokio::process::Command;
 
 use super::schedule::{Fault, Part};
-use crate::fallback::link::Link;
 use crate::fallback::pager::Pager;
-use crate::harness::{Alertmanager, Prometheus, Release, Tocsin, TocsinBuilder, free_addr};
+use crate::harness::{
+    Alertmanager, Prometheus, Proxy, ProxyMode, Release, Tocsin, TocsinBuilder, free_addr,
+};
 
 /// The recommended 15m.
 const TIMEOUT_GRACE: &str = "--alerts.timeout-grace=150s";
@@ -29,7 +30,7 @@ pub(super) struct Deployment {
     pub(super) tocsins: Vec<Tocsin>,
     prometheus_servers: Vec<Prometheus>,
     alertmanagers: Vec<Alertmanager>,
-    links: Vec<Link>,
+    links: Vec<Proxy>,
 }
 
 fn alertmanager_yml(pager: &Pager) -> String {
@@ -75,10 +76,10 @@ impl Deployment {
             let started =
                 Alertmanager::start_with(Release::Newest, &config, &cluster_flags(gossip, side))
                     .await;
-            links.push(Link::to(started.address()).await);
+            links.push(Proxy::to(started.address()).await);
             alertmanagers.push(started);
         }
-        let mut targets: Vec<String> = links.iter().map(Link::address).collect();
+        let mut targets: Vec<String> = links.iter().map(Proxy::address).collect();
         let (mut tocsins, gossip) = (Vec::new(), [free_addr(), free_addr()]);
         for side in (0..2).filter(|_| has_tocsins) {
             let builder = TocsinBuilder::new(&alerting(&targets)).file("alertmanager.yml", &config);
@@ -117,8 +118,8 @@ impl Deployment {
             Part::Tocsin if is_pause => signal(self.tocsins[side].id(), begins).await,
             Part::Tocsin if begins => self.tocsins[side].kill().await,
             Part::Tocsin => self.tocsins[side].start().await,
-            Part::Link if begins => self.links[side].cut(),
-            Part::Link => self.links[side].restore(),
+            Part::Link if begins => self.links[side].set_mode(ProxyMode::Hang),
+            Part::Link => self.links[side].set_mode(ProxyMode::Pass),
         }
     }
 }

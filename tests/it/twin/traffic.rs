@@ -1,4 +1,4 @@
-//! One of the twins: an exporter, a Prometheus, an Alertmanager, their pager, and maybe a tocsin.
+//! One of the twins: a site with or without tocsin, and the traffic that drives it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,22 +9,19 @@ use tokio::time::{Instant, sleep};
 
 use super::setup::Setup;
 use crate::harness::{
-    Alertmanager, Api, DEADLINE, MockServer, Prometheus, Release, Sink, Tocsin, TocsinBuilder,
-    eventually, eventually_within, free_addr,
+    Alertmanager, Api, DEADLINE, MockServer, Release, Sink, Site, Tocsin, cluster_flags,
+    eventually, eventually_within, prove,
 };
-use crate::protection::prove;
 
 /// Whether the condition of each alert holds.
 type Problems = BTreeMap<&'static str, bool>;
 
-pub(super) struct Site {
+pub(super) struct Twin {
+    pub(super) site: Site,
+    pub(super) has_tocsin: bool,
     pub(super) setup: Setup,
-    pub(super) sink: Sink,
     /// The sink's path that the current Alertmanager pages.
     pub(super) pager: &'static str,
-    pub(super) alertmanager: Alertmanager,
-    pub(super) prometheus: Prometheus,
-    pub(super) tocsin: Option<Tocsin>,
     /// How long each expected notification took.
     pub(super) waits: Vec<(String, Duration)>,
     exporter: MockServer,
@@ -33,16 +30,8 @@ pub(super) struct Site {
 }
 
 pub(super) async fn start_alertmanager(setup: &Setup, sink: &Sink, pager: &str) -> Alertmanager {
-    let flags = [
-        format!("--cluster.listen-address={}", free_addr()),
-        "--cluster.settle-timeout=0s".to_owned(),
-    ];
-    Alertmanager::start_with(
-        Release::Newest,
-        &setup.alertmanager_yml(sink.address(), pager),
-        &flags,
-    )
-    .await
+    let config = setup.alertmanager_yml(sink.address(), pager);
+    Alertmanager::start_with(Release::Newest, &config, &cluster_flags(&[])).await
 }
 
 async fn start_exporter(problems: watch::Receiver<Problems>, warnings: usize) -> MockServer {
@@ -64,67 +53,57 @@ async fn wait_until_listed(api: &Api, address: &str) {
     .await;
 }
 
-impl Site {
+impl Twin {
     /// Returns when tocsin is PROTECTED.
     pub(super) async fn start(setup: Setup, has_tocsin: bool) -> Self {
-        let (sink, pager) = (Sink::start().await, "/pager");
+        let (mut site, pager) = (Site::new().await, "/pager");
         let problems = watch::Sender::<Problems>::default();
         let exporter = start_exporter(problems.subscribe(), setup.warnings).await;
-        let alertmanager = start_alertmanager(&setup, &sink, pager).await;
-        let fallback = setup.fallback_yml(sink.address(), "backup", "first");
-        let mut tocsin = has_tocsin.then(|| TocsinBuilder::new(&fallback).build());
-        let sidecar = tocsin.as_ref().map(|tocsin| tocsin.address());
-        let config = setup.prometheus_yml(&exporter.address(), &alertmanager.address(), sidecar);
+        site.alertmanagers.push(start_alertmanager(&setup, &site.sink, pager).await);
+        let alertmanager = site.alertmanagers[0].address();
+        let sidecar = has_tocsin.then(|| site.tocsin.address());
+        let config = setup.prometheus_yml(&exporter.address(), &alertmanager, sidecar);
         let rules = setup.rules_yml(&[("Page", 0)], has_tocsin);
-        let prometheus =
-            Prometheus::start_with(setup.prometheus, &config, &rules, &setup.prometheus_flags())
-                .await;
-        if let Some(tocsin) = &mut tocsin {
-            let flags = setup.tocsin_flags(&prometheus.api().url(""));
-            tocsin.set_flags(&Vec::from_iter(flags.iter().map(String::as_str)));
-            tocsin.start().await;
-            wait_until_listed(tocsin, &alertmanager.address()).await;
-            prove(tocsin).await;
+        site.prometheus.launch(setup.prometheus, &config, &rules, &setup.prometheus_flags()).await;
+        if has_tocsin {
+            let fallback = setup.fallback_yml(site.sink.address(), "backup", "first");
+            site.start_tocsin(&fallback, &setup.tocsin_flags(&site.prometheus.api().url(""))).await;
+            wait_until_listed(&site.tocsin, &alertmanager).await;
+            prove(&site.tocsin).await;
         }
-        wait_until_listed(prometheus.api(), &alertmanager.address()).await;
+        wait_until_listed(site.prometheus.api(), &alertmanager).await;
         let (waits, random) = (Vec::new(), Rng::with_seed(setup.seed));
-        Self {
-            setup,
-            sink,
-            pager,
-            alertmanager,
-            prometheus,
-            tocsin,
-            waits,
-            exporter,
-            problems,
-            random,
-        }
+        Self { site, has_tocsin, setup, pager, waits, exporter, problems, random }
+    }
+
+    pub(super) fn tocsin(&mut self) -> Option<&mut Tocsin> {
+        self.has_tocsin.then_some(&mut self.site.tocsin)
     }
 
     pub(super) fn rules_yml(&self, rules: &[(&str, u32)]) -> String {
-        self.setup.rules_yml(rules, self.tocsin.is_some())
+        self.setup.rules_yml(rules, self.has_tocsin)
     }
 
     pub(super) fn prometheus_yml(&self, alertmanager: &str) -> String {
-        let sidecar = self.tocsin.as_ref().map(|tocsin| tocsin.address());
+        let sidecar = self.has_tocsin.then(|| self.site.tocsin.address());
         self.setup.prometheus_yml(&self.exporter.address(), alertmanager, sidecar)
     }
 
     /// Points Prometheus at another Alertmanager, and waits for tocsin's next poll.
     pub(super) async fn list(&self, alertmanager: &str) {
-        self.prometheus.set_config(&self.prometheus_yml(alertmanager)).await;
-        wait_until_listed(self.prometheus.api(), alertmanager).await;
-        if let Some(tocsin) = &self.tocsin {
-            wait_until_listed(tocsin, alertmanager).await;
+        self.site.prometheus.set_config(&self.prometheus_yml(alertmanager)).await;
+        wait_until_listed(self.site.prometheus.api(), alertmanager).await;
+        if self.has_tocsin {
+            wait_until_listed(&self.site.tocsin, alertmanager).await;
         }
     }
 
     /// Restarts the Alertmanager without its volume.
     pub(super) async fn replace_alertmanager(&mut self) {
-        self.alertmanager.kill().await;
-        std::fs::remove_dir_all(self.alertmanager.directory().join("data")).expect("its data");
-        self.alertmanager.start_again().await;
+        self.site.alertmanagers[0].kill().await;
+        std::fs::remove_dir_all(self.site.alertmanagers[0].directory().join("data"))
+            .expect("its data");
+        self.site.alertmanagers[0].start_again().await;
     }
 
     pub(super) async fn wait_minutes(&self, minutes: f32) {
@@ -172,7 +151,7 @@ impl Site {
 
     pub(super) async fn expect_at(&mut self, pager: &str, name: &str, last: &str) {
         let (began, key) = (Instant::now(), (pager.to_owned(), name.to_owned()));
-        let what = format!("{name} {last} at {pager}; with tocsin: {}", self.tocsin.is_some());
+        let what = format!("{name} {last} at {pager}; with tocsin: {}", self.has_tocsin);
         eventually_within(DEADLINE + self.setup.timers.minute * 15, &what, || async {
             self.notifications().remove(&key).filter(|all| all.ends_with(last))
         })
@@ -183,7 +162,7 @@ impl Site {
     /// By the sink's path and the alert: `+` for each page, and `-` for each resolve.
     pub(super) fn notifications(&self) -> BTreeMap<(String, String), String> {
         let mut all: BTreeMap<_, String> = BTreeMap::new();
-        for request in self.sink.received() {
+        for request in self.site.sink.received() {
             let name = request.body["commonLabels"]["alertname"].as_str().expect("a name");
             if name != "TocsinTestNotification" {
                 let sign = if request.body["status"] == "firing" { '+' } else { '-' };
