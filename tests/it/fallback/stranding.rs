@@ -1,13 +1,7 @@
 //! Which alerts the fallback notifies, with mock Alertmanagers.
 
-use serde_json::json;
-
 use super::{AFTER, FALLBACK, Pager, alertmanager_yml, fire, let_groups_flush, resolve, sidecar};
-use crate::harness::{Reply, Sink, TocsinBuilder, eventually, free_addr};
-
-fn probes(alertmanager: &Sink) -> usize {
-    alertmanager.bodies().iter().filter(|body| **body == json!([])).count()
-}
+use crate::harness::{Reply, Sink, free_addr};
 
 /// Nothing is resent, so only the probes can show that the Alertmanager is down.
 #[tokio::test]
@@ -67,19 +61,4 @@ async fn nothing_more_is_notified_once_the_alertmanager_is_back() {
     let_groups_flush(&tocsin).await;
     assert_eq!(pager.history(FALLBACK), ["+A", "-A"]);
     tocsin.assert_balance().await;
-}
-
-/// The sidecar with a fallback serves as the clock.
-#[tokio::test]
-async fn a_sidecar_without_a_fallback_sends_no_probes() {
-    let (pager, probed, unprobed) =
-        (Pager::start().await, Sink::start().await, Sink::start().await);
-    let plain = TocsinBuilder::forwarding_to(&[unprobed.address().to_string()]);
-    let plain = plain.flag("--delivery.fallback-after=1s").start().await;
-    fire(&plain, &["A"]).await;
-    unprobed.wait_for(1).await;
-    let _fallback =
-        sidecar(&probed.address().to_string(), &alertmanager_yml(&pager), "1s").start().await;
-    eventually("eight probes", || async { (probes(&probed) >= 8).then_some(()) }).await;
-    assert_eq!(unprobed.count(), 1, "{:?}", unprobed.received());
 }

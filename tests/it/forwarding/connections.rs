@@ -45,7 +45,7 @@ async fn a_connection_that_only_gets_503_is_replaced() {
     let tocsin = TocsinBuilder::forwarding_to(&[proxy.address()]).start().await;
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
     healthy.wait_for(1).await;
-    assert!(!gone.pushes().is_empty());
+    assert!(gone.requests().iter().any(|request| request.method == "POST"));
     assert_eq!(healthy.requests()[0].uri.path(), "/api/v2/status", "it may have restarted");
 }
 

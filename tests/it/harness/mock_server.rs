@@ -40,6 +40,11 @@ impl RecordedRequest {
         self.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
     }
 
+    /// Returns true for the empty push with which tocsin probes an idle Alertmanager.
+    pub(crate) fn is_probe(&self) -> bool {
+        self.body == "[]"
+    }
+
     /// The number of alerts in the body.
     pub(crate) fn alerts(&self) -> usize {
         serde_json::from_slice::<Value>(&self.body)
@@ -115,9 +120,9 @@ impl MockServer {
             .collect()
     }
 
-    /// The POST requests so far.
+    /// The POST requests so far, apart from probes.
     pub(crate) fn pushes(&self) -> Vec<RecordedRequest> {
-        self.requests().into_iter().filter(|recorded| recorded.method == "POST").collect()
+        self.requests().into_iter().filter(|it| it.method == "POST" && !it.is_probe()).collect()
     }
 
     /// The number of alerts in requests that got a 200.

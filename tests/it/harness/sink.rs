@@ -72,9 +72,9 @@ impl Received {
         alerts.as_array().map_or(&[], Vec::as_slice)
     }
 
-    /// False for a rejected request, a read, and an empty push, which is only a probe.
+    /// False for a rejected request and a read.
     fn is_delivery(&self) -> bool {
-        self.accepted && !self.body.is_null() && self.body != json!([])
+        self.accepted && !self.body.is_null()
     }
 
     /// The name and state of each alert on arrival: `A firing, B resolved`.
@@ -141,7 +141,7 @@ impl State {
             _ if path.ends_with("/slack-webhook") => ok("ok"),
             _ => ok(""),
         };
-        if !is_status {
+        if !is_status && !request.is_probe() {
             received.accepted = response.0 == 200;
             self.received.push(received);
         }
@@ -217,7 +217,7 @@ impl Sink {
         self.state().replies.insert(path.to_owned(), reply);
     }
 
-    /// All requests so far.
+    /// All requests so far, apart from probes.
     pub(crate) fn received(&self) -> Vec<Received> {
         self.state().received.clone()
     }

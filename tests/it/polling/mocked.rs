@@ -150,7 +150,7 @@ async fn the_last_configuration_stays_in_use_while_it_cannot_be_read() {
         facts.denies_config = true;
         facts.listed = vec![new.address()];
     });
-    eventually("a probe", || async { new.pushes().pop() }).await;
+    eventually("a probe", || async { new.requests().into_iter().find(|it| it.is_probe()) }).await;
     wait_for_check(&tocsin, 1, &["an earlier copy", "403", "1 of 1 accept alerts"]).await;
 }
 
