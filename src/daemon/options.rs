@@ -316,7 +316,7 @@ pub struct Options {
         default_value = "10s", value_parser = parse_duration)]
     pub drain_deadline: Duration,
 
-    /// How long to retry a resolved alert that an Alertmanager has not accepted.
+    /// How long to retry a resolved alert, or one that was pushed once without endsAt.
     #[arg(long = "alertmanager.resolved-retention", help_heading = FORWARDING,
         value_name = "DURATION", default_value = "1d", value_parser = parse_duration)]
     pub resolved_retention: Duration,

@@ -9,35 +9,42 @@ use super::store::alerts::StoredAlert;
 use super::store::ledger::RecordedOutcome;
 use super::store::ledger::recipient::Recipient;
 use crate::model::{
-    Accepted, AlertId, Destination, LabelSet, PendingAlerts, RejectedAlert, Timestamp,
+    Accepted, AlertId, Destination, LabelSet, PendingAlerts, Refill, RejectedAlert, Timestamp,
 };
 
 impl Engine {
     /// Up to `limit` alerts that are due for a destination. No request to it has failed since
-    /// `works_since`. If it `has_restarted`, the firing alerts received since tocsin's startup are
-    /// due again, unless they are direct or a log lists them as resolved.
+    /// `works_since`. If it has restarted, `refill` says whose firing alerts are due again.
     pub fn backlog(
         &mut self,
         now: Timestamp,
         destination: &Destination,
         works_since: Timestamp,
-        has_restarted: bool,
+        refill: Refill,
         limit: usize,
     ) -> PendingAlerts {
-        if has_restarted {
-            self.refill(now, destination, works_since);
+        if refill != Refill::Nothing {
+            self.refill(now, destination, works_since, refill);
         }
         let has_list = self.rule_engines.polled_has_list();
         let to = Recipient::new(destination, works_since, &self.delivery.direct, has_list);
-        self.ledger.backlog(now, to, has_restarted, self.delivery.grace, limit, &self.alerts)
+        self.ledger.backlog(now, to, refill, self.delivery.grace, limit, &self.alerts)
     }
 
     /// Decides what a restarted Alertmanager gets from tocsin. The pushes that tocsin skips or holds
     /// back are excused, or the fallback would page for them.
-    fn refill(&mut self, now: Timestamp, destination: &Destination, works_since: Timestamp) {
-        if self.delivery.direct.sender.is_some() {
-            // A replay fires the timers before it applies the record.
-            self.poll(now);
+    fn refill(
+        &mut self,
+        now: Timestamp,
+        destination: &Destination,
+        works_since: Timestamp,
+        refill: Refill,
+    ) {
+        // A replay fires the timers before it applies a record.
+        self.poll(now);
+        if refill.is_restart() && self.ledger.lose_single_pushes(destination) {
+            self.revision += 1;
+            self.unwritten_records.push(record::restarted(now, destination));
         }
         let has_list = self.rule_engines.polled_has_list();
         let to = Recipient::new(destination, works_since, &self.delivery.direct, has_list);
@@ -45,7 +52,7 @@ impl Engine {
         let has_ended =
             |stored: &StoredAlert| coverage.is_some_and(|it| it.evidence.has_ended(stored));
         let (mut excused, recorded) = self.ledger.skip_direct_resends(to, &self.alerts);
-        self.ledger.refill(now, to, grace, &self.alerts, has_ended);
+        self.ledger.refill(now, to, refill, grace, &self.alerts, has_ended);
         excused.extend(self.ledger.hold_firings(now, to, grace.started_at, &self.alerts));
         self.track_accepted(now, destination, &excused);
         self.report_forwarded(now, destination, &recorded);
@@ -68,6 +75,17 @@ impl Engine {
         works_since: Timestamp,
     ) -> Vec<Accepted> {
         self.ledger.batch(now, destination, works_since, ids, &self.alerts)
+    }
+
+    /// A request to an Alertmanager has ended. Returns true if that changed any durable state.
+    pub(super) fn note_attempt(
+        &mut self,
+        now: Timestamp,
+        to: &Destination,
+        accepted: bool,
+    ) -> bool {
+        let has_finished = accepted && self.ledger.finish_timeouts(now, to);
+        self.track_attempt(now, to, accepted) || has_finished
     }
 
     /// Returns true if the set of Alertmanagers changed.

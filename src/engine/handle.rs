@@ -69,6 +69,7 @@ impl Engine {
             Event::Outcomes { destination, outcomes, notifies } => {
                 let recorded = self.ledger.record_outcomes(&destination, &outcomes, &self.alerts);
                 self.ledger.remove_from_rejected(&destination, &recorded, &self.alerts);
+                self.ledger.start_timeouts(now, &destination, &recorded, &self.alerts);
                 self.acceptances.record_firings(
                     now,
                     &destination,
@@ -94,7 +95,7 @@ impl Engine {
                 if self.acceptances.record_request(now, &destination, accepted) {
                     self.review_all_outcomes();
                 }
-                let changed = self.track_attempt(now, &destination, accepted);
+                let changed = self.note_attempt(now, &destination, accepted);
                 let record = changed.then(|| record::attempted(now, &destination, accepted));
                 Handled { record, ..Handled::default() }
             }

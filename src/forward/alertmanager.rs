@@ -13,7 +13,9 @@ use super::observed::Observed;
 use super::post::{Api, ForwardError, PostVerdict, StatusResponse};
 use super::queue::Queue;
 use crate::backoff::Backoff;
-use crate::model::{AlertId, Destination, FailureReason, PendingAlerts, Sequence, Timestamp};
+use crate::model::{
+    AlertId, Destination, FailureReason, PendingAlerts, Refill, Sequence, Timestamp,
+};
 
 /// Backoff after a failed request. The cap is low so that a recovered Alertmanager gets alerts
 /// soon.
@@ -88,8 +90,8 @@ pub(super) struct RejectedAlert {
 pub(super) enum Step {
     /// Read its start time, to detect a restart.
     Handshake,
-    /// Fetch its pending alerts from the store.
-    FetchBacklog { has_restarted: bool },
+    /// Fetch up to `limit` of its pending alerts from the store.
+    FetchBacklog { refill: Refill, limit: usize },
     /// Post an empty list.
     Probe,
     /// Post these alerts.
@@ -111,9 +113,13 @@ pub(super) struct Alertmanager {
     /// The daemon has seen a later start time than `started_at`.
     has_new_process: bool,
     /// Whether its pending alerts have yet to be fetched from the store.
-    needs_backlog: bool,
-    /// It has restarted, so firing alerts must be sent first.
-    has_restarted: bool,
+    pub(super) needs_backlog: bool,
+    /// It has restarted, so these firing alerts must be sent first.
+    refill: Refill,
+    /// It has accepted everything that was pushed, so only a probe can find a restart.
+    is_idle: bool,
+    /// A probe has found a restart, and the rule engines' alerts wait for the next push.
+    awaits_push: bool,
     /// When to check whether the store still holds back resolves.
     hold_check_at: Option<Instant>,
     bisector: Bisector,
@@ -160,7 +166,9 @@ impl Alertmanager {
             needs_handshake: true,
             has_new_process: false,
             needs_backlog: true,
-            has_restarted: false,
+            refill: Refill::Nothing,
+            is_idle: false,
+            awaits_push: false,
             hold_check_at: None,
             bisector: Bisector::default(),
             suspects_since: None,
@@ -176,6 +184,15 @@ impl Alertmanager {
             last_response: None,
             tocsin: None,
         }
+    }
+
+    /// Queues pushed alerts. Returns how many were left in the store.
+    pub(super) fn push(&mut self, ids: &[AlertId], now: Timestamp) -> usize {
+        self.is_idle = false;
+        if std::mem::take(&mut self.awaits_push) {
+            self.refill = if self.refill.is_restart() { Refill::All } else { Refill::RuleEngines };
+        }
+        self.queue.push(ids, now)
     }
 
     /// The number of waiting alerts, excluding those in flight.
@@ -208,22 +225,22 @@ impl Alertmanager {
     }
 
     /// When the next timer expires: backoff, suspect retry, hold check or probe.
-    pub(super) fn next_timeout(
-        &self,
-        now: Instant,
-        probe_interval: Option<Duration>,
-    ) -> Option<Instant> {
-        let due =
-            [self.bisector.next_due(), self.hold_check_at, self.probe_at(probe_interval, now)];
+    pub(super) fn next_timeout(&self, now: Instant, probe_interval: Duration) -> Option<Instant> {
+        let due = [
+            self.bisector.next_due(),
+            self.hold_check_at,
+            Some(self.probe_at(probe_interval, now)),
+        ];
         self.backoff(now)
             .or_else(|| due.into_iter().flatten().min().filter(|_| self.in_flight.is_none()))
     }
 
-    fn probe_at(&self, interval: Option<Duration>, now: Instant) -> Option<Instant> {
-        interval.map(|interval| self.accepted_at.map_or(now, |at| at + interval))
+    fn probe_at(&self, interval: Duration, now: Instant) -> Instant {
+        self.accepted_at.map_or(now, |at| at + interval)
     }
 
-    /// Returns the next action, or `None` if it is busy, backing off or idle.
+    /// Returns the next action, or `None` if it is busy, backing off or idle. There are no probes
+    /// during shutdown.
     pub(super) fn next_step(
         &mut self,
         max: usize,
@@ -233,8 +250,8 @@ impl Alertmanager {
         if self.in_flight.is_some() || self.backoff(now).is_some() {
             return None;
         }
-        if self.needs_backlog {
-            return Some(Step::FetchBacklog { has_restarted: false });
+        if self.needs_backlog && self.refill == Refill::Nothing {
+            return Some(self.fetch_backlog());
         }
         // With alerts queued, `send_one` does the handshake after relabeling. That way a target
         // whose alerts are all dropped is not contacted.
@@ -243,25 +260,37 @@ impl Alertmanager {
         {
             return Some(Step::Handshake);
         }
-        if std::mem::take(&mut self.has_restarted) {
+        if self.refill != Refill::Nothing {
             // The store returns the queued alerts too, ordered after the firing ones.
             self.queue.clear();
             self.bisector.reset();
-            self.hold_check_at = None;
-            return Some(Step::FetchBacklog { has_restarted: true });
+            return Some(self.fetch_backlog());
         }
-        if self.hold_check_at.is_some_and(|at| at <= now)
-            || (self.queue.is_empty() && self.queue.is_behind())
-        {
-            return Some(Step::FetchBacklog { has_restarted: false });
+        let is_hold_check_due = self.hold_check_at.is_some_and(|at| at <= now);
+        if self.queue.is_empty() && (is_hold_check_due || self.queue.is_behind()) {
+            return Some(self.fetch_backlog());
+        }
+        if is_hold_check_due {
+            // The queue keeps its order, so this only asks whether resolves are still held.
+            return Some(Step::FetchBacklog { refill: Refill::Nothing, limit: 0 });
         }
         // Probes alternate with alerts: an Alertmanager that fails on every queued alert may still
         // be up.
-        let is_probe_due = self.probe_at(probe_interval, now).is_some_and(|at| at <= now);
+        let is_probe_due =
+            probe_interval.is_some_and(|interval| self.probe_at(interval, now) <= now);
         let has_turn = !is_probe_due || self.was_probed || !self.is_failing();
         let batch = has_turn.then(|| self.next_batch(max, now)).flatten();
         self.was_probed = batch.is_none();
         batch.map(Step::Post).or_else(|| is_probe_due.then_some(Step::Probe))
+    }
+
+    /// Alerts that are pushed during the fetch are queued, because the store's response may lack them.
+    fn fetch_backlog(&mut self) -> Step {
+        self.needs_backlog = false;
+        self.hold_check_at = None;
+        self.queue.set_behind(false);
+        let refill = std::mem::take(&mut self.refill);
+        Step::FetchBacklog { refill, limit: self.queue.capacity() }
     }
 
     fn next_batch(&mut self, max: usize, now: Instant) -> Option<Vec<AlertId>> {
@@ -299,10 +328,9 @@ impl Alertmanager {
         now: Timestamp,
         instant: Instant,
     ) {
-        self.needs_backlog = false;
         let was_hold_check = self.hold_check_at.is_some();
         self.hold_check_at = backlog.retry_after.map(|pause| instant + pause);
-        if !was_hold_check || self.queue.is_empty() {
+        if !was_hold_check {
             self.queue.fill(backlog, now);
         } else if backlog.retry_after.is_none() {
             // The queue keeps its order, and the released resolves follow it.
@@ -316,8 +344,11 @@ impl Alertmanager {
         self.observed.record(&self.destination.url, status);
         match status.api {
             Api::V2 { started_at } if Some(started_at) == self.started_at => return,
-            Api::V2 { started_at } => self.has_new_process |= Some(started_at) > self.started_at,
-            Api::Other | Api::Missing | Api::Unknown => {}
+            Api::V2 { started_at } if Some(started_at) > self.started_at => {
+                self.has_new_process = true;
+                self.is_idle = false;
+            }
+            Api::V2 { .. } | Api::Other | Api::Missing | Api::Unknown => {}
         }
         self.observed.expire();
     }
@@ -330,14 +361,18 @@ impl Alertmanager {
     }
 
     /// Records a restart. Queued alerts then wait until the firing alerts have been resent.
-    pub(super) fn restarted(&mut self, at: Timestamp, now: Timestamp) {
+    ///
+    /// If nothing has been pushed meanwhile, the rule engines may have restarted too, and their alerts
+    /// may be stale. A fallback needs them accepted, or it would page for them.
+    pub(super) fn restarted(&mut self, at: Timestamp, now: Timestamp, has_fallback: bool) {
+        self.awaits_push = self.is_idle && self.started_at.is_some() && !has_fallback;
+        self.refill = if self.awaits_push { Refill::Scripts } else { Refill::All };
         self.resumed(at, now);
-        self.has_restarted = true;
     }
 
     /// Whether resolves wait until a restarted process has the firing alerts again.
     pub(super) fn holds_resolves(&self) -> bool {
-        self.has_restarted || self.hold_check_at.is_some()
+        self.refill != Refill::Nothing || self.hold_check_at.is_some()
     }
 
     /// Forgets alerts that no longer need to be sent.
@@ -373,6 +408,7 @@ impl Alertmanager {
             PostVerdict::Delivered | PostVerdict::Looped => {
                 self.mark_healthy(now);
                 self.accepted_at = Some(instant);
+                self.is_idle = self.len() == 0 && !self.queue.is_behind();
                 if batch.ids.is_empty() {
                     return None;
                 }

@@ -54,6 +54,7 @@ struct Shared {
     more: mpsc::Sender<()>,
     more_receiver: Mutex<Option<mpsc::Receiver<()>>>,
     stopping: watch::Sender<bool>,
+    /// `None` without a fallback.
     probe_interval: watch::Sender<Option<Duration>>,
     discovered: watch::Sender<Arc<Discovered>>,
 }
@@ -216,15 +217,16 @@ impl Manager {
             self.apply(state, config);
         }
         let now = (self.0.options.clock)();
-        for alertmanager in state.active_mut() {
+        let is_pushed = inbox.overflowed || !inbox.alerts.is_empty();
+        for alertmanager in state.active_mut().filter(|_| is_pushed) {
             let was_behind = alertmanager.queue.is_behind();
-            let count = alertmanager.queue.push(&inbox.alerts, now);
+            let count = alertmanager.push(&inbox.alerts, now);
             if count > 0 && !was_behind {
                 warn!(
                     component = "notifier",
                     alertmanager = %alertmanager.destination.url,
                     count,
-                    "Alert notification queue full; the oldest alerts will be sent later"
+                    "Alert notification queue full; the other alerts will be sent later"
                 );
             }
             if inbox.overflowed {
@@ -247,9 +249,9 @@ impl Manager {
 
     /// Starts the next step of every idle Alertmanager. No Alertmanager waits for another.
     fn send_all(&self, state: &mut State) {
-        let (max, limit) = (self.0.options.max_batch_size, self.0.options.queue_capacity);
+        let max = self.0.options.max_batch_size;
         let now = Instant::now();
-        let probe_interval = self.probe_interval().filter(|_| !*self.0.stopping.borrow());
+        let probe_interval = (!*self.0.stopping.borrow()).then(|| self.probe_interval());
         for set in state.sets.values_mut() {
             let entry = Arc::clone(&set.entry);
             for alertmanager in set.active_mut() {
@@ -276,8 +278,8 @@ impl Manager {
                         tasks.spawn(this.with_attempt_report(to.handshake_task(store)))
                     }
                     Step::Probe => tasks.spawn(this.with_attempt_report(self.clone().probe(to))),
-                    Step::FetchBacklog { has_restarted } => {
-                        tasks.spawn(to.fetch_backlog(store, has_restarted, limit))
+                    Step::FetchBacklog { refill, limit } => {
+                        tasks.spawn(to.fetch_backlog(store, refill, limit))
                     }
                     Step::Post(ids) => {
                         tasks.spawn(this.with_attempt_report(self.clone().send_one(to, ids)))

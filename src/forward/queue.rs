@@ -1,9 +1,9 @@
 //! The bounded FIFO queue of one Alertmanager. Pure: time is an argument.
 //!
 //! It holds each alert ID once, in the order first queued. States are read from the store when a
-//! batch is sent, so nothing in the queue goes stale. As in Prometheus, a full queue evicts its
-//! oldest alerts. Evicted alerts stay pending in the store: the queue is then *behind*, and is
-//! refilled from the store once it is empty.
+//! batch is sent, so nothing in the queue goes stale. Alerts that do not fit stay pending in the
+//! store. The queue is then *behind*: it takes no more alerts, and is refilled from the store once it
+//! is empty. Evicting the oldest, as Prometheus does, would evict the same alerts at every resend.
 
 use std::collections::VecDeque;
 
@@ -75,21 +75,30 @@ impl Queue {
         self.taken_since
     }
 
-    /// Appends alerts in order, like Prometheus's `add`. Returns how many were evicted.
+    /// Appends alerts in order, like Prometheus's `add`. Returns how many were left in the store.
     pub fn push(&mut self, ids: &[AlertId], now: Timestamp) -> usize {
-        let mut evicted = 0;
+        let mut left = 0;
         for id in ids {
-            if self.queued.insert(id.0, ()).is_some() {
+            if !self.behind && self.append(*id, now) {
                 continue;
             }
-            if self.ids.len() >= self.capacity {
-                self.pop();
-                evicted += 1;
+            if !self.contains(*id) {
+                self.behind = true;
+                left += 1;
             }
-            self.ids.push_back((*id, now));
         }
-        self.behind |= evicted > 0;
-        evicted
+        left
+    }
+
+    /// Returns false if the queue is full.
+    fn append(&mut self, id: AlertId, since: Timestamp) -> bool {
+        if self.ids.len() >= self.capacity {
+            return false;
+        }
+        if self.queued.insert(id.0, ()).is_none() {
+            self.ids.push_back((id, since));
+        }
+        true
     }
 
     /// Takes up to `max` alerts from the front.
@@ -117,17 +126,13 @@ impl Queue {
     /// Inserts the store's backlog ahead of the queued alerts. Those that do not fit stay pending
     /// in the store.
     pub fn fill(&mut self, backlog: &PendingAlerts, now: Timestamp) {
+        let since = self.oldest().unwrap_or(now);
         let queued = std::mem::take(&mut self.ids);
         self.queued.clear();
-        self.behind = backlog.more;
-        self.push(&backlog.ids, now);
-        for (id, since) in queued {
-            if self.ids.len() >= self.capacity {
+        self.behind |= backlog.more;
+        for (id, since) in backlog.ids.iter().map(|id| (*id, since)).chain(queued) {
+            if !self.append(id, since) && !self.contains(id) {
                 self.behind = true;
-                return;
-            }
-            if self.queued.insert(id.0, ()).is_none() {
-                self.ids.push_back((id, since));
             }
         }
     }
@@ -169,13 +174,14 @@ mod tests {
     }
 
     #[test]
-    fn only_new_ids_evict_from_a_full_queue() {
+    fn a_full_queue_takes_no_alerts_until_it_is_refilled() {
         let mut queue = Queue::new(4);
         queue.push(&ids(0..4), Timestamp::ZERO);
         assert_eq!((queue.push(&ids(1..3), Timestamp::ZERO), queue.is_behind()), (0, false));
         assert_eq!((queue.push(&ids(3..7), Timestamp::ZERO), queue.is_behind()), (3, true));
-        assert_eq!(queue.next_batch(3), ids(3..6));
-        assert_eq!(queue.next_batch(3), ids(6..7));
+        assert_eq!(queue.next_batch(3), ids(0..3));
+        assert_eq!(queue.push(&ids(0..1), Timestamp::ZERO), 1);
+        assert_eq!(queue.next_batch(3), ids(3..4));
     }
 
     proptest! {

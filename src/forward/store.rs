@@ -9,7 +9,9 @@ use tokio::sync::watch;
 use super::config::SetConfig;
 use super::known_targets::KnownTargets;
 use super::post::{BoxFuture, Post};
-use crate::model::{Accepted, AlertId, Destination, ForwardOutcome, PendingAlerts, Timestamp};
+use crate::model::{
+    Accepted, AlertId, Destination, ForwardOutcome, PendingAlerts, Refill, Timestamp,
+};
 
 /// The wall clock.
 pub type Clock = Arc<dyn Fn() -> Timestamp + Send + Sync>;
@@ -35,7 +37,7 @@ pub trait Store: Send + Sync {
         &self,
         destination: Destination,
         healthy_since: Timestamp,
-        has_restarted: bool,
+        refill: Refill,
         limit: usize,
     ) -> BoxFuture<PendingAlerts>;
     /// Returns the latest states of those `ids` that `destination` still needs.
@@ -54,7 +56,7 @@ pub trait Store: Send + Sync {
         notifies: bool,
     ) -> BoxFuture<()>;
     /// Reports the end of a request, after its outcomes. `accepted` is true if it succeeded and the
-    /// destination notifies receivers. Called only while probes are on.
+    /// destination notifies receivers.
     fn attempted(&self, destination: Destination, accepted: bool) -> BoxFuture<()>;
     /// Reports the result of the first request to an Alertmanager, and each start and end of an outage.
     fn outage(&self, url: Arc<str>, error: Option<String>, at: Timestamp) -> BoxFuture<()>;

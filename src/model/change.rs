@@ -235,6 +235,27 @@ pub struct ForwardOutcome {
     pub outcome: Outcome,
 }
 
+/// Whose alerts a new or restarted Alertmanager is sent again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Refill {
+    /// It has not restarted.
+    #[default]
+    Nothing,
+    /// Those that no sender will resend. The rule engines may have restarted too.
+    Scripts,
+    /// The others. This follows [`Self::Scripts`] at the next push.
+    RuleEngines,
+    All,
+}
+
+impl Refill {
+    /// Returns true if the Alertmanager has just been found empty.
+    #[must_use]
+    pub fn is_restart(self) -> bool {
+        matches!(self, Self::Scripts | Self::All)
+    }
+}
+
 /// The alerts that are pending for a destination, in send order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PendingAlerts {

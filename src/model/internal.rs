@@ -3,7 +3,7 @@
 pub use super::alert::{prefetch, summary};
 pub use super::change::{
     Accepted, AlertId, Balance, Change, Destination, Expiry, ForwardOutcome, Outcome,
-    PendingAlerts, RejectedAlert, Sequence, Suppression, ui_url,
+    PendingAlerts, Refill, RejectedAlert, Sequence, Suppression, ui_url,
 };
 pub use super::confirmation::{
     Confirmation, ConfirmationState, ConfirmationSubject, Precedence, Unreceived, UpstreamMute,

@@ -90,7 +90,7 @@ async fn a_full_queue_loses_nothing_while_the_alertmanager_is_down() {
 }
 
 #[tokio::test]
-async fn alerts_evicted_from_a_full_queue_are_sent_after_a_hanging_request() {
+async fn alerts_that_overflow_the_queue_are_sent_after_a_hanging_request() {
     let sink = Sink::start().await;
     sink.set_reply(Reply::Held);
     let tocsin = TocsinBuilder::forwarding_to(&[sink.address().to_string()])
@@ -108,9 +108,7 @@ async fn alerts_evicted_from_a_full_queue_are_sent_after_a_hanging_request() {
     .await;
     sink.set_reply(Reply::Ok);
     sink.wait_for(151).await;
-    let order = sink.accepted_labels("n");
-    assert_eq!(order[1..101], numbers(50..150), "the newest hundred first");
-    assert_eq!(order[101..], numbers(0..50), "then the evicted ones");
+    assert_eq!(sink.accepted_labels("n")[1..], numbers(0..150));
     tocsin.assert_balance().await;
 }
 
@@ -246,6 +244,7 @@ async fn temporary_errors_lose_no_alerts() {
 
 #[tokio::test]
 async fn tocsins_that_list_each_other_do_not_loop() {
+    let began = Instant::now();
     let sink = Sink::start().await;
     let mut first = TocsinBuilder::forwarding_to(&[]).start().await;
     let second = TocsinBuilder::forwarding_to(&[]).start().await;
@@ -292,6 +291,7 @@ async fn tocsins_that_list_each_other_do_not_loop() {
         assert!(Instant::now() < deadline, "the pushes do not stop");
     }
     println!("pushes received: {last:?}");
-    assert!(last.0 <= 2.0 && last.1 <= 2.0, "pushes received: {last:?}");
+    let probes = (1 + began.elapsed().as_secs() / 30) as f64;
+    assert!(last.0.max(last.1) <= 2.0 + probes, "pushes received: {last:?}");
     assert_eq!(first.stop().await, Some(0));
 }

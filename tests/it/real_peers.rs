@@ -1,11 +1,13 @@
 //! tocsin between a real Prometheus and real Alertmanagers.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use serde_json::Value;
 
 use crate::harness::{
-    Alertmanager, Prometheus, Release, Sink, TocsinBuilder, ago, eventually, full,
+    Alertmanager, Prometheus, Release, Sink, TocsinBuilder, ago, eventually, eventually_within,
+    full,
 };
 
 /// Two rules on constant series.
@@ -160,6 +162,56 @@ async fn an_alert_resolved_during_a_restart_does_not_close_the_incident() {
     tocsin.assert_balance().await;
 }
 
+/// A script pushes an alert with only labels, and nothing else is ever pushed. The Alertmanager stops
+/// within `group_wait`, or before the push if it is to be down for an `outage`.
+async fn assert_a_single_push_pages_once(outage: Duration, restarts_tocsin: bool) {
+    let webhook = Sink::start().await;
+    let config = alertmanager_yml(&webhook);
+    let waiting = config.replace("group_wait: 1s", "group_wait: 1h");
+    let mut alertmanager = Alertmanager::start(Release::Newest, &waiting).await;
+    let mut tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
+    if !outage.is_zero() {
+        alertmanager.stop().await;
+    }
+    let alert = serde_json::json!([{ "labels": { "alertname": "ExportFailed" } }]);
+    assert_eq!(tocsin.push_over_socket(&alert).await, 200);
+    if outage.is_zero() {
+        eventually("the alert", || async { alertmanager.alerts().await.pop() }).await;
+        alertmanager.stop().await;
+    }
+    tokio::time::sleep(outage).await;
+    if restarts_tocsin {
+        tocsin.crash_and_restart().await;
+    }
+    alertmanager.set_config(&config);
+    alertmanager.start_again().await;
+    let page = || async { webhook.bodies().pop() };
+    eventually_within(Duration::from_mins(2), "the page", page).await;
+    // Several flushes.
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    assert_eq!(webhook.messages("/"), ["ExportFailed firing"]);
+    tocsin.assert_balance().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs real peers"]
+async fn a_single_push_survives_a_restart_within_group_wait() {
+    tokio::join!(
+        assert_a_single_push_pages_once(Duration::ZERO, false),
+        assert_a_single_push_pages_once(Duration::ZERO, true),
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long"]
+async fn long_a_single_push_survives_an_outage_beyond_its_timeout() {
+    let outage = Duration::from_secs(390);
+    tokio::join!(
+        assert_a_single_push_pages_once(outage, false),
+        assert_a_single_push_pages_once(outage, true),
+    );
+}
+
 /// With `ends_at` of `None`, the Alertmanager applies its `resolve_timeout`.
 fn alert(job: &str, name: &str, ends_at: Option<&str>) -> Value {
     let mut alert = serde_json::json!({
@@ -238,7 +290,7 @@ async fn restarting_tocsin_causes_no_alertmanager_notification() {
             assert_eq!(tocsin.stop().await, Some(0));
         } else {
             assert_eq!(tocsin.push(&Value::from(fires.to_vec())).await, Ok(200));
-            tokio::time::sleep(std::time::Duration::from_millis(fastrand::u64(0..20))).await;
+            tokio::time::sleep(Duration::from_millis(fastrand::u64(0..20))).await;
             tocsin.kill().await;
         }
         tocsin.start().await;

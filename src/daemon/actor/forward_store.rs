@@ -13,7 +13,9 @@ use crate::daemon::protection::alertmanagers::Upstream;
 use crate::daemon::storage::known_targets;
 use crate::engine::Event;
 use crate::forward::{BoxFuture, KnownTargets, Store};
-use crate::model::{Accepted, AlertId, Destination, ForwardOutcome, PendingAlerts, Timestamp};
+use crate::model::{
+    Accepted, AlertId, Destination, ForwardOutcome, PendingAlerts, Refill, Timestamp,
+};
 
 pub(crate) struct ForwardStore {
     pub(crate) engine: EngineHandle,
@@ -49,20 +51,20 @@ impl Store for ForwardStore {
         &self,
         destination: Destination,
         works_since: Timestamp,
-        has_restarted: bool,
+        refill: Refill,
         limit: usize,
     ) -> BoxFuture<PendingAlerts> {
         let engine = self.engine.clone();
         let upstream = Arc::clone(&self.upstream);
         Box::pin(async move {
             // Another rule engine may have resolved an alert that is about to be sent again.
-            if has_restarted {
+            if refill != Refill::Nothing {
                 let asked = engine.read(|state| state.engine.needs_logs_before_refill(state.now));
                 if asked.await == Some(true) {
                     upstream.rounds.read_logs().await;
                 }
             }
-            engine.backlog(destination, works_since, has_restarted, limit).await.unwrap_or_default()
+            engine.backlog(destination, works_since, refill, limit).await.unwrap_or_default()
         })
     }
 

@@ -17,7 +17,7 @@ use crate::engine::{
 };
 use crate::history::PushOrigin;
 use crate::journal::{Durability, Position};
-use crate::model::{Alert, Destination, LabelSet, PendingAlerts, Silence, Timestamp};
+use crate::model::{Alert, Destination, LabelSet, PendingAlerts, Refill, Silence, Timestamp};
 
 /// Senders wait when this many commands are queued.
 const MAILBOX_CAPACITY: usize = 1024;
@@ -70,7 +70,7 @@ pub(crate) enum Command {
     Backlog {
         destination: Destination,
         works_since: Timestamp,
-        has_restarted: bool,
+        refill: Refill,
         limit: usize,
         reply: oneshot::Sender<PendingAlerts>,
     },
@@ -187,17 +187,11 @@ impl EngineHandle {
         &self,
         destination: Destination,
         works_since: Timestamp,
-        has_restarted: bool,
+        refill: Refill,
         limit: usize,
     ) -> Option<PendingAlerts> {
-        self.request(|reply| Command::Backlog {
-            destination,
-            works_since,
-            has_restarted,
-            limit,
-            reply,
-        })
-        .await
+        self.request(|reply| Command::Backlog { destination, works_since, refill, limit, reply })
+            .await
     }
 
     /// Runs `read` on the engine task, which does nothing else meanwhile: copy the state there and

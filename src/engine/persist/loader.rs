@@ -80,6 +80,7 @@ impl Loader {
     fn finish_v1(&mut self) {
         if let Some(migration) = self.v1.take() {
             migration.finish(&mut self.engine);
+            self.engine.ledger.forget_single_pushes();
         }
     }
 }

@@ -10,6 +10,7 @@
 //! - 4 delivery: a `DeliveryRecord`, as a value.
 //! - 5 attempted: the destination, then 1 if it accepted the request.
 //! - 11 rejected: the destination, the alert's id and the reason.
+//! - 14 restarted: the destination, if it had an alert that was pushed only once.
 //!
 //! Two kinds wrap other records, and have no time:
 //!
@@ -23,17 +24,26 @@ use super::codec::{
     DecodeError, Reader, VERSION, Writer, read_destination, read_id, write_destination, write_id,
 };
 use super::delivery_record::DeliveryRecord;
-use super::legacy::{v2, v3, v4, v5, v6, v7};
+use super::legacy::{v2, v3, v4, v5, v6, v7, v8};
 use super::record_kind::{
-    ALERTS, ATTEMPTED, COMPRESSED, DELIVERY, DESTINATIONS, JOINED, OUTCOMES, REJECTED, begin_record,
+    ALERTS, ATTEMPTED, COMPRESSED, DELIVERY, DESTINATIONS, JOINED, OUTCOMES, REJECTED, RESTARTED,
+    begin_record,
 };
 use crate::engine::store::ledger::RecordedOutcome;
 use crate::lz4::decompress_block;
 use crate::model::{AlertId, Change, Destination, Outcome, Timestamp};
 
 /// The versions that share this layout. Version 1 has a reader of its own.
-pub(super) const READABLE: [u8; 7] =
-    [v2::VERSION, v3::VERSION, v4::VERSION, v5::VERSION, v6::VERSION, v7::VERSION, VERSION];
+pub(super) const READABLE: [u8; 8] = [
+    v2::VERSION,
+    v3::VERSION,
+    v4::VERSION,
+    v5::VERSION,
+    v6::VERSION,
+    v7::VERSION,
+    v8::VERSION,
+    VERSION,
+];
 
 /// A decoded record.
 #[derive(Debug, Clone, PartialEq)]
@@ -43,6 +53,7 @@ pub(crate) enum Record {
     Rejected { destination: Destination, id: AlertId, reason: Arc<str> },
     Outcomes { destination: Destination, recorded: Vec<RecordedOutcome>, accepted: Vec<AlertId> },
     Attempted { destination: Destination, accepted: bool },
+    Restarted(Destination),
     Delivery(DeliveryRecord),
 }
 
@@ -87,6 +98,12 @@ pub(crate) fn attempted(now: Timestamp, destination: &Destination, accepted: boo
     let mut writer = begin_record(ATTEMPTED, now);
     write_destination(&mut writer, destination);
     writer.byte(u8::from(accepted));
+    writer.bytes
+}
+
+pub(crate) fn restarted(now: Timestamp, destination: &Destination) -> Vec<u8> {
+    let mut writer = begin_record(RESTARTED, now);
+    write_destination(&mut writer, destination);
     writer.bytes
 }
 
@@ -171,6 +188,7 @@ pub(crate) fn decode(record: &[u8]) -> Result<(Timestamp, Record), DecodeError> 
             let destination = read_destination(&mut reader)?;
             Record::Attempted { destination, accepted: reader.byte("flag")? == 1 }
         }
+        RESTARTED => Record::Restarted(read_destination(&mut reader)?),
         REJECTED => {
             let destination = read_destination(&mut reader)?;
             let id = AlertId(reader.number("id")?);

@@ -11,6 +11,7 @@ pub(super) const ATTEMPTED: u8 = 5;
 pub(super) const REJECTED: u8 = 11;
 pub(super) const JOINED: u8 = 12;
 pub(super) const COMPRESSED: u8 = 13;
+pub(super) const RESTARTED: u8 = 14;
 
 pub(super) fn begin_record(kind: u8, now: Timestamp) -> Writer {
     let mut writer = Writer { bytes: Vec::with_capacity(64) };

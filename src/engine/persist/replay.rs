@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::alerts_record::AlertEntry;
 use super::codec::DecodeError;
 use super::delivery_record::DeliveryRecord;
-use super::legacy::{v2, v3, v4, v5};
+use super::legacy::{v2, v3, v4, v5, v8};
 use super::record;
 use super::record::Record;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
@@ -33,6 +33,9 @@ impl Engine {
             let replayed = self.replay_part(part)?;
             all.applied += replayed.applied;
             all.skipped += replayed.skipped;
+            if part.first().is_some_and(|version| *version <= v8::VERSION) {
+                self.ledger.forget_single_pushes();
+            }
         }
         Ok(all)
     }
@@ -78,8 +81,9 @@ impl Engine {
                 count(true);
             }
             Record::Attempted { destination, accepted } => {
-                count(self.track_attempt(now, &destination, accepted))
+                count(self.note_attempt(now, &destination, accepted))
             }
+            Record::Restarted(destination) => count(self.ledger.lose_single_pushes(&destination)),
             Record::Rejected { destination, id, reason } => {
                 count(self.reject(now, &destination, id, &reason));
             }
@@ -88,6 +92,7 @@ impl Engine {
                     count(self.ledger.record_outcome(&destination, recorded, &self.alerts));
                 }
                 self.ledger.remove_from_rejected(&destination, &recorded, &self.alerts);
+                self.ledger.start_timeouts(now, &destination, &recorded, &self.alerts);
                 self.track_accepted(now, &destination, &accepted);
                 self.note_accepted(now, &recorded);
                 self.report_forwarded(now, &destination, &recorded);

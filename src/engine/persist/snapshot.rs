@@ -16,8 +16,10 @@
 //! - 20 rejected: oldest first, each with its destination, labels, reason, time and count.
 //! - 21 timeouts, 23 overdue alerts, 24 evidence and 25 spared alerts: see `fallback_snapshot`.
 //! - 27 the direct path: likewise.
+//! - 30 single pushes: a value that lists for each destination the ids of the kept alerts, each with
+//!   the time at which it times out there. It is absent if there are none.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, BufRead, Read as _};
 use std::sync::Arc;
 use std::sync::mpsc::{SyncSender, sync_channel};
@@ -56,6 +58,7 @@ const ALERTS: u8 = 3;
 /// An alerts section ends once it reaches this size.
 const ALERTS_SECTION_BYTES: usize = 256 << 10;
 const REJECTED: u8 = 20;
+const SINGLE_PUSHES: u8 = 30;
 /// The maximum size of a section's number and length.
 const MAX_HEADER_BYTES: usize = 11;
 /// How many decoded alerts sections may wait to be inserted into the store.
@@ -81,6 +84,7 @@ pub struct Snapshot {
     pub(in crate::engine) gone: Balance,
     pub(in crate::engine) destinations: Vec<(Destination, Balance)>,
     pub(in crate::engine) rejected: VecDeque<RejectedAlert>,
+    pub(in crate::engine) single_pushes: Vec<BTreeMap<AlertId, Option<Timestamp>>>,
     pub(in crate::engine) alerts: FlaggedAlerts,
     pub(in crate::engine) delivery: Vec<(u8, Vec<u8>)>,
 }
@@ -92,6 +96,10 @@ impl Snapshot {
             let flags =
                 ledger.destinations().iter().map(|state| state.durable_flags(slot)).collect();
             (stored.clone(), flags)
+        });
+        let single_pushes = ledger.destinations().iter().map(|state| {
+            let kept = state.single_pushes.iter();
+            kept.filter_map(|(slot, end)| Some((alerts.at(*slot)?.id, *end))).collect()
         });
         let mut sections = delivery_snapshot::sections(delivery);
         sections.extend(fallback_snapshot::sections(delivery));
@@ -108,6 +116,7 @@ impl Snapshot {
                 .map(|state| (state.destination.clone(), state.balance))
                 .collect(),
             rejected: ledger.rejected().cloned().collect(),
+            single_pushes: single_pushes.collect(),
             alerts: stored.collect(),
             delivery: sections,
         }
@@ -151,6 +160,11 @@ impl Snapshot {
                 section.bytes.clear();
             }
         }
+        if self.single_pushes.iter().any(|kept| !kept.is_empty()) {
+            let mut single_pushes = Writer::default();
+            single_pushes.value(&self.single_pushes);
+            write_section(out, SINGLE_PUSHES, &single_pushes.bytes)?;
+        }
         for (section, content) in &self.delivery {
             write_section(out, *section, content)?;
         }
@@ -192,6 +206,7 @@ impl Snapshot {
             gone: Balance::default(),
             destinations: Vec::new(),
             rejected: VecDeque::new(),
+            single_pushes: Vec::new(),
             alerts: Vec::new(),
             delivery: Vec::new(),
         };
@@ -207,6 +222,7 @@ impl Snapshot {
                 // error.
                 ALERTS => drop(alerts.send(read_alerts(&bytes, snapshot.destinations.len())?)),
                 REJECTED => snapshot.read_rejected(&mut content)?,
+                SINGLE_PUSHES => snapshot.single_pushes = content.value("single pushes")?,
                 DELIVERY..=SILENCE_OWNERS | DIRECT_PATH | OPEN_FIRINGS => {
                     snapshot.delivery.push((section, bytes))
                 }
@@ -290,6 +306,10 @@ impl Snapshot {
                 .iter_mut()
                 .zip(flags)
                 .for_each(|(state, flags)| state.set_flags(slot, flags));
+        }
+        for (state, kept) in destinations.iter_mut().zip(self.single_pushes) {
+            let kept = kept.into_iter().filter_map(|(id, end)| Some((alerts.slot_of_id(id)?, end)));
+            state.single_pushes.extend(kept);
         }
         destinations.iter_mut().for_each(DestinationState::recount);
         let newest = alerts.iter().map(|stored| stored.newest).max().unwrap_or_default();

@@ -49,6 +49,16 @@ impl StoredAlert {
             extension => self.alert.ends_at - extension.length(),
         }
     }
+
+    /// How long its latest push is valid, without `--alerts.timeout-grace`.
+    pub(in crate::engine) fn validity(&self) -> Duration {
+        self.valid_until().since(self.alert.updated_at)
+    }
+
+    /// Returns true if this firing was pushed only once.
+    pub(in crate::engine) fn is_single_push(&self) -> bool {
+        self.phase == Change::Firing && self.changed == self.newest
+    }
 }
 
 /// A new alert was rejected because the store is full.

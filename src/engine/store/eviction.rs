@@ -52,6 +52,13 @@ impl Engine {
         }
     }
 
+    /// Returns true if the alert may still be sent to an Alertmanager or a receiver.
+    fn is_needed(&self, slot: AlertSlot, stored: &StoredAlert) -> bool {
+        self.ledger.is_pending(slot)
+            || self.ledger.keeps(slot)
+            || self.delivery.holds(stored.id, &stored.alert.labels)
+    }
+
     /// Returns false if there was no alert to evict.
     fn evict_oldest_resolved(
         &mut self,
@@ -59,12 +66,9 @@ impl Engine {
         even_pending: bool,
         record: &mut AlertsRecord,
     ) -> bool {
-        let is_pending = |slot: AlertSlot, stored: &StoredAlert| {
-            self.ledger.is_pending(slot) || self.delivery.holds(stored.id, &stored.alert.labels)
-        };
         let mut resolved: Vec<(Timestamp, AlertId)> = (self.alerts.slots())
             .filter(|(slot, stored)| {
-                stored.alert.is_resolved_at(now) && (even_pending || !is_pending(*slot, stored))
+                stored.alert.is_resolved_at(now) && (even_pending || !self.is_needed(*slot, stored))
             })
             .map(|(_, stored)| (stored.alert.ends_at, stored.id))
             .collect();
@@ -151,8 +155,7 @@ impl Engine {
                 && !self.ledger.is_accepted(slot);
             alert.is_resolved_at(due)
                 && (is_unnoticed || due.since(alert.ends_at.max(alert.starts_at)) >= retention)
-                && !self.ledger.is_pending(slot)
-                && !self.delivery.holds(stored.id, &alert.labels)
+                && !self.is_needed(slot, stored)
         };
         let resolved = self.alerts.slots().filter(|(slot, stored)| is_expired(*slot, stored));
         let mut timed_out = Vec::new();

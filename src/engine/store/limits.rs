@@ -14,7 +14,7 @@ pub struct StoreLimits {
     pub max_bytes: usize,
     /// `--alerts.per-alertname-limit`. New alerts beyond it are dropped. 0 means no limit.
     pub per_alertname: usize,
-    /// How long after its `endsAt` a pending resolve is still sent.
+    /// How long a resolve, or an alert without `endsAt` that was pushed only once, is still sent.
     pub end_expiry: Duration,
     /// How long after its `endsAt` a resolved alert is kept once nothing is pending. Rule engines
     /// resend a resolve for 15 minutes, and the resend of a removed alert would count as a new

@@ -1,4 +1,4 @@
-//! Evidence for the fallback: probes of idle Alertmanagers, and a report of how each request ended.
+//! Probes of idle Alertmanagers, and a report of how each request ended.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,33 +10,37 @@ use super::state::{Recipient, SendResult, TaskResult};
 use crate::forward::post::PostVerdict;
 use crate::model::{Accepted, Destination, Timestamp};
 
-/// How old a target's status may be when a request is sent, without probes.
+/// Without a fallback: the probe interval, and how old a target's status may be when a request is sent.
+const PROBE_INTERVAL: Duration = Duration::from_secs(30);
 const MAX_STATUS_AGE: Duration = Duration::from_mins(1);
 
 impl Manager {
-    /// Sends an empty list to each Alertmanager that has accepted nothing for `interval`, and
-    /// reports every request to [`Store::attempted`](crate::forward::Store::attempted). `None`
-    /// turns both off.
+    /// Each Alertmanager that has accepted nothing for a while is sent an empty list. A fallback sets
+    /// its own `interval` for that, and `None` means that there is no fallback.
     pub fn set_probe_interval(&self, interval: Option<Duration>) {
         self.0.probe_interval.send_replace(interval);
         self.set_more();
     }
 
-    pub(super) fn probe_interval(&self) -> Option<Duration> {
-        *self.0.probe_interval.borrow()
+    pub(super) fn has_fallback(&self) -> bool {
+        self.0.probe_interval.borrow().is_some()
+    }
+
+    pub(super) fn probe_interval(&self) -> Duration {
+        self.0.probe_interval.borrow().unwrap_or(PROBE_INTERVAL)
     }
 
     /// With a fallback, [`Self::note_status`] is called once a minute. This is 70s by default, so
     /// that forwarding does not repeat that request, and shrinks with `--delivery.fallback-after`.
     pub(super) fn max_status_age(&self) -> Duration {
-        self.probe_interval().map_or(MAX_STATUS_AGE, |interval| interval * 7)
+        self.0.probe_interval.borrow().map_or(MAX_STATUS_AGE, |interval| interval * 7)
     }
 
     /// A resolve can close a whole incident at an Alertmanager that has restarted behind a proxy. So
     /// it needs a status no older than one probe interval.
     pub(super) fn require_recent_status(&self, to: &Recipient, states: &[Accepted]) {
         let now = (self.0.options.clock)();
-        if self.probe_interval().is_some_and(|interval| to.observed.is_due(interval))
+        if to.observed.is_due(self.probe_interval())
             && states.iter().any(|state| state.alert.is_resolved_at(now))
         {
             to.observed.expire();
@@ -77,9 +81,6 @@ impl Manager {
     }
 
     pub(super) async fn report_attempt(&self, destination: &Destination, sent: &SendResult) {
-        if self.probe_interval().is_none() {
-            return;
-        }
         let accepted = match sent {
             SendResult::Responded { verdict: PostVerdict::Delivered, tocsin, .. } => {
                 tocsin.as_ref().is_none_or(|tocsin| tocsin.notifies(&self.0.options.id))

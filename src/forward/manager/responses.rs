@@ -25,7 +25,10 @@ impl Manager {
         let (now, instant) = ((self.0.options.clock)(), Instant::now());
         state.leaving.remove(&done.as_ref().map_or_else(JoinError::id, |(task, _)| *task));
         match done.map(|(_, done)| done) {
-            Ok(TaskResult::Backlog { destination, backlog }) => {
+            Ok(TaskResult::Backlog { destination, refill, backlog }) => {
+                if refill.is_restart() {
+                    state.refetch_backlogs(Some(&destination));
+                }
                 if let Some(alertmanager) = state.find(&destination) {
                     alertmanager.in_flight = None;
                     alertmanager.fill_backlog(&backlog, now, instant);
@@ -90,7 +93,7 @@ impl Manager {
                 alertmanager.resumed(at, now);
                 alertmanager.put_back(batch.ids, now, instant);
             }
-            SendResult::Restarted(at) => alertmanager.restarted(at, now),
+            SendResult::Restarted(at) => alertmanager.restarted(at, now, self.has_fallback()),
             SendResult::Unreachable(error) => {
                 let verdict =
                     PostVerdict::Failed { error, is_server_error: true, retry_after: None };

@@ -130,6 +130,7 @@ impl Manager {
         if state.reported != active {
             self.0.store.destinations(active.clone()).await;
             state.reported = active;
+            state.refetch_backlogs(None);
         }
     }
 }

@@ -18,7 +18,7 @@ use crate::forward::post::{Api, ForwardError, PostVerdict};
 use crate::forward::set::{AlertmanagerSet, Entry};
 use crate::forward::store::Store;
 use crate::forward::view::QueueView;
-use crate::model::{AlertId, Destination, PendingAlerts, Timestamp};
+use crate::model::{AlertId, Destination, PendingAlerts, Refill, Timestamp};
 
 #[derive(Debug)]
 pub(super) struct State {
@@ -82,12 +82,12 @@ impl Recipient {
     pub(super) async fn fetch_backlog(
         self,
         store: Arc<dyn Store>,
-        has_restarted: bool,
+        refill: Refill,
         limit: usize,
     ) -> TaskResult {
         let backlog =
-            store.backlog(self.destination.clone(), self.healthy_since, has_restarted, limit).await;
-        TaskResult::Backlog { destination: self.destination, backlog }
+            store.backlog(self.destination.clone(), self.healthy_since, refill, limit).await;
+        TaskResult::Backlog { destination: self.destination, refill, backlog }
     }
 
     /// A handshake without alerts: on first contact, and after an outage.
@@ -112,6 +112,7 @@ impl Recipient {
 pub(super) enum TaskResult {
     Backlog {
         destination: Destination,
+        refill: Refill,
         backlog: PendingAlerts,
     },
     Posted {
@@ -165,6 +166,13 @@ impl State {
         self.sets.values_mut().flat_map(AlertmanagerSet::active_mut)
     }
 
+    /// An Alertmanager has restarted or left. An alert that only it had is pending for the others.
+    pub(super) fn refetch_backlogs(&mut self, except: Option<&Destination>) {
+        for other in self.active_mut().filter(|other| Some(&other.destination) != except) {
+            other.needs_backlog = true;
+        }
+    }
+
     /// Changes the known targets. The store saves them only if that makes a difference.
     pub(super) fn update_known(&self, change: impl FnOnce(&mut KnownTargets)) {
         self.known.send_if_modified(|known| {
@@ -178,11 +186,7 @@ impl State {
         self.sets.get_mut(&ConfigHash::from_bytes(destination.set))?.get_mut(&destination.url)
     }
 
-    pub(super) fn next_timeout(
-        &self,
-        now: Instant,
-        probe_interval: Option<Duration>,
-    ) -> Option<Instant> {
+    pub(super) fn next_timeout(&self, now: Instant, probe_interval: Duration) -> Option<Instant> {
         // An Alertmanager that waits for a request of a removed entry is woken when that request ends.
         let is_free =
             |am: &&Alertmanager| self.leaving.values().all(|gone| gone.url != am.destination.url);

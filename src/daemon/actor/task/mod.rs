@@ -254,12 +254,12 @@ impl EngineTask {
             Command::ExpireSilence { id, reply } => {
                 let _gone = reply.send(self.expire_silence(now, id));
             }
-            Command::Backlog { destination, works_since, has_restarted, limit, reply } => {
+            Command::Backlog { destination, works_since, refill, limit, reply } => {
                 let _gone = reply.send(self.deps.engine.backlog(
                     now,
                     &destination,
                     works_since,
-                    has_restarted,
+                    refill,
                     limit,
                 ));
             }

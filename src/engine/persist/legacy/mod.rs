@@ -7,3 +7,4 @@ pub(crate) mod v4;
 pub(crate) mod v5;
 pub(crate) mod v6;
 pub(crate) mod v7;
+pub(crate) mod v8;

@@ -8,9 +8,10 @@ use super::recipient::Recipient;
 use super::state::{CHANGE_ACCEPTED, FIRING_HELD, LOST_IN_RESTART, PENDING, STATE_UNSENT};
 use super::{Ledger, RecordedOutcome};
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
-use crate::engine::store::restart_grace::RestartGrace;
+use crate::engine::store::restart_grace::{GRACE_PERIOD, RestartGrace};
 use crate::model::{
-    Accepted, AlertId, Change, Destination, Outcome, PendingAlerts, Sequence, Timestamp,
+    Accepted, Alert, AlertId, Change, Destination, Outcome, PendingAlerts, Refill, Sequence,
+    Timestamp,
 };
 
 /// How long rule engines keep resending a resolved alert.
@@ -18,6 +19,22 @@ const RESOLVE_RESEND_WINDOW: Duration = Duration::from_mins(15);
 /// The longest that resolves are held back from a restarted Alertmanager.
 const MAX_HOLD: Duration = Duration::from_mins(15);
 const HOLD_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The order in which alerts get a place in a queue that cannot hold all.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Change { is_resolve: bool, at: Sequence },
+    Resend { had_turn: bool, id: AlertId },
+}
+
+/// Returns true if no sender will resend the alert. A rule engine sets `generatorURL`, or else shows
+/// itself by resending an alert that is valid for minutes.
+fn is_from_script(stored: &StoredAlert, is_restored: bool) -> bool {
+    let is_final = stored.phase == Change::Resolved
+        || stored.validity() > GRACE_PERIOD
+        || (stored.is_single_push() && !is_restored);
+    is_final && stored.alert.generator_url.is_empty() && !stored.alert.timeout
+}
 
 impl Ledger {
     /// Returns true if the alert's latest state must be sent to a destination.
@@ -39,9 +56,10 @@ impl Ledger {
             return state.resolves_held_until.is_none();
         }
         // A timeout is never sent. The Alertmanager either has the same `endsAt` or does not know
-        // the alert.
+        // the alert. The timeout of a single push starts only at the Alertmanager.
         if alert.is_resolved_at(now) {
-            return false;
+            return state.single_pushes.contains_key(&slot)
+                && !self.has_newest(state.destination.set, slot);
         }
         // An Alertmanager gives an alert without `endsAt` a full `resolve_timeout` from receipt. A
         // late retry would extend it, so it is skipped if another Alertmanager of the entry has the
@@ -57,9 +75,9 @@ impl Ledger {
             .any(|state| state.flags(slot) & (CHANGE_ACCEPTED | STATE_UNSENT) == CHANGE_ACCEPTED)
     }
 
-    /// Marks what a restarted Alertmanager has lost. The firing alerts and recent resolves received
-    /// since tocsin's startup are due again. Restored and direct firing alerts are awaited from the
-    /// rule engines.
+    /// Marks what a restarted Alertmanager has lost. The scripts' firing alerts are due again, and
+    /// so are the other firing alerts and recent resolves received since tocsin's startup. A rule
+    /// engine's restored and direct firing alerts are awaited from it.
     ///
     /// The Alertmanager has forgotten its alerts but not its notification log. A resolve that
     /// reaches it before the other alerts of its group would close their incident, so resolves are
@@ -68,6 +86,7 @@ impl Ledger {
         &mut self,
         now: Timestamp,
         to: Recipient<'_>,
+        refill: Refill,
         grace: RestartGrace,
         alerts: &Alerts,
         has_ended: impl Fn(&StoredAlert) -> bool,
@@ -76,21 +95,27 @@ impl Ledger {
         let set = self.destinations[index].destination.set;
         let mut has_lost_firing = false;
         for (slot, stored) in alerts.slots() {
-            let alert = &stored.alert;
-            let is_restored = stored.alert.updated_at < grace.started_at;
+            let (alert, state) = (&stored.alert, &self.destinations[index]);
+            let is_restored = alert.updated_at < grace.started_at;
+            let is_script =
+                is_from_script(stored, is_restored) || state.single_pushes.contains_key(&slot);
+            let resend = if is_script || refill != Refill::Scripts { STATE_UNSENT } else { 0 };
             let marks = match stored.phase {
+                _ if is_script && !refill.is_restart() => state.flags(slot) & LOST_IN_RESTART,
                 // Sending it would reopen an incident that another rule engine has resolved.
                 _ if has_ended(stored) => 0,
                 _ if to.is_direct_firing(stored) => LOST_IN_RESTART,
-                Change::Firing if is_restored && grace.is_firing(alert, now) => LOST_IN_RESTART,
-                _ if is_restored => 0,
+                Change::Firing if is_restored && !is_script && grace.is_firing(alert, now) => {
+                    LOST_IN_RESTART
+                }
                 // Resending an alert without `endsAt` would extend it.
                 Change::Firing if alert.timeout && self.has_newest(set, slot) => 0,
-                Change::Firing if stored.is_firing_at(now) => LOST_IN_RESTART | STATE_UNSENT,
-                // The Alertmanager may not have notified it before it stopped.
-                Change::Resolved if now.since(alert.ends_at) < RESOLVE_RESEND_WINDOW => {
-                    STATE_UNSENT
+                Change::Firing if stored.is_firing_at(now) || (is_script && alert.timeout) => {
+                    LOST_IN_RESTART | resend
                 }
+                _ if is_restored => 0,
+                // The Alertmanager may not have notified it before it stopped.
+                Change::Resolved if now.since(alert.ends_at) < RESOLVE_RESEND_WINDOW => resend,
                 _ => 0,
             };
             has_lost_firing |= marks & LOST_IN_RESTART != 0;
@@ -150,6 +175,7 @@ impl Ledger {
                 && (may_be_resent()
                     || state.flags(slot) & FIRING_HELD != 0
                     || to.is_direct_firing(stored)
+                    || (stored.is_firing_at(now) && !stored.alert.timeout)
                     || self.is_due(index, to.works_since, slot, stored, now))
         });
         let until = Some(if is_waiting { until } else { until.min(now + GROUPING_DELAY) })
@@ -164,31 +190,47 @@ impl Ledger {
         &mut self,
         now: Timestamp,
         to: Recipient<'_>,
-        has_restarted: bool,
+        refill: Refill,
         grace: RestartGrace,
         limit: usize,
         alerts: &Alerts,
     ) -> PendingAlerts {
         let Some(index) = self.index_of(to.destination) else { return PendingAlerts::default() };
         // A hold usually ends with the refill, so the first check comes early.
-        let interval = if has_restarted { GROUPING_DELAY } else { HOLD_CHECK_INTERVAL };
+        let interval = if refill == Refill::Nothing { HOLD_CHECK_INTERVAL } else { GROUPING_DELAY };
         self.release_firings(now, index, to, alerts);
         let held_for = self.check_hold(now, index, to, grace, alerts);
         let ask_again = held_for.map(|held_for| held_for.min(interval));
-        let mut due: Vec<(bool, Sequence, AlertId)> = (alerts.slots())
+        let mut due: Vec<(AlertSlot, &StoredAlert)> = (alerts.slots())
             .filter(|(slot, stored)| self.is_due(index, to.works_since, *slot, stored, now))
-            .map(|(_, stored)| (stored.phase == Change::Resolved, stored.changed, stored.id))
             .collect();
         let more = due.len() > limit;
-        if due.len() > limit {
-            due.select_nth_unstable(limit);
-            due.truncate(limit);
+        if more {
+            self.take_turns(index, &mut due, limit);
         }
-        due.sort_unstable();
+        due.sort_unstable_by_key(|(_, stored)| (stored.phase == Change::Resolved, stored.changed));
         PendingAlerts {
-            ids: due.into_iter().map(|(_, _, id)| id).collect(),
+            ids: due.into_iter().map(|(_, stored)| stored.id).collect(),
             more,
             retry_after: ask_again,
+        }
+    }
+
+    /// Shortens `due` to `limit` alerts. Pending changes get a place first. Resends take turns, so
+    /// that none starves while they outrun the Alertmanager.
+    fn take_turns(&mut self, index: usize, due: &mut Vec<(AlertSlot, &StoredAlert)>, limit: usize) {
+        let state = &mut self.destinations[index];
+        let rank = |(slot, stored): &(AlertSlot, &StoredAlert)| {
+            if state.is_pending(*slot) {
+                Rank::Change { is_resolve: stored.phase == Change::Resolved, at: stored.changed }
+            } else {
+                Rank::Resend { had_turn: stored.id <= state.turn, id: stored.id }
+            }
+        };
+        due.select_nth_unstable_by_key(limit, rank);
+        due.truncate(limit);
+        if let Some(Rank::Resend { id, .. }) = due.iter().map(rank).max() {
+            state.turn = id;
         }
     }
 
@@ -210,10 +252,15 @@ impl Ledger {
                     .at(slot)
                     .filter(|stored| self.is_due(index, works_since, slot, stored, now))?;
                 let pending = self.destinations[index].flags(slot) & PENDING != 0;
+                let mut alert = Arc::clone(&stored.alert);
+                if stored.phase == Change::Firing && alert.is_resolved_at(now) {
+                    // A single push, which has timed out only in tocsin.
+                    alert = Arc::new(Alert { ends_at: Timestamp::MAX, ..Alert::clone(&alert) });
+                }
                 Some(Accepted {
                     id: stored.id,
                     sequence: stored.newest,
-                    alert: Arc::clone(&stored.alert),
+                    alert,
                     change: pending.then_some(stored.phase),
                     path: stored.path.clone(),
                 })

@@ -65,6 +65,7 @@ impl Ledger {
             self.destinations.push(state);
         }
         for state in gone {
+            self.renew_single_pushes(state.destination.set);
             let remains = self.of_entry(state.destination.set).next().is_some();
             let outcome = if remains {
                 Outcome::Superseded
@@ -91,6 +92,13 @@ impl Ledger {
                 .reduce(|all, one| all & one);
             let firing = if stored.is_firing_at(now) { FIRING_PENDING } else { 0 };
             state.add_pending(slot, pending.unwrap_or(firing));
+            let is_kept = match pending {
+                Some(_) => self.of_entry(new.set).any(|it| it.single_pushes.contains_key(&slot)),
+                None => firing != 0 && stored.alert.timeout && stored.is_single_push(),
+            };
+            if is_kept {
+                state.single_pushes.insert(slot, None);
+            }
         }
         state
     }

@@ -13,6 +13,7 @@
 //! | the alert fires again | superseded or unnoticed |
 //! | the alert resolved a minute ago | a firing is superseded or unnoticed |
 //! | a firing alert's `endsAt` passes | expired (too late) or unnoticed |
+//! | the same, but `single_pushes` keeps it | none yet |
 //! | a resolve is older than `StoreLimits::end_expiry` | expired (too late) |
 //! | the Alertmanager is removed, and its entry has others | superseded |
 //! | the Alertmanager restarts, and another has accepted the direct firing | superseded |
@@ -30,6 +31,7 @@ mod discovery;
 pub(crate) mod held_firings;
 pub(crate) mod recipient;
 mod rejected;
+mod single_pushes;
 pub(crate) mod state;
 mod unnoticed;
 
@@ -147,7 +149,9 @@ impl Ledger {
         for index in 0..self.destinations.len() {
             let set = self.destinations[index].destination.set;
             let flags = self.destinations[index].flags(slot) & changes;
-            if flags & FIRING_PENDING != 0 {
+            if flags & FIRING_PENDING != 0
+                && !self.destinations[index].single_pushes.contains_key(&slot)
+            {
                 let outcome = self.outcome_of_firing(set, slot, noticed);
                 self.destinations[index].record_outcome(slot, Change::Firing, outcome);
                 if outcome == Outcome::Unnoticed {
@@ -167,10 +171,18 @@ impl Ledger {
         change: Option<Change>,
         alerts: &Alerts,
     ) {
+        self.stop_keeping(slot);
+        let mut is_kept = false;
         if change == Some(Change::Firing) {
             self.close(alerts, slot, PENDING, Outcome::Superseded, Outcome::Superseded);
+            is_kept = alerts.at(slot).is_some_and(|stored| stored.alert.timeout);
         }
-        self.destinations.iter_mut().for_each(|state| state.accept(slot, change));
+        for state in &mut self.destinations {
+            state.accept(slot, change);
+            if is_kept {
+                state.single_pushes.insert(slot, None);
+            }
+        }
     }
 
     /// Records for the fallback that no destination has accepted an alert's latest push.
@@ -296,6 +308,7 @@ impl Ledger {
         end_expiry: Duration,
         now: Timestamp,
     ) {
+        self.expire_single_pushes(alerts, end_expiry, now);
         if self.destinations.iter().all(|state| state.balance.pending == 0) {
             return;
         }
@@ -339,6 +352,7 @@ impl Ledger {
         outcome: Outcome,
         alerts: &Alerts,
     ) {
+        self.stop_keeping(slot);
         self.close(alerts, slot, PENDING, outcome, outcome);
         self.destinations.iter_mut().for_each(|state| state.set_flags(slot, 0));
     }

@@ -1,7 +1,9 @@
 //! One destination's flags and balance.
 
+use std::collections::BTreeMap;
+
 use crate::engine::store::alerts::AlertSlot;
-use crate::model::{Balance, Change, Destination, Outcome, Sequence, Timestamp};
+use crate::model::{AlertId, Balance, Change, Destination, Outcome, Sequence, Timestamp};
 
 /// The alert's firing is pending.
 pub(crate) const FIRING_PENDING: u8 = 1;
@@ -31,6 +33,13 @@ pub(crate) struct DestinationState {
     pub(crate) destination: Destination,
     pub(crate) balance: Balance,
     pub(crate) flags: Vec<u8>,
+    /// The alerts that `single_pushes` keeps. One that the running Alertmanager has accepted has the
+    /// time at which it times out there.
+    pub(crate) single_pushes: BTreeMap<AlertSlot, Option<Timestamp>>,
+    /// The second in which it last accepted a request. Not durable.
+    pub(super) seen_at: Timestamp,
+    /// The last resend that a full queue had room for. The next ones follow it. Not durable.
+    pub(super) turn: AlertId,
     /// Set while resolves wait for the alerts that are `LOST_IN_RESTART`. Not durable.
     pub(super) resolves_held_until: Option<Timestamp>,
     /// Set while an alert is `FIRING_HELD`. Not durable.
@@ -50,6 +59,9 @@ impl DestinationState {
             destination,
             balance,
             flags: Vec::new(),
+            single_pushes: BTreeMap::new(),
+            seen_at: Timestamp::ZERO,
+            turn: AlertId(0),
             resolves_held_until: None,
             firings_held_until: None,
         }

@@ -11,7 +11,7 @@ use crate::engine::event::{DeliveryEvent, Event};
 use crate::engine::store::limits::StoreLimits;
 use crate::model::{
     Accepted, Alert, AlertId, Balance, Change, Destination, Expiry, ForwardOutcome, LabelSet,
-    Outcome, Suppression, Timestamp,
+    Outcome, Refill, Suppression, Timestamp,
 };
 use crate::seeds;
 
@@ -53,12 +53,12 @@ impl Fixture {
     }
 
     fn due(&mut self, now: i64, to: &Destination) -> Vec<Accepted> {
-        let backlog = self.0.backlog(at(now), to, at(0), false, 100);
+        let backlog = self.0.backlog(at(now), to, at(0), Refill::Nothing, 100);
         self.0.batch(at(now), to, &backlog.ids, at(0))
     }
 
     fn names(&mut self, now: i64, to: &Destination) -> Vec<String> {
-        let backlog = self.0.backlog(at(now), to, at(0), false, 100);
+        let backlog = self.0.backlog(at(now), to, at(0), Refill::Nothing, 100);
         let name = |id: &AlertId| {
             self.0.alerts().get_by_id(*id).expect("the alert is stored").alert.name().to_owned()
         };
@@ -183,7 +183,7 @@ fn firing_alerts_are_sent_first_and_timeouts_never() {
     }
     assert_eq!(fixture.names(10, &am), ["stays", "times out", "over"]);
     assert_eq!(fixture.names(31, &am), ["stays", "over"]);
-    let backlog = fixture.0.backlog(at(31), &am, at(0), false, 1);
+    let backlog = fixture.0.backlog(at(31), &am, at(0), Refill::Nothing, 1);
     assert_eq!((backlog.ids.len(), backlog.more), (1, true));
 }
 
@@ -196,14 +196,14 @@ fn a_restarted_alertmanager_gets_the_alerts_received_since_startup() {
     }
     let all = fixture.due(0, &am);
     fixture.report(0, &am, &all, Outcome::Delivered);
-    assert!(fixture.0.backlog(at(5), &am, at(0), false, 10).ids.is_empty());
-    assert_eq!(fixture.0.backlog(at(5), &am, at(0), true, 10).ids.len(), 2);
+    assert!(fixture.0.backlog(at(5), &am, at(0), Refill::Nothing, 10).ids.is_empty());
+    assert_eq!(fixture.0.backlog(at(5), &am, at(0), Refill::All, 10).ids.len(), 2);
     fixture.report(5, &am, &all, Outcome::Delivered);
     // A resolve that the Alertmanager may not have notified is resent after the firing alerts.
     fixture.push(6, alert("a", 0, 6));
     let resolved = fixture.due(6, &am);
     fixture.report(6, &am, &resolved, Outcome::Delivered);
-    let first = fixture.0.backlog(at(7), &am, at(0), true, 10);
+    let first = fixture.0.backlog(at(7), &am, at(0), Refill::All, 10);
     assert_eq!((first.ids.len(), first.more, first.retry_after.is_some()), (1, false, true));
     assert_eq!(fixture.names(7, &am), ["b"]);
     fixture.report(7, &am, &all[1..], Outcome::Delivered);
@@ -213,7 +213,7 @@ fn a_restarted_alertmanager_gets_the_alerts_received_since_startup() {
     let cluster = Cluster::default();
     let stopped_at = at(60);
     fixture.0.handle(at(60), Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
-    assert!(fixture.0.backlog(at(61), &am, at(0), true, 10).ids.is_empty());
+    assert!(fixture.0.backlog(at(61), &am, at(0), Refill::All, 10).ids.is_empty());
     fixture.push(62, alert("b", 0, 700));
     assert_eq!(fixture.names(63, &am), ["b"]);
 }
@@ -224,7 +224,7 @@ fn resends_of_alerts_that_a_restarted_alertmanager_has_accepted_do_not_hold_reso
     let mut fixture = Fixture::with(std::slice::from_ref(&am));
     fixture.push(0, alert("firing", 0, 600));
     fixture.push(0, alert("resolved", 0, 0));
-    fixture.0.backlog(at(1), &am, at(0), true, 10);
+    fixture.0.backlog(at(1), &am, at(0), Refill::All, 10);
     let refill = fixture.due(1, &am);
     fixture.report(1, &am, &refill, Outcome::Delivered);
     fixture.push(2, alert("firing", 0, 700));
@@ -470,8 +470,13 @@ impl Simulation {
         if !self.is_discovered {
             return 0;
         }
-        let backlog =
-            self.engine.backlog(at(self.now), &self.destination, at(0), self.has_restarted, limit);
+        let backlog = self.engine.backlog(
+            at(self.now),
+            &self.destination,
+            at(0),
+            if self.has_restarted { Refill::All } else { Refill::Nothing },
+            limit,
+        );
         let states = self.engine.batch(at(self.now), &self.destination, &backlog.ids, at(0));
         assert_eq!(states.len(), backlog.ids.len());
         self.has_restarted &= !arrives;

@@ -12,7 +12,7 @@ use crate::engine::{
 };
 use crate::model::{
     Alert, ConfirmationState, Destination, ForwardOutcome, LabelSet, Matchers, NameValidation,
-    Outcome, Regex, RelabelConfig, Suppression, Timestamp,
+    Outcome, Refill, Regex, RelabelConfig, Suppression, Timestamp,
 };
 
 pub(super) const STEP: u64 = 5;
@@ -298,7 +298,15 @@ impl World {
         }
         let entry = self.entry(destination.set).compile().unwrap();
         let engine = &mut self.sidecar.engine;
-        let ids = engine.backlog(now, &destination, Timestamp::ZERO, has_restarted, usize::MAX).ids;
+        let ids = engine
+            .backlog(
+                now,
+                &destination,
+                Timestamp::ZERO,
+                if has_restarted { Refill::All } else { Refill::Nothing },
+                usize::MAX,
+            )
+            .ids;
         if ids.is_empty() {
             return;
         }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::engine::tests::sim::{START, Sim, labels, plan, root, secs, sent};
 use crate::engine::{DeliveryEvent, DirectPath, Event, Options, PlanDefinition};
-use crate::model::{Alert, Destination, ForwardOutcome, LabelSet, Outcome, Timestamp};
+use crate::model::{Alert, Destination, ForwardOutcome, LabelSet, Outcome, Refill, Timestamp};
 
 const PROMETHEUS: &str = "http://prometheus:9090";
 const BOTH: &[&str] = &["rule", "script"];
@@ -127,7 +127,15 @@ impl Sidecar {
         let (destination, now) = (destination(url), self.sim.now);
         let has_restarted = self.restarted.remove(url);
         let engine = &mut self.sim.engine;
-        let ids = engine.backlog(now, &destination, Timestamp::ZERO, has_restarted, usize::MAX).ids;
+        let ids = engine
+            .backlog(
+                now,
+                &destination,
+                Timestamp::ZERO,
+                if has_restarted { Refill::All } else { Refill::Nothing },
+                usize::MAX,
+            )
+            .ids;
         let received = self.received.entry(url).or_default();
         let mut outcomes = Vec::new();
         for state in engine.batch(now, &destination, &ids, Timestamp::ZERO) {

@@ -16,8 +16,8 @@ use super::sim::{START, Sim, plan, root, secs};
 use super::stages::silence;
 use crate::engine::{Action, DeliveryEvent, EntryDefinition, Event, Options, PlanDefinition};
 use crate::model::{
-    Alert, Destination, ForwardOutcome, NameValidation, NotifiedBy, Outcome, Regex, RelabelAction,
-    RelabelConfig, Suppression, Timestamp,
+    Alert, Destination, ForwardOutcome, NameValidation, NotifiedBy, Outcome, Refill, Regex,
+    RelabelAction, RelabelConfig, Suppression, Timestamp,
 };
 
 const MINUTE: u64 = 60;
@@ -110,8 +110,11 @@ impl Site {
     fn forward(&mut self) {
         for link in self.links.iter().filter(|link| !link.destination.url.is_empty()) {
             let (destination, now) = (&link.destination, self.sim.now);
-            let ids =
-                self.sim.engine.backlog(now, destination, Timestamp::ZERO, false, usize::MAX).ids;
+            let ids = self
+                .sim
+                .engine
+                .backlog(now, destination, Timestamp::ZERO, Refill::Nothing, usize::MAX)
+                .ids;
             let mut outcomes = Vec::new();
             for state in self.sim.engine.batch(now, destination, &ids, Timestamp::ZERO) {
                 let name = state.alert.labels.get("name").unwrap_or_default();

@@ -30,6 +30,7 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
         ("destinations".to_owned(), destinations),
         ("rejected".to_owned(), rejected),
         ("attempted".to_owned(), record::attempted(at(10), &destination(), true)),
+        ("restarted".to_owned(), record::restarted(at(10), &destination())),
     ];
     samples.extend(outcomes());
     let marks = DeliveryEvent::Evidence(Box::new(super::evidence::later_marks()));
@@ -47,7 +48,7 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
 /// above.
 #[test]
 fn every_record_kind_and_entry_has_a_sample() {
-    let mut seen = [false; 9];
+    let mut seen = [false; 10];
     for (_, bytes) in samples() {
         match record::decode(record::parts(&bytes).unwrap()[0]).unwrap().1 {
             Record::Alerts { entries, .. } => entries.iter().for_each(|entry| match entry {
@@ -61,9 +62,10 @@ fn every_record_kind_and_entry_has_a_sample() {
             Record::Outcomes { .. } => seen[6] = true,
             Record::Delivery(_) => seen[7] = true,
             Record::Attempted { .. } => seen[8] = true,
+            Record::Restarted(_) => seen[9] = true,
         }
     }
-    assert_eq!(seen, [true; 9]);
+    assert_eq!(seen, [true; 10]);
 }
 
 /// Sets each bit of an entry's tag on its own, then all changes together.

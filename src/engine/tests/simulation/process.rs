@@ -18,7 +18,8 @@ use crate::forward::{
     BoxFuture, KnownTargets, Manager, Metrics, Options, Post, Prepared, SetConfig, Store,
 };
 use crate::model::{
-    Accepted, Alert, AlertId, Destination, ForwardOutcome, LabelSet, PendingAlerts, Timestamp,
+    Accepted, Alert, AlertId, Destination, ForwardOutcome, LabelSet, PendingAlerts, Refill,
+    Timestamp,
 };
 
 /// The virtual time in which the forwarders run.
@@ -111,10 +112,10 @@ impl Store for Process {
         &self,
         to: Destination,
         since: Timestamp,
-        restarted: bool,
+        refill: Refill,
         limit: usize,
     ) -> BoxFuture<PendingAlerts> {
-        self.call(move |sim| sim.engine.backlog(sim.now, &to, since, restarted, limit))
+        self.call(move |sim| sim.engine.backlog(sim.now, &to, since, refill, limit))
     }
 
     fn batch(
@@ -171,6 +172,8 @@ pub(super) struct Daemon {
     known_targets: watch::Sender<KnownTargets>,
     time: Arc<Time>,
     forwarder: Option<(Manager, JoinHandle<()>, Arc<RunningFlag>)>,
+    pub(super) queue_capacity: usize,
+    pub(super) max_batch_size: usize,
 }
 
 impl Daemon {
@@ -180,6 +183,8 @@ impl Daemon {
             known_targets: watch::Sender::default(),
             time: Arc::clone(time),
             forwarder: None,
+            queue_capacity: 10_000,
+            max_batch_size: 256,
         }
     }
 
@@ -212,8 +217,8 @@ impl Daemon {
         }
         let clock = process.clone();
         let options = Options {
-            queue_capacity: 10_000,
-            max_batch_size: 256,
+            queue_capacity: self.queue_capacity,
+            max_batch_size: self.max_batch_size,
             drain_on_shutdown: true,
             drain_timeout: secs(20),
             id: Arc::from("tocsin"),

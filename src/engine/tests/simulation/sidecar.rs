@@ -66,6 +66,11 @@ impl Upstream {
         true
     }
 
+    /// Closes the connection of a tocsin process.
+    pub(super) fn disconnect(&mut self, number: usize) {
+        self.connected.remove(&number);
+    }
+
     /// Whether it responds to requests with success.
     pub(super) fn is_responding(&self) -> bool {
         self.down.is_none() && self.answer == Answer::Ok
@@ -92,10 +97,16 @@ impl Upstream {
 
 /// The HTTP client of one tocsin process.
 #[derive(Clone)]
-struct Client {
+pub(super) struct Client {
     number: usize,
     process: Process,
     upstream: Arc<Mutex<Upstream>>,
+}
+
+impl Client {
+    pub(super) fn new(number: usize, process: &Process, upstream: &Arc<Mutex<Upstream>>) -> Self {
+        Self { number, process: process.clone(), upstream: Arc::clone(upstream) }
+    }
 }
 
 impl Post for Client {
@@ -128,7 +139,7 @@ impl Post for Client {
                 sleep(request.timeout).await;
                 this.process.runs().await;
             }
-            this.upstream.lock().unwrap().connected.remove(&this.number);
+            this.upstream.lock().unwrap().disconnect(this.number);
             Err(PostError::Failed(ForwardError::new(
                 FailureReason::ContextDeadlineExceeded,
                 "no response",
@@ -210,11 +221,7 @@ impl Sidecar {
 
     fn start(&mut self) {
         self.daemon.start(self.fallback_after, |process| {
-            let client = Client {
-                number: self.number,
-                process: process.clone(),
-                upstream: Arc::clone(&self.upstream),
-            };
+            let client = Client::new(self.number, process, &self.upstream);
             vec![(set_config(1), Arc::new(client) as Arc<dyn Post>, vec!["am:9093".to_owned()])]
         });
     }
@@ -236,7 +243,7 @@ impl Notifier for Sidecar {
     fn go_down(&mut self, how: Downtime) {
         self.daemon.go_down(how);
         if how != Downtime::Frozen {
-            self.upstream.lock().unwrap().connected.remove(&self.number);
+            self.upstream.lock().unwrap().disconnect(self.number);
         }
     }
 

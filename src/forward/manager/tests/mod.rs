@@ -4,6 +4,7 @@ mod outages;
 mod probes;
 mod rejections;
 mod restarts;
+mod scripts;
 mod sending;
 mod sets;
 mod uptime;
@@ -23,8 +24,8 @@ use crate::forward::config::SetConfig;
 use crate::forward::post::{Api, BoxFuture, Post, StatusResponse};
 use crate::forward::store::Clock;
 use crate::model::{
-    Alert, Destination, FailureReason, LabelSet, NameValidation, PendingAlerts, RelabelAction,
-    RelabelConfig, RelabelRule, Timestamp,
+    Alert, Destination, FailureReason, LabelSet, NameValidation, PendingAlerts, Refill,
+    RelabelAction, RelabelConfig, RelabelRule, Timestamp,
 };
 
 /// How a mock Alertmanager responds.
@@ -263,7 +264,7 @@ impl Store for EngineStore {
         &self,
         to: Destination,
         healthy_since: Timestamp,
-        has_restarted: bool,
+        refill: Refill,
         limit: usize,
     ) -> BoxFuture<PendingAlerts> {
         let mut engine = self.engine.lock().expect("lock is not poisoned");
@@ -271,7 +272,7 @@ impl Store for EngineStore {
             (self.clock)(),
             &to,
             healthy_since,
-            has_restarted,
+            refill,
             limit,
         )))
     }

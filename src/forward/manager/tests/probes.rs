@@ -19,13 +19,15 @@ async fn attempts(rig: &Rig, seconds: u64) -> Vec<bool> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_idle_alertmanager_is_probed_only_for_the_fallback() {
+async fn an_idle_alertmanager_is_probed_more_often_for_the_fallback() {
     let rig = probing().await;
     assert_eq!(attempts(&rig, 35).await, [true; 3]);
     assert_eq!(rig.metric("prometheus_notifications_sent_total", "one"), Some(0.0));
     rig.manager.set_probe_interval(None);
-    rig.push(rig.firing(numbered(0..1)));
-    assert_eq!(attempts(&rig, 35).await, [false; 0]);
+    assert_eq!(attempts(&rig, 60).await, [true; 2]);
+    rig.network.set("one", Behavior::Down);
+    attempts(&rig, 30).await;
+    assert_eq!(rig.metric("tocsin_alertmanager_failing", "one"), Some(1.0));
 }
 
 #[tokio::test(start_paused = true)]

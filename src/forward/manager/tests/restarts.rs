@@ -41,14 +41,14 @@ async fn a_closed_connection_is_not_a_restart() {
 
 /// Alertmanager restarts the `resolve_timeout` of such an alert each time it receives it.
 #[tokio::test(start_paused = true)]
-async fn an_alert_without_ends_at_is_not_retried_once_accepted_elsewhere() {
+async fn a_repeated_alert_without_ends_at_is_not_retried_once_accepted_elsewhere() {
     let rig = Rig::with(&["one", "two"], |_| {}).await;
     rig.network.set("two", Behavior::Down);
     let endless = |name: &str| {
         let alert = rig.firing([name.to_owned()]).remove(0);
         vec![Alert { ends_at: alert.ends_at + Duration::from_secs(60), timeout: true, ..alert }]
     };
-    rig.push(endless("a"));
+    rig.push([endless("a"), endless("a")].concat());
     tokio::time::sleep(Duration::from_secs(60)).await;
     rig.network.set("two", Behavior::Up);
     rig.network.restart("one");
@@ -195,6 +195,6 @@ async fn checking_the_hold_on_resolves_keeps_the_order_of_a_full_queue() {
     rig.settle().await;
     rig.push(rig.firing(numbered(0..15)));
     tokio::time::sleep(Duration::from_secs(10)).await;
-    let expected = [vec!["first".to_owned()], numbered(5..15), numbered(0..5)];
+    let expected = [vec!["first".to_owned()], numbered(0..15)];
     assert_eq!(rig.network.names("am"), expected.concat());
 }

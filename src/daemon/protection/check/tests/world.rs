@@ -25,7 +25,7 @@ use crate::engine::{
 };
 use crate::model::{
     Alert, DeliveryOutcome, Destination, FailureReason, ForwardOutcome, IntegrationId, LabelSet,
-    MatcherMode, NameValidation, Notification, Outcome, Timestamp, UpstreamMute,
+    MatcherMode, NameValidation, Notification, Outcome, Refill, Timestamp, UpstreamMute,
 };
 
 const START: Timestamp = Timestamp::from_unix(1_767_700_800, 0);
@@ -248,8 +248,10 @@ impl World {
 
     fn forward(&mut self) {
         let (destination, accepted) = (destination(), self.alertmanager.is_up);
-        let ids =
-            self.engine.backlog(self.now, &destination, Timestamp::ZERO, false, usize::MAX).ids;
+        let ids = self
+            .engine
+            .backlog(self.now, &destination, Timestamp::ZERO, Refill::Nothing, usize::MAX)
+            .ids;
         if accepted && !ids.is_empty() {
             let states = self.engine.batch(self.now, &destination, &ids, Timestamp::ZERO);
             let outcomes = states.iter().map(|state| ForwardOutcome {

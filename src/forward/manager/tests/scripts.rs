@@ -1,0 +1,113 @@
+//! Alerts that no sender will resend.
+
+use super::*;
+use crate::engine::{Cluster, DeliveryEvent};
+
+const MINUTE: Duration = Duration::from_mins(1);
+
+async fn wait(minutes: u32) {
+    tokio::time::sleep(MINUTE * minutes).await;
+}
+
+fn valid_for(rig: &Rig, name: &str, minutes: u32) -> Alert {
+    let now = (rig.clock)();
+    alert(name, now, now + MINUTE * minutes)
+}
+
+fn without_end(rig: &Rig, name: &str) -> Alert {
+    Alert { timeout: true, ..valid_for(rig, name, 5) }
+}
+
+fn from_rule(rig: &Rig, name: &str) -> Alert {
+    Alert { generator_url: Arc::from("http://prometheus/graph"), ..valid_for(rig, name, 60) }
+}
+
+/// Replaces the engine with one from its snapshot.
+async fn restart_tocsin(rig: &Rig) {
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    {
+        let mut engine = rig.store.engine.lock().unwrap();
+        let snapshot = engine.snapshot().into_bytes();
+        *engine = Engine::restore(StoreLimits::default(), &snapshot[..]).unwrap();
+    }
+    let started = DeliveryEvent::Started { cluster: Cluster::default(), stopped_at: (rig.clock)() };
+    rig.store.handle(Event::Delivery(started)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_probe_that_finds_a_restart_resends_only_the_alerts_of_scripts() {
+    let rig = Rig::with(&["am"], |_| {}).await;
+    let scripts =
+        [valid_for(&rig, "day", 1440), valid_for(&rig, "short", 10), without_end(&rig, "bare")];
+    rig.push([&scripts[..], &[from_rule(&rig, "rule")]].concat());
+    rig.settle().await;
+    rig.network.restart("am");
+    wait(1).await;
+    assert_eq!(rig.network.names("am").split_off(4), ["day", "short", "bare"]);
+    rig.push(vec![from_rule(&rig, "next")]);
+    wait(1).await;
+    assert_eq!(rig.network.names("am").split_off(7), ["rule", "next"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn resolves_follow_a_restored_alert_of_a_script_at_once() {
+    let rig = Rig::with(&["am"], |_| {}).await;
+    rig.push(vec![valid_for(&rig, "day", 1440), valid_for(&rig, "ends", 1440)]);
+    restart_tocsin(&rig).await;
+    rig.network.restart("am");
+    rig.push(vec![valid_for(&rig, "ends", 0)]);
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    assert_eq!(rig.network.names("am").split_off(2), ["day", "ends"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_single_push_outlasts_its_timeout_and_only_for_the_retention() {
+    for (outage, expected) in [(60, vec!["once"]), (1442, vec![])] {
+        let rig = Rig::with(&["am"], |_| {}).await;
+        rig.network.set("am", Behavior::Status(503));
+        rig.push(vec![without_end(&rig, "once"), without_end(&rig, "repeated")]);
+        wait(1).await;
+        rig.push(vec![without_end(&rig, "repeated")]);
+        restart_tocsin(&rig).await;
+        wait(outage).await;
+        rig.network.set("am", Behavior::Up);
+        wait(1).await;
+        assert_eq!(rig.network.names("am"), expected);
+        let (_, balance) = rig.stop().await;
+        assert_eq!(balance.count(Outcome::Unnoticed), 2 - expected.len() as u64);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_single_push_is_resent_once_every_alertmanager_has_lost_it_within_its_timeout() {
+    for (minutes, copies) in [(1, 2), (5, 1)] {
+        let rig = Rig::with(&["one", "two"], |_| {}).await;
+        rig.push(vec![without_end(&rig, "once")]);
+        rig.settle().await;
+        rig.network.restart("one");
+        wait(1).await;
+        assert_eq!(rig.network.names("one"), ["once"], "two still has it");
+        wait(minutes).await;
+        rig.network.set("two", Behavior::Down);
+        rig.network.set("one", Behavior::Down);
+        restart_tocsin(&rig).await;
+        wait(60).await;
+        rig.network.restart("two");
+        rig.network.set("two", Behavior::Up);
+        wait(1).await;
+        assert_eq!(rig.network.names("two").len(), copies, "stopped after {minutes}m");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_replica_gets_a_single_push_only_if_no_other_has_it() {
+    let rig = Rig::with(&["old"], |_| {}).await;
+    rig.push(vec![without_end(&rig, "once")]);
+    rig.settle().await;
+    rig.discover(&[(1, &["old", "new"])]).await;
+    wait(1).await;
+    assert_eq!(rig.network.names("new"), [""; 0]);
+    rig.discover(&[(1, &["new"])]).await;
+    wait(1).await;
+    assert_eq!(rig.network.names("new"), ["once"]);
+}
