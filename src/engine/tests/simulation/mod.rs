@@ -12,6 +12,7 @@ mod notifier;
 mod paging;
 mod process;
 mod rule_engine;
+mod senders;
 mod sidecar;
 mod world;
 
