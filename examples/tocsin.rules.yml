@@ -45,8 +45,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "tocsin {{ $labels.instance }} cannot write its journal"
-          description: "Alerts are delivered from memory, so a restart would lose the pending ones. Check the disk under --storage.path."
+          summary: "tocsin {{ $labels.instance }} has a slow or failed disk"
+          description: "Pushes do not wait for the journal, so a crash can lose pending alerts. Check the disk under --storage.path."
           runbook: docs/runbooks.md#tocsinjournalnotdurable
 
       - alert: TocsinStorageUnreadable

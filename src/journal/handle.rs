@@ -42,8 +42,8 @@ impl Journal {
 
     /// Appends a record and commits it immediately, together with any queued records.
     ///
-    /// Never blocks on the disk and never fails. The record is discarded if the journal is not
-    /// durable or [`Options::buffer_bytes`](super::Options::buffer_bytes) are already queued. The
+    /// Never blocks on the disk and never fails. The record is discarded if the disk has
+    /// failed or [`Options::buffer_bytes`](super::Options::buffer_bytes) are already queued. The
     /// next snapshot then covers it.
     pub fn append(&self, record: Vec<u8>) -> Position {
         Position(self.shared().append(record, true))

@@ -7,6 +7,7 @@
 //! # Guarantees
 //!
 //! - A position reported as [`Durability::Synced`] survives a power loss.
+//! - A slow disk still gets every record. Callers only stop waiting for it, until it is fast again.
 //! - The log has no gaps after a snapshot. Once a record is discarded (the disk failed, hung or was
 //!   full, or the buffer was full), all records are discarded until a snapshot covers them.
 //!   Meanwhile [`Status`] reports why the journal is not durable, and the owner continues in

@@ -9,9 +9,11 @@ use crate::backoff::Backoff;
 pub struct Options {
     /// How long to wait for the disk at startup. After that, the journal starts in memory.
     pub startup_timeout: Duration,
-    /// How long a record may wait for its sync before the journal counts as not durable. The
-    /// default is just under 2s, so that a push gets a response within 2s.
+    /// How long a record may wait for its sync before the disk counts as slow. The default is just
+    /// under 2s, so that a push gets a response within 2s.
     pub commit_timeout: Duration,
+    /// How long a slow disk may complete no sync before it counts as failed.
+    pub hang_timeout: Duration,
     /// How long a record from [`Journal::append_later`](super::Journal::append_later) may wait to
     /// share a commit.
     pub commit_delay: Duration,
@@ -28,7 +30,8 @@ pub struct Options {
     pub retention_bytes: u64,
     /// Old segments and snapshots are deleted this long after their last write.
     pub retention_age: Duration,
-    /// Backoff between probes of a failed disk.
+    /// Backoff between probes of a failed disk. A slow disk is probed after being idle for the
+    /// maximum.
     pub probe: Backoff,
 }
 
@@ -37,6 +40,7 @@ impl Default for Options {
         Self {
             startup_timeout: Duration::from_secs(10),
             commit_timeout: Duration::from_millis(1_900),
+            hang_timeout: Duration::from_mins(1),
             commit_delay: Duration::from_millis(100),
             buffer_bytes: 64 << 20,
             segment_bytes: 32_000_000,

@@ -170,9 +170,16 @@ impl Shared {
             if state.closing {
                 return Task::Stop;
             }
+            let until_probe =
+                state.slow_at.map(|at| self.options.probe.max.saturating_sub(at.elapsed()));
             let wait = wait.or_else(|| idle_timeout.take());
+            if wait.is_none() && until_probe == Some(Duration::ZERO) {
+                state.in_flight_since = Some(Instant::now());
+                self.watchdog.notify_one();
+                return Task::Measure;
+            }
             state.writer_sleeps = wait.is_none();
-            state = match wait {
+            state = match wait.or(until_probe) {
                 None => self.work.wait(state).unwrap_or_else(PoisonError::into_inner),
                 Some(wait) => {
                     self.work.wait_timeout(state, wait).unwrap_or_else(PoisonError::into_inner).0
@@ -190,7 +197,6 @@ impl Shared {
     /// Records that everything up to `last` is on disk.
     pub(super) fn committed(&self, last: u64, records: u64, bytes: u64) {
         let mut state = self.lock();
-        state.in_flight_since = None;
         state.stats.synced += records;
         state.stats.commits += 1;
         state.stats.written_bytes += bytes;
@@ -200,8 +206,31 @@ impl Shared {
             && state.request.is_none()
             && state.stats.log_bytes >= state.wanted_at;
         self.progress.send_modify(|progress| progress.synced = progress.synced.max(last));
+        self.write_ends(&mut state);
         if wanted {
             self.want_snapshot();
+        }
+    }
+
+    /// Records that a sync has completed, so the disk does not hang.
+    pub(super) fn synced(&self) {
+        if let Some(at) = &mut self.lock().slow_at {
+            *at = Instant::now();
+        }
+    }
+
+    /// Records the end of [`Task::Measure`].
+    pub(super) fn measured(&self) {
+        self.write_ends(&mut self.lock());
+    }
+
+    /// A slow disk is fast again at half the timeout, so that one near the limit does not flap.
+    fn write_ends(&self, state: &mut State) {
+        let since = state.in_flight_since.take();
+        if state.slow_at.is_some()
+            && since.is_some_and(|since| since.elapsed() < self.options.commit_timeout / 2)
+        {
+            self.mark_durable(state);
         }
     }
 
@@ -256,7 +285,9 @@ impl Shared {
                 self.progress
                     .send_modify(|progress| progress.synced = progress.synced.max(position));
                 if state.phase == Phase::Repairing && position >= state.repaired_at {
-                    self.repaired(&mut state);
+                    state.phase = Phase::Writing;
+                    state.queued_since = state.queued_since.map(|_| Instant::now());
+                    self.mark_durable(&mut state);
                 }
             }
             Err(_) => {
@@ -305,29 +336,42 @@ impl Shared {
 
     // Called by the watchdog.
 
-    /// Marks the journal as not durable whenever a record waits longer than `commit_limit`. Returns
-    /// when the journal is closed.
+    /// Marks the disk as slow when a record has waited for `commit_timeout`, and as failed when it
+    /// then completes no sync for `hang_timeout`. Returns when the journal is closed.
     pub(super) fn watch(&self) {
         let mut state = self.lock();
         while state.phase != Phase::Closed {
-            let waiting = state.in_flight_since.or(state.queued_since);
-            let Some(since) = waiting.filter(|_| state.phase == Phase::Writing) else {
-                state.watchdog_sleeps = true;
-                state = self.watchdog.wait(state).unwrap_or_else(PoisonError::into_inner);
-                continue;
-            };
-            let waited = Instant::now().saturating_duration_since(since);
-            let Some(rest) =
-                self.options.commit_timeout.checked_sub(waited).filter(|rest| !rest.is_zero())
-            else {
-                let reason =
-                    format!("a commit did not finish within {:?}", self.options.commit_timeout);
-                self.mark_not_durable(&mut state, reason);
-                continue;
-            };
-            state =
-                self.watchdog.wait_timeout(state, rest).unwrap_or_else(PoisonError::into_inner).0;
+            match state.until_timeout(&self.options) {
+                None => {
+                    state.watchdog_sleeps = true;
+                    state = self.watchdog.wait(state).unwrap_or_else(PoisonError::into_inner);
+                }
+                Some(Duration::ZERO) if state.slow_at.is_none() => self.mark_slow(&mut state),
+                Some(Duration::ZERO) => {
+                    let reason = format!("no sync finished within {:?}", self.options.hang_timeout);
+                    self.mark_not_durable(&mut state, reason);
+                }
+                Some(rest) => {
+                    let waited = self.watchdog.wait_timeout(state, rest);
+                    state = waited.unwrap_or_else(PoisonError::into_inner).0;
+                }
+            }
         }
+    }
+
+    fn mark_slow(&self, state: &mut State) {
+        let reason = format!("a commit did not finish within {:?}", self.options.commit_timeout);
+        tracing::warn!(
+            component = "journal",
+            directory = self.files.location(),
+            err = reason,
+            "The disk is slow; pushes do not wait for the journal until it is fast again"
+        );
+        let now = Instant::now();
+        state.stats.failures += 1;
+        state.slow_at = Some(now);
+        self.status.send_replace(Status::Slow { reason, since: now.into() });
+        self.progress.send_modify(|progress| progress.durable = false);
     }
 
     fn mark_not_durable(&self, state: &mut State, reason: String) {
@@ -341,35 +385,33 @@ impl Shared {
             state.request = None;
         }
         state.phase = Phase::Broken;
-        let since = match &*self.status.borrow() {
-            Status::NotDurable { since, .. } => *since,
-            Status::Durable | Status::Closed => {
-                tracing::error!(
-                    component = "journal",
-                    directory = self.files.location(),
-                    err = reason,
-                    "Accepted alerts are kept in memory only until the disk works again"
-                );
-                Instant::now().into()
-            }
+        state.slow_at = None;
+        let before = self.status.borrow().clone();
+        if !matches!(before, Status::NotDurable { .. }) {
+            tracing::error!(
+                component = "journal",
+                directory = self.files.location(),
+                err = reason,
+                "Accepted alerts are kept in memory only until the disk works again"
+            );
+        }
+        let since = match before {
+            Status::NotDurable { since, .. } | Status::Slow { since, .. } => since,
+            Status::Durable | Status::Closed => Instant::now().into(),
         };
         self.status.send_replace(Status::NotDurable { reason, since });
         self.progress.send_modify(|progress| progress.durable = false);
         self.work.notify_one();
     }
 
-    fn repaired(&self, state: &mut State) {
-        state.phase = Phase::Writing;
-        if state.queued_since.is_some() {
-            state.queued_since = Some(Instant::now());
-        }
-        if mem::take(&mut state.watchdog_sleeps) {
-            self.watchdog.notify_one();
-        }
+    fn mark_durable(&self, state: &mut State) {
+        state.slow_at = None;
+        // The watchdog may be waiting for the longer timeout.
+        self.watchdog.notify_one();
         // Update the progress first, so that a caller who sees the new status gets durable results.
         self.progress.send_modify(|progress| progress.durable = true);
         let before = self.status.send_replace(Status::Durable);
-        if let Status::NotDurable { since, .. } = before {
+        if let Status::NotDurable { since, .. } | Status::Slow { since, .. } = before {
             tracing::info!(
                 component = "journal",
                 duration = ?Instant::now().saturating_duration_since(since.into()),

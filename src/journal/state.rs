@@ -58,6 +58,9 @@ pub(super) struct State {
     pub(super) queued_since: Option<Instant>,
     /// When the oldest record of the running commit was appended.
     pub(super) in_flight_since: Option<Instant>,
+    /// Set while the phase is `Writing` but no caller waits: when the disk became slow, or last
+    /// completed a sync.
+    pub(super) slow_at: Option<Instant>,
     pub(super) writer_sleeps: bool,
     pub(super) watchdog_sleeps: bool,
     pub(super) request: Option<SnapshotRequest>,
@@ -102,6 +105,8 @@ pub(super) enum Task {
     },
     /// Check whether the disk works again.
     Probe,
+    /// Check whether a slow disk is fast again, because no record shows it.
+    Measure,
     Stop,
 }
 
@@ -122,6 +127,7 @@ impl State {
             urgent: false,
             queued_since: None,
             in_flight_since: None,
+            slow_at: None,
             writer_sleeps: false,
             watchdog_sleeps: false,
             request: None,
@@ -145,6 +151,17 @@ impl State {
             return Some(Duration::ZERO);
         }
         Some(delay.saturating_sub(Instant::now().saturating_duration_since(since)))
+    }
+
+    /// How long the watchdog may wait before the disk counts as slow, or a slow one as failed.
+    /// `None` if nothing waits for the disk.
+    pub(super) fn until_timeout(&self, options: &Options) -> Option<Duration> {
+        let waiting = self.in_flight_since.or(self.queued_since);
+        let since = waiting.filter(|_| self.phase == Phase::Writing)?;
+        Some(match self.slow_at {
+            None => options.commit_timeout.saturating_sub(since.elapsed()),
+            Some(at) => options.hang_timeout.saturating_sub(since.max(at).elapsed()),
+        })
     }
 
     /// Takes the requested snapshot and the records before it, or all records if there is no

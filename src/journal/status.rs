@@ -27,8 +27,7 @@ impl fmt::Display for Position {
 pub enum Durability {
     /// The record is on disk and will be recovered.
     Synced,
-    /// The record is in memory only, and a crash before the next snapshot loses it. [`Status`] has
-    /// the reason.
+    /// The record is not on disk yet, so a crash can lose it. [`Status`] has the reason.
     Memory,
 }
 
@@ -36,6 +35,12 @@ pub enum Durability {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Status {
     Durable,
+    /// Records are still written, but no caller waits for them.
+    Slow {
+        /// A message for the operator.
+        reason: String,
+        since: Instant,
+    },
     /// The owner continues in memory. A later snapshot covers the discarded records.
     NotDurable {
         /// A message for the operator.
@@ -59,7 +64,7 @@ pub struct Stats {
     /// The location of an unreadable journal that was set aside, and the reason.
     pub set_aside: Option<String>,
     pub appended: u64,
-    /// Records discarded because the journal was not durable or its buffer was full.
+    /// Records discarded because the disk had failed or the buffer was full.
     pub discarded: u64,
     pub synced: u64,
     /// Bytes written to segments.

@@ -18,7 +18,7 @@ use super::state::{InitialState, Instant, PendingWork, Record, SnapshotRequest, 
 
 /// The commit buffer is freed if it grows beyond this size.
 const MAX_IDLE_BUFFER_BYTES: usize = 1 << 20;
-/// Written to check whether a failed disk works again.
+/// Written to check whether a failed or slow disk works again.
 static PROBE: [u8; 64 << 10] = [0; 64 << 10];
 const PROBE_NAME: &str = "probe.tmp";
 /// A commit measures the free space after this long, or after this fraction of a margin.
@@ -96,6 +96,10 @@ impl Writer {
                     self.do_pending_work(&pending_work);
                 }
                 Task::Probe => self.probe(),
+                Task::Measure => match self.write_probe() {
+                    Ok(()) => self.shared.measured(),
+                    Err(reason) => self.shared.fail(reason, 0),
+                },
                 Task::Stop => break,
             }
         }
@@ -138,7 +142,7 @@ impl Writer {
         let name = FileKind::Log.name(segment.first);
         segment.file.prepare(self.buffer.len());
         self.check_io("write", &name, segment.file.append(&self.buffer))?;
-        self.check_io("sync", &name, segment.file.sync())?;
+        self.check_sync("sync", &name, segment.file.sync())?;
         let bytes = self.buffer.len() as u64;
         segment.bytes += bytes;
         self.segment = Some(segment);
@@ -191,8 +195,8 @@ impl Writer {
         let mut file = self.check_io("create", &name, file)?;
         let header = file_header(FileKind::Log, first);
         self.check_io("write", &name, file.append(&header))?;
-        self.check_io("sync", &name, file.sync())?;
-        self.check_io("sync the directory of", &name, self.shared.files.sync_dir())?;
+        self.check_sync("sync", &name, file.sync())?;
+        self.check_sync("sync the directory of", &name, self.shared.files.sync_dir())?;
         Ok(Segment { first, bytes: header.len() as u64, file })
     }
 
@@ -205,6 +209,12 @@ impl Writer {
             }
             format!("cannot {what} {}/{file}: {err}", self.shared.files.location())
         })
+    }
+
+    fn check_sync(&self, what: &str, file: &str, result: io::Result<()>) -> Result<(), String> {
+        self.check_io(what, file, result)?;
+        self.shared.synced();
+        Ok(())
     }
 
     /// Writes a snapshot on this thread, which blocks commits.
@@ -269,13 +279,8 @@ impl Writer {
         self.segment = None;
         self.shared.pause(self.shared.options.probe.delay(self.probes, fastrand::f64()));
         self.probes = self.probes.saturating_add(1);
-        let begun = Instant::now();
-        let probed = self.acquire_directory().and_then(|()| self.write_probe());
-        let elapsed = begun.elapsed();
-        let limit = self.shared.options.commit_timeout;
-        match probed {
-            Ok(()) if elapsed < limit => self.shared.probed(),
-            Ok(()) => self.shared.fail(format!("the disk took {elapsed:?} to sync"), 0),
+        match self.acquire_directory().and_then(|()| self.write_probe()) {
+            Ok(()) => self.shared.probed(),
             Err(reason) => self.shared.fail(reason, 0),
         }
     }
@@ -285,7 +290,7 @@ impl Writer {
         let _ = files.remove(PROBE_NAME);
         let mut file = self.check_io("create", PROBE_NAME, files.create(PROBE_NAME))?;
         let written = self.check_io("write", PROBE_NAME, file.append(&PROBE));
-        let written = written.and_then(|()| self.check_io("sync", PROBE_NAME, file.sync()));
+        let written = written.and_then(|()| self.check_sync("sync", PROBE_NAME, file.sync()));
         let _ = files.remove(PROBE_NAME);
         written
     }

@@ -28,6 +28,7 @@ async fn survives(
     break_disk: impl Fn(&SimulatedDisk),
     repair: impl Fn(&SimulatedDisk),
     reason: &str,
+    storage_link: &str,
 ) {
     let (disk, sink) = (SimulatedDisk::new(), Sink::start().await);
     let target = [sink.address().to_string()];
@@ -50,6 +51,10 @@ async fn survives(
     assert_eq!(daemon.api.metric("tocsin_journal_durable", &[]).await, Some(0.0));
     let state = journal_state(&daemon.api).await;
     assert!(state.starts_with("not durable for ") && state.contains(reason), "{state}");
+    let check = daemon.api.json("/api/v1/check").await;
+    let storage =
+        check["links"].as_array().and_then(|all| all.iter().find(|it| it["id"] == "storage"));
+    assert_eq!(storage.expect("the link")["status"], storage_link);
     assert_eq!(daemon.api.get("/-/ready").await.as_deref(), Some("OK"));
     sink.wait_for(pushed).await;
 
@@ -75,6 +80,7 @@ async fn a_full_disk_affects_only_durability() {
         |disk| disk.fail_writes(Some(ErrorKind::StorageFull)),
         |disk| disk.fail_writes(None),
         "no storage space",
+        "failed",
     )
     .await;
 }
@@ -85,6 +91,7 @@ async fn a_failing_disk_affects_only_durability() {
         |disk| disk.fail_syncs(Some(ErrorKind::Other)),
         |disk| disk.fail_syncs(None),
         "other error",
+        "failed",
     )
     .await;
 }
@@ -95,6 +102,7 @@ async fn a_hanging_disk_affects_only_durability() {
         |disk| disk.hang_syncs(true),
         |disk| disk.hang_syncs(false),
         "a commit did not finish within",
+        "warning",
     )
     .await;
 }

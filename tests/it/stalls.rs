@@ -2,6 +2,7 @@
 
 mod blocking_calls;
 
+use std::path::Path;
 use std::time::Duration;
 
 use serde_json::json;
@@ -11,7 +12,9 @@ use tokio::process::Command;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::harness::{DEADLINE, Reply, Sink, Tocsin, TocsinBuilder, eventually, firing, free_addr};
+use crate::harness::{
+    DEADLINE, Reply, Sink, Tocsin, TocsinBuilder, eventually, firing, free_addr, numbers,
+};
 
 /// It must outlast the minute after which a peer first records its contact.
 const OUTAGE: Duration = Duration::from_mins(3);
@@ -19,6 +22,13 @@ const OUTAGE: Duration = Duration::from_mins(3);
 /// Makes standard error a full pipe that nothing reads.
 const UNREAD_LOG: [&str; 4] =
     ["sh", "-ec", "mkfifo log; exec 2<>log; yes '' | head -c 65536 >&2; exec \"$@\"", "sh"];
+
+/// Makes each sync take 2.5s while the file `slow` exists.
+const SLOW_DISK: &str = r#"
+int access(const char *, int), usleep(unsigned);
+int fsync(int file) { return access("slow", 0) ? 0 : usleep(2500000); }
+int fdatasync(int file) { return fsync(file); }
+"#;
 
 /// Blocks calls on the data directory while the file `hung` exists.
 const HUNG_DISK: &str = r#"
@@ -190,16 +200,42 @@ async fn a_peer_starts_although_reading_a_state_file_hangs() {
     tocsin.wait_for_log(&["Cannot read the time of the last peer contact", "timed out"]).await;
 }
 
+/// Compiles a library for `LD_PRELOAD`, and returns its path.
+async fn compile(directory: &Path, source: &str) -> String {
+    std::fs::write(directory.join("disk.c"), source).expect("a file");
+    let mut cc = Command::new("cc");
+    cc.args(["-shared", "-fPIC", "-fno-builtin", "-o", "disk.so", "disk.c"]);
+    let compiled = cc.current_dir(directory).output().await.expect("a C compiler");
+    assert!(compiled.status.success(), "{compiled:?}");
+    directory.join("disk.so").display().to_string()
+}
+
+#[tokio::test]
+#[ignore = "long"]
+async fn long_every_alert_on_a_slow_disk_survives_a_kill() {
+    let (directory, sink) = (tempfile::tempdir().expect("a directory"), Sink::start().await);
+    let builder = TocsinBuilder::forwarding_to(&[sink.address().to_string()]);
+    let library = compile(directory.path(), SLOW_DISK).await;
+    let mut tocsin = builder.environment("LD_PRELOAD", library).start().await;
+    tocsin.set_file("slow", "");
+    for number in 0..10 {
+        assert_eq!(tocsin.push(&firing(number..number + 1)).await, Ok(200));
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    tokio::time::sleep(Duration::from_secs(20)).await;
+    assert_eq!(tocsin.metric("tocsin_journal_durable", &[]).await, Some(0.0));
+    let check = tocsin.printed(&["check"]).await;
+    assert!(check.contains("! Storage        not durable for "), "{check}");
+    tocsin.kill().await;
+    tocsin.start().await;
+    assert_eq!(tocsin.firing("n").await, numbers(0..10));
+}
+
 #[tokio::test]
 #[ignore = "long"]
 async fn long_a_hung_disk_stops_no_page() {
     let directory = tempfile::tempdir().expect("a directory");
-    std::fs::write(directory.path().join("hung.c"), HUNG_DISK).expect("a file");
-    let mut cc = Command::new("cc");
-    cc.args(["-shared", "-fPIC", "-fno-builtin", "-o", "hung.so", "hung.c"]);
-    let compiled = cc.current_dir(&directory).output().await.expect("a C compiler");
-    assert!(compiled.status.success(), "{compiled:?}");
-    let library = directory.path().join("hung.so").display().to_string();
+    let library = compile(directory.path(), HUNG_DISK).await;
 
     in_every_mode(|mode, size| {
         let library = library.clone();

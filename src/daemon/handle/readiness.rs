@@ -3,6 +3,8 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use super::Handle;
 use crate::daemon::reload::reloader::NO_DELIVERY_WARNING;
 use crate::daemon::storage::fallback_name;
@@ -31,7 +33,7 @@ impl Handle {
     #[must_use]
     pub fn readiness(&self) -> Readiness {
         let mut details = vec![
-            ("journal".to_owned(), self.journal_state()),
+            ("journal".to_owned(), self.journal_state(&self.journal.status())),
             ("configuration".to_owned(), self.configuration_state()),
             ("alertmanagers".to_owned(), self.alertmanagers_state()),
             ("rule engines".to_owned(), self.rule_engines_state()),
@@ -105,12 +107,16 @@ impl Handle {
         fallback_name::warning(prepared.plan.as_ref()?.definition().options.fallback_name.as_ref()?)
     }
 
-    pub(crate) fn journal_state(&self) -> String {
-        let mut notes = vec![match self.journal.status() {
+    pub(crate) fn journal_state(&self, status: &Status) -> String {
+        let elapsed =
+            |since: Instant| format_duration(Duration::from_secs(since.elapsed().as_secs()));
+        let mut notes = vec![match status {
             Status::Durable => "durable".to_owned(),
+            Status::Slow { reason, since } => {
+                format!("not durable for {}: {reason}; alerts are written late", elapsed(*since))
+            }
             Status::NotDurable { reason, since } => {
-                let elapsed = format_duration(Duration::from_secs(since.elapsed().as_secs()));
-                format!("not durable for {elapsed}: {reason}; alerts are kept in memory")
+                format!("not durable for {}: {reason}; alerts are kept in memory", elapsed(*since))
             }
             Status::Closed => "closed".to_owned(),
         }];

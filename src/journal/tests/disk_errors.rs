@@ -82,11 +82,50 @@ async fn a_sync_that_failed_once_loses_nothing() {
     );
 }
 
+/// A journal whose disk has become slow, and still hangs in the sync of the record `first`.
+async fn slow(options: Options) -> (SimulatedDisk, Journal) {
+    let disk = SimulatedDisk::new();
+    let commit_timeout = Duration::from_millis(200);
+    let (journal, ..) = open(disk.clone(), Options { commit_timeout, ..options });
+    disk.hang_syncs(true);
+    assert_eq!(soon(journal.durable(append(&journal, "first"))).await, Durability::Memory);
+    assert!(matches!(journal.status(), Status::Slow { .. }), "{:?}", journal.status());
+    (disk, journal)
+}
+
+#[tokio::test]
+async fn a_slow_disk_gets_every_record_and_is_durable_again_while_idle() {
+    let (disk, journal) = slow(options()).await;
+    assert_eq!(soon(journal.durable(append(&journal, "second"))).await, Durability::Memory);
+    // Both records have waited too long to show that the disk is fast.
+    tokio::time::sleep(Duration::from_millis(200)).await;
+    disk.hang_syncs(false);
+    soon(journal.status_changes().wait_for(Status::is_durable)).await.unwrap();
+    assert!(!wants_snapshot(&journal));
+    assert_eq!(recovered(&disk).0.records, ["first", "second"]);
+
+    disk.hang_syncs(true);
+    assert_eq!(soon(journal.durable(append(&journal, "third"))).await, Durability::Memory);
+    disk.hang_syncs(false);
+}
+
+#[tokio::test]
+async fn the_queue_of_a_slow_disk_is_bounded() {
+    let (disk, journal) = slow(Options { buffer_bytes: 100, ..options() }).await;
+    for _ in 0..3 {
+        append(&journal, &"x".repeat(60));
+    }
+    assert_eq!(reason(&journal), "more than 100 bytes are waiting to be written");
+    assert_eq!(journal.stats().queued_bytes, 0);
+    disk.hang_syncs(false);
+}
+
 #[tokio::test]
 async fn the_watchdog_detects_a_hung_sync() {
     let disk = SimulatedDisk::new();
     let limit = Duration::from_millis(500);
-    let (journal, ..) = open(disk.clone(), Options { commit_timeout: limit, ..options() });
+    let limits = Options { commit_timeout: limit, hang_timeout: limit, ..options() };
+    let (journal, ..) = open(disk.clone(), limits);
     append_synced(&journal, "before").await;
 
     disk.hang_syncs(true);
@@ -95,7 +134,8 @@ async fn the_watchdog_detects_a_hung_sync() {
     assert_eq!(soon(journal.durable(hanging)).await, Durability::Memory);
     let waited = begun.elapsed();
     assert!(waited >= limit - Duration::from_millis(10), "returned after {waited:?}");
-    assert!(reason(&journal).contains("did not finish within 500ms"), "{}", reason(&journal));
+    until(&journal, |journal| matches!(journal.status(), Status::NotDurable { .. })).await;
+    assert_eq!(reason(&journal), "no sync finished within 500ms");
     let later = append(&journal, "known to hang");
     assert_eq!(soon(journal.durable(later)).await, Durability::Memory);
     assert!(!wants_snapshot(&journal), "the writer is still blocked");

@@ -7,13 +7,21 @@ use rustix::io::Errno;
 
 use super::verdict::Finding;
 use crate::daemon::Handle;
+use crate::journal::Status;
+
+const SLOW_DISK: &str = "A crash can lose the latest alerts. Reduce the disk's load, or move \
+                         --storage.path to a faster one.";
 
 pub(super) fn findings(daemon: &Handle, directory: &Path) -> Vec<Finding> {
-    let state = daemon.journal_state();
-    if !daemon.is_durable() {
-        return vec![Finding::failed(state, &advice(directory))];
-    }
-    let mut findings = vec![Finding::ok(state)];
+    let status = daemon.journal.status();
+    let state = daemon.journal_state(&status);
+    let mut findings = match status {
+        Status::Durable => vec![Finding::ok(state)],
+        Status::Slow { .. } => vec![Finding::warning(state, SLOW_DISK)],
+        Status::NotDurable { .. } | Status::Closed => {
+            return vec![Finding::failed(state, &advice(directory))];
+        }
+    };
     if let Some(error) = daemon.history().and_then(|history| history.health().error) {
         findings.push(Finding::warning(format!("the history is not recording: {error}"), ""));
     }
