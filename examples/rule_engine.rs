@@ -38,12 +38,19 @@ struct Flags {
 
 const EXPRESSION: &str = "disk_free_percent < 10";
 const FOR_INTERVALS: u32 = 2;
+/// How long a resolved alert is resent, as in Prometheus.
+const RESOLVED_RETENTION: Duration = Duration::from_mins(15);
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let flags = Flags::parse();
     let endpoint = Endpoint::parse(&format!("unix:{}", flags.socket.display()))?;
-    let options = PushOptions { resend_delay: flags.resend_delay, ..PushOptions::default() };
+    // Retries end before the next evaluation, which sends the alerts again.
+    let options = PushOptions {
+        resend_delay: flags.resend_delay,
+        give_up_after: flags.interval / 2,
+        ..PushOptions::default()
+    };
     let client = Client::new(&endpoint, options)?;
     let source = generator_url("http://localhost:9090", EXPRESSION);
     let mut rule = Rule { hold: flags.interval * FOR_INTERVALS, alerts: Vec::new() };
@@ -104,7 +111,11 @@ impl Rule {
                 AlertState::Pending | AlertState::Firing | AlertState::Inactive => {}
             }
         }
-        self.alerts.retain(|alert| holds || alert.state != AlertState::Pending);
+        self.alerts.retain(|alert| match alert.state {
+            AlertState::Pending => holds,
+            AlertState::Firing => true,
+            AlertState::Inactive => at.since(alert.resolved_at) < RESOLVED_RETENTION,
+        });
     }
 
     fn describe(&self) -> String {

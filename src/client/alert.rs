@@ -60,7 +60,8 @@ impl Alert {
         self.fired_at = at;
     }
 
-    /// Marks the alert as resolved at the evaluation `at`.
+    /// Marks the alert as resolved at the evaluation `at`. Keep sending it for 15m, as Prometheus
+    /// does, and then drop it.
     pub fn resolve(&mut self, at: Timestamp) {
         self.state = AlertState::Inactive;
         self.resolved_at = at;
@@ -76,22 +77,18 @@ impl Alert {
         }
     }
 
-    /// Records a send at the evaluation `at` and returns the alert to send. A firing alert ends
-    /// after four times the longer of `interval` and `resend_delay`.
-    pub(super) fn send(
-        &mut self,
+    /// The alert to send after the evaluation `at`.
+    pub(super) fn to_send(
+        &self,
         at: Timestamp,
-        interval: Duration,
-        resend_delay: Duration,
+        valid_until: Timestamp,
         generator_url: &Arc<str>,
     ) -> model::Alert {
-        self.last_sent_at = at;
-        self.valid_until = at + interval.max(resend_delay).saturating_mul(4);
         model::Alert {
             labels: self.labels.clone(),
             annotations: self.annotations.clone(),
             starts_at: self.fired_at,
-            ends_at: if self.resolved_at.is_zero() { self.valid_until } else { self.resolved_at },
+            ends_at: if self.resolved_at.is_zero() { valid_until } else { self.resolved_at },
             updated_at: at,
             generator_url: Arc::clone(generator_url),
             timeout: false,

@@ -99,7 +99,10 @@ impl Client {
     }
 
     /// Sends the alerts of a rule that are due after the evaluation `at` and returns their number.
-    /// If none is due, no request is made. `interval` is the rule group's evaluation interval.
+    /// If none is due, no request is made. `interval` is the rule group's evaluation interval. A
+    /// firing alert ends after four times the longer of `interval` and the resend delay.
+    ///
+    /// Cancel safe: an alert stays due until the server has responded to its batch.
     ///
     /// # Errors
     ///
@@ -114,28 +117,24 @@ impl Client {
         alerts: &mut [Alert],
     ) -> Result<usize, PushError> {
         let resend_delay = self.options.resend_delay;
+        let valid_until = at + interval.max(resend_delay).saturating_mul(4);
         let generator_url = Arc::from(generator_url);
         let mut due: Vec<&mut Alert> =
             alerts.iter_mut().filter(|alert| alert.is_due(at, resend_delay)).collect();
         let mut rejection = None;
         for batch in due.chunks_mut(self.options.batch_size.max(1)) {
-            let previous_sends: Vec<Timestamp> =
-                batch.iter().map(|alert| alert.last_sent_at).collect();
-            let sent: Vec<model::Alert> = batch
-                .iter_mut()
-                .map(|alert| alert.send(at, interval, resend_delay, &generator_url))
-                .collect();
+            let sent =
+                Vec::from_iter(batch.iter().map(|it| it.to_send(at, valid_until, &generator_url)));
             match self.push(&sent).await {
                 Ok(()) => {}
                 Err(error @ PushError::Refused { .. }) => {
                     rejection.get_or_insert(error);
                 }
-                Err(error @ PushError::Unavailable { .. }) => {
-                    for (alert, last_sent_at) in batch.iter_mut().zip(previous_sends) {
-                        alert.last_sent_at = last_sent_at;
-                    }
-                    return Err(error);
-                }
+                Err(error @ PushError::Unavailable { .. }) => return Err(error),
+            }
+            for alert in batch {
+                alert.last_sent_at = at;
+                alert.valid_until = valid_until;
             }
         }
         rejection.map_or(Ok(due.len()), Err)

@@ -215,3 +215,16 @@ async fn rejected_alerts_are_not_retried() {
     assert!(alerts.iter().all(|alert| !alert.is_due(at(10), MINUTE)));
     assert_eq!(receiver.bodies().len(), 2);
 }
+
+#[tokio::test]
+async fn a_cancelled_send_leaves_its_alerts_due() {
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let endpoint = Endpoint::parse(&format!("http://{}", silent.local_addr().unwrap())).unwrap();
+    let client = client(&endpoint, PushOptions::default());
+    let mut alerts = [firing("NodeDown", 600)];
+    tokio::select! {
+        sent = client.send_alerts(at(600), MINUTE, "", &mut alerts) => panic!("{sent:?}"),
+        _ = silent.accept() => {}
+    }
+    assert!(alerts[0].is_due(at(601), MINUTE));
+}
