@@ -15,14 +15,16 @@ use tokio::time::Instant;
 
 use super::connection::Connection;
 use super::rule_table;
-use crate::daemon::{DrillResult, LinkStatus, RuleAnswer, Verdict};
-use crate::model::{parse_flag_duration, printable, printable_line};
+use crate::api::v1::check::{DrillResponse, RulePage};
+use crate::daemon::{DrillResult, Link, LinkStatus, RuleAnswer, Verdict};
+use crate::model::{parse_flag_duration, printable_line};
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// The server needs up to 30s for a drill.
 const DRILL_TIMEOUT: Duration = Duration::from_secs(35);
 /// Each rule can have hundreds of other receivers, and decoded JSON takes much memory.
 const RULES_PER_REQUEST: usize = 50;
+const NO_FALLBACK: &str = "tocsin has no fallback, so this command exits 1. In a script, use `tocsin check --forwarding`.";
 
 /// Check that a page would arrive, and show what to change if not.
 ///
@@ -36,6 +38,10 @@ pub(super) struct Check {
     /// The receiver for --drill. Default: each one that a route names.
     #[arg(long, value_name = "NAME", requires = "drill")]
     receiver: Option<String>,
+    /// Check only forwarding. Exits 0 if each entry of alerting.alertmanagers has an Alertmanager
+    /// that accepts alerts.
+    #[arg(long, conflicts_with = "drill")]
+    forwarding: bool,
     /// Repeat the check for this long, until it passes.
     #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = parse_flag_duration)]
     wait: Duration,
@@ -71,7 +77,7 @@ impl Check {
             if !self.wait.is_zero() {
                 // The drill is about to prove this link.
                 verdict.links.retain(|link| link.id != "receivers");
-                progress.report(&verdict);
+                progress.report(&verdict.links);
             }
             eprintln!("Sending a test page. This opens a real incident, and then resolves it.");
             results = self.run_drill()?;
@@ -81,18 +87,26 @@ impl Check {
             println!("{}", results.iter().map(render_result).collect::<String>());
         }
         let verdict =
-            self.repeat(began, &mut progress, |verdict| verdict.protected || !is_delivered)?;
+            self.repeat(began, &mut progress, |verdict| self.passes(verdict) || !is_delivered)?;
         if self.json {
             let rules = self.rules.then(|| self.read_rules()).transpose()?;
             let output = Output { verdict: &verdict, drill: self.drill.then_some(results), rules };
             super::exit_unless_written(rule_table::write_json(&output));
         } else {
-            print!("{}", printable(&render(&verdict)));
+            print!("{}", render(&verdict, self.forwarding));
             if self.rules {
                 rule_table::print(&self.read_rules()?);
             }
         }
-        Ok(if verdict.protected && is_delivered { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+        Ok(if self.passes(&verdict) && is_delivered {
+            ExitCode::SUCCESS
+        } else {
+            ExitCode::FAILURE
+        })
+    }
+
+    fn passes(&self, verdict: &Verdict) -> bool {
+        if self.forwarding { verdict.is_forwarding() } else { verdict.protected }
     }
 
     /// Checks until the verdict `is_final`, or `--wait` has passed.
@@ -104,13 +118,16 @@ impl Check {
     ) -> anyhow::Result<Verdict> {
         loop {
             let response = self.connection.get("/api/v1/check", &[("refresh", "true".to_owned())]);
-            let verdict = response.and_then(|response| self.decode(response, ""));
+            let verdict = response.and_then(|response| self.decode(response));
             let left = self.wait.saturating_sub(began.elapsed());
             if left.is_zero() || verdict.as_ref().is_ok_and(&is_final) {
                 return verdict;
             }
             match verdict {
-                Ok(verdict) => progress.report(&verdict),
+                Ok(verdict) if self.forwarding => {
+                    progress.print_once(format!("Waiting. {}", verdict.forwarding_headline()));
+                }
+                Ok(verdict) => progress.report(&verdict.links),
                 Err(error) => progress.print_once(format!("Waiting for tocsin to start: {error}")),
             }
             std::thread::sleep(RETRY_INTERVAL.min(left));
@@ -123,21 +140,20 @@ impl Check {
         loop {
             let query =
                 [("offset", rules.len().to_string()), ("limit", RULES_PER_REQUEST.to_string())];
-            let (status, body) = self.connection.get("/api/v1/check/rules", &query)?;
-            if let Some(reason) = body["unknown"].as_str() {
-                bail!("the rules are unknown: {reason}");
+            let response = self.connection.get("/api/v1/check/rules", &query)?;
+            let mut page: RulePage<RuleAnswer> = self.decode(response)?;
+            if let Some(reason) = page.unknown {
+                bail!("the rules are unknown: {}", printable_line(&reason));
             }
-            let total = body["total"].as_u64().unwrap_or_default();
-            let mut page: Vec<RuleAnswer> = self.decode((status, body), "/rules")?;
-            for other in page.iter_mut().flat_map(|rule| &mut rule.other_receivers) {
+            for other in page.rules.iter_mut().flat_map(|rule| &mut rule.other_receivers) {
                 if let Some(same) = shared.get(other) {
                     *other = Arc::clone(same);
                 } else {
                     shared.insert(Arc::clone(other));
                 }
             }
-            let is_last = page.is_empty() || (rules.len() + page.len()) as u64 >= total;
-            rules.extend(page);
+            let is_last = page.rules.is_empty() || rules.len() + page.rules.len() >= page.total;
+            rules.extend(page.rules);
             if is_last {
                 return Ok(rules);
             }
@@ -147,22 +163,20 @@ impl Check {
     fn run_drill(&self) -> anyhow::Result<Vec<DrillResult>> {
         let query = Vec::from_iter(self.receiver.clone().map(|name| ("receiver", name)));
         let connection = self.connection.with_min_timeout(DRILL_TIMEOUT);
-        self.decode(connection.post("/api/v1/check/drill", &query, &json!({}))?, "/drill")
+        let response = connection.post("/api/v1/check/drill", &query, &json!({}))?;
+        Ok(self.decode::<DrillResponse>(response)?.drill)
     }
 
-    /// Decodes the part of a response at `pointer`.
     fn decode<T: DeserializeOwned>(
         &self,
         (status, body): (StatusCode, Value),
-        pointer: &str,
     ) -> anyhow::Result<T> {
         let url = self.connection.display_url();
         if !status.is_success() {
             let error = body["error"].as_str().or_else(|| body.as_str()).unwrap_or_default();
             bail!("{url} returned {status}: {error}");
         }
-        let part = body.pointer(pointer).unwrap_or(&Value::Null);
-        T::deserialize(part).with_context(|| format!("{url} is not a tocsin of this version"))
+        T::deserialize(body).with_context(|| format!("{url} is not a tocsin of this version"))
     }
 }
 
@@ -171,8 +185,8 @@ impl Check {
 struct Progress(HashSet<String>);
 
 impl Progress {
-    fn report(&mut self, verdict: &Verdict) {
-        for link in verdict.links.iter().filter(|link| link.status > LinkStatus::Warning) {
+    fn report(&mut self, links: &[Link]) {
+        for link in links.iter().filter(|link| link.status > LinkStatus::Warning) {
             let Some(worst) = link.findings.first() else { continue };
             self.print_once(format!("Waiting. {}: {}", link.name, worst.message));
             if !worst.fix.is_empty() {
@@ -196,28 +210,83 @@ fn render_result(result: &DrillResult) -> String {
     printable_line(&format!("{mark} {integration} {state} {outcome}{colon}{response}")) + "\n"
 }
 
-fn render(verdict: &Verdict) -> String {
-    let mut lines = Vec::from_iter(verdict.forwarding.clone());
-    // Who is being paged matters most. The links give the reason for a failed check.
-    lines.push(match &verdict.lapse {
+fn render(verdict: &Verdict, is_forwarding_only: bool) -> String {
+    let mut lines = match &verdict.lapse {
+        _ if is_forwarding_only => vec![verdict.forwarding_headline()],
+        // Who is being paged matters most. The links give the reason for a failed check.
         Some(lapse) if !verdict.protected => {
-            Verdict { summary: lapse.clone(), ..verdict.clone() }.headline()
+            Verdict { summary: lapse.clone(), ..verdict.clone() }.headlines()
         }
-        _ => verdict.headline(),
-    });
+        _ => verdict.headlines(),
+    };
     lines.push(String::new());
-    for link in &verdict.links {
-        let mark = match link.status {
-            LinkStatus::Ok => '✓',
-            LinkStatus::Warning => '!',
-            LinkStatus::Unknown => '?',
-            LinkStatus::Failed => '✗',
-        };
-        let mut label = format!("{mark} {}", link.name);
-        let texts = link.findings.iter().flat_map(|finding| [&finding.message, &finding.fix]);
-        for text in texts.filter(|text| !text.is_empty()) {
+    let links = verdict.shown_links();
+    lines.extend(
+        links.filter(|it| !is_forwarding_only || it.id == "alertmanagers").flat_map(link_lines),
+    );
+    if verdict.only_forwards() && !is_forwarding_only {
+        lines.extend([String::new(), NO_FALLBACK.to_owned()]);
+    }
+    lines.iter().map(|line| printable_line(line) + "\n").collect()
+}
+
+/// A link that has a problem shows only its problems.
+fn link_lines(link: &Link) -> Vec<String> {
+    let mark = match link.status {
+        LinkStatus::Ok => '✓',
+        LinkStatus::Warning => '!',
+        LinkStatus::Unknown => '?',
+        LinkStatus::Failed => '✗',
+    };
+    let mut label = format!("{mark} {}", link.name);
+    let mut lines = Vec::new();
+    for finding in &link.findings {
+        if finding.status == LinkStatus::Ok && link.status != LinkStatus::Ok {
+            continue;
+        }
+        for text in [&finding.message, &finding.fix].into_iter().filter(|text| !text.is_empty()) {
             lines.push(format!("{:17}{text}", std::mem::take(&mut label)));
         }
     }
-    lines.join("\n") + "\n"
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A response with only the fields that the first release of the check had.
+    fn verdict(summary: &str, findings: &[(&str, &str)]) -> Verdict {
+        let finding =
+            |(status, message): &(_, _)| json!({ "status": status, "message": message, "fix": "" });
+        let link = json!({
+            "id": "alertmanagers", "name": "Alertmanagers", "status": findings[0].0,
+            "findings": Value::from_iter(findings.iter().map(finding)),
+        });
+        let body =
+            json!({ "protected": true, "summary": summary, "checkedAt": "", "links": [link] });
+        serde_json::from_value(body).unwrap()
+    }
+
+    #[test]
+    fn a_link_with_a_warning_omits_its_healthy_findings() {
+        let verdict =
+            verdict("Yes.", &[("warning", "one is down"), ("ok", "1 of 2 accept alerts")]);
+        let link = "! Alertmanagers  one is down\n";
+        assert_eq!(render(&verdict, false), format!("PROTECTED  Yes.\n\n{link}"));
+        assert_eq!(render(&verdict, true), format!("Forwarding works, with warnings\n\n{link}"));
+    }
+
+    #[test]
+    fn an_alert_name_starts_no_line() {
+        let name = "Disk\n✓ Storage \u{1b}[2J";
+        let escaped = r"Disk\u000a✓ Storage \u001b[2J";
+        let protected = verdict(name, &[("ok", "fine")]);
+        let lapsed =
+            Verdict { protected: false, lapse: Some(name.to_owned()), ..protected.clone() };
+        for verdict in [protected, lapsed] {
+            assert!(render(&verdict, false).lines().next().unwrap().ends_with(escaped));
+            assert!(verdict.lines()[0].ends_with(escaped));
+        }
+    }
 }

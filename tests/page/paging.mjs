@@ -18,9 +18,17 @@ receivers:
 `;
 }
 
+function prometheusYml(alertmanager) {
+  return `alerting: {alertmanagers: [{static_configs: [{targets: ['${new URL(alertmanager.url).host}']}]}]}`;
+}
+
+function startForwarder(alertmanager) {
+  return startTocsin({ files: { 'prometheus.yml': prometheusYml(alertmanager) } });
+}
+
 function startSidecar(alertmanager, backupUrl) {
   const files = {
-    'prometheus.yml': `alerting: {alertmanagers: [{static_configs: [{targets: ['${new URL(alertmanager.url).host}']}]}]}`,
+    'prometheus.yml': prometheusYml(alertmanager),
     'fallback.yml': `{route: {receiver: backup, ${TIMERS}}, receivers: [{name: backup, webhook_configs: [{url: '${backupUrl}', send_resolved: false}]}]}`,
   };
   const flags = ['pagers=(db|oncall)/.*', 'confirm-interval=500ms', 'fallback-after=5s', 'must-page=severity="critical"'];
@@ -137,10 +145,26 @@ async function withFailingBackup({ page, tocsin, banner, row, hasOutcome, look }
   await look('missed');
 }
 
+async function withoutFallback({ page, tocsin, alertmanager, banner, look }) {
+  await tocsin.push([critical('DiskFull', 'db', 'db-1 is full')]);
+  await page.goto(tocsin.url);
+  await page.locator('.protected').getByRole('link', { name: 'Forwarding works' }).click();
+  const check = page.getByRole('region', { name: 'Check' });
+  await check.getByText('1 of 1 accept alerts').waitFor();
+  assert.doesNotMatch(await check.innerText(), /PROTECTED|fallback/);
+
+  await alertmanager.stop();
+  await tocsin.push([critical('DiskFull', 'shop', 'shop-1 is full')]);
+  await page.goto(tocsin.url);
+  await banner.getByText('Forwarding fails').waitFor();
+  await look('forwarding');
+}
+
 const TESTS = [
   { name: 'the first screen says whether paging works', test: withLog },
   { name: 'a healthy day without the log looks healthy', test: withoutLog, cluster: '' },
   { name: 'a row shows its missed page first', test: withFailingBackup, backupStatus: 400 },
+  { name: 'a forwarder says whether forwarding works', test: withoutFallback, start: startForwarder },
 ];
 
 function helpers(page, folder) {
@@ -164,13 +188,13 @@ function helpers(page, folder) {
 }
 
 export async function testPaging(browser, { address }, folder, report) {
-  for (const { name, test, cluster = '127.0.0.1:0', backupStatus = 200 } of TESTS) {
+  for (const { name, test, cluster = '127.0.0.1:0', backupStatus = 200, start = startSidecar } of TESTS) {
     await report(`paging: ${name}`, async () => {
       const files = { 'alertmanager.yml': alertmanagerYml(address) };
       const alertmanager = await startTocsin({ files, cluster, flags: ['--cluster.settle-timeout=0s'] });
-      const tocsin = await startSidecar(alertmanager, `${address}/${backupStatus}/backup`);
+      const tocsin = await start(alertmanager, `${address}/${backupStatus}/backup`);
       const { page, context, errors } = await newPage(browser, { reducedMotion: 'reduce' });
-      await test({ page, tocsin, ...helpers(page, folder) });
+      await test({ page, tocsin, alertmanager, ...helpers(page, folder) });
       assert.deepEqual(errors, []);
       await context.close();
       await Promise.all([tocsin.remove(), alertmanager.remove()]);

@@ -17,6 +17,8 @@ const ICONS = { ok: 'notified', warning: 'warning', unknown: 'info', failed: 'fa
  * @typedef {object} Check
  * @property {boolean} protected
  * @property {string} summary
+ * @property {boolean} forwarder Whether its job is to forward, so that it is healthy without being protected.
+ * @property {string | null} forwarding Whether forwarding works.
  * @property {Link[]} links
  * @property {string | null} lapse Set while a firing alert is missed or needs the backup.
  * @property {Pager[]} pagers The Alertmanagers'.
@@ -34,6 +36,7 @@ const ICONS = { ok: 'notified', warning: 'warning', unknown: 'info', failed: 'fa
  * @param {Check} [check]
  */
 export function pagingBanner(groups, check) {
+  if (check?.forwarder) return forwardingBanner(groups, check);
   // A shadow is meant to page no one.
   const isShadow = groups.notifies === 'shadow';
   const isUnprotected = check?.protected === false && !isShadow;
@@ -47,6 +50,41 @@ export function pagingBanner(groups, check) {
   if (!check || isShadow) return null;
   const warning = pagerSentence(check) ?? configurationSentence(check);
   return warning || backup ? banner(html`${warning} ${backup}`, false) : protectedLine(check);
+}
+
+/**
+ * A forwarder's banner is red only if something fails.
+ * @param {Groups} groups
+ * @param {Check} check
+ */
+function forwardingBanner(groups, check) {
+  const links = shownLinks(check);
+  const broken = links.find(link => link.status === 'failed' && link.id !== 'alertmanagers');
+  const gap = broken && `${broken.name}: ${broken.findings[0]?.message}.`;
+  const failing = failingSentence(groups, false);
+  const isRed = Boolean(check.lapse) || links.some(link => link.status === 'failed');
+  // `failing` gives the reason itself.
+  const headline = failing ? `Forwarding ${isForwarding(check) ? 'works' : 'fails'}` : check.forwarding;
+  if (isRed || failing || !isForwarding(check)) return banner(html`<b>${headline}.</b> ${check.lapse} ${failing} ${gap}`, isRed);
+  const warning = links.find(link => link.status === 'warning')?.findings[0]?.message;
+  return html`
+    <p class="protected faint">
+      ${icon('notified')}<span><a href="#/delivery">Forwarding works</a>.${warning && ` Warning: ${warning}.`}</span>
+    </p>
+  `;
+}
+
+/** @param {Check} check */
+function isForwarding({ links }) {
+  return links.some(link => link.id === 'alertmanagers' && ['ok', 'warning'].includes(link.status));
+}
+
+/**
+ * A forwarder is not meant to have a fallback.
+ * @param {Check} check
+ */
+function shownLinks({ forwarder, links }) {
+  return links.filter(link => !(forwarder && link.id === 'mode'));
 }
 
 /**
@@ -103,12 +141,15 @@ function protectedLine({ lastPage, links, pagers }) {
 
 /** @param {Check} check */
 export function checkList(check) {
-  const { lapse, summary, links } = check;
+  const { lapse, summary, forwarder, forwarding } = check;
+  const headline = forwarder
+    ? html`<b class=${isForwarding(check) ? 'good' : 'bad'}>${forwarding}</b>`
+    : html`<b class=${check.protected ? 'good' : 'bad'}>${check.protected ? 'PROTECTED' : 'NOT PROTECTED'}</b> ${summary !== lapse && summary}`;
   return html`
     ${lapse && html`<p class="problems danger">${icon('critical')}<span><b>${lapse}</b></span></p>`}
     <section class="check" aria-label="Check">
-      <p><b class=${check.protected ? 'good' : 'bad'}>${check.protected ? 'PROTECTED' : 'NOT PROTECTED'}</b> ${summary !== lapse && summary}</p>
-      <dl>${links.map(linkItem)}</dl>
+      <p>${headline}</p>
+      <dl>${shownLinks(check).map(linkItem)}</dl>
     </section>
   `;
 }

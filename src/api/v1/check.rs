@@ -1,7 +1,7 @@
 //! `GET /api/v1/check`, `GET /api/v1/check/rules` and `POST /api/v1/check/drill`.
 
 use http::{HeaderMap, StatusCode};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::error::error_response;
@@ -9,19 +9,25 @@ use super::params::number;
 use crate::api::http::etag::json_with_etag;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::{self, Response};
-use crate::daemon::{DrillError, Handle, RuleAnswer};
+use crate::daemon::{DrillError, DrillResult, Handle};
 
 const MAX_RULES: usize = 500;
 const MAX_WORDS: usize = 10;
 
-/// One page of the table of rules.
-#[derive(Serialize)]
-struct RulePage<'a> {
+/// One page of the table of rules. The server borrows each [`RuleAnswer`](crate::daemon::RuleAnswer).
+#[derive(Serialize, Deserialize)]
+pub(crate) struct RulePage<Rule> {
     /// Why the rules are unknown.
-    unknown: Option<&'a String>,
-    total: usize,
+    pub(crate) unknown: Option<String>,
+    pub(crate) total: usize,
+    #[serde(default)]
     matching: usize,
-    rules: Vec<&'a RuleAnswer>,
+    pub(crate) rules: Vec<Rule>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct DrillResponse {
+    pub(crate) drill: Vec<DrillResult>,
 }
 
 fn parameter(query: Option<&str>, wanted: &str) -> Option<String> {
@@ -48,10 +54,10 @@ pub(crate) async fn rules(daemon: &Handle, query: Option<&str>, headers: &Header
             matching.retain(|rule| rule.mentions(word));
         }
         let page = RulePage {
-            unknown: table.as_ref().err(),
+            unknown: table.as_ref().err().cloned(),
             total: all.len(),
             matching: matching.len(),
-            rules: matching.into_iter().skip(offset).take(limit).collect(),
+            rules: Vec::from_iter(matching.into_iter().skip(offset).take(limit)),
         };
         serde_json::to_string(&page)
             .map_err(|error| error_response(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()))
@@ -64,7 +70,9 @@ pub(crate) async fn rules(daemon: &Handle, query: Option<&str>, headers: &Header
 
 pub(crate) async fn drill(daemon: &Handle, query: Option<&str>) -> Response {
     match daemon.drill(parameter(query, "receiver").as_deref()).await {
-        Ok(results) => response::json(StatusCode::OK, format!("{}\n", json!({ "drill": results }))),
+        Ok(drill) => {
+            response::json(StatusCode::OK, format!("{}\n", json!(DrillResponse { drill })))
+        }
         Err(error) => {
             let status = match error {
                 DrillError::Running => StatusCode::CONFLICT,

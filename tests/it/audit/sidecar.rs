@@ -6,6 +6,7 @@ use serde_json::json;
 use super::{CRITICAL, Printed, Setup, audit, config, run};
 use crate::harness::{
     Alertmanager, MockServer, Release, Site, backup, free_addr, prove, wait_for_check,
+    wait_for_finding,
 };
 
 const RULES: [&str; 2] = ["DiskFull severity=critical team=web", "ReplicaLag team=db"];
@@ -45,10 +46,10 @@ async fn the_sidecar_gives_the_audits_answers_and_names_the_backup() {
     prove(&site.tocsin).await;
     let lines = [
         "✓ Pagers watching oncall (pagerduty); not watching chat (slack)",
-        "1 of 602 rules may page",
         "DiskFull (critical) may page backup oncall (pagerduty) chat (slack) if team=\"db\"",
     ];
     run_at(&site, &["check", "--rules"]).await.assert(0, &lines);
+    wait_for_finding(&site.tocsin, "1 of 602 rules may page").await;
     let explained = "Alertmanager would route DiskFull (critical) to oncall (pagerduty). Other labels \
                      lead to chat (slack) if team=\"db\". If a page is missed, tocsin pages backup.";
     run_at(&site, &["explain", "DiskFull"]).await.assert(3, &[explained]);
@@ -59,7 +60,8 @@ async fn the_sidecar_gives_the_audits_answers_and_names_the_backup() {
     assert_eq!(checked["rules"], audited["rules"]);
 
     reload_routes(&site, &[CRITICAL]).await;
-    wait_for_check(&site.tocsin, 0, &["1 of 602 rules page\n"]).await;
+    wait_for_check(&site.tocsin, 0, &[]).await;
+    wait_for_finding(&site.tocsin, "1 of 602 rules page\"").await;
     let found = site.tocsin.json("/api/v1/check/rules?text=ONCALL+disk").await;
     assert_eq!((&found["matching"], &found["rules"][0]["outcome"]), (&json!(1), &json!("pages")));
 }

@@ -27,6 +27,13 @@ pub(crate) async fn wait_for_check(tocsin: &Tocsin, code: i32, parts: &[&str]) -
     }
 }
 
+/// Waits until the check's JSON has `finding`. Its text omits healthy findings under a warning.
+pub(crate) async fn wait_for_finding(tocsin: &Tocsin, finding: &str) {
+    let has_finding =
+        || async { tocsin.printed(&["check", "--json"]).await.contains(finding).then_some(()) };
+    eventually(finding, has_finding).await;
+}
+
 /// Runs the drill, and waits for PROTECTED.
 pub(crate) async fn prove(tocsin: &Tocsin) {
     let output = tocsin.command(&["check", "--drill", "--wait=1m"]).await;

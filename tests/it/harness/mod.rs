@@ -36,7 +36,7 @@ use tokio::time::Instant;
 pub(crate) use api::{Api, silence};
 pub(crate) use api_server::{ApiServer, Fault};
 pub(crate) use authority::{Authority, CertifiedKey, self_signed};
-pub(crate) use check::{prove, wait_for_check, wait_for_round_after};
+pub(crate) use check::{prove, wait_for_check, wait_for_finding, wait_for_round_after};
 pub(crate) use in_process::InProcess;
 pub(crate) use listener::ANY_PORT;
 pub(crate) use mail_server::{Behaviour, MailServer};

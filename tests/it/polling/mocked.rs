@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::harness::{
     MockResponse, MockServer, RecordedRequest, Sink, Tocsin, TocsinBuilder, eventually, ok, pages,
-    wait_for_check, wait_for_pages,
+    wait_for_check, wait_for_finding, wait_for_pages,
 };
 use crate::protection::{flags, paging};
 
@@ -145,13 +145,14 @@ async fn the_last_configuration_stays_in_use_while_it_cannot_be_read() {
     let (old, new) = (start_alertmanager().await, start_alertmanager().await);
     mock.change(|facts| facts.listed = vec![old.address()]);
     let tocsin = start_tocsin(&mock.server, &sink).await;
-    wait_for_check(&tocsin, 1, &["1 of 1 accept alerts"]).await;
+    wait_for_finding(&tocsin, "1 of 1 accept alerts").await;
     mock.change(|facts| {
         facts.denies_config = true;
         facts.listed = vec![new.address()];
     });
     eventually("a probe", || async { new.requests().into_iter().find(|it| it.is_probe()) }).await;
-    wait_for_check(&tocsin, 1, &["an earlier copy", "403", "1 of 1 accept alerts"]).await;
+    wait_for_check(&tocsin, 1, &["an earlier copy", "403"]).await;
+    wait_for_finding(&tocsin, "1 of 1 accept alerts").await;
 }
 
 #[tokio::test]
@@ -160,7 +161,7 @@ async fn new_client_settings_withdraw_the_proof() {
     let alertmanager = start_alertmanager().await;
     mock.change(|facts| facts.listed = vec![alertmanager.address()]);
     let tocsin = start_tocsin(&mock.server, &sink).await;
-    wait_for_check(&tocsin, 1, &["1 of 1 accept alerts"]).await;
+    wait_for_finding(&tocsin, "1 of 1 accept alerts").await;
     mock.wait_for_polls(2).await;
     drop(alertmanager);
     mock.change(|facts| {
@@ -266,7 +267,7 @@ async fn the_drill_fails_right_after_tocsin_has_replaced_the_alertmanager_in_the
     let builder = TocsinBuilder::new(&paging(&sink, "/fallback"));
     let tocsin =
         builder.flag(format!("--prometheus.url=http://{}", mock.server.address())).start().await;
-    wait_for_check(&tocsin, 1, &["1 of 1 accept alerts"]).await;
+    wait_for_finding(&tocsin, "1 of 1 accept alerts").await;
     mock.change(|facts| facts.listed = vec![tocsin.address()]);
     let printed = tocsin.printed(&["check", "--drill"]).await;
     assert!(printed.contains("✗ Alertmanagers  Prometheus has no Alertmanagers"), "{printed}");

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::{MUST_PAGE, flags, listed_site, paging, rules, start_site, start_tocsin};
 use crate::harness::{
     FALLBACK_AFTER, MockServer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr, ok,
-    pages, prove, wait_for_check, wait_for_pages,
+    pages, prove, wait_for_check, wait_for_finding, wait_for_pages,
 };
 
 #[tokio::test]
@@ -198,6 +198,7 @@ async fn rules_that_only_look_as_if_they_page_are_named() {
     let prometheus = mock_prometheus(free_addr().to_string(), rules).await;
     let sink = Sink::start().await;
     let tocsin = start_following(&prometheus.address(), &sink).await;
-    let lines = ["! Coverage", "configs drop Hidden\n", "from paging: Typo\n", "1 of 3 rules"];
+    let lines = ["! Coverage", "configs drop Hidden\n", "from paging: Typo\n"];
     wait_for_check(&tocsin, 1, &lines).await;
+    wait_for_finding(&tocsin, "1 of 3 rules").await;
 }

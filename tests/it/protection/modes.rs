@@ -30,17 +30,39 @@ async fn a_standalone_tocsin_needs_a_push_from_a_rule_engine() {
 }
 
 #[tokio::test]
-async fn a_sidecar_without_a_fallback_is_not_protected() {
+async fn a_forwarder_looks_healthy_while_forwarding_works() {
     let alertmanager = Sink::start().await;
-    let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
-    let untested = "Forwarding is untested: 1 Alertmanager";
-    let parts = [untested, "NOT PROTECTED  Mode: a sidecar without a fallback"];
-    assert!(wait_for_check(&tocsin, 1, &parts).await.starts_with(untested));
+    let mut tocsin =
+        TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
-    wait_for_check(&tocsin, 1, &["Forwarding works: 1 of 1"]).await;
+    let checked = tocsin.command(&["check", "--forwarding", "--wait=1m"]).await;
+    assert_eq!(
+        checked.stdout,
+        "Forwarding works\n\n✓ Alertmanagers  1 of 1 accept alerts\n".as_bytes()
+    );
+    assert!(checked.status.success());
+    let text = wait_for_check(&tocsin, 1, &["Forwarding works\n", "check --forwarding"]).await;
+    assert!(!text.contains("PROTECTED") && !text.contains('✗'), "{text}");
+    let verdict = tocsin.json("/api/v1/check").await;
+    assert_eq!(
+        (&verdict["protected"], &verdict["links"][0]["id"]),
+        (&json!(false), &json!("mode"))
+    );
+    assert_eq!(tocsin.metric("tocsin_protected", &[]).await, Some(0.0));
+
+    // Each of these flags asks for protection.
+    let heartbeat = format!("--heartbeat.url=http://{}/", alertmanager.address());
+    for flag in ["--delivery.pagers=webhook", &heartbeat] {
+        tocsin.stop().await;
+        tocsin.set_flags(&[flag]);
+        tocsin.start().await;
+        wait_for_check(&tocsin, 1, &["NOT PROTECTED  Mode: a sidecar without a fallback"]).await;
+    }
+
     alertmanager.set_reply(Reply::Status(503));
     assert_eq!(tocsin.push(&firing(1..2)).await, Ok(200));
     wait_for_check(&tocsin, 1, &["Forwarding fails: ", "503"]).await;
+    assert_eq!(tocsin.command(&["check", "--forwarding"]).await.status.code(), Some(1));
     let output = tocsin.command(&["check", "--drill"]).await;
     let error = String::from_utf8_lossy(&output.stderr);
     assert!(error.contains("no route of the server leads to an integration"), "{error}");

@@ -76,11 +76,13 @@ async fn settled_check(tocsin: &Tocsin) -> String {
         eventually("a round", || async { (read_at().await != before).then_some(()) }).await;
     }
     eventually("the links that need no drill", || async {
-        let printed = tocsin.printed(&["check"]).await;
-        let parts = ["✓ Prometheus", "1 of 1 accept alerts"];
+        // The text omits the healthy findings of a link with a warning.
+        let findings = tocsin.get("/api/v1/check").await?;
         let evidence = ["logs are readable", "failure counters", "clustering is off"];
-        let is_read = evidence.iter().any(|part| printed.contains(part));
-        (is_read && parts.iter().all(|part| printed.contains(part))).then_some(printed)
+        let is_read = evidence.iter().any(|part| findings.contains(part));
+        let is_settled = is_read && findings.contains("1 of 1 accept alerts");
+        let printed = tocsin.printed(&["check"]).await;
+        (is_settled && printed.contains("✓ Prometheus")).then_some(printed)
     })
     .await
 }

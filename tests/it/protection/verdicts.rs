@@ -6,7 +6,7 @@ use super::heartbeat::Switch;
 use super::{paging, start_listed, start_prometheus};
 use crate::harness::{
     BACKUP_TIMERS, Release, Reply, Sink, Site, Tocsin, backup, eventually, pages, prove,
-    wait_for_check, wait_for_pages,
+    wait_for_check, wait_for_finding, wait_for_pages,
 };
 
 const PAGERS: &str = "--delivery.pagers=webhook";
@@ -139,7 +139,8 @@ async fn a_rejected_page_fails_the_check_and_stops_the_heartbeat_until_the_backu
     site.tocsin.stop().await;
     site.tocsin.start().await;
     let cause = "✗ Receivers      backup (webhook) rejected its last request";
-    wait_for_check(&site.tocsin, 1, &[cause, "401", "✓ Prometheus", "logs are readable"]).await;
+    wait_for_check(&site.tocsin, 1, &[cause, "401", "✓ Prometheus"]).await;
+    wait_for_finding(&site.tocsin, "logs are readable").await;
     switch.assert_stopped(HEARTBEAT_PERIOD).await;
 
     site.sink.set_reply(Reply::Ok);
@@ -211,10 +212,10 @@ async fn a_long_deadline_and_a_templated_severity_are_warnings() {
     let lines = [
         "! Confirmation   the fallback would wait 1d8s for Alertmanager's route {severity=\"critical\"}",
         "! Coverage       no rule is known to page; these may page: DiskFull (its severity is a template)",
-        "1 of 2 rules may page",
     ];
     let printed = wait_for_check(&site.tocsin, 0, &lines).await;
     assert!(!printed.contains("--delivery.must-page"), "{printed}");
+    wait_for_finding(&site.tocsin, "1 of 2 rules may page").await;
 }
 
 #[tokio::test]

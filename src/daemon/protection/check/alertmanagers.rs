@@ -132,7 +132,7 @@ impl Link<'_> {
         if accepting > 0 {
             findings.push(Finding::ok(format!("{accepting} of {} accept alerts", members.len())));
         } else if findings.is_empty() {
-            findings.push(Finding::unknown("none has responded yet", ""));
+            findings.push(Finding::unknown("no Alertmanager has responded yet", ""));
         }
         findings
     }
@@ -140,20 +140,19 @@ impl Link<'_> {
     fn none_discovered(&self, entry: &AlertmanagerConfig) -> Finding {
         match self.followed {
             Some(_) => Finding::unknown(
-                "tocsin knows none",
+                "tocsin knows no Alertmanager",
                 "Prometheus must be ready, and list its Alertmanagers beside tocsin.",
             ),
             None => Finding::failed(
-                format!("the entry at {} has discovered none", entry.position),
+                format!("the entry at {} has discovered no Alertmanager", entry.position),
                 "See tocsin's log. If this is Prometheus's own file, its relative paths and its \
                  discovery may not work here. With --prometheus.url, tocsin needs no prometheus.yml.",
             ),
         }
     }
 
-    /// Only a fallback probes idle Alertmanagers, so only it needs a response as evidence.
     fn is_accepting(&self, queue: &QueueView) -> bool {
-        self.error(queue).is_none() && (!self.is_fallback || queue.last_response.is_some())
+        self.error(queue).is_none() && queue.last_response.is_some()
     }
 
     /// Why an Alertmanager does not accept alerts.

@@ -77,7 +77,10 @@ impl Checker {
             None => "tocsin receives alerts and can notify its receivers.",
         };
         let mut verdict = Verdict::new(links.collect(), promise, facts.now);
-        verdict.forwarding.clone_from(&observed.forwarding);
+        verdict.forwarder = self.is_forwarder(facts);
+        if verdict.forwarder || facts.prepared.plan.is_none() {
+            verdict.forwarding = Some(verdict.forwarding_headline());
+        }
         if let Some(stale) = watched.stale() {
             verdict.summary =
                 format!("{}. Warning: {stale}.", verdict.summary.trim_end_matches('.'));
@@ -86,6 +89,19 @@ impl Checker {
 
         let pagers = self.evidence.pagers.view(facts);
         Verdict { lapse, pagers, last_page: self.last_page(facts), ..verdict }
+    }
+
+    /// Returns true if tocsin forwards, and neither a file nor a flag asks for protection.
+    fn is_forwarder(&self, facts: &Facts) -> bool {
+        let Options { pagers, must_page, heartbeat_url, heartbeat_url_file, .. } = &self.options;
+        let expects_protection = facts.fallback().is_some()
+            || pagers.is_some()
+            || !must_page.is_empty()
+            || heartbeat_url.is_some()
+            || heartbeat_url_file.is_some();
+        !expects_protection
+            && !facts.prepared.is_shadow()
+            && !facts.observed.alertmanagers.is_empty()
     }
 
     fn confirmation(&mut self, facts: &Facts) -> Vec<Finding> {

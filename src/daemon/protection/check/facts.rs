@@ -8,7 +8,7 @@ use super::alertmanagers::{self, Forwarding};
 use super::receivers::{RoutedIntegration, routed};
 use super::settings::SettingsHasher;
 use super::verdict::Finding;
-use super::{forwarder, rule_engine, setup, storage};
+use super::{rule_engine, setup, storage};
 use crate::daemon::protection::alertmanagers::logs::Summary;
 use crate::daemon::protection::prometheus::{Observation, Rule, silent_labels};
 use crate::daemon::reload::delivery::PreparedDelivery;
@@ -83,8 +83,6 @@ pub(super) struct Observed {
     pub(super) peers: Vec<Finding>,
     pub(super) storage: Vec<Finding>,
     pub(super) heartbeat: Vec<Finding>,
-    /// `None` if tocsin has receivers.
-    pub(super) forwarding: Option<String>,
 }
 
 impl Facts {
@@ -122,10 +120,6 @@ impl Facts {
         );
         alertmanagers.extend(setup::alertmanager_warnings(daemon, &forwarding.queues));
         let observed = Observed {
-            forwarding: prepared
-                .plan
-                .is_none()
-                .then(|| forwarder::headline(&alertmanagers, &forwarding.queues)),
             configuration: setup::configuration(daemon, options),
             rule_engine: rule_engine::findings(daemon, polled, address, has_pushed, now),
             alertmanagers,

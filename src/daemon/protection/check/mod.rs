@@ -15,7 +15,6 @@ mod facts;
 mod failing;
 mod fate;
 mod flags;
-mod forwarder;
 mod heartbeat;
 mod lapse;
 mod pagers;
@@ -40,6 +39,6 @@ pub(crate) use self::answers::{
 pub use self::drill::{DrillError, DrillResult};
 pub(crate) use self::fate::RuleJudge;
 pub(crate) use self::task::{CheckHandle, CheckTask};
-pub use self::verdict::{LinkStatus, Verdict};
+pub use self::verdict::{Link, LinkStatus, Verdict};
 pub(crate) use self::verdict::{count, list_up_to};
 pub(crate) use self::watched::{ON_CALL_SERVICES, Watched};

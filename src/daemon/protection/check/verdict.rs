@@ -125,7 +125,10 @@ pub struct Verdict {
     pub summary: String,
     pub checked_at: String,
     pub links: Vec<Link>,
-    /// For a tocsin without receivers: whether forwarding works.
+    /// Whether tocsin's job is to forward, so that it is healthy without being protected.
+    #[serde(default)]
+    pub forwarder: bool,
+    /// For a forwarder, and a tocsin without receivers: whether forwarding works.
     #[serde(default)]
     pub forwarding: Option<String>,
     /// While alerts are overdue, misrouted or stranded: the cause, and what the fallback has sent.
@@ -182,6 +185,7 @@ impl Verdict {
             summary: reason.unwrap_or_else(|| promise.to_owned()),
             checked_at: now.to_rfc3339_millis(),
             links,
+            forwarder: false,
             forwarding: None,
             lapse: None,
             pagers: Vec::new(),
@@ -198,20 +202,64 @@ impl Verdict {
         self.links.iter().flat_map(|link| &link.findings).any(|finding| finding.risk == Some(risk))
     }
 
-    /// The first line of `tocsin check`.
+    fn link(&self, id: &str) -> Option<&Link> {
+        self.links.iter().find(|link| link.id == id)
+    }
+
+    /// Returns true if each entry of `alerting.alertmanagers` has an Alertmanager that accepts alerts.
+    #[must_use]
+    pub fn is_forwarding(&self) -> bool {
+        self.link("alertmanagers").is_some_and(|link| link.status.passes())
+    }
+
+    #[must_use]
+    pub fn forwarding_headline(&self) -> String {
+        let link = self.link("alertmanagers").or_else(|| self.link("server"));
+        let Some(worst) = link.and_then(|link| link.findings.first()) else {
+            return "Forwarding is off: no Alertmanager is configured".to_owned();
+        };
+        match worst.status {
+            LinkStatus::Ok => "Forwarding works".to_owned(),
+            LinkStatus::Warning => "Forwarding works, with warnings".to_owned(),
+            LinkStatus::Unknown => format!("Forwarding is untested: {}", worst.message),
+            LinkStatus::Failed => format!("Forwarding fails: {}", worst.message),
+        }
+    }
+
+    /// Whether tocsin is protected, and why.
     #[must_use]
     pub fn headline(&self) -> String {
         format!("{}  {}", if self.protected { "PROTECTED" } else { "NOT PROTECTED" }, self.summary)
     }
 
-    /// The lines of `/-/ready?verbose`: the headline, and each finding that is not `Ok`.
+    /// Returns true for a forwarder without local routes. It is never protected, and not meant to be.
+    #[must_use]
+    pub fn only_forwards(&self) -> bool {
+        self.forwarder && self.link("mode").is_some()
+    }
+
+    /// The first lines of `tocsin check`.
+    #[must_use]
+    pub fn headlines(&self) -> Vec<String> {
+        let protection =
+            if self.only_forwards() { self.lapse.clone() } else { Some(self.headline()) };
+        protection.into_iter().chain(self.forwarding.clone()).collect()
+    }
+
+    /// The links that a person should read.
+    pub fn shown_links(&self) -> impl Iterator<Item = &Link> {
+        self.links.iter().filter(|link| !(self.forwarder && link.id == "mode"))
+    }
+
+    /// The lines of `/-/ready?verbose`: the headlines, and each finding that is not `Ok`.
     pub(crate) fn lines(&self) -> Vec<String> {
-        let problems = self.links.iter().flat_map(|link| {
-            let findings = link.findings.iter().filter(|it| it.status != LinkStatus::Ok);
-            findings
-                .map(|it| format!("{}: {}. {}", link.name, it.message, it.fix).trim().to_owned())
-        });
-        std::iter::once(self.headline()).chain(problems).collect()
+        let mut lines = self.headlines();
+        for link in self.shown_links() {
+            for it in link.findings.iter().filter(|it| it.status != LinkStatus::Ok) {
+                lines.push(format!("{}: {}. {}", link.name, it.message, it.fix));
+            }
+        }
+        lines.iter().map(|line| printable_line(line.trim())).collect()
     }
 }
 
