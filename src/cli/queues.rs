@@ -2,12 +2,27 @@
 
 use std::process::ExitCode;
 
-use anyhow::bail;
+use anyhow::{Context as _, bail};
 use clap::Args;
-use serde_json::Value;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
 
 use super::connection::Connection;
+use crate::api::v1::operations::QueuesData;
+use crate::daemon::{self, AlertmanagerView, ConfirmationView};
 use crate::model::{printable, printable_line};
+
+/// The states of confirmation, in the order in which they are printed.
+const STATES: [&str; 8] = [
+    "confirmed",
+    "waiting",
+    "muted",
+    "overdue",
+    "unknown",
+    "excluded",
+    "misrouted",
+    "no_failure_seen",
+];
 
 #[derive(Debug, Args)]
 pub(super) struct Queues {
@@ -20,69 +35,74 @@ pub(super) struct Queues {
 
 impl Queues {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let (status, response) = self.connection.get("/api/v1/queues", &[])?;
-        if !status.is_success() {
-            bail!("{} returned {status}", self.connection.display_url());
-        }
-        let queues = &response["data"];
         if self.json {
-            println!("{}", printable(&queues.to_string()));
+            // A newer server's fields pass through.
+            println!("{}", printable(&get_json(&self.connection)?.to_string()));
         } else {
-            print!("{}", render(queues));
+            print!("{}", render(&get(&self.connection)?));
         }
         Ok(ExitCode::SUCCESS)
     }
 }
 
-fn render(queues: &Value) -> String {
-    let none = Vec::new();
-    let mut lines = Vec::new();
-    let alertmanagers = queues["alertmanagers"].as_array().unwrap_or(&none);
-    lines.extend(notice(queues, alertmanagers));
-    for rule in queues["targetsDroppedBy"].as_array().unwrap_or(&none) {
-        lines.push(format!("Targets are dropped by {}.", text(rule)));
+fn get_json(connection: &Connection) -> anyhow::Result<Value> {
+    let (status, response) = connection.get("/api/v1/queues", &[])?;
+    if !status.is_success() {
+        bail!("{} returned {status}", connection.display_url());
     }
-    for failure in queues["discoveryErrors"].as_array().unwrap_or(&none) {
-        lines.push(format!(
-            "Discovery error: {}: {}",
-            text(&failure["source"]),
-            text(&failure["error"])
-        ));
+    Ok(response["data"].clone())
+}
+
+pub(super) fn get(connection: &Connection) -> anyhow::Result<QueuesData> {
+    QueuesData::deserialize(get_json(connection)?)
+        .with_context(|| format!("{} is not a tocsin of this version", connection.display_url()))
+}
+
+fn render(QueuesData { queues, relabel_drops }: &QueuesData) -> String {
+    let mut lines = Vec::from_iter(notice(queues));
+    for rule in &queues.targets_dropped_by {
+        lines.push(format!("Targets are dropped by {rule}."));
     }
-    for queue in alertmanagers {
-        lines.extend(queue_lines(queue));
-        lines.extend(log_line(&queues["confirmation"], &queue["alertmanager"]));
+    for failure in &queues.discovery_errors {
+        lines.push(format!("Discovery error: {}: {}", failure.source, failure.error));
     }
-    lines.extend(confirmation_lines(&queues["confirmation"]));
-    for drop in queues["relabelDrops"].as_array().unwrap_or(&none) {
+    let confirmation = queues.confirmation.as_ref();
+    for view in &queues.alertmanagers {
+        lines.extend(queue_lines(view));
+        lines.extend(confirmation.and_then(|it| log_line(it, &view.queue.alertmanager)));
+    }
+    lines.extend(queues.dropped_targets.iter().map(|url| format!("Dropped target: {url}")));
+    let unlisted = queues.dropped_target_count.saturating_sub(queues.dropped_targets.len());
+    if unlisted > 0 {
+        lines.push(format!("Dropped targets: {unlisted} more, which /api/v1/alertmanagers lists"));
+    }
+    lines.extend(confirmation.into_iter().flat_map(confirmation_lines));
+    for drop in relabel_drops {
         lines.push(format!(
             "dropped by alert_relabel_configs[{}]: {} ({} times, last at {})",
-            drop["rule"],
-            text(&drop["labels"]),
-            drop["count"],
-            text(&drop["at"])
+            drop.rule, drop.labels, drop.count, drop.at
         ));
     }
     lines.iter().map(|line| printable_line(line) + "\n").collect()
 }
 
 /// Explains why there are no queues, or why some are missing.
-fn notice(queues: &Value, alertmanagers: &[Value]) -> Option<String> {
-    let waiting = queues["undiscovered"].as_u64().unwrap_or(0);
-    if queues["forwards"] == false && queues["shadow"] == true {
+fn notice(queues: &daemon::Queues) -> Option<String> {
+    let waiting = queues.undiscovered;
+    if queues.forwards == Some(false) && queues.shadow {
         Some(
             "No queues: tocsin runs in shadow mode and neither forwards nor notifies. `tocsin \
              history` shows what it would have sent."
                 .to_owned(),
         )
-    } else if queues["forwards"] == false {
+    } else if queues.forwards == Some(false) {
         Some(
             "No queues: tocsin notifies receivers itself and forwards nothing. `tocsin history` \
              lists the notifications."
                 .to_owned(),
         )
-    } else if alertmanagers.is_empty() || waiting > 0 {
-        let problem = if alertmanagers.is_empty() {
+    } else if queues.alertmanagers.is_empty() || waiting > 0 {
+        let problem = if queues.alertmanagers.is_empty() {
             "No Alertmanager discovered"
         } else {
             "An entry of alerting.alertmanagers has no discovered Alertmanager"
@@ -93,88 +113,80 @@ fn notice(queues: &Value, alertmanagers: &[Value]) -> Option<String> {
     }
 }
 
-fn queue_lines(queue: &Value) -> Vec<String> {
-    let mut lines = vec![text(&queue["alertmanager"])];
-    let behind = if queue["behind"] == true { ", more pending in the store" } else { "" };
+fn queue_lines(view: &AlertmanagerView) -> Vec<String> {
+    let queue = &view.queue;
+    let mut lines = vec![queue.alertmanager.clone()];
+    let behind = if queue.behind { ", more pending in the store" } else { "" };
     lines.push(format!(
         "  queued     {} of {}, {} in flight{behind}",
-        queue["length"], queue["capacity"], queue["inFlight"]
+        queue.length, queue.capacity, queue.in_flight
     ));
-    if let Some(oldest) = queue["oldest"].as_str() {
+    if let Some(oldest) = &queue.oldest {
         lines.push(format!("  oldest     {oldest}"));
     }
-    if queue["holdsResolves"] == true {
+    if queue.holds_resolves {
         lines.push(
             "  resolves   held until this restarted Alertmanager has the firing alerts again"
                 .to_owned(),
         );
     }
-    let response = &queue["lastAnswer"];
-    if response.is_object() {
-        let at = text(&response["at"]);
-        lines.push(match response["delivered"] == true {
-            true => format!("  response   accepted at {at}"),
-            false => format!("  response   failed at {at}: {}", text(&response["error"])),
+    if let Some(response) = &queue.last_response {
+        lines.push(if response.delivered {
+            format!("  response   accepted at {}", response.at)
+        } else {
+            format!("  response   failed at {}: {}", response.at, response.error)
         });
     }
-    if let Some(until) = queue["backOffUntil"].as_str() {
+    if let Some(until) = &queue.back_off_until {
         lines.push(format!("  next retry {until}"));
     }
-    if let Some(dropped) = queue["outcomes"]["suppressed"].as_u64().filter(|dropped| *dropped > 0) {
+    if let Some(dropped @ 1..) = view.outcomes.get("suppressed") {
         lines
             .push(format!("  dropped    {dropped} changes, by this entry's alert_relabel_configs"));
     }
-    for rejected in queue["rejected"].as_array().into_iter().flatten() {
+    for rejected in &view.rejected {
         lines.push(format!(
             "  rejected   {} ({} times, last at {}): {}",
-            rejected["labels"],
-            rejected["times"],
-            text(&rejected["at"]),
-            text(&rejected["reason"])
+            json!(rejected.labels),
+            rejected.times,
+            rejected.at,
+            rejected.reason
         ));
     }
     lines
 }
 
 /// Whether the notification log of the Alertmanager at `url` is readable.
-fn log_line(confirmation: &Value, url: &Value) -> Option<String> {
-    let log = confirmation["logs"].as_array()?.iter().find(|log| log["alertmanager"] == *url)?;
-    Some(match log["error"].as_str() {
-        None => format!("  confirm    log read at {}", text(&confirmation["readAt"])),
-        Some(_) if log["byCounters"] == true => {
-            format!("  confirm    failure counters read at {}", text(&confirmation["readAt"]))
-        }
+fn log_line(confirmation: &ConfirmationView, url: &str) -> Option<String> {
+    let log = confirmation.logs.iter().find(|log| log.alertmanager == url)?;
+    let at = confirmation.read_at.as_deref().unwrap_or_default();
+    Some(match &log.error {
+        None => format!("  confirm    log read at {at}"),
+        Some(_) if log.by_counters => format!("  confirm    failure counters read at {at}"),
         Some(reason) => format!("  confirm    unknown: {reason}"),
     })
 }
 
-fn confirmation_lines(confirmation: &Value) -> Vec<String> {
-    if confirmation.is_null() {
-        return Vec::new();
-    }
-    if confirmation["readAt"].is_null() {
+fn confirmation_lines(confirmation: &ConfirmationView) -> Vec<String> {
+    if confirmation.read_at.is_none() {
         return vec!["Confirmation: no notification log has been read yet".to_owned()];
     }
-    let counts = ["confirmed", "waiting", "muted", "overdue", "unknown", "excluded", "misrouted"]
-        .map(|state| format!("{} {state}", confirmation["alerts"][state]));
-    let mut counts = counts.to_vec();
-    if let Some(count) = confirmation["alerts"]["no_failure_seen"].as_u64() {
-        counts.push(format!("{count} no failure seen"));
-    }
-    let reasons = confirmation["unknownReasons"].as_array().into_iter().flatten();
-    let reasons = reasons.map(|reason| format!("  unknown    {}", text(reason)));
+    let counts = Vec::from_iter(STATES.into_iter().filter_map(|state| {
+        Some(format!("{} {}", confirmation.alerts.get(state)?, state.replace('_', " ")))
+    }));
+    let reasons =
+        confirmation.unknown_reasons.iter().map(|reason| format!("  unknown    {reason}"));
     std::iter::once(format!("Confirmation: {}", counts.join(", "))).chain(reasons).collect()
-}
-
-fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
+
+    /// Each response lacks fields, as an older server's does.
+    fn render(data: &Value) -> String {
+        super::render(&QueuesData::deserialize(data).unwrap())
+    }
 
     #[test]
     fn shows_queued_and_rejected_alerts() {
@@ -186,6 +198,7 @@ mod tests {
                 "backOffUntil": "2026-01-01T00:00:05.000Z", "tocsin": null, "outcomes": { "suppressed": 7 },
                 "rejected": [{ "labels": { "alertname": "x" }, "reason": "no", "at": "then", "times": 2 }],
             }],
+            "droppedTargets": ["http://old:9093/api/v2/alerts"], "droppedTargetCount": 3,
             "relabelDrops": [{ "labels": "{a=\"b\"}", "rule": 1, "at": "then", "count": 4 }],
         });
         assert_eq!(
@@ -197,6 +210,8 @@ mod tests {
                next retry 2026-01-01T00:00:05.000Z\n  \
                dropped    7 changes, by this entry's alert_relabel_configs\n  \
                rejected   {\"alertname\":\"x\"} (2 times, last at then): no\n\
+             Dropped target: http://old:9093/api/v2/alerts\n\
+             Dropped targets: 2 more, which /api/v1/alertmanagers lists\n\
              dropped by alert_relabel_configs[1]: {a=\"b\"} (4 times, last at then)\n"
         );
         assert!(render(&json!({ "forwards": false })).contains("tocsin notifies receivers itself"));

@@ -4,13 +4,16 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::{Args, Subcommand};
-use serde_json::Value;
+use serde::Serialize;
+use serde_json::json;
 
 use super::amtool::Table;
 use super::connection::Connection;
 use super::explain::labels;
+use super::queues;
 use super::selector::selector;
 use super::time::{format_local, zone};
+use crate::daemon::{Queues, RejectedView};
 use crate::model::{LabelSet, Matchers, printable, printable_line};
 
 /// List or retry the alerts that Alertmanagers rejected.
@@ -52,13 +55,10 @@ impl Rejected {
             return retry(wanted);
         }
         let Selection { connection, matchers } = &self.wanted;
-        let (status, response) = connection.get("/api/v1/queues", &[])?;
-        if !status.is_success() {
-            bail!("{} returned {status}", connection.display_url());
-        }
-        let rejected = rejected(&response["data"], &selector(matchers)?);
+        let queues = queues::get(connection)?.queues;
+        let rejected = rejected(&queues, &selector(matchers)?);
         if self.json {
-            println!("{}", printable(&Value::from(rejected).to_string()));
+            println!("{}", printable(&json!(rejected).to_string()));
         } else {
             print!("{}", render(&rejected));
         }
@@ -85,29 +85,30 @@ fn retry(wanted: &Selection) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// The matching rejected alerts, each with the Alertmanager that rejected it.
-fn rejected(queues: &Value, wanted: &Matchers) -> Vec<Value> {
+/// A rejected alert, with the Alertmanager that rejected it.
+#[derive(Serialize)]
+struct Row<'a> {
+    alertmanager: &'a str,
+    #[serde(flatten)]
+    alert: &'a RejectedView,
+}
+
+fn rejected<'a>(queues: &'a Queues, wanted: &Matchers) -> Vec<Row<'a>> {
     let mut found = Vec::new();
-    for queue in queues["alertmanagers"].as_array().into_iter().flatten() {
-        for rejected in queue["rejected"].as_array().into_iter().flatten() {
-            let pairs = rejected["labels"].as_object().into_iter().flatten();
-            let set: LabelSet =
-                pairs.map(|(name, value)| (name, value.as_str().unwrap_or_default())).collect();
-            if wanted.passes_filter(&set) {
-                let mut rejected = rejected.clone();
-                rejected["alertmanager"] = queue["alertmanager"].clone();
-                found.push(rejected);
+    for view in &queues.alertmanagers {
+        for alert in &view.rejected {
+            if wanted.passes_filter(&LabelSet::from_iter(&alert.labels)) {
+                found.push(Row { alertmanager: &view.queue.alertmanager, alert });
             }
         }
     }
     found
 }
 
-fn render(rejected: &[Value]) -> String {
+fn render(rejected: &[Row<'_>]) -> String {
     if rejected.is_empty() {
         return "No rejected alerts.\n".to_owned();
     }
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let mut table = Table::new(&[
         &format!("Last ({})", zone()),
         "Count",
@@ -116,14 +117,14 @@ fn render(rejected: &[Value]) -> String {
         "State",
         "Reason",
     ]);
-    for alert in rejected {
+    for Row { alertmanager, alert } in rejected {
         let cells = [
-            format_local(&text(&alert["at"])),
-            alert["times"].to_string(),
-            text(&alert["alertmanager"]),
-            labels(&alert["labels"]),
-            if alert["firing"] == true { "firing" } else { "resolved" }.to_owned(),
-            text(&alert["reason"]),
+            format_local(&alert.at),
+            alert.times.to_string(),
+            (*alertmanager).to_owned(),
+            labels(&json!(alert.labels)),
+            if alert.firing { "firing" } else { "resolved" }.to_owned(),
+            alert.reason.clone(),
         ];
         table.row(cells.map(|cell| printable_line(&cell)));
     }

@@ -88,6 +88,11 @@ impl AlertingConfig {
 impl AlertmanagerConfig {
     fn decode(fields: &mut Fields<'_>, names: NameValidation) -> Self {
         check_api_version(fields);
+        fields.reject(
+            &["http_config"],
+            "field http_config not found",
+            "that is Thanos's format: move the keys of http_config into the entry",
+        );
         let config = Self {
             scheme: fields.get_or("scheme", "http".to_owned()),
             path_prefix: fields.get_or_default("path_prefix"),

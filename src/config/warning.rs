@@ -44,6 +44,7 @@ codes! {
     NoDelivery "no-delivery",
     TargetRelabeling "target-relabeling",
     NoTargets "no-targets",
+    InvalidTarget "invalid-target",
     DropsEverything "drops-everything",
     BrokenIntegration "broken-integration",
     InvalidValue "invalid-value",

@@ -43,6 +43,7 @@ pub use start::Daemon;
 pub use telemetry::log::{LogLevel, start as start_logging};
 pub use telemetry::log_queue::flush as flush_log;
 pub use telemetry::metrics::ALERTMANAGER_VERSION;
+pub(crate) use telemetry::queues::{AlertmanagerView, ConfirmationView, Queues, RejectedView};
 pub use ui_folder::read_ui_folder;
 #[cfg(feature = "internals")]
 pub use {storage::recovery::recover, storage::set_aside::merge_set_aside};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The limit on listed errors. One Consul outage fails the query of every service.
 const MAX_LISTED: usize = 20;
@@ -13,7 +13,7 @@ const MAX_LISTED: usize = 20;
 pub struct Failures(Arc<Mutex<BTreeMap<u64, Failure>>>);
 
 /// Why a source yields no targets, or no new ones.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Failure {
     /// What is queried, such as `kubernetes pod` or `file targets.json`.
     pub source: String,

@@ -12,13 +12,14 @@ use tokio::time::Instant;
 use super::failures::Listed;
 use super::metrics::Metrics;
 use super::refresh::{Updates, ticker};
-use super::target_group::TargetGroup;
+use super::target_group::{META_FILEPATH, TargetGroup};
 use crate::blocking::run_blocking;
 use crate::config::{FileSdConfig, glob, text_file};
 
 /// Delay between a file event and the read, so that a file written in pieces is likely complete.
 const DEBOUNCE: Duration = Duration::from_millis(50);
-const META_FILEPATH: &str = "__meta_filepath";
+/// How often the files are read while a directory cannot be watched, as when it is missing.
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Discovers targets from files (`file_sd_configs`). Rereads them when their directories change,
 /// and every `refresh_interval`.
@@ -31,6 +32,10 @@ pub(super) struct FileDiscovery {
     /// The last error of each file. An error is logged only once, because writing to a log in the
     /// watched directory triggers another read.
     errors: BTreeMap<PathBuf, (String, Listed)>,
+    /// Set while no pattern matches a file.
+    no_files: Option<Listed>,
+    /// Whether a directory is not being watched. That is logged once.
+    is_unwatched: bool,
 }
 
 /// The result of reading all files.
@@ -44,64 +49,85 @@ struct FileContent {
 
 impl FileDiscovery {
     pub(super) fn new(config: &FileSdConfig, metrics: Metrics) -> Self {
-        Self { config: config.clone(), metrics, known: BTreeMap::new(), errors: BTreeMap::new() }
+        Self {
+            config: config.clone(),
+            metrics,
+            known: BTreeMap::new(),
+            errors: BTreeMap::new(),
+            no_files: None,
+            is_unwatched: false,
+        }
     }
 
     pub(super) async fn run(mut self, updates: Updates) {
         let changed = Arc::new(Notify::new());
-        let mut watcher = self.watcher(&changed);
+        let mut watcher = None;
         let mut ticker = ticker(self.config.refresh_interval);
+        let mut sent = Vec::new();
         loop {
+            let mut is_retry = false;
             tokio::select! {
                 _ = ticker.tick() => {}
                 () = changed.notified() => tokio::time::sleep(DEBOUNCE).await,
+                () = tokio::time::sleep(RETRY_INTERVAL), if self.is_unwatched => is_retry = true,
             }
             // Watch before reading, so that no change in between is missed.
-            run_blocking(|| self.watch(watcher.as_mut()));
-            updates.send(self.refresh().await).await;
+            run_blocking(|| self.watch(&mut watcher, &changed));
+            let groups = self.refresh().await;
+            // The manager backs off while updates keep coming.
+            if !is_retry || groups != sent {
+                sent.clone_from(&groups);
+                updates.send(groups).await;
+            }
         }
     }
 
-    /// Creates a watcher that signals `changed`. If that fails, files are still read every
-    /// `refresh_interval`.
-    fn watcher(&self, changed: &Arc<Notify>) -> Option<RecommendedWatcher> {
+    /// Creates a watcher that signals `changed`.
+    fn watcher(&self, changed: &Arc<Notify>) -> ::notify::Result<RecommendedWatcher> {
         let (changed, errors) = (Arc::clone(changed), self.metrics.file.watcher_errors.clone());
-        let watcher =
-            ::notify::recommended_watcher(move |event: ::notify::Result<::notify::Event>| {
-                match event {
-                    Ok(event) if is_change(&event.kind) => changed.notify_one(),
-                    Ok(_) => {}
-                    Err(error) => {
-                        errors.inc();
-                        tracing::error!(
-                            component = "discovery manager notify",
-                            err = %error,
-                            "Error watching file"
-                        );
-                        changed.notify_one();
-                    }
-                }
-            });
-        watcher
-            .inspect_err(|error| {
-                self.metrics.file.watcher_errors.inc();
+        ::notify::recommended_watcher(move |event: ::notify::Result<::notify::Event>| match event {
+            Ok(event) if is_change(&event.kind) => changed.notify_one(),
+            Ok(_) => {}
+            Err(error) => {
+                errors.inc();
                 tracing::error!(
                     component = "discovery manager notify",
                     err = %error,
-                    "Error adding file watcher"
+                    "Error watching file"
                 );
-            })
-            .ok()
+                changed.notify_one();
+            }
+        })
     }
 
     /// Watches the directory of each pattern. Called before every read, because a directory may
     /// have been replaced.
-    fn watch(&self, watcher: Option<&mut RecommendedWatcher>) {
+    fn watch(&mut self, watcher: &mut Option<RecommendedWatcher>, changed: &Arc<Notify>) {
+        let is_logged = self.is_unwatched;
+        if watcher.is_none() {
+            match self.watcher(changed) {
+                Ok(created) => *watcher = Some(created),
+                Err(_) if is_logged => {}
+                Err(error) => {
+                    self.metrics.file.watcher_errors.inc();
+                    tracing::error!(
+                        component = "discovery manager notify",
+                        err = %error,
+                        "Error adding file watcher"
+                    );
+                }
+            }
+        }
+        self.is_unwatched = watcher.is_none();
         let Some(watcher) = watcher else { return };
         let directories: BTreeSet<&Path> =
             self.config.files.iter().map(|pattern| directory(pattern)).collect();
         for directory in directories {
-            if let Err(error) = watcher.watch(directory, RecursiveMode::NonRecursive) {
+            let Err(error) = watcher.watch(directory, RecursiveMode::NonRecursive) else {
+                continue;
+            };
+            self.is_unwatched = true;
+            if !is_logged {
                 tracing::error!(
                     component = "discovery manager notify",
                     path = %directory.display(),
@@ -135,6 +161,10 @@ impl FileDiscovery {
     /// Turns a scan into updates. An unreadable file keeps its groups. A file that shrank or was
     /// deleted yields an empty group for each one it lost.
     fn apply_scan(&mut self, scan: Scan) -> Vec<TargetGroup> {
+        self.no_files = scan.is_empty().then(|| {
+            let patterns = Vec::from_iter(self.config.files.iter().map(|it| it.to_string_lossy()));
+            self.metrics.failures.list(&format!("file {}", patterns.join(", ")), "matches no file")
+        });
         let mut updates = Vec::new();
         let mut before = std::mem::take(&mut self.known);
         let errors = std::mem::take(&mut self.errors);
@@ -203,14 +233,29 @@ fn directory(pattern: &Path) -> &Path {
     }
 }
 
+fn paths(patterns: &[PathBuf]) -> BTreeSet<PathBuf> {
+    patterns.iter().flat_map(|pattern| glob::files(pattern)).collect()
+}
+
 fn scan(patterns: &[PathBuf]) -> Scan {
-    let paths: BTreeSet<PathBuf> =
-        patterns.iter().flat_map(|pattern| glob::files(pattern)).collect();
-    let read = paths.into_iter().map(|path| {
+    let read = paths(patterns).into_iter().map(|path| {
         let content = read(&path);
         (path, content)
     });
     read.collect()
+}
+
+/// The groups that discovery would find now. This blocks.
+#[must_use]
+pub fn groups_in_files(config: &FileSdConfig) -> Vec<TargetGroup> {
+    let mut found = Vec::new();
+    // Reading a pipe could block.
+    for path in paths(&config.files).iter().filter(|path| path.is_file()) {
+        let groups = read(path).map(|content| content.groups).unwrap_or_default().into_iter();
+        let name = path.display().to_string();
+        found.extend(groups.map(|group| group.with_source(String::new(), META_FILEPATH, &name)));
+    }
+    found
 }
 
 /// Reads a file of targets, for its error.

@@ -26,8 +26,8 @@ mod target_group;
 #[cfg(test)]
 mod tests;
 
-pub use failures::Failures;
-pub use file::check_targets_file;
+pub use failures::{Failure, Failures};
+pub use file::{check_targets_file, groups_in_files};
 pub use manager::{Manager, ManagerTask};
 pub use metrics::Metrics;
 pub use state::{DiscoverySet, TargetSets};

@@ -9,6 +9,8 @@ use crate::model::{LabelSet, LabelSetBuilder};
 
 /// The label that holds a target's address.
 pub(super) const ADDRESS: &str = "__address__";
+/// The label that holds the path of a group's discovery file.
+pub(super) const META_FILEPATH: &str = "__meta_filepath";
 
 /// Formats `host:port`, with brackets around an IPv6 address.
 pub(super) fn join_host_port(host: &str, port: impl fmt::Display) -> String {
@@ -47,6 +49,12 @@ impl TargetGroup {
         let targets =
             addresses.iter().map(|address| LabelSet::from_iter([(ADDRESS, address)])).collect();
         Self { source, targets, labels }
+    }
+
+    /// The discovery file that lists the group, if one does.
+    #[must_use]
+    pub fn file(&self) -> Option<&str> {
+        self.labels.get(META_FILEPATH)
     }
 
     /// Parses `[{"targets": ["host:port"], "labels": {"name": "value"}}]`. As in Prometheus, keys

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::daemon::IntakeRules;
 use crate::model::{Fingerprint, LabelSet, Matchers, Timestamp, format_label_set};
@@ -12,7 +12,8 @@ use crate::model::{Fingerprint, LabelSet, Matchers, Timestamp, format_label_set}
 const MAX_DROPS: usize = 1000;
 
 /// A label set that the global `alert_relabel_configs` dropped.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct RelabelDrop {
     #[serde(skip)]
     fingerprint: Fingerprint,

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use tracing::{error, info};
 
@@ -33,7 +33,7 @@ const OUTAGE_LOG_INTERVAL: Duration = Duration::from_secs(60);
 const BLOCKED_AFTER: Duration = Duration::from_secs(5);
 
 /// The result of the last request to an Alertmanager.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastResponse {
     /// When the request ended, in RFC 3339 format.
     pub at: String,

@@ -36,5 +36,5 @@ pub use post::{Api, BoxFuture, Post, StatusResponse};
 #[cfg(test)]
 pub use post::{ForwardError, PostError, PostRequest, PostResponse};
 pub use store::{Options, Prepared, Store};
-pub use target::{alertmanagers_from_group, is_own};
+pub use target::{AddressError, alertmanagers_from_group, is_own};
 pub use view::QueueView;

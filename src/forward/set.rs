@@ -9,8 +9,11 @@ use super::config::SetConfig;
 use super::post::Post;
 use super::target::{alertmanagers_from_group, is_own};
 use super::view::TargetRule;
-use crate::discovery::TargetGroup;
+use crate::discovery::{Failure, TargetGroup};
 use crate::model::{Accepted, Alert, Relabelled, relabel};
+
+/// How many invalid targets of a set are reported.
+const MAX_ERRORS: usize = 10;
 
 /// The changes found by [`AlertmanagerSet::sync`].
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -19,8 +22,8 @@ pub(super) struct Synced {
     pub(super) disappeared: Vec<Arc<str>>,
     /// Targets dropped because they are this tocsin's own listeners.
     pub(super) own: Vec<Arc<str>>,
-    /// One error for each target group that was skipped.
-    pub(super) errors: Vec<String>,
+    /// Targets that are not addresses, and were not there at the last sync.
+    pub(super) errors: Vec<Failure>,
 }
 
 /// A config entry and the client for its Alertmanagers.
@@ -65,6 +68,8 @@ pub(super) struct AlertmanagerSet {
     dropped: Vec<Arc<str>>,
     /// The rules that dropped targets, if none is left.
     pub(super) dropped_by: BTreeSet<TargetRule>,
+    /// The targets that are not addresses.
+    pub(super) errors: Vec<Failure>,
 }
 
 impl AlertmanagerSet {
@@ -74,6 +79,7 @@ impl AlertmanagerSet {
             alertmanagers: BTreeMap::new(),
             dropped: Vec::new(),
             dropped_by: BTreeSet::new(),
+            errors: Vec::new(),
         }
     }
 
@@ -102,16 +108,21 @@ impl AlertmanagerSet {
         let mut active: BTreeSet<Arc<str>> = BTreeSet::new();
         self.dropped.clear();
         self.dropped_by.clear();
+        let known_errors = std::mem::take(&mut self.errors);
         for group in groups {
-            match alertmanagers_from_group(&group.targets, &group.labels, &self.entry.config) {
-                Ok(urls) => {
-                    active.extend(urls.active);
-                    self.dropped.extend(urls.dropped);
-                    self.dropped_by.extend(urls.dropped_by);
-                }
-                Err(error) => synced.errors.push(error.to_string()),
+            let urls = alertmanagers_from_group(group, &self.entry.config);
+            active.extend(urls.active);
+            self.dropped.extend(urls.dropped);
+            self.dropped_by.extend(urls.dropped_by);
+            for error in urls.errors.iter().take(MAX_ERRORS - self.errors.len()) {
+                let source = match group.file() {
+                    Some(path) => format!("file {path}"),
+                    None => format!("the entry at {}", self.entry.config.position),
+                };
+                self.errors.push(Failure { source, error: error.to_string() });
             }
         }
+        synced.errors.extend(self.errors.iter().filter(|it| !known_errors.contains(it)).cloned());
         if !active.is_empty() {
             self.dropped_by.clear();
         }

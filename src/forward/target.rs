@@ -1,11 +1,13 @@
 //! Turns discovered targets into push URLs.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use super::config::SetConfig;
-use super::view::{Discovered, TargetRule};
+use super::view::TargetRule;
 use crate::config::parse_url;
+use crate::discovery::TargetGroup;
 use crate::model::{LabelSet, LabelSetBuilder, percent_encode, relabel_builder};
 use crate::net::clean_path;
 
@@ -13,44 +15,74 @@ const ADDRESS: &str = "__address__";
 const SCHEME: &str = "__scheme__";
 const ALERTS_PATH: &str = "__alerts_path__";
 
-/// A target with an invalid address. As in Prometheus, its whole group is skipped.
+/// A target that no alert can be sent to. The address has no credentials.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is not a valid hostname")]
-pub struct AddressError(pub String);
+pub enum AddressError {
+    /// As in Prometheus, the target's whole group is skipped.
+    #[error(
+        "{0:?} is not a valid hostname, so its group is skipped; write host:port, and set scheme \
+         and path_prefix in the entry"
+    )]
+    Url(String),
+    /// As in Prometheus, the target stays active.
+    #[error(
+        "{0:?} is not a valid address; write one host:port, with an IPv6 address in brackets and \
+         without a zone"
+    )]
+    Unusable(String),
+}
 
-/// Returns the active and dropped URLs of a target group. Dropped URLs are those from before
-/// relabeling.
-///
-/// # Errors
-///
-/// Fails if a target's address contains a slash after relabeling.
-pub fn alertmanagers_from_group(
-    targets: &[LabelSet],
-    labels: &LabelSet,
-    config: &SetConfig,
-) -> Result<Discovered, AddressError> {
+/// What a target group yields.
+#[derive(Debug, Default)]
+pub struct GroupTargets {
+    pub active: Vec<Arc<str>>,
+    /// The URLs from before relabeling.
+    pub dropped: Vec<Arc<str>>,
+    pub dropped_by: BTreeSet<TargetRule>,
+    pub errors: Vec<AddressError>,
+}
+
+/// Relabels and tests the targets of a group, whether it is static or discovered.
+#[must_use]
+pub fn alertmanagers_from_group(group: &TargetGroup, config: &SetConfig) -> GroupTargets {
     let path = post_path(&config.path_prefix);
     let defaults = [(SCHEME, &*config.scheme), (ALERTS_PATH, path.as_str())];
-    let mut urls = Discovered::default();
-    let mut kept = Vec::new();
-    for target in targets {
-        let inherited = labels.iter().filter(|(name, _)| target.get(name).is_none());
+    let mut urls = GroupTargets::default();
+    for target in &group.targets {
+        let inherited = group.labels.iter().filter(|(name, _)| target.get(name).is_none());
         let mut builder = LabelSetBuilder::new(target);
         defaults.into_iter().chain(inherited).for_each(|(name, value)| builder.set(name, value));
         let original_url = push_url(&builder.build());
         match relabel_builder(&config.relabel_configs, &mut builder) {
-            None => kept.push(builder.build()),
+            None => {
+                let target = builder.build();
+                let url = push_url(&target);
+                urls.errors.extend(address_error(target.get(ADDRESS).unwrap_or_default(), &url));
+                urls.active.push(url);
+            }
             Some(index) => {
                 urls.dropped_by.insert(TargetRule { entry: config.position.clone(), index });
                 urls.dropped.push(original_url);
             }
         }
     }
-    let mut addresses = kept.iter().filter_map(|target| target.get(ADDRESS));
-    match addresses.find(|address| address.contains('/')) {
-        Some(address) => Err(AddressError(address.to_owned())),
-        None => Ok(Discovered { active: kept.iter().map(push_url).collect(), ..urls }),
+    if urls.errors.iter().any(|error| matches!(error, AddressError::Url(_))) {
+        urls.active.clear();
     }
+    urls
+}
+
+/// Parses the push URL as the HTTP client will.
+fn address_error(address: &str, url: &str) -> Option<AddressError> {
+    let shown = || match address.rsplit_once('@') {
+        Some((_credentials, host)) => format!("xxxxx@{host}"),
+        None => address.to_owned(),
+    };
+    if address.contains('/') {
+        return Some(AddressError::Url(shown()));
+    }
+    let is_usable = parse_url(url).is_ok_and(|url| url.as_str().parse::<http::Uri>().is_ok());
+    (!is_usable).then(|| AddressError::Unusable(shown()))
 }
 
 /// Appends `api/v2/alerts` to `prefix`, and removes empty, `.` and `..` segments.
@@ -131,9 +163,13 @@ mod tests {
         format!("{{target_label: {name}, replacement: '{value}'}}")
     }
 
-    fn discover(config: &SetConfig, labels: &[(&str, &str)]) -> Result<Discovered, AddressError> {
-        let target = LabelSet::from_iter([(ADDRESS, "localhost:7100")]);
-        alertmanagers_from_group(&[target], &labels.iter().copied().collect(), config)
+    fn group(addresses: &[&str], labels: &[(&str, &str)]) -> TargetGroup {
+        let addresses = Vec::from_iter(addresses.iter().map(ToString::to_string));
+        TargetGroup::new(String::new(), &addresses, labels.iter().copied().collect())
+    }
+
+    fn discover(config: &SetConfig, labels: &[(&str, &str)]) -> GroupTargets {
+        alertmanagers_from_group(&group(&["localhost:7100"], labels), config)
     }
 
     #[test]
@@ -151,7 +187,7 @@ mod tests {
             ("/v=2;a,b@c:d", "/v=2;a,b@c:d"),
             ("/[blue]*", "/%5Bblue%5D%2A"),
         ] {
-            let active = discover(&config(prefix, ""), &[]).unwrap().active;
+            let active = discover(&config(prefix, ""), &[]).active;
             assert_eq!(*active[0], format!("http://localhost:7100{expected}/api/v2/alerts"));
         }
     }
@@ -166,7 +202,7 @@ mod tests {
             (ADDRESS, "[::1]:7300", "http://[::1]:7300/api/v2/alerts"),
             (ADDRESS, "ops@localhost:7200", "http://ops%40localhost:7200/api/v2/alerts"),
         ] {
-            let active = discover(&config("", &set_label(label, value)), &[]).unwrap().active;
+            let active = discover(&config("", &set_label(label, value)), &[]).active;
             assert_eq!(&*active[0], expected);
         }
     }
@@ -174,7 +210,7 @@ mod tests {
     #[test]
     fn group_labels_override_the_scheme_and_path() {
         let labels = [(SCHEME, "https"), (ALERTS_PATH, "/from/group")];
-        let active = discover(&config("", ""), &labels).unwrap().active;
+        let active = discover(&config("", ""), &labels).active;
         assert_eq!(&*active[0], "https://localhost:7100/from/group");
     }
 
@@ -182,16 +218,24 @@ mod tests {
     fn a_dropped_target_is_listed_with_its_original_url() {
         let drop = "{action: drop, source_labels: [__address__], regex: '.*:7500'}";
         let rules = format!("{}, {drop}", set_label(ADDRESS, "localhost:7500"));
-        let found = discover(&config("/gone", &rules), &[]).unwrap();
+        let found = discover(&config("/gone", &rules), &[]);
         assert!(found.active.is_empty());
         assert_eq!(&*found.dropped[0], "http://localhost:7100/gone/api/v2/alerts");
     }
 
     #[test]
-    fn an_address_with_a_path_is_an_error() {
-        let error =
-            discover(&config("", &set_label(ADDRESS, "localhost:7400/am")), &[]).unwrap_err();
-        assert_eq!(error.to_string(), r#""localhost:7400/am" is not a valid hostname"#);
+    fn a_target_is_an_error_if_its_push_url_does_not_parse() {
+        let errors =
+            |address| alertmanagers_from_group(&group(&[address], &[]), &config("", "")).errors;
+        for address in ["am", "am_1.example.org.:9093", "[fd00::1]:9093", ":9093", "123456:9093"] {
+            assert_eq!(errors(address), [], "{address}");
+        }
+        for address in
+            ["${HOST}:9093", "a:9093,b:9093", "a:9093 ", "fd00::1:9093", "[fe80::1%lo]:9093", ""]
+        {
+            assert_eq!(errors(address), [AddressError::Unusable(address.to_owned())]);
+        }
+        assert_eq!(errors("http://me:s3cret@am"), [AddressError::Url("xxxxx@am".to_owned())]);
     }
 
     #[test]
@@ -201,16 +245,13 @@ mod tests {
         let drop = "{action: drop, source_labels: [__address__], regex: '.*:7103/am'}";
         let config = config("", &format!("{add_path}, {drop}"));
         let url = |port: u16| Arc::<str>::from(format!("http://localhost:{port}/api/v2/alerts"));
-        for (ports, expected) in [
-            ([7102, 7103], Ok((vec![url(7102)], vec![url(7103)]))),
-            ([7104, 7105], Err(AddressError("localhost:7105/am".to_owned()))),
+        let error = AddressError::Url("localhost:7105/am".to_owned());
+        for (addresses, expected) in [
+            (["localhost:7102", "localhost:7103"], (vec![url(7102)], vec![url(7103)], vec![])),
+            (["localhost:7104", "localhost:7105"], (vec![], vec![], vec![error])),
         ] {
-            let targets = ports.map(|port| {
-                let address = format!("localhost:{port}");
-                LabelSet::from_iter([(ADDRESS, address.as_str())])
-            });
-            let found = alertmanagers_from_group(&targets, &LabelSet::default(), &config);
-            assert_eq!(found.map(|found| (found.active, found.dropped)), expected);
+            let found = alertmanagers_from_group(&group(&addresses, &[]), &config);
+            assert_eq!((found.active, found.dropped, found.errors), expected);
         }
     }
 

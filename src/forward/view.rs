@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::alertmanager::{Alertmanager, LastResponse};
 use super::chain::{PeerInfo, leads_through};
+use crate::discovery::Failure;
 use crate::model::Timestamp;
 
 /// The push URLs of all Alertmanagers, ordered by set and then by URL.
@@ -18,8 +19,10 @@ pub struct Discovered {
     pub active: Vec<Arc<str>>,
     /// Targets dropped by relabeling, with their original URLs, and this tocsin's own listeners.
     pub dropped: Vec<Arc<str>>,
-    /// The rules that dropped targets. The manager lists only those of sets that have none left.
+    /// The rules that dropped the targets of sets that have none left.
     pub dropped_by: BTreeSet<TargetRule>,
+    /// The targets that are not addresses.
+    pub errors: Vec<Failure>,
     /// One element per active target that is not failing; `Some` if it is a tocsin.
     pub healthy: Vec<Option<PeerInfo>>,
 }
@@ -63,8 +66,8 @@ impl Discovered {
 }
 
 /// The queue of one Alertmanager.
-#[derive(Debug, Clone, Default, PartialEq, Serialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
 pub struct QueueView {
     /// The push URL.
     pub alertmanager: String,

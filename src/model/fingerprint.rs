@@ -9,7 +9,7 @@ use super::LabelSet;
 
 /// FNV-1a (64 bits) of a label set: names in order, each name and value followed by the byte 0xff
 /// (prometheus/common `LabelSet.Fingerprint`). Shown as 16 lower-case hexadecimal digits.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Fingerprint(pub u64);
 
 const OFFSET: u64 = 14_695_981_039_346_656_037;

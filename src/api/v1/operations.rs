@@ -3,14 +3,15 @@
 use std::collections::HashSet;
 
 use http::StatusCode;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::error::shutting_down;
 use super::params::filter;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::{self, Response};
-use crate::daemon::Handle;
-use crate::explain::RelabelDrops;
+use crate::daemon::{Handle, Queues};
+use crate::explain::{RelabelDrop, RelabelDrops};
 use crate::model::MatcherMode;
 
 /// `GET /` for clients other than browsers: a short usage hint.
@@ -76,11 +77,20 @@ pub(crate) fn alertmanagers(daemon: &Handle) -> Response {
     response::json(StatusCode::OK, body.to_string())
 }
 
+/// The field `data` of `GET /api/v1/queues`.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct QueuesData {
+    #[serde(flatten)]
+    pub(crate) queues: Queues,
+    #[serde(default)]
+    pub(crate) relabel_drops: Vec<RelabelDrop>,
+}
+
 /// `GET /api/v1/queues`.
 pub(crate) async fn queues(daemon: &Handle, drops: &RelabelDrops) -> Response {
-    let mut queues = daemon.queues().await;
-    queues["relabelDrops"] = json!(drops.list());
-    let body = json!({ "status": "success", "data": queues });
+    let data = QueuesData { queues: daemon.queues().await, relabel_drops: drops.list() };
+    let body = json!({ "status": "success", "data": data });
     response::json(StatusCode::OK, format!("{body}\n"))
 }
 

@@ -3,12 +3,15 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use serde_json::{Value, json};
-
 use super::Handle;
 use crate::daemon::protection::alertmanagers::UpstreamStatus;
+use crate::daemon::telemetry::queues::{ClusterMembers, JournalView, Queues};
+use crate::discovery::Failure;
 use crate::engine::DeliveryRole;
 use crate::model::{LabelSet, Silence};
+
+/// How many dropped targets are listed. A Kubernetes cluster can have thousands.
+const MAX_DROPPED: usize = 20;
 
 impl Handle {
     /// The chain of tocsin IDs, starting with this one, that leads to something that notifies.
@@ -59,6 +62,13 @@ impl Handle {
         self.manager.alertmanagers().dropped_by.iter().map(ToString::to_string).collect()
     }
 
+    /// The sources of discovery that fail, and the targets that are not addresses.
+    pub(crate) fn discovery_errors(&self) -> Vec<Failure> {
+        let mut errors = self.discovery_failures.current();
+        errors.extend(self.manager.alertmanagers().errors.iter().cloned());
+        errors
+    }
+
     /// The push URLs of the Alertmanagers whose requests currently fail.
     pub async fn failing_alertmanagers(&self) -> Vec<String> {
         let queues = self.manager.queues().await.into_iter();
@@ -75,31 +85,38 @@ impl Handle {
     }
 
     /// The data of `GET /api/v1/queues`.
-    pub async fn queues(&self) -> Value {
+    pub(crate) async fn queues(&self) -> Queues {
         let (queues, view) = tokio::join!(self.manager.queues(), self.engine.forwarding());
         let view = view.unwrap_or_default();
         // When an entry loses its last Alertmanager, the changes stay pending for the next one.
         let is_discovered = |url: &str| queues.iter().any(|queue| queue.alertmanager == url);
         let waiting = view.balances.iter().filter(|(to, _)| !is_discovered(&to.url));
+        let undiscovered = waiting.map(|(_, balance)| balance.pending).sum();
         let reload = self.reloader.status();
-        json!({
-            "alertmanagers": queues.iter().map(|queue| view.complete(queue)).collect::<Vec<_>>(),
-            "confirmation": self.confirmation().map(|summary| summary.json()),
-            "discoveryErrors": self.discovery_failures.current(),
-            "forwards": reload.forwards,
-            "reloadError": reload.last_error.as_ref().map(ToString::to_string),
-            "unheard": view.missed,
-            "shadow": self.prepared.borrow().is_shadow(),
-            "targetsDroppedBy": self.targets_dropped_by(),
-            "undiscovered": waiting.map(|(_, balance)| balance.pending).sum::<u64>(),
-            "receivers": view.receivers(),
-            "started": self.started.to_rfc3339_millis(),
-            "journal": { "durable": self.is_durable(), "bytes": self.journal.stats().disk_bytes },
-            "cluster": self.cluster().map(|cluster| json!({
-                "status": cluster.status.as_str(),
-                "members": cluster.members.iter().map(|(name, _)| name).collect::<Vec<_>>(),
-            })),
-        })
+        let dropped = &self.manager.alertmanagers().dropped;
+        Queues {
+            alertmanagers: queues.into_iter().map(|queue| view.complete(queue)).collect(),
+            confirmation: self.confirmation().map(|summary| summary.view()),
+            discovery_errors: self.discovery_errors(),
+            dropped_targets: dropped.iter().take(MAX_DROPPED).map(ToString::to_string).collect(),
+            dropped_target_count: dropped.len(),
+            targets_dropped_by: self.targets_dropped_by(),
+            undiscovered,
+            forwards: Some(reload.forwards),
+            shadow: self.prepared.borrow().is_shadow(),
+            reload_error: reload.last_error.as_ref().map(ToString::to_string),
+            started: self.started.to_rfc3339_millis(),
+            missed: view.missed,
+            receivers: view.receivers(),
+            journal: JournalView {
+                durable: self.is_durable(),
+                bytes: self.journal.stats().disk_bytes,
+            },
+            cluster: self.cluster().map(|cluster| ClusterMembers {
+                status: cluster.status.as_str(),
+                members: cluster.members.iter().map(|(name, _)| name.to_string()).collect(),
+            }),
+        }
     }
 
     /// The labels of the alerts that an Alertmanager has permanently rejected.

@@ -40,7 +40,7 @@ impl Handle {
             ("history".to_owned(), self.history_state()),
         ];
         details.extend(self.heartbeats_state().map(|state| ("expected alerts".to_owned(), state)));
-        details.extend(self.discovery_failures.current().iter().map(|failure| {
+        details.extend(self.discovery_errors().iter().map(|failure| {
             let line = format!("{}: {}", failure.source, failure.error);
             ("discovery".to_owned(), printable_line(&line))
         }));

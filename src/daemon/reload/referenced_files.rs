@@ -6,7 +6,8 @@ use crate::config::{FileReference, FileRole, Warning, WarningCode, glob, text_fi
 use crate::discovery::check_targets_file;
 use crate::model::name_invisible;
 
-/// Returns a warning for each file that is missing or unusable. A wildcard may match nothing.
+/// Returns a warning for each file that is missing or unusable. A wildcard of templates may match
+/// nothing.
 pub(crate) fn check(reference: &FileReference) -> Vec<Warning> {
     let is_pattern = matches!(reference.role, FileRole::Templates | FileRole::Targets);
     let paths = if is_pattern && glob::has_meta(&reference.path.to_string_lossy()) {
@@ -14,6 +15,12 @@ pub(crate) fn check(reference: &FileReference) -> Vec<Warning> {
     } else {
         vec![reference.path.clone()]
     };
+    if paths.is_empty() && reference.role == FileRole::Targets {
+        let (key, pattern) = (&reference.key, reference.path.display());
+        let message =
+            format!("{key}: {pattern} matches no file; create one or correct the pattern");
+        return vec![Warning::at(WarningCode::MissingFile, &reference.position, message)];
+    }
     let warnings = paths.iter().filter_map(|path| {
         let (code, problem) = match std::fs::metadata(path) {
             Err(error) if reference.in_working_directory => {

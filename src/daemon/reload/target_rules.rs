@@ -1,13 +1,47 @@
-//! Warns about an entry's `relabel_configs`, which are easily mistaken for `alert_relabel_configs`.
+//! Warns about an entry's targets, and about its `relabel_configs`, which are easily mistaken for
+//! `alert_relabel_configs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::config::{AlertmanagerConfig, SdConfig, Warning, WarningCode};
+use crate::discovery::{TargetGroup, groups_in_files};
 use crate::forward::{SetConfig, alertmanagers_from_group};
-use crate::model::{LabelSet, RelabelAction};
+use crate::model::RelabelAction;
+
+/// How many invalid targets of an entry are reported.
+const MAX_TARGETS: usize = 10;
+
+pub(super) fn check(entry: &AlertmanagerConfig) -> Vec<Warning> {
+    [invalid_targets(entry), mistaken_rules(entry)].concat()
+}
+
+/// Tests the targets that are known without a request: the static ones, and those in files.
+fn invalid_targets(entry: &AlertmanagerConfig) -> Vec<Warning> {
+    let mut groups = Vec::new();
+    for source in &entry.service_discovery {
+        if let SdConfig::Static(all) = source {
+            for group in all {
+                let targets = TargetGroup::new(String::new(), &group.targets, group.labels.clone());
+                groups.push((&group.position, targets));
+            }
+        } else if let SdConfig::File(files) = source {
+            groups.extend(groups_in_files(files).into_iter().map(|group| (&files.position, group)));
+        }
+    }
+    let set = SetConfig::from(entry);
+    let mut warnings = Vec::new();
+    for (position, group) in groups {
+        for error in alertmanagers_from_group(&group, &set).errors {
+            let message = format!("{}: {error}", group.file().unwrap_or("static_configs"));
+            warnings.push(Warning::at(WarningCode::InvalidTarget, position, message));
+        }
+    }
+    warnings.truncate(MAX_TARGETS);
+    warnings
+}
 
 /// Returns at most one warning for each rule.
-pub(super) fn check(entry: &AlertmanagerConfig) -> Vec<Warning> {
+fn mistaken_rules(entry: &AlertmanagerConfig) -> Vec<Warning> {
     let mut problems = BTreeMap::new();
     for (index, label) in rules_on_absent_labels(entry) {
         problems.insert(index, format!("no target has the label {label:?}"));
@@ -32,10 +66,8 @@ fn rules_that_leave_no_target(entry: &AlertmanagerConfig) -> Option<Vec<usize>> 
     let set = SetConfig::from(entry);
     let mut rules = Vec::new();
     for group in groups {
-        let targets = group.targets.iter();
-        let targets: Vec<_> =
-            targets.map(|target| LabelSet::from_iter([("__address__", target)])).collect();
-        let found = alertmanagers_from_group(&targets, &group.labels, &set).ok()?;
+        let targets = TargetGroup::new(String::new(), &group.targets, group.labels.clone());
+        let found = alertmanagers_from_group(&targets, &set);
         if !found.active.is_empty() {
             return None;
         }

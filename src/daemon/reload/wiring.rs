@@ -19,9 +19,10 @@ use crate::daemon::protection::alertmanagers::Upstream;
 use crate::daemon::protection::alertmanagers::logs;
 use crate::daemon::protection::prometheus::implied_config;
 use crate::daemon::{Options, clock};
-use crate::discovery::{self, DiscoverySet, TargetSets};
-use crate::forward::{self, HttpPost, Post, SetConfig, alertmanagers_from_group, is_own};
-use crate::model::LabelSet;
+use crate::discovery::{self, DiscoverySet, TargetGroup, TargetSets};
+use crate::forward::{
+    self, AddressError, HttpPost, Post, SetConfig, alertmanagers_from_group, is_own,
+};
 use crate::net::{NetError, WebSettings};
 
 /// The components that depend on the configuration, subscribed but not running yet.
@@ -165,9 +166,8 @@ fn alertmanagers(config: &Config) -> &[AlertmanagerConfig] {
     config.prometheus.as_ref().map_or(&[], |prometheus| &prometheus.alerting.alertmanagers)
 }
 
-/// Rejects invalid static targets, and a `prometheus.yml` whose only Alertmanager is tocsin itself.
-/// That happens when tocsin is given Prometheus's own file. Dynamically discovered targets cannot
-/// be checked here.
+/// Rejects a static target that is a URL, as Prometheus does, and a `prometheus.yml` whose only
+/// Alertmanager is tocsin itself. That happens when tocsin is given Prometheus's own file.
 fn check_static_targets(
     alertmanagers: &[AlertmanagerConfig],
     listeners: &[SocketAddr],
@@ -182,14 +182,14 @@ fn check_static_targets(
                 continue;
             };
             for group in groups {
-                let targets = group
-                    .targets
-                    .iter()
-                    .map(|target| LabelSet::from_iter([("__address__", target)]));
-                let found =
-                    alertmanagers_from_group(&targets.collect::<Vec<_>>(), &group.labels, &set);
-                let urls =
-                    found.map_err(|err| ConfigError::at(&group.position, err.to_string()))?.active;
+                let targets = TargetGroup::new(String::new(), &group.targets, group.labels.clone());
+                let found = alertmanagers_from_group(&targets, &set);
+                if let Some(error) =
+                    found.errors.iter().find(|it| matches!(it, AddressError::Url(_)))
+                {
+                    return Err(ConfigError::at(&group.position, error.to_string()));
+                }
+                let urls = found.active;
                 has_others |= urls.iter().any(|url| !is_own(url, listeners));
                 own = own.or_else(|| urls.first().map(|url| (url.clone(), &group.position)));
             }

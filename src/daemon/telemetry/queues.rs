@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::last_delivered::{LastDelivered, LastDeliveredView};
+use crate::discovery::Failure;
 use crate::engine::{ConfirmationCounts, Engine, FailureStreak, IntegrationCounts, Plan};
 use crate::forward::QueueView;
 use crate::model::{Balance, Destination, IntegrationId, Outcome, RejectedAlert, Timestamp};
@@ -82,38 +83,105 @@ impl MissedAlerts {
     }
 }
 
+/// The data of `GET /api/v1/queues`. An older server may lack any field, and the commands skip the
+/// fields that they do not show.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Queues {
+    pub(crate) alertmanagers: Vec<AlertmanagerView>,
+    /// `None` without `--delivery.confirm`.
+    pub(crate) confirmation: Option<ConfirmationView>,
+    pub(crate) discovery_errors: Vec<Failure>,
+    /// The push URLs of the first dropped targets.
+    pub(crate) dropped_targets: Vec<String>,
+    pub(crate) dropped_target_count: usize,
+    /// The relabeling rules that leave an entry without Alertmanagers.
+    pub(crate) targets_dropped_by: Vec<String>,
+    /// The changes that are pending for entries without Alertmanagers.
+    pub(crate) undiscovered: u64,
+    /// Whether Alertmanagers are configured. The oldest servers do not say.
+    pub(crate) forwards: Option<bool>,
+    pub(crate) shadow: bool,
+    pub(crate) reload_error: Option<String>,
+    pub(crate) started: String,
+    #[serde(skip_deserializing, rename = "unheard")]
+    pub(crate) missed: MissedAlerts,
+    #[serde(skip_deserializing)]
+    pub(crate) receivers: Vec<ReceiverView>,
+    #[serde(skip_deserializing)]
+    pub(crate) journal: JournalView,
+    #[serde(skip_deserializing)]
+    pub(crate) cluster: Option<ClusterMembers>,
+}
+
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct JournalView {
+    pub(crate) durable: bool,
+    pub(crate) bytes: u64,
+}
+
 #[derive(Debug, Serialize)]
-pub(crate) struct AlertmanagerView<'a> {
+pub(crate) struct ClusterMembers {
+    pub(crate) status: &'static str,
+    pub(crate) members: Vec<String>,
+}
+
+/// The result of confirmation's last round.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct ConfirmationView {
+    pub(crate) read_at: Option<String>,
+    /// The number of firing alerts by state.
+    pub(crate) alerts: BTreeMap<String, usize>,
+    pub(crate) logs: Vec<LogView>,
+    /// Why alerts are unknown although a log is readable.
+    pub(crate) unknown_reasons: Vec<String>,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct LogView {
+    pub(crate) alertmanager: String,
+    /// Why its notification log cannot be read.
+    pub(crate) error: Option<String>,
+    /// Whether its failure counters decide instead.
+    pub(crate) by_counters: bool,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct AlertmanagerView {
     #[serde(flatten)]
-    queue: &'a QueueView,
+    pub(crate) queue: QueueView,
     /// Changes accepted for this Alertmanager.
     accepted: u64,
     /// Those changes by outcome.
-    outcomes: BTreeMap<&'static str, u64>,
+    pub(crate) outcomes: BTreeMap<String, u64>,
     /// The alerts that it rejected permanently, oldest first.
-    rejected: Vec<RejectedView<'a>>,
+    pub(crate) rejected: Vec<RejectedView>,
     /// Deprecated name of `rejected`.
-    #[serde(rename = "deadLetters")]
-    rejected_alias: Vec<RejectedView<'a>>,
+    #[serde(skip_deserializing, rename = "deadLetters")]
+    rejected_alias: Vec<RejectedView>,
     /// Deprecated and always false: only discovered Alertmanagers are listed.
     draining: bool,
 }
 
-#[derive(Debug, Clone, Serialize)]
-struct RejectedView<'a> {
-    labels: BTreeMap<&'a str, &'a str>,
-    firing: bool,
-    reason: &'a str,
-    at: String,
-    times: u64,
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct RejectedView {
+    pub(crate) labels: BTreeMap<String, String>,
+    pub(crate) firing: bool,
+    pub(crate) reason: String,
+    pub(crate) at: String,
+    pub(crate) times: u64,
 }
 
 /// The totals of a receiver's integrations since startup.
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct ReceiverView<'a> {
-    name: &'a str,
-    integrations: Vec<&'a str>,
+pub(crate) struct ReceiverView {
+    name: Arc<str>,
+    integrations: Vec<Arc<str>>,
     /// Requests that succeeded.
     notified: u64,
     /// Notifications that failed after all retries.
@@ -127,7 +195,7 @@ pub(crate) struct ReceiverView<'a> {
     /// The requests in that streak.
     attempts: u64,
     /// Its latest error.
-    error: &'a str,
+    error: String,
 }
 
 impl ForwardingView {
@@ -173,7 +241,7 @@ impl ForwardingView {
     }
 
     /// The receivers in the order of the configuration.
-    pub(crate) fn receivers(&self) -> Vec<ReceiverView<'_>> {
+    pub(crate) fn receivers(&self) -> Vec<ReceiverView> {
         let receivers = self.plan.iter().flat_map(|plan| &plan.definition().receivers);
         receivers
             .map(|receiver| {
@@ -185,11 +253,11 @@ impl ForwardingView {
                     .filter_map(|counts| counts.failure_streak.as_ref())
                     .min_by_key(|streak| streak.since);
                 ReceiverView {
-                    name: &receiver.name,
+                    name: Arc::clone(&receiver.name),
                     integrations: receiver
                         .integrations
                         .iter()
-                        .map(|integration| &*integration.kind)
+                        .map(|integration| Arc::clone(&integration.kind))
                         .collect(),
                     notified: counts().map(|counts| counts.requests - counts.requests_failed).sum(),
                     failed: counts().flat_map(|counts| counts.failed.values()).sum(),
@@ -200,7 +268,7 @@ impl ForwardingView {
                     last_delivered: self.last_delivered.of_receiver(&receiver.name),
                     failing_since: streak.map(|streak| streak.since.to_rfc3339_millis()),
                     attempts: streak.map_or(0, |streak| streak.requests),
-                    error: streak.map_or("", |streak| &streak.error),
+                    error: streak.map(|streak| streak.error.to_string()).unwrap_or_default(),
                 }
             })
             .collect()
@@ -220,22 +288,22 @@ impl ForwardingView {
     }
 
     /// Combines a queue with the engine's counts for its Alertmanager.
-    pub(crate) fn complete<'a>(&'a self, queue: &'a QueueView) -> AlertmanagerView<'a> {
+    pub(crate) fn complete(&self, queue: QueueView) -> AlertmanagerView {
         let mut sum = Balance::default();
         let is_this_one = |to: &Destination| *to.url == *queue.alertmanager;
         self.balances
             .iter()
             .filter(|(to, _)| is_this_one(to))
             .for_each(|(_, balance)| sum.add(balance));
-        let mut outcomes = BTreeMap::from([("pending", sum.pending)]);
+        let mut outcomes = BTreeMap::from([("pending".to_owned(), sum.pending)]);
         for outcome in Outcome::ALL {
-            *outcomes.entry(outcome.name()).or_default() += sum.count(outcome);
+            *outcomes.entry(outcome.name().to_owned()).or_default() += sum.count(outcome);
         }
         let rejected = self.rejected.iter().filter(|(alert, _)| is_this_one(&alert.destination));
         let rejected = rejected.map(|(alert, firing)| RejectedView {
-            labels: alert.labels.iter().collect(),
+            labels: alert.labels.iter().map(|(name, value)| (name.into(), value.into())).collect(),
             firing: *firing,
-            reason: &alert.reason,
+            reason: alert.reason.to_string(),
             at: alert.at.to_rfc3339_millis(),
             times: alert.times,
         });

@@ -122,3 +122,16 @@ async fn swapped_symlinks_are_detected() {
     watched.swap("..v2", NEW);
     watched.follower.expect(&["new:9093"]).await;
 }
+
+#[tokio::test]
+async fn a_directory_is_found_when_it_is_created_and_recreated() {
+    let mut watched = WatchedDirectory::start(&["targets/*.json"]);
+    watched.follower.next_update().await;
+    for (text, address) in [(OLD, "old:9093"), (NEW, "new:9093")] {
+        fs::create_dir(watched.path("targets")).unwrap();
+        watched.put("targets/t.json", text);
+        watched.follower.expect(&[address]).await;
+        fs::remove_dir_all(watched.path("targets")).unwrap();
+        watched.follower.expect(&[]).await;
+    }
+}

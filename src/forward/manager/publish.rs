@@ -16,6 +16,7 @@ impl Manager {
             discovered.active.extend(set.active().map(|am| Arc::clone(&am.destination.url)));
             discovered.dropped.extend(set.dropped().iter().cloned());
             discovered.dropped_by.extend(set.dropped_by.iter().cloned());
+            discovered.errors.extend(set.errors.iter().cloned());
         }
         let metrics = &self.0.metrics;
         if state.sets.is_empty() {

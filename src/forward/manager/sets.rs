@@ -8,7 +8,7 @@ use tracing::{error, warn};
 use super::Manager;
 use super::state::State;
 use crate::config::ConfigHash;
-use crate::discovery::TargetGroup;
+use crate::discovery::{Failure, TargetGroup};
 use crate::forward::alertmanager::Alertmanager;
 use crate::forward::observed::Observed;
 use crate::forward::set::AlertmanagerSet;
@@ -24,8 +24,8 @@ impl Manager {
         let groups = state.targets.get(&hash.to_string()).map_or(none, Vec::as_slice);
         let Some(set) = state.sets.get_mut(&hash) else { return };
         let synced = set.sync(groups, &self.0.options.listeners);
-        for err in &synced.errors {
-            error!(component = "notifier", err, "Creating discovered Alertmanagers failed");
+        for Failure { source, error: err } in &synced.errors {
+            error!(component = "notifier", source, err, "Creating discovered Alertmanagers failed");
         }
         synced.own.iter().for_each(|url| log_own_address(url));
         let removed: Vec<Alertmanager> =

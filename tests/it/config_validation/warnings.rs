@@ -10,7 +10,7 @@ const STATIC: &str = "static_configs: [{targets: ['x:1'], labels: {zone: eu}}, {
 const EMAIL: &str = "smarthost: 'x:25', from: a@x, to: b@x";
 
 /// The files next to every configuration.
-const FILES: [(&str, &[u8]); 10] = [
+const FILES: [(&str, &[u8]); 11] = [
     ("key", b"s3cret\n"),
     ("empty", b"\n"),
     ("pasted", "s3cret\u{200b}".as_bytes()),
@@ -20,6 +20,7 @@ const FILES: [(&str, &[u8]); 10] = [
     ("field.tmpl", b"{{ define `job` }}\n\n{{ .Labels.job }}{{ end }}"),
     ("legacy.tmpl", b"\nSt\xf6rung"),
     ("good.json", br#"[{"targets": ["x:1"]}]"#),
+    ("url.json", br#"[{"targets": ["x:1", "http://y:1"]}]"#),
     ("bad.json", br#"{"targets": ["x:1"]}"#),
 ];
 
@@ -158,6 +159,9 @@ fn forwarding_cases() -> Vec<Case> {
     vec![
         ("no-targets", format!("alerting:\n  alertmanagers:\n    - scheme: https\n    <<->><< >> {STATIC}"), &["a.yml:3:", "remove the dash"]),
         ("no-targets", target_rules("static_configs: [{targets: [<<>><<'x:1'>>]}]", ""), &["a.yml:3:"]),
+        ("invalid-target", targets("<<url>><<good>>.json"), &["a.yml:3:", "url.json: \"http://y:1\" is not a valid hostname"]),
+        ("invalid-target", target_rules("static_configs: [{targets: ['<<${HOST}>><<x>>:1']}]", ""), &["a.yml:3:", "\"${HOST}:1\" is not a valid address"]),
+        ("invalid-target", target_rules("static_configs: [{targets: ['[fe80::1<<%lo>><<>>]:1']}]", ""), &["without a zone"]),
         ("drops-everything", alert_rule("source_labels: [muted], action: drop<<>><<, regex: .+>>"), &["a.yml:4:", "add regex"]),
         ("drops-everything", alert_rule("action: labeldrop<<>><<, regex: replica>>"), &["labeldrop"]),
         ("unexpanded-variable", alert_rule("target_label: a, replacement: '${SITE}$1$$x'<<>><<, regex: \"(?P\\x3cSITE\\x3e.*)\">>"), &["a.yml:4:", "no group SITE", "--config.expand-env"]),
@@ -181,6 +185,7 @@ fn file_cases() -> Vec<Case> {
         ("missing-file", key_file("<<none>><<key>>"), &["a.yml:3:", "routing_key_file: none: No such file", "working directory"]),
         ("missing-file", slack("x", "none<<>><<*>>.tmpl"), &["a.yml:4:", "none.tmpl"]),
         ("missing-file", targets("<<none>><<good>>.json"), &["a.yml:3:", "none.json"]),
+        ("missing-file", targets("'g*.<<yml>><<json>>'"), &["a.yml:3:", "g*.yml matches no file"]),
         ("invalid-file", key_file("<<empty>><<key>>"), &["a.yml:3:", "is empty"]),
         ("invalid-file", key_file("<<pasted>><<key>>"), &["zero-width space"]),
         ("invalid-file", key_file("<<legacy>><<key>>"), &["Windows-1252"]),

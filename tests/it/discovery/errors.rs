@@ -1,7 +1,7 @@
 //! Discovery and forwarding errors in `tocsin queues` and `/-/ready?verbose`.
 
 use super::alertmanagers;
-use crate::harness::{Reply, Sink, Tocsin, TocsinBuilder, eventually, firing};
+use crate::harness::{Reply, Sink, Tocsin, TocsinBuilder, eventually, firing, wait_for_check};
 
 async fn reports(tocsin: &Tocsin) -> [String; 2] {
     [tocsin.printed(&["queues"]).await, tocsin.get("/-/ready?verbose").await.expect("a response")]
@@ -39,6 +39,32 @@ async fn a_discovery_error_is_shown_until_it_is_fixed_or_its_section_removed() {
     tocsin.set_config(&alertmanagers(file));
     assert_eq!(tocsin.reload().await.0, 200);
     wait_for_no_error(&tocsin).await;
+}
+
+#[tokio::test]
+async fn a_target_that_gets_no_alerts_is_named() {
+    let sink = Sink::start().await;
+    let entry = "file_sd_configs: [{files: ['targets/*.yml']}]\n\
+                 relabel_configs: [{action: drop, source_labels: [__address__], regex: 'old:.*'}]";
+    let tocsin = TocsinBuilder::new(&alertmanagers(entry)).start().await;
+    let is_named = async |error: &str| {
+        wait_for_error(&tocsin, error).await;
+        wait_for_check(&tocsin, 1, &[error]).await;
+    };
+    let list = |targets: &str| tocsin.set_file("targets/a.yml", &format!("- targets: [{targets}]"));
+    is_named("targets/*.yml: matches no file").await;
+    std::fs::create_dir(tocsin.directory().join("targets")).expect("a directory");
+    list(&format!("'{0}', 'http://{0}'", sink.address()));
+    is_named(&format!("a.yml: \"http://{}\" is not a valid hostname", sink.address())).await;
+    list("'a:1,b:1'");
+    is_named("\"a:1,b:1\" is not a valid address").await;
+
+    list(&format!("'{}', 'old:1'", sink.address()));
+    wait_for_no_error(&tocsin).await;
+    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+    wait_for_check(&tocsin, 1, &["Forwarding works\n", "1 dropped target"]).await;
+    let queues = tocsin.printed(&["queues"]).await;
+    assert!(queues.contains("\nDropped target: http://old:1/api/v2/alerts\n"), "{queues}");
 }
 
 #[tokio::test]

@@ -4,7 +4,7 @@
 
 use std::net::SocketAddr;
 
-use super::verdict::Finding;
+use super::verdict::{Finding, count};
 use super::{common, flags};
 use crate::config::{ClientAuth, PrometheusConfig, WebConfig};
 use crate::daemon::reload::delivery::PreparedDelivery;
@@ -103,12 +103,29 @@ pub(super) fn alertmanager_warnings(daemon: &Handle, queues: &[QueueView]) -> Ve
             ));
         }
     }
-    for failure in daemon.discovery_failures.current() {
+    findings.extend(discovery(daemon));
+    for warning in daemon.upstream.warnings() {
+        findings.push(Finding::warning(format!("silences: {warning}"), ""));
+    }
+    findings
+}
+
+/// The targets that get no alerts.
+fn discovery(daemon: &Handle) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for failure in daemon.discovery_errors() {
         let message = format!("discovery fails: {}: {}", failure.source, failure.error);
         findings.push(Finding::warning(message, ""));
     }
-    for warning in daemon.upstream.warnings() {
-        findings.push(Finding::warning(format!("silences: {warning}"), ""));
+    for rule in daemon.targets_dropped_by() {
+        findings.push(Finding::warning(format!("targets are dropped by {rule}"), ""));
+    }
+    let dropped = daemon.manager.alertmanagers().dropped.len();
+    if dropped > 0 {
+        findings.push(Finding::ok(format!(
+            "{}; see `tocsin queues`",
+            count(dropped, "dropped target")
+        )));
     }
     findings
 }

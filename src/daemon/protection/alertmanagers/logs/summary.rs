@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use serde_json::{Value, json};
-
+use crate::daemon::telemetry::queues::{ConfirmationView, LogView};
 use crate::engine::{
     AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Confirmer, Decision, NoLog,
     PagerHealth, Paging, UnknownReason,
@@ -136,18 +135,18 @@ impl Summary {
     }
 
     /// The field `confirmation` of `GET /api/v1/queues`.
-    pub(crate) fn json(&self) -> Value {
-        let by_counters = |url: &Arc<str>| self.health.by_counters.contains_key(url);
-        let logs = self
-            .logs
-            .iter()
-            .map(|(url, error)| json!({ "alertmanager": url, "error": error.as_deref(), "byCounters": by_counters(url) }));
-        json!({
-            "readAt": self.read_at.map(Timestamp::to_rfc3339_millis),
-            "alerts": BTreeMap::from(self.by_state()),
-            "logs": logs.collect::<Vec<_>>(),
-            "unknownReasons": self.other_reasons,
-        })
+    pub(crate) fn view(&self) -> ConfirmationView {
+        let logs = self.logs.iter().map(|(url, error)| LogView {
+            alertmanager: url.to_string(),
+            error: error.as_deref().map(str::to_owned),
+            by_counters: self.health.by_counters.contains_key(url),
+        });
+        ConfirmationView {
+            read_at: self.read_at.map(Timestamp::to_rfc3339_millis),
+            alerts: self.by_state().map(|(state, count)| (state.to_owned(), count)).into(),
+            logs: logs.collect(),
+            unknown_reasons: self.other_reasons.iter().map(ToString::to_string).collect(),
+        }
     }
 
     fn log_sources(&self, before: &Self) {
