@@ -87,7 +87,7 @@ pub struct CommandLine {
 // A command without a doc comment here takes its help from its argument struct.
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Watch a simulated Alertmanager's pager break, and tocsin page instead.
+    /// Watch tocsin forward through an outage, and page a backup when a pager breaks.
     ///
     /// Everything runs in one process on loopback. A simulated day takes five minutes and repeats
     /// until Ctrl-C, and the demo deletes its files afterwards. If standard input is not a

@@ -106,12 +106,17 @@ async fn the_demo_exits_after_notifying_and_leaves_no_files() {
         (String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
     assert!(status.success() && errors.is_empty(), "{stdout_text}{errors}");
     for arrived in [
-        "2. PROTECTED  If Alertmanager does not page, tocsin does.",
+        "dropped  http://127.0.0.1:19193/api/v2/alerts",
+        "alertmanager  failed    BackupFailed",
+        "queued   1 of",
+        "alertmanager  firing    BackupFailed",
+        "queued   0 of",
+        "5. PROTECTED  If Alertmanager does not page, tocsin does.",
         "pager         failed    ShopDown",
-        "4. OVERDUE",
+        "7. Alertmanager accepted ShopDown",
         "backup        [FIRING:1] ShopDown: The shop does not respond",
         "│ Sent by tocsin because ",
-        "5. tocsin paged backup instead.",
+        "8. Backup paged",
         " explain ShopDown --tocsin.url=",
     ] {
         assert!(stdout_text.contains(arrived), "{arrived:?} is not in {stdout_text}");

@@ -1,7 +1,8 @@
 //! `tocsin demo`: the real daemon with a simulated rule engine, Alertmanager and receivers.
 
-mod alertmanager;
+mod background;
 mod files;
+mod notifier;
 mod prometheus;
 mod rule_engine;
 mod stand_ins;
@@ -26,13 +27,13 @@ use tokio_util::sync::CancellationToken;
 use self::files::TemporaryDirectory;
 use self::rule_engine::RuleEngine;
 use self::stand_ins::StandIns;
+use super::amtool::http_client;
 use super::listen::bind;
 use super::serve::{serve_on, until_signalled};
 use crate::client::{Client, Endpoint, PushOptions};
-use crate::config::HttpClientConfig;
 use crate::daemon::{LogLevel, Options, clock, start_logging};
 use crate::journal::Disk;
-use crate::net::{ClientOptions, HttpClient, ListenAddress, Listener, Request};
+use crate::net::{ListenAddress, Listener, Request};
 
 /// The preferred address of the mock Alertmanager and receivers.
 const STAND_INS: SocketAddr = loopback(19093);
@@ -91,13 +92,17 @@ async fn run_all(stop: CancellationToken) -> anyhow::Result<ExitCode> {
     tokio::spawn(Arc::clone(&stand_ins).serve(listener));
 
     let directory = TemporaryDirectory::new()?;
+    notifier::show(directory.path(), address, &stand_ins, &stop).await?;
+    if stop.is_cancelled() {
+        return Ok(interrupted());
+    }
     files::write(directory.path(), address)?;
     let (bound, alertmanager_address) = oneshot::channel();
     // The Alertmanager stops last, or the sidecar would log that it is unreachable.
     let sidecar_stopped = CancellationToken::new();
     let alertmanager = async {
         let _stops_all = stop.drop_guard_ref();
-        alertmanager::run(directory.path(), bound, sidecar_stopped.clone()).await
+        background::alertmanager(directory.path(), bound, sidecar_stopped.clone()).await
     };
     let sidecar = async {
         let _stops_alertmanager = sidecar_stopped.drop_guard_ref();
@@ -184,12 +189,12 @@ async fn simulate(
             return std::future::pending().await;
         }
         stand_ins.notified().await;
-        request(tocsin, Method::GET, "/").await
+        request(&endpoint(tocsin)?, Method::GET, "/").await
     };
     let deadline = if is_interactive { Duration::MAX } else { DEADLINE };
     tokio::select! {
         never = rule_engine(tocsin, stand_ins) => never,
-        () = stop.cancelled() => Ok(if is_interactive { ExitCode::SUCCESS } else { ExitCode::FAILURE }),
+        () = stop.cancelled() => Ok(interrupted()),
         seen = tokio::time::timeout(deadline, seen) => {
             seen.context("timed out waiting for the notifications")??;
             print_line("An alert was notified as firing and as resolved. In a terminal, the demo runs until Ctrl-C.");
@@ -198,10 +203,15 @@ async fn simulate(
     }
 }
 
+/// On a terminal, Ctrl-C is the demo's normal end.
+fn interrupted() -> ExitCode {
+    if std::io::stdin().is_terminal() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
 /// Evaluates the rules periodically. Returns only if the client cannot be built.
 async fn rule_engine(tocsin: SocketAddr, stand_ins: &StandIns) -> anyhow::Result<ExitCode> {
     let options = PushOptions { give_up_after: Duration::from_secs(5), ..PushOptions::default() };
-    let client = Client::new(&Endpoint::parse(&format!("http://{tocsin}"))?, options)?;
+    let client = Client::new(&endpoint(tocsin)?, options)?;
     let mut rule_engine = RuleEngine::new(client);
     let mut ticks = tokio::time::interval(rule_engine::INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -213,10 +223,14 @@ async fn rule_engine(tocsin: SocketAddr, stand_ins: &StandIns) -> anyhow::Result
     }
 }
 
+fn endpoint(tocsin: SocketAddr) -> anyhow::Result<Endpoint> {
+    Ok(Endpoint::parse(&format!("http://{tocsin}"))?)
+}
+
 /// Returns the body of tocsin's response, if that is a success.
-async fn request(tocsin: SocketAddr, method: Method, path: &str) -> anyhow::Result<Bytes> {
-    let client = HttpClient::new(&HttpClientConfig::default(), ClientOptions::default())?;
-    let url = Endpoint::parse(&format!("http://{tocsin}"))?.url("/").join(path)?;
+async fn request(tocsin: &Endpoint, method: Method, path: &str) -> anyhow::Result<Bytes> {
+    let client = http_client(tocsin, None, None)?;
+    let url = tocsin.url("/").join(path)?;
     let response = client.send(Request::new(method, url.clone(), DEADLINE)).await?;
     anyhow::ensure!(response.status.is_success(), "{url} returned {}", response.status_text());
     Ok(response.body)

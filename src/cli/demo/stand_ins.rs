@@ -21,7 +21,7 @@ use super::prometheus::Prometheus;
 use crate::daemon::clock;
 use crate::model::{Timestamp, printable};
 
-const ALERTMANAGER: &str = "alertmanager";
+pub(super) const ALERTMANAGER: &str = "alertmanager";
 pub(super) const PAGER: &str = "pager";
 const NAMES: [&str; 5] = [ALERTMANAGER, PAGER, "chat", "lead", "backup"];
 const MAX_BODY_BYTES: usize = 16 << 20;

@@ -1,16 +1,17 @@
-//! What the demo narrates: tocsin is protected, the Alertmanager's pager breaks, and the fallback
-//! pages. Each line is printed only once tocsin's API shows it.
+//! The demo's second part: tocsin is protected, the Alertmanager's pager breaks, and the backup is
+//! paged. Each line is printed only once tocsin's API shows it.
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use http::Method;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::stand_ins::{PAGER, StandIns};
-use super::{PAGERS, print_line, program, request};
+use super::{PAGERS, endpoint, print_line, program, request};
 use crate::client::{Client, Endpoint, PushOptions};
-use crate::daemon::clock;
+use crate::daemon::{Verdict, clock};
 use crate::model::{Alert, LabelSet, Timestamp};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -24,27 +25,29 @@ pub(super) async fn tell(
     stand_ins: &StandIns,
 ) -> anyhow::Result<()> {
     print_line(&format!(
-        "tocsin is the sidecar of a simulated Prometheus. Its Alertmanager notifies pager and chat.\n\
+        "\ntocsin also pages a backup when Alertmanager does not.\n\n\
+         Here it is the sidecar of a simulated Prometheus, whose Alertmanager notifies pager and chat.\n\
          tocsin runs with --delivery.pagers={PAGERS}, and its fallback.yml has one receiver, backup.\n\
          Ctrl-C stops the demo and deletes its files.\n\n\
-         Open http://{tocsin}/ and watch.\n\n1. A drill tests backup."
+         Open http://{tocsin}/ and watch.\n\n4. A drill tests backup."
     ));
-    request(tocsin, Method::POST, "/api/v1/check/drill").await?;
+    let api = endpoint(tocsin)?;
+    request(&api, Method::POST, "/api/v1/check/drill").await?;
     let check =
-        until(tocsin, "/api/v1/check?refresh=true", |check| check["protected"] == true).await?;
-    print_line(&format!("\n2. PROTECTED  {}", check["summary"].as_str().unwrap_or_default()));
+        until(&api, "/api/v1/check?refresh=true", |check: &Verdict| check.protected).await?;
+    print_line(&format!("\n5. {}", check.headline()));
 
-    print_line("\n3. Alertmanager's pager breaks, and ShopDown fires.");
+    print_line("\n6. Alertmanager's pager breaks, and ShopDown fires.");
     stand_ins.set_failing(PAGER, true);
     for (state, narration) in [
-        ("overdue", "4. OVERDUE  Alertmanager accepted ShopDown, and has not notified pager."),
-        ("notified", "5. tocsin paged backup instead."),
+        ("overdue", "7. Alertmanager accepted ShopDown, and has not notified pager."),
+        ("notified", "8. Backup paged: tocsin sent the page instead."),
     ] {
         let has_state = |rows: &Value| {
             let mut lines = rows["groups"][0]["notifications"].as_array().into_iter().flatten();
             lines.any(|line| line["state"] == state)
         };
-        until(tocsin, "/api/v1/groups?text=ShopDown", has_state).await?;
+        until(&api, "/api/v1/groups?text=ShopDown", has_state).await?;
         print_line(&format!("\n{narration}"));
     }
     if let Some(page) = stand_ins.page("ShopDown") {
@@ -62,11 +65,11 @@ pub(super) async fn tell(
 }
 
 /// Polls `path`, and returns the first response that `is_done`.
-async fn until(
-    tocsin: SocketAddr,
+pub(super) async fn until<T: DeserializeOwned>(
+    tocsin: &Endpoint,
     path: &str,
-    is_done: impl Fn(&Value) -> bool,
-) -> anyhow::Result<Value> {
+    is_done: impl Fn(&T) -> bool,
+) -> anyhow::Result<T> {
     loop {
         let response = serde_json::from_slice(&request(tocsin, Method::GET, path).await?)?;
         if is_done(&response) {
@@ -78,17 +81,16 @@ async fn until(
 
 /// Fires an alert whenever the pager breaks, and resolves it after the repair.
 pub(super) async fn raise(tocsin: SocketAddr, stand_ins: &StandIns) -> anyhow::Result<()> {
-    let endpoint = Endpoint::parse(&format!("http://{tocsin}"))?;
-    let client = Client::new(&endpoint, PushOptions::default())?;
+    let client = Client::new(&endpoint(tocsin)?, PushOptions::default())?;
     loop {
         stand_ins.prometheus.evaluated(labels(), false);
         stand_ins.until_pager(true).await;
         stand_ins.prometheus.evaluated(labels(), true);
-        let starts_at = clock::now();
-        client.push(&[alert(starts_at, starts_at + Duration::from_hours(24))]).await?;
+        let firing = alert(labels(), "The shop does not respond", clock::now());
+        client.push(std::slice::from_ref(&firing)).await?;
         stand_ins.until_pager(false).await;
         tokio::time::sleep(REPAIR_TIME).await;
-        client.push(&[alert(starts_at, clock::now())]).await?;
+        client.push(&[Alert { ends_at: clock::now(), ..firing }]).await?;
     }
 }
 
@@ -96,12 +98,13 @@ fn labels() -> LabelSet {
     LabelSet::from_iter([("alertname", "ShopDown"), ("severity", "critical")])
 }
 
-fn alert(starts_at: Timestamp, ends_at: Timestamp) -> Alert {
+/// An alert that is pushed once, and fires for a day.
+pub(super) fn alert(labels: LabelSet, summary: &str, starts_at: Timestamp) -> Alert {
     Alert {
-        labels: labels(),
-        annotations: LabelSet::from_iter([("summary", "The shop does not respond")]),
+        labels,
+        annotations: LabelSet::from_iter([("summary", summary)]),
         starts_at,
-        ends_at,
+        ends_at: starts_at + Duration::from_hours(24),
         updated_at: starts_at,
         generator_url: "".into(),
         timeout: false,

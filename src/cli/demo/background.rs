@@ -1,0 +1,75 @@
+//! The tocsins that the demo runs in the background: the notifier, and the Alertmanager, because
+//! confirmation reads a real notification log.
+
+use std::net::SocketAddr;
+use std::path::Path;
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+use tokio_util::sync::CancellationToken;
+use tracing::subscriber::NoSubscriber;
+
+use super::listen;
+use crate::cli::listen::bind;
+use crate::cli::serve::serve_on;
+use crate::daemon::Options;
+use crate::journal::Disk;
+use crate::net::{ListenAddress, Listener};
+
+/// Forwards what is pushed to `socket`, until `stop`.
+pub(super) async fn notifier(
+    directory: &Path,
+    socket: &Path,
+    stop: CancellationToken,
+) -> anyhow::Result<()> {
+    let options = Options {
+        config_files: vec![directory.join("prometheus.yml")],
+        storage_path: directory.join("data"),
+        listen_addresses: vec![ListenAddress::Unix(socket.to_owned())],
+        ..Options::default()
+    };
+    run(options, async |options| bind(options).await, stop).await
+}
+
+/// Sends its address to `bound`, and runs until `stop`.
+pub(super) async fn alertmanager(
+    directory: &Path,
+    bound: oneshot::Sender<SocketAddr>,
+    stop: CancellationToken,
+) -> anyhow::Result<()> {
+    let mut options = Options {
+        config_files: vec![directory.join("alertmanager.yml")],
+        storage_path: directory.join("alertmanager-data"),
+        ..Options::default()
+    };
+    options.cluster.listen_address = Some("127.0.0.1:0".to_owned());
+    options.cluster.settle_timeout = Duration::ZERO;
+    let open = async move |options: &mut Options| {
+        let (listeners, address) = listen(options, 0).await?;
+        anyhow::ensure!(bound.send(address).is_ok(), "the demo has stopped");
+        Ok(listeners)
+    };
+    run(options, open, stop).await
+}
+
+/// The server gets its own thread, which logs nothing: the mocks already print each failure.
+async fn run(
+    mut options: Options,
+    open: impl AsyncFnOnce(&mut Options) -> anyhow::Result<Vec<Listener>> + Send + 'static,
+    stop: CancellationToken,
+) -> anyhow::Result<()> {
+    options.drain_deadline = Duration::from_millis(100);
+    let thread = tokio::task::spawn_blocking(move || {
+        let _quiet = tracing::subscriber::set_default(NoSubscriber::new());
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let served = runtime.block_on(async {
+            let listeners = open(&mut options).await?;
+            let files = Disk::in_storage(&options.storage_path);
+            serve_on(listeners, options, files, stop).await
+        });
+        // Dropping the runtime would panic the file watchers, which wait on its timer.
+        std::mem::forget(runtime);
+        served
+    });
+    thread.await?
+}
