@@ -204,26 +204,30 @@ impl Disk {
             Err(TryLockError::Error(source)) => Err(failed(source)),
         }
     }
+}
 
-    /// Durably creates the directory and its missing parents.
-    fn create_directory(&self) -> io::Result<()> {
-        let parent_of = |path: &Path| match path.parent() {
-            Some(parent) if parent.as_os_str().is_empty() => Some(PathBuf::from(".")),
-            parent => parent.map(Path::to_path_buf),
-        };
-        let mut missing = Vec::new();
-        let mut path = self.directory.clone();
-        while !path.is_dir() {
-            let Some(parent) = parent_of(&path) else { break };
-            missing.push(parent.clone());
-            path = parent;
-        }
-        if missing.is_empty() {
-            return Ok(());
-        }
-        DirBuilder::new().recursive(true).mode(0o700).create(&self.directory)?;
-        missing.iter().try_for_each(|parent| sync_directory(parent))
+/// Durably creates a directory and its missing parents, for tocsin's user only.
+///
+/// # Errors
+///
+/// One of them cannot be created or synced.
+pub fn create_directory(directory: &Path) -> io::Result<()> {
+    let parent_of = |path: &Path| match path.parent() {
+        Some(parent) if parent.as_os_str().is_empty() => Some(PathBuf::from(".")),
+        parent => parent.map(Path::to_path_buf),
+    };
+    let mut missing = Vec::new();
+    let mut path = directory.to_owned();
+    while !path.is_dir() {
+        let Some(parent) = parent_of(&path) else { break };
+        missing.push(parent.clone());
+        path = parent;
     }
+    if missing.is_empty() {
+        return Ok(());
+    }
+    DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+    missing.iter().try_for_each(|parent| sync_directory(parent))
 }
 
 impl Files for Disk {
@@ -232,7 +236,7 @@ impl Files for Disk {
     }
 
     fn lock(&self) -> Result<Lock, Error> {
-        self.create_directory()
+        create_directory(&self.directory)
             .map_err(|source| Error::Directory { location: self.location(), source })?;
         self.lock_with(OpenOptions::new().create(true).truncate(false).write(true).mode(0o600))
     }

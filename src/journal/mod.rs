@@ -93,7 +93,7 @@ mod tests;
 
 pub use epoch::Epoch;
 pub use error::Error;
-pub use files::{Disk, Files, sync_directory, with_disk_timeout};
+pub use files::{Disk, Files, create_directory, sync_directory, with_disk_timeout};
 pub use handle::Journal;
 pub use options::Options;
 pub use quarantine::{SetAside, unreadable_files};

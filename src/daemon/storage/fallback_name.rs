@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::state_files::private_file;
 use crate::daemon::Options;
-use crate::journal::with_disk_timeout;
+use crate::journal::{create_directory, with_disk_timeout};
 use crate::net::host_name;
 
 /// The file in `--storage.path` that keeps the default name.
@@ -86,7 +86,7 @@ fn read(path: &Path) -> Option<Arc<str>> {
 }
 
 fn write(path: &Path, name: Arc<str>) -> io::Result<Arc<str>> {
-    path.parent().map(fs::create_dir_all).transpose()?;
+    path.parent().map(create_directory).transpose()?;
     let mut file = private_file(path)?;
     writeln!(file, "{name}")?;
     file.sync_all()?;
@@ -95,6 +95,8 @@ fn write(path: &Path, name: Arc<str>) -> io::Result<Arc<str>> {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::MetadataExt as _;
+
     use super::*;
 
     #[test]
@@ -107,6 +109,14 @@ mod tests {
         assert!(names[0].starts_with(&host_name().unwrap()), "{names:?}");
         assert!(names[0] != names[1] || names[0] != names[2], "{names:?}");
         assert_eq!(name_in(directories[0].path()), names[0]);
+    }
+
+    #[test]
+    fn a_new_data_directory_is_private() {
+        let parent = tempfile::tempdir().unwrap();
+        let data = parent.path().join("data");
+        resolve(&Options { storage_path: data.clone(), ..Options::default() });
+        assert_eq!(fs::metadata(data).unwrap().mode() & 0o777, 0o700);
     }
 
     #[test]
