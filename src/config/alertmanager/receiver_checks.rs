@@ -70,7 +70,7 @@ fn check_settings(value: &Value<'_>, settings: &Integration, global: &GlobalConf
         }
         Integration::MsTeams(_) => value.warn(
             WarningCode::RetiredService,
-            "Microsoft is retiring the Office 365 connectors that msteams_configs posts to; create \
+            "Microsoft has retired the Office 365 connectors that msteams_configs posts to; create \
              a Teams workflow and use msteamsv2_configs",
         ),
         _ => {}

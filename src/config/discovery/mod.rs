@@ -172,7 +172,7 @@ impl SdConfig {
                 let kind = key.trim_end_matches("_sd_configs");
                 value.key_error_with_help(
                     format!("{kind} service discovery is not supported by tocsin"),
-                    "use kubernetes_sd_configs, consul_sd_configs, dns_sd_configs, http_sd_configs, file_sd_configs or static_configs",
+                    "use kubernetes_sd_configs, consul_sd_configs, dns_sd_configs, http_sd_configs, file_sd_configs or static_configs; or omit this file and pass --prometheus.url, which works with any discovery",
                 );
             }
         }
