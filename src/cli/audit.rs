@@ -6,7 +6,9 @@ use std::process::ExitCode;
 use clap::Args;
 
 use super::rule_table;
-use crate::daemon::{AuditOptions, AuditReport, AuditedSetup, Level, Outcome, count};
+use crate::daemon::{
+    AuditOptions, AuditReport, AuditedSetup, Level, Outcome, RECEIVER_NAMES, count,
+};
 use crate::model::printable_line;
 
 // With these, the output fits on one screen.
@@ -58,6 +60,9 @@ impl Audit {
         if let Some(caveat) = &report.caveat {
             println!("? {caveat}");
         }
+        if let Some(tip) = &report.tip {
+            println!("Tip: {tip}");
+        }
         if self.rules {
             rule_table::print(&report.rules);
         } else {
@@ -65,11 +70,16 @@ impl Audit {
         }
         let Some(suggestion) = &report.suggestion else { return };
         println!("");
+        if let Some(address) = suggestion.cluster_listen_address {
+            println!(
+                "Clustering is off. So that tocsin can read each delivery, restart Alertmanager with:"
+            );
+            println!("  --cluster.listen-address={address}");
+        }
         if suggestion.needs_receiver_names {
             println!(
-                "So that tocsin can tell which receiver fails, restart Alertmanager (0.26+) with:"
+                "Otherwise, so that tocsin can tell which receiver fails, restart {RECEIVER_NAMES}"
             );
-            println!("  --enable-feature=receiver-name-in-metrics");
         }
         print!("To page a backup when Alertmanager does not, name one in fallback.yml, ");
         if suggestion.needs_prometheus_file {

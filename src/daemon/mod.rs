@@ -31,7 +31,7 @@ pub(crate) use protection::alertmanagers::logs::Summary as ConfirmationSummary;
 pub use protection::alertmanagers::{UpstreamSilences, UpstreamStatus};
 pub(crate) use protection::audit::{AuditOptions, AuditReport, AuditedSetup};
 pub use protection::check::{DrillError, DrillResult, Link, LinkStatus, Verdict};
-pub(crate) use protection::check::{Level, Outcome, RuleAnswer, count};
+pub(crate) use protection::check::{Level, Outcome, RECEIVER_NAMES, RuleAnswer, count};
 pub(crate) use protection::prometheus::{PolledRules, Rule, RuleHealth, RuleState};
 pub use reload::check::{CheckedConfig, check};
 pub(crate) use reload::delivery::ESCALATION_IN_FALLBACK;

@@ -16,6 +16,7 @@ use crate::backoff::Backoff;
 use crate::model::{
     AlertId, Destination, FailureReason, PendingAlerts, Refill, Sequence, Timestamp,
 };
+use crate::net::Redirect;
 
 /// Backoff after a failed request. The cap is low so that a recovered Alertmanager gets alerts
 /// soon.
@@ -44,6 +45,8 @@ pub struct LastResponse {
     /// `None` if the request was accepted.
     #[serde(skip)]
     pub reason: Option<FailureReason>,
+    #[serde(skip)]
+    pub redirect: Option<Box<Redirect>>,
 }
 
 impl LastResponse {
@@ -53,6 +56,7 @@ impl LastResponse {
             delivered: error.is_none(),
             error: error.map(|error| error.message.clone()).unwrap_or_default(),
             reason: error.map(|error| error.reason),
+            redirect: error.and_then(|error| error.redirect.clone()),
         }
     }
 }

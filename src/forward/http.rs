@@ -15,7 +15,7 @@ use super::post::{
 use crate::blocking::run_sized;
 use crate::config::{AlertmanagerConfig, parse_url};
 use crate::model::{FailureReason, GettableAlert, LabelSet, Timestamp};
-use crate::net::{ClientOptions, HttpClient, NetError, Request, Response, SendError};
+use crate::net::{ClientOptions, HttpClient, NetError, Redirect, Request, Response, SendError};
 
 /// Timeout of a status request. A target that does not respond to it may still accept alerts.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
@@ -77,7 +77,7 @@ impl Post for HttpPost {
             };
             let url = parse_url(&request.url).map_err(|error| failed(&error))?;
             let path = HeaderValue::from_str(&request.path).map_err(|error| failed(&error))?;
-            let mut post = Request::new(Method::POST, url, request.timeout);
+            let mut post = Request::new(Method::POST, url.clone(), request.timeout);
             post.body = request.body;
             post.may_connect = request.may_connect;
             post.body_is_optional = true;
@@ -97,6 +97,7 @@ impl Post for HttpPost {
                 body: String::from_utf8_lossy(&response.body).into_owned(),
                 is_web_page: response.is_web_page(),
                 has_html_type: response.has_html_type(),
+                redirect: Redirect::of(&response, &url, "/api/v2/alerts"),
                 tocsin: PeerInfo::of(&response.headers),
             })
         })
@@ -117,7 +118,16 @@ impl Post for HttpPost {
             };
             let mut request = Request::new(Method::GET, status, timeout.min(STATUS_TIMEOUT));
             request.max_response_bytes = MAX_STATUS_BYTES;
-            match client.send(request).await {
+            let mut sent =
+                client.send(Request { follows_redirects: false, ..request.clone() }).await;
+            if sent.as_ref().is_ok_and(|response| response.status.is_redirection()) {
+                sent = client.send(request).await;
+                // The target of the redirect is unreachable. Only a push shows what that means.
+                if sent.as_ref().is_err_and(SendError::is_unreachable) {
+                    return Ok(StatusResponse::default());
+                }
+            }
+            match sent {
                 Ok(response) => Ok(StatusResponse::of(&response, clock())),
                 Err(error) if error.is_unreachable() => Err(error.into()),
                 Err(_no_response) => {
@@ -236,7 +246,17 @@ mod tests {
         .await;
         let response = post(&server, "").await.expect("a response");
         assert_eq!(response.status_text, "301 Moved Permanently");
+        assert_eq!(response.redirect.expect("a target").target, server.url("/elsewhere").as_str());
         assert_eq!(server.requests().len(), 1);
+    }
+
+    #[tokio::test]
+    async fn a_server_that_redirects_to_an_unreachable_one_is_reachable() {
+        let location = || vec![("location", "http://127.0.0.1:1/api/v2/status".to_owned())];
+        let server = Server::start(move |_| (301, location(), String::new())).await;
+        let client = HttpPost::new(&entry(""), || Timestamp::UNIX_EPOCH).unwrap();
+        let url = Arc::from(server.url("/api/v2/alerts").as_str());
+        assert_eq!(client.status(url, Duration::from_secs(5)).await, Ok(StatusResponse::default()));
     }
 
     #[tokio::test]

@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use super::chain::PeerInfo;
 use crate::model::{FailureReason, LabelSet, Timestamp};
-use crate::net::SendError;
+use crate::net::{Redirect, SendError};
 
 /// The return type of async methods in traits that are used as `dyn`.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -45,6 +45,7 @@ pub struct PostResponse {
     pub is_web_page: bool,
     /// Whether the `Content-Type` is HTML.
     pub has_html_type: bool,
+    pub redirect: Option<Redirect>,
     /// Set if the target identified itself as a tocsin.
     pub tocsin: Option<PeerInfo>,
 }
@@ -86,11 +87,12 @@ pub(super) enum Trust {
 pub struct ForwardError {
     pub reason: FailureReason,
     pub message: String,
+    pub redirect: Option<Box<Redirect>>,
 }
 
 impl ForwardError {
     pub fn new(reason: FailureReason, message: impl Into<String>) -> Self {
-        Self { reason, message: message.into() }
+        Self { reason, message: message.into(), redirect: None }
     }
 }
 
@@ -155,15 +157,19 @@ impl PostVerdict {
             Err(error) => return failed(error.clone()),
         };
         let mut message = format!("bad response status {}", response.status_text);
-        // The body of a 404, like a proxy's error page, only repeats the status.
-        if response.status == 404 {
+        if let Some(redirect) = &response.redirect {
+            // The body may repeat the target with its secrets.
+            message = format!("{message} to {}", redirect.target);
+        } else if response.status == 404 {
+            // Its body, like a proxy's error page, only repeats the status.
             message.push_str("; if the Alertmanager has a route prefix, set path_prefix to it");
         } else if !response.is_web_page && !response.body.trim().is_empty() {
             message.push_str(": ");
             message.extend(response.body.trim().chars().take(500));
         }
         let reason = FailureReason::of_status(response.status, response.retry_after.is_some());
-        let error = ForwardError::new(reason, message);
+        let error =
+            ForwardError { reason, message, redirect: response.redirect.clone().map(Box::new) };
         // A proxy may add a default type to an Alertmanager's empty response. A 204 has no content
         // for the type to describe.
         let is_web_page = response.is_web_page

@@ -3,7 +3,7 @@
 #[cfg(feature = "internals")]
 pub use super::certificate::alternative_names;
 pub use super::client::{
-    ClientOptions, HttpClient, Request, Response, SendError, StreamedResponse,
+    ClientOptions, HttpClient, Redirect, Request, Response, SendError, StreamedResponse,
 };
 pub(crate) use super::client::{TokenSource, authority, status_text};
 pub(crate) use super::clock::now;

@@ -121,13 +121,15 @@ fn url_secrets(url: &Secret) -> Vec<Secret> {
     parts.extend(login_secrets(&url));
     let values = url.query_pairs().filter(|(_, value)| value.len() >= MIN_TOKEN_BYTES);
     parts.extend(values.map(|(_, value)| Secret::new(&value)));
-    let is_token = |piece: &&str| {
-        piece.len() >= MIN_LETTERS_ONLY_TOKEN_BYTES
-            || (piece.len() >= MIN_TOKEN_BYTES
-                && piece.contains(|character: char| character.is_ascii_digit()))
-    };
-    parts.extend(target.split(['/', '?', '&', '=']).filter(is_token).map(Secret::new));
+    parts.extend(target.split(['/', '?', '&', '=']).filter(|it| is_token(it)).map(Secret::new));
     parts
+}
+
+/// Returns true for a part of a URL that looks like a secret, and not like a word.
+pub(super) fn is_token(piece: &str) -> bool {
+    piece.len() >= MIN_LETTERS_ONLY_TOKEN_BYTES
+        || (piece.len() >= MIN_TOKEN_BYTES
+            && piece.contains(|character: char| character.is_ascii_digit()))
 }
 
 /// The URL's password (or its user name if it has no password), and the basic auth encoding of

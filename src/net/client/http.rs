@@ -211,7 +211,7 @@ impl Inner {
         let mut trusted = true;
         for _hop in 0..redirect::MAX_HOPS {
             let response = self.exchange(&mut request, trusted).await?;
-            let target = if self.config.follow_redirects {
+            let target = if self.config.follow_redirects && request.follows_redirects {
                 redirect::target(
                     &request.method,
                     &request.url,

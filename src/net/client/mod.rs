@@ -40,6 +40,7 @@ pub use self::error::SendError;
 pub(super) use self::error::round_timeout;
 pub use self::http::{ClientOptions, HttpClient, StreamedResponse};
 pub(crate) use self::oauth2::TokenSource;
+pub use self::redirect::Redirect;
 pub(crate) use self::request::status_text;
 pub use self::request::{Request, Response};
 pub(super) use self::tls::{ReadError, TlsMaterial, client_config, read_source};

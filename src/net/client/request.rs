@@ -44,6 +44,8 @@ pub struct Request {
     /// stalled body is then returned as [truncated](Response::truncated), and a server whose
     /// response head is malformed gets a tolerant parser from the next request on.
     pub body_is_optional: bool,
+    /// True by default. If false, no redirect is followed, whatever the client's configuration.
+    pub follows_redirects: bool,
 }
 
 impl Request {
@@ -59,6 +61,7 @@ impl Request {
             max_response_bytes: DEFAULT_MAX_BODY_BYTES,
             may_connect: true,
             body_is_optional: false,
+            follows_redirects: true,
         }
     }
 }

@@ -43,7 +43,10 @@ async fn a_missing_alert_is_an_error_only_with_push_errors_and_no_recent_startup
 #[tokio::test]
 async fn an_alert_that_relabeling_could_drop_is_not_missed() {
     let alerting = "alert_relabel_configs: [{source_labels: [env], regex: lab, action: drop}]";
-    Setup { alerting, lacks_alerts: true, ..firing(1, 900) }.audit(&[]).await.assert(0, &[UNKNOWN]);
+    Setup { alerting, lacks_alerts: true, ..firing(1, 900) }
+        .audit(&[])
+        .await
+        .assert(0, &[UNKNOWN, "may be dropped by relabeling"]);
 }
 
 #[tokio::test]

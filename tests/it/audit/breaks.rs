@@ -3,12 +3,13 @@
 
 use std::time::Duration;
 
+use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::{Printed, audit, run};
 use crate::harness::{
-    BACKUP_TIMERS, DEADLINE, NO_CLUSTERING, Release, Reply, Site, backup, free_addr, pages, prove,
-    wait_for_pages,
+    BACKUP_TIMERS, DEADLINE, MockServer, NO_CLUSTERING, Release, Reply, Site, ago, backup,
+    free_addr, pages, prove, wait_for_pages,
 };
 
 /// The rules, `prometheus.yml` and `alertmanager.yml`. The label `team` comes from the series.
@@ -33,7 +34,7 @@ const EMPTY_ROOT: Break = (
     &[("[severity=critical]", "[severity=critical, team=db]")],
     "DiskFull is firing, and reaches no one. team=\"web\" matches no route",
 );
-const BREAKS: [Break; 12] = [
+const BREAKS: [Break; 14] = [
     (&[("[rules.yml]", "['*.yaml']")], "Prometheus has no alerting rules"),
     (&[("label_replace", "label_replce")], "Prometheus's last reload failed"),
     (
@@ -58,7 +59,16 @@ const BREAKS: [Break; 12] = [
         &[("['ALERTMANAGER']}]", "['ALERTMANAGER']}], path_prefix: /wrong")],
         "Prometheus's pushes to",
     ),
+    (&[("ALERTMANAGER", "REDIRECT")], "and a push that follows a 301 loses its alerts"),
     EMPTY_ROOT,
+    (
+        &[(
+            "receivers: ",
+            "inhibit_rules: [{source_matchers: [alertname=Watchdog], \
+             target_matchers: [severity=critical], equal: [host]}]\nreceivers: ",
+        )],
+        "DiskFull is inhibited by Watchdog",
+    ),
     (
         &[
             ("severity: critical", "severity: high"),
@@ -75,7 +85,8 @@ async fn start(version: &str, is_clustered: bool) -> Site {
     let empty = "{route: {receiver: a}, receivers: [{name: a}]}";
     let clustering = if is_clustered { &[][..] } else { &[NO_CLUSTERING] };
     site.add_alertmanager(Release::Newest, empty, clustering).await;
-    site.prometheus.launch(version, "{}", "{}", &["--rules.alert.resend-delay=1s"]).await;
+    let flags = ["--rules.alert.resend-delay=1s", "--alertmanager.notification-queue-capacity=5"];
+    site.prometheus.launch(version, "{}", "{}", &flags).await;
     site.start_sidecar(&backup(&site.sink, BACKUP_TIMERS), &["--delivery.pagers=webhook"]).await;
     load(&site, HEALTHY, false).await;
     // Prometheus has not discovered its Alertmanagers yet.
@@ -120,6 +131,12 @@ async fn wait_for_both(site: &Site, what: &str, is_wanted: impl Fn(&Printed) -> 
 
 async fn assert_named(site: &Site, (edits, cause): Break) {
     let files = edits.iter().fold(HEALTHY.to_owned(), |files, (old, new)| files.replace(old, new));
+    let target = site.alertmanagers[0].address();
+    let redirect = MockServer::start(move |request| {
+        (301, vec![("location", format!("http://{target}{}", request.uri))], String::new())
+    })
+    .await;
+    let files = files.replace("REDIRECT", &redirect.address());
     if edits.iter().any(|(old, _)| old.contains("ALERTMANAGER")) {
         // tocsin would still forward a new alert to the Alertmanager of the old list.
         load(site, &files, false).await;
@@ -153,6 +170,26 @@ async fn long_both_commands_name_each_break() {
         }
     };
     tokio::join!(break_each("3.", false), break_each("2.", true));
+}
+
+#[tokio::test]
+#[ignore = "long"]
+async fn long_both_commands_name_a_silence_of_every_page_and_a_full_queue() {
+    let site = start("3.", false).await;
+    let silence = json!({
+        "matchers": [{ "name": "alertname", "value": ".+", "isRegex": true }],
+        "startsAt": ago(0), "endsAt": ago(-30 * 86_400), "createdBy": "a", "comment": "upgrade",
+    });
+    let request = site.alertmanagers[0].api().request(reqwest::Method::POST, "/api/v2/silences");
+    assert_eq!(request.json(&silence).send().await.expect("a response").status(), 200);
+    assert_named(&site, (&[], "DiskFull, SiteDown are silenced until")).await;
+
+    let hosts = (0..8).map(|n| format!(r#"label_replace(vector(1), "host", "{n}", "", "")"#));
+    let storm = format!("'{}'", Vec::from_iter(hosts).join(" or "));
+    load(&site, &HEALTHY.replace("vector(0) > 0", &storm), false).await;
+    let cause = "Prometheus has dropped alerts, because its queue holds only 5";
+    wait_for_both(&site, cause, |it| it.text.contains(cause)).await;
+    assert_eq!(site.tocsin.metric("tocsin_pages_at_risk", &["dropped_alerts"]).await, Some(1.0));
 }
 
 #[tokio::test]

@@ -41,7 +41,10 @@ async fn the_commands_that_the_demo_prints_find_nothing_wrong_with_its_setup() {
     let checked = run(&command("check --")).await;
     checked.assert(0, &["✓ Prometheus", "✓ Coverage 4 of"]);
     assert!(
-        checked.problems().iter().all(|it| it.starts_with("! Confirmation")),
+        checked
+            .problems()
+            .iter()
+            .all(|it| it.starts_with("! Pagers") || it.starts_with("! Confirmation")),
         "{}",
         checked.text
     );

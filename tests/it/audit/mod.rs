@@ -4,6 +4,7 @@ mod arrival;
 mod breaks;
 mod engines;
 mod first_minutes;
+mod losses;
 mod problems;
 mod reading;
 mod sidecar;
@@ -45,7 +46,11 @@ struct Setup {
     alerting: &'static str,
     alerts: Vec<Value>,
     silences: Vec<Value>,
+    /// Of Alertmanager, and of Prometheus.
     metrics: &'static str,
+    engine_metrics: &'static str,
+    /// Prometheus's.
+    flags: Value,
     /// Whether Alertmanager has no alerts, and whether Prometheus counts errors for it.
     lacks_alerts: bool,
     has_push_errors: bool,
@@ -76,9 +81,11 @@ impl Setup {
     }
 
     async fn prometheus(&self, targets: &[String]) -> MockServer {
-        let Self { rules, alerting, alerts, has_push_errors, uptimes, .. } = self.clone();
+        let Self {
+            rules, alerting, alerts, has_push_errors, uptimes, engine_metrics, flags, ..
+        } = self.clone();
         let errors = format!(
-            "prometheus_notifications_errors_total{{alertmanager=\"http://am/api/v2/alerts\"}} {}",
+            "prometheus_notifications_errors_total{{alertmanager=\"http://am/api/v2/alerts\"}} {}\n{engine_metrics}",
             u8::from(has_push_errors)
         );
         let target = |address| json!({ "url": format!("http://{address}/api/v2/alerts") });
@@ -88,7 +95,7 @@ impl Setup {
             let data = match request.uri.path() {
                 "/-/ready" => return ok(""),
                 "/metrics" => return ok(errors.clone()),
-                "/api/v1/status/flags" => json!({}),
+                "/api/v1/status/flags" => flags.clone(),
                 "/api/v1/status/runtimeinfo" => json!({ "startTime": ago(uptimes[0]) }),
                 "/api/v1/status/config" => json!({ "yaml": yaml }),
                 "/api/v1/rules" => json!({ "groups": [{ "rules": rules }] }),

@@ -67,6 +67,8 @@ not notified                     1  Watchdog
 Phones (EU) (webhook)            0
 db-sms (webhook) and 2 more      0
 
+Clustering is off. So that tocsin can read each delivery, restart Alertmanager with:
+  --cluster.listen-address=127.0.0.1:9094
 To page a backup when Alertmanager does not, name one in fallback.yml, and run:
   tocsin --prometheus.url=http://prometheus --config.file=fallback.yml --delivery.pagers=pagerduty --delivery.must-page=severity=critical
 "#;

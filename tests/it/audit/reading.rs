@@ -16,6 +16,7 @@ async fn a_prometheus_that_cannot_be_read_exits_with_3_and_the_cause() {
     for (response, parts) in [
         ((401, Vec::new(), String::new()), ["401", "--prometheus.http.config.file"]),
         ((404, Vec::new(), String::new()), ["404", "Check the port and the path"]),
+        ((422, Vec::new(), String::new()), ["422", "A Prometheus agent has no rules"]),
         ((200, html, "<html>Sign in</html>".to_owned()), ["login page", "own port"]),
         (ok("{}"), ["not from Prometheus's API", "--prometheus.url"]),
         (ok(" ".repeat(33 << 20)), ["/api/v1/status/config", "larger than 32 MiB"]),
@@ -79,7 +80,9 @@ async fn a_rule_engine_without_a_list_needs_the_flag() {
         _ => (400, Vec::new(), "unsupported path requested".to_owned()),
     })
     .await;
-    audit(&vmalert.address(), &[]).await.assert(3, &["does not list", "--alertmanager.url="]);
+    audit(&vmalert.address(), &[])
+        .await
+        .assert(3, &["cannot read the Alertmanagers", "--alertmanager.url="]);
     let alertmanager = setup().alertmanager().await;
     let flag = format!("--alertmanager.url=http://{}", alertmanager.address());
     audit(&vmalert.address(), &[&flag])

@@ -103,6 +103,23 @@ async fn a_suggested_pair_works_and_a_new_on_call_service_is_noticed() {
 
 #[tokio::test]
 #[ignore = "needs real peers"]
+async fn a_rule_that_misses_its_pager_by_accident_puts_pages_at_risk() {
+    let emptied = "{matchers: [severity=critical], receiver: nobody}";
+    let other_team = "{matchers: [team=db], receiver: oncall}";
+    let flags = ["--delivery.pagers=pagerduty", "--delivery.must-page=severity=critical"];
+    for (routes, rule, warning) in [
+        (&[CRITICAL, "{receiver: chat}"][..], "Typo severity=Critical", "from paging: Typo"),
+        (&[other_team, emptied], "Lag severity=critical", "Lag is not notified. The receiver"),
+    ] {
+        let (site, _prometheus) =
+            start(routes, &[rule, "Up severity=critical team=db"], &flags).await;
+        wait_for_check(&site.tocsin, 1, &[warning, "watching oncall"]).await;
+        assert_eq!(site.tocsin.metric("tocsin_pages_at_risk", &["no_pager"]).await, Some(1.0));
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
 async fn coverage_warns_of_needless_pages_and_of_case_but_not_of_an_excluded_name() {
     let rules = [RULES[0], "PipelineAlive severity=critical", "Typo severity=Critical", "Watchdog"];
     let flag = "--delivery.must-page={severity=critical,alertname!=PipelineAlive}";
@@ -134,6 +151,8 @@ async fn the_audit_asks_for_receiver_names_only_if_shared_counters_would_decide(
         let prometheus = setup.prometheus(&[alertmanager.address()]).await;
         let text = audit(&prometheus.address(), &[]).await.text;
         assert_eq!(text.contains(feature), is_asked, "{flags:?}: {text}");
+        let before = text.split(feature).next().expect("a text");
+        assert_eq!(before.contains("--cluster.listen-address=127.0.0.1:9094"), flags[0] == off);
     }
 }
 

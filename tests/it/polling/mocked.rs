@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::harness::{
-    MockResponse, MockServer, RecordedRequest, Sink, Tocsin, TocsinBuilder, eventually, ok, pages,
-    wait_for_check, wait_for_finding, wait_for_pages,
+    MockResponse, MockServer, RecordedRequest, Sink, Tocsin, TocsinBuilder, ago, eventually, ok,
+    pages, wait_for_check, wait_for_finding, wait_for_pages,
 };
 use crate::protection::{flags, paging};
 
@@ -23,6 +23,10 @@ struct Facts {
     reloads: u32,
     /// The health of each rule.
     rules: Vec<&'static str>,
+    /// Whether it is like vmalert, and its rules fire.
+    has_no_list: bool,
+    /// Further lines of its metrics.
+    metrics: &'static str,
     denies_config: bool,
     denies_metrics: bool,
     /// How many bytes are added to its metrics.
@@ -38,10 +42,14 @@ impl Facts {
                 return ok(format!(
                     "prometheus_config_last_reload_success_timestamp_seconds {}\n\
                      prometheus_config_last_reload_successful 1\n\
-                     prometheus_notifications_queue_capacity 10000\n# {}\n",
+                     prometheus_notifications_queue_capacity 10000\n{}\n# {}\n",
                     self.reloads,
+                    self.metrics,
                     "-".repeat(self.padding)
                 ));
+            }
+            _ if self.has_no_list && path != "/api/v1/rules" => {
+                return (400, Vec::new(), String::new());
             }
             CONFIG if self.denies_config => return (403, Vec::new(), String::new()),
             CONFIG => {
@@ -55,7 +63,8 @@ impl Facts {
             "/api/v1/status/flags" => json!({ "web.listen-address": ":9090" }),
             "/api/v1/status/runtimeinfo" => json!({ "hostname": self.host }),
             _ => {
-                let rule = |health| json!({ "type": "alerting", "name": "A", "health": health, "lastError": "EOF" });
+                let state = if self.has_no_list { "firing" } else { "inactive" };
+                let rule = |health| json!({ "type": "alerting", "name": "A", "state": state, "health": health, "lastError": "EOF" });
                 json!({ "groups": [{ "rules": Vec::from_iter(self.rules.iter().map(rule)) }] })
             }
         };
@@ -169,12 +178,12 @@ async fn new_client_settings_withdraw_the_proof() {
         facts.reloads += 1;
     });
     mock.wait_for_polls(2).await;
-    wait_for_check(&tocsin, 1, &["only the fallback can page"]).await;
+    wait_for_check(&tocsin, 1, &["only the backup can be paged"]).await;
     mock.change(|facts| {
         facts.entry = "basic_auth: {username: a}";
         facts.reloads += 1;
     });
-    wait_for_check(&tocsin, 1, &["the fallback is off until forwarding has worked"]).await;
+    wait_for_check(&tocsin, 1, &["the backup is not paged until forwarding has worked"]).await;
 }
 
 #[tokio::test]
@@ -219,6 +228,91 @@ async fn a_rule_engine_is_silent_while_all_its_rules_fail() {
     wait_for_check(&tocsin, 1, &["all its rules fail: EOF", "Check the database"]).await;
     mock.change(|facts| facts.rules = vec!["err", "ok"]);
     eventually("its resolve", || async { (!is_silent().await).then_some(()) }).await;
+}
+
+#[tokio::test]
+async fn a_ruler_that_rarely_resends_is_silent_only_once_its_alert_times_out() {
+    let (mock, sink) = (Mock::start().await, Sink::start().await);
+    mock.change(|facts| {
+        facts.has_no_list = true;
+        facts.rules = vec!["ok"];
+        facts.metrics = "vmalert_config_last_reload_successful 0";
+    });
+    let tocsin = start_tocsin(&mock.server, &sink).await;
+    let push = async |seconds: i64| {
+        let labels = json!({ "alertname": "A" });
+        let alert =
+            json!({ "labels": labels, "endsAt": ago(-seconds), "generatorURL": "http://vm/" });
+        assert_eq!(tocsin.push(&json!([alert])).await, Ok(200));
+    };
+    push(3).await;
+    tocsin.wait_for_log(&["has stopped sending alerts"]).await;
+    push(7200).await;
+    // `RuleEngineSilent` takes 48 polls.
+    mock.wait_for_polls(100).await;
+    assert_eq!(tocsin.firing("alertname").await, ["A"]);
+    let lines = ["! Prometheus     vmalert's last reload failed"];
+    assert!(!wait_for_check(&tocsin, 1, &lines).await.contains("pushed nothing lately"));
+    wait_for_finding(&tocsin, "ready, and last pushed").await;
+    drop(mock);
+    tocsin.wait_for_log(&["is down"]).await;
+}
+
+#[tokio::test]
+async fn a_redirect_pages_the_backup_unless_prometheus_may_pass_a_login() {
+    let open = "dns_sd_configs: [{}]";
+    let login = "dns_sd_configs: [{}], basic_auth: {username: a}";
+    for (entry, path, is_outage) in
+        [(login, "/api/v2/alerts", true), (open, "/login", true), (login, "/login", false)]
+    {
+        let (mock, sink) = (Mock::start().await, Sink::start().await);
+        let location = format!("https://127.0.0.1:1{path}");
+        let secret = format!("{location}?token=hunter2");
+        let proxy =
+            MockServer::start(move |_| (302, vec![("location", secret.clone())], secret.clone()));
+        let proxy = proxy.await;
+        mock.change(|facts| (facts.entry, facts.listed) = (entry, vec![proxy.address()]));
+        let tocsin = start_tocsin(&mock.server, &sink).await;
+        let alert = json!([{ "labels": { "alertname": "DiskFull", "severity": "critical" } }]);
+        assert_eq!(tocsin.push(&alert).await, Ok(200));
+        let state =
+            if is_outage { "only the backup can be paged" } else { "the backup is not paged" };
+        let printed = wait_for_check(&tocsin, 1, &[state, &location]).await;
+        assert_eq!(printed.contains("with its credentials"), !is_outage, "{printed}");
+        if is_outage {
+            wait_for_pages(&sink, "/fallback", &["+DiskFull"]).await;
+        } else {
+            mock.wait_for_polls(60).await;
+            assert_eq!(pages(&sink, "/fallback"), [""; 0]);
+        }
+        assert!(!printed.contains("hunter2") && !tocsin.log().contains("hunter2"));
+    }
+}
+
+#[tokio::test]
+async fn an_entry_that_changes_labels_is_a_warning_before_prometheus_3_7() {
+    let mock = Mock::start().await;
+    let alertmanager = start_alertmanager().await;
+    let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()])
+        .flag(format!("--prometheus.url=http://{}", mock.server.address()))
+        .flag("--prometheus.poll-interval=50ms")
+        .start()
+        .await;
+    let replace = "alert_relabel_configs: [{target_label: a, replacement: b, action: replace}]";
+    let drop = "alert_relabel_configs: [{source_labels: [a], regex: b, action: drop}]";
+    let old = "prometheus_build_info{version=\"3.5.3\"} 1";
+    let new = "prometheus_build_info{version=\"3.7.0\"} 1";
+    for (entry, metrics, is_leaking) in
+        [(replace, old, true), (drop, old, false), (replace, new, false)]
+    {
+        mock.change(|facts| {
+            (facts.entry, facts.metrics) = (entry, metrics);
+            facts.reloads += 1;
+        });
+        mock.wait_for_polls(3).await;
+        let printed = tocsin.printed(&["check"]).await;
+        assert_eq!(printed.contains("older versions leak"), is_leaking, "{printed}");
+    }
 }
 
 #[tokio::test]

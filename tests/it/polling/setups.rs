@@ -23,14 +23,15 @@ async fn an_alertmanager_behind_a_proxy_pages_only_if_prometheus_fails_too() {
     start_prometheus(&mut site, "3.", &config, &[DISK_FULL]).await;
     poll(&mut site, &["--delivery.fallback-after=1s"]).await;
     wait_for_pages(&site.sink, "/alertmanager", &["+DiskFull"]).await;
-    let lines = ["✗ Alertmanagers  the fallback is off", "with its address, proxy and credentials"];
+    let lines =
+        ["✗ Alertmanagers  the backup is not paged", "with its address, proxy and credentials"];
     wait_for_check(&site.tocsin, 1, &lines).await;
     wait_for_resend(&site).await;
     assert_eq!(pages(&site.sink, "/fallback"), [""; 0]);
 
     proxy.set_mode(ProxyMode::Status(502));
     wait_for_pages(&site.sink, "/fallback", &["+DiskFull"]).await;
-    wait_for_check(&site.tocsin, 1, &["✗ Alertmanagers  only the fallback can page"]).await;
+    wait_for_check(&site.tocsin, 1, &["✗ Alertmanagers  only the backup can be paged"]).await;
 }
 
 #[tokio::test]
@@ -78,7 +79,7 @@ async fn vmalert_needs_a_file_and_then_passes_once_it_has_pushed() {
     let mut vmalert = spawn_logged(&mut command, directory.path());
     let url = format!("--prometheus.url=http://{address}");
     poll(&mut site, &[&url]).await;
-    let lines = ["✓ Prometheus", "does not list its Alertmanagers", "Pass a prometheus.yml"];
+    let lines = ["✓ Prometheus", "cannot read the Alertmanagers", "Pass a prometheus.yml"];
     wait_for_check(&site.tocsin, 1, &lines).await;
 
     site.tocsin.stop().await;

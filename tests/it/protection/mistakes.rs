@@ -45,7 +45,7 @@ async fn a_receiver_must_deliver_with_its_present_settings() {
     reload(timed + "time_intervals: [{name: day, time_intervals: [{weekdays: [monday]}]}]\n").await;
     wait_for_check(&site.tocsin, 0, &["! Coverage       time intervals can mute"]).await;
     reload(usual.replace("critical", "critcal")).await;
-    let gap = "can end at the fallback's root route";
+    let gap = "can end at the backup's root route";
     wait_for_check(&site.tocsin, 1, &["✗ Coverage", gap, "✓ Receivers"]).await;
 
     let changed = ["? Receivers      pager (webhook) is not yet proven with its present settings"];

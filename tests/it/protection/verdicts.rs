@@ -77,7 +77,7 @@ async fn the_readme_setup_has_no_warning_and_remembers_a_missed_page() {
     wait_for_check(&site.tocsin, 0, &["not notified pager (webhook)", "so tocsin paged backup."])
         .await;
     site.prometheus.set_rules(&rules(&[("Missed", "critical", false)])).await;
-    let missed = "! Confirmation   pager (webhook) is failing";
+    let missed = "! Pagers         pager (webhook) is failing";
     let lines = ["PROTECTED  If Alertmanager does not page", missed];
     wait_for_check(&site.tocsin, 0, &lines).await;
     site.tocsin.stop().await;
@@ -87,7 +87,7 @@ async fn the_readme_setup_has_no_warning_and_remembers_a_missed_page() {
 
     site.sink.set_reply_at("/alertmanager", Reply::Ok);
     site.prometheus.set_rules(&rules(&[("Repaired", "critical", true)])).await;
-    wait_for_check(&site.tocsin, 0, &["✓ Confirmation"]).await;
+    wait_for_check(&site.tocsin, 0, &["✓ Pagers", "✓ Confirmation"]).await;
 }
 
 #[tokio::test]
@@ -97,7 +97,7 @@ async fn a_rule_that_pages_and_that_the_fallback_ignores_is_named() {
     let all = [("DiskFull", "critical", false), ("Load", "page", false), ("Memory", "page", false)];
     let mut site = start(Release::Newest, edit, &rules(&all)).await;
     start_listed(&mut site, critical_only, &[MUST_PAGE, CONFIRM_ONLY]).await;
-    let cause = "✗ Coverage       Alertmanager pages for Load, Memory, but the fallback would";
+    let cause = "✗ Coverage       Alertmanager pages for Load, Memory, but no route leads";
     wait_for_check(&site.tocsin, 1, &[cause, "--delivery.pagers"]).await;
 
     let opt_out = "receiver: pager}, {matchers: [severity=page], receiver: none}";
@@ -210,7 +210,7 @@ async fn a_long_deadline_and_a_templated_severity_are_warnings() {
     start_listed(&mut site, critical_only, &[MUST_PAGE, CONFIRM_ONLY]).await;
     prove(&site.tocsin).await;
     let lines = [
-        "! Confirmation   the fallback would wait 1d8s for Alertmanager's route {severity=\"critical\"}",
+        "! Confirmation   a page to the backup would wait 1d8s for Alertmanager's route {severity=\"critical\"}",
         "! Coverage       no rule is known to page; these may page: DiskFull (its severity is a template)",
     ];
     let printed = wait_for_check(&site.tocsin, 0, &lines).await;
@@ -235,6 +235,7 @@ async fn a_rule_that_pages_and_cannot_be_evaluated_is_named() {
         "Broken cannot fire. Prometheus reports: vector contains metrics with the same labelset";
     site.prometheus.set_rules(&broken(&[("DiskFull", "critical", false)])).await;
     wait_for_check(&site.tocsin, 0, &["! Coverage", error]).await;
+    assert_eq!(site.tocsin.metric("tocsin_pages_at_risk", &["failing_rule"]).await, Some(1.0));
     site.prometheus.set_rules(&broken(&[])).await;
     wait_for_check(
         &site.tocsin,

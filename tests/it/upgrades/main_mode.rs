@@ -171,8 +171,10 @@ async fn rule_engine_silent_is_resolved_when_prometheus_returns() {
 async fn wait_for_warnings(tocsin: &Tocsin, expected: &[&str]) {
     eventually(&format!("the check warns of {expected:?}"), || async {
         let check = tocsin.json("/api/v1/check").await;
-        let mut links = check["links"].as_array()?.iter();
-        let findings = links.find(|link| link["id"] == "confirmation")?["findings"].as_array()?;
+        let links = check["links"].as_array()?;
+        let findings_of =
+            |id: &str| links.iter().find(|link| link["id"] == id)?["findings"].as_array();
+        let findings = findings_of("pagers")?;
         let warns_of = |name: &&str| {
             findings
                 .iter()
@@ -180,7 +182,7 @@ async fn wait_for_warnings(tocsin: &Tocsin, expected: &[&str]) {
         };
         let pagers = check["pagers"].as_array()?.iter();
         let warned = sorted(pagers.map(|pager| text(&pager["name"])).filter(warns_of));
-        let is_read = findings.iter().any(|finding| finding["status"] == "ok");
+        let is_read = findings_of("confirmation")?.iter().any(|finding| finding["status"] == "ok");
         (is_read && warned == expected).then_some(())
     })
     .await;

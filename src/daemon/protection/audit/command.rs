@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
+use url::Url;
 
 use super::options::AuditOptions;
 use super::read::{Alertmanager, AuditedSetup};
 use crate::config::{PagerList, PrometheusConfig};
+use crate::daemon::protection::alertmanagers::logs::cluster_listen_address;
 use crate::daemon::protection::check::common::OWN_RULES;
 use crate::daemon::protection::check::{
     ON_CALL_SERVICES, Receiver, RuleAnswer, RuleJudge, URGENT_SEVERITIES,
@@ -27,6 +29,8 @@ pub(crate) struct Suggestion {
     pub(crate) needs_web_config: bool,
     /// Whether an Alertmanager needs `--enable-feature=receiver-name-in-metrics`.
     pub(crate) needs_receiver_names: bool,
+    /// The `--cluster.listen-address` for an Alertmanager whose clustering is off.
+    pub(crate) cluster_listen_address: Option<&'static str>,
 }
 
 impl Suggestion {
@@ -65,7 +69,13 @@ impl Suggestion {
         }
         let needs_receiver_names =
             setup.alertmanagers.iter().any(|it| !it.is_clustered && shares_counters(it, pagers));
+        let unclustered = setup.alertmanagers.iter().find(|it| !it.is_clustered);
+        // The address that the audit reads may be a port-forward, so Prometheus's list comes first.
+        let url = unclustered
+            .map(|it| setup.listed.get(&it.url).or_else(|| setup.listed.last()).unwrap_or(&it.url));
         Self {
+            cluster_listen_address: url
+                .map(|url| cluster_listen_address(Url::parse(url).ok().as_ref())),
             command: words.join(" "),
             needs_prometheus_file,
             needs_web_config,

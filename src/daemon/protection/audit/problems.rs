@@ -2,21 +2,16 @@
 //! are reported together.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use super::arrival::Arrival;
 use super::read::AuditedSetup;
 use crate::daemon::protection::alertmanagers::logs::UNSUPPORTED;
 use crate::daemon::protection::check::{
-    Kind, Level, MAX_NAMED, Outcome, Problem, Problems, Router, RuleAnswer, URGENT_SEVERITIES,
-    Watched, common, list_up_to,
+    Kind, Level, MAX_NAMED, Mutes, Outcome, Problem, Problems, Router, RuleAnswer,
+    URGENT_SEVERITIES, Watched, common, list_up_to,
 };
 use crate::daemon::protection::prometheus::{FiringAlert, ReadErrorKind};
 use crate::engine::Paging;
-use crate::model::{LabelSet, Matcher, Silence, quote, truncate_for_display};
-
-const LONG_SILENCE: Duration = Duration::from_hours(24);
-const NOT_NOTIFIED: [&str; 2] = ["is not notified.", "are not notified."];
 
 pub(super) fn find(
     setup: &AuditedSetup,
@@ -45,6 +40,9 @@ pub(super) fn find(
         problems.check_routing(router, rules, setup.firing.as_deref().unwrap_or_default());
         problems.check_severities(rules);
         problems.check_route_order(router);
+        for rule in setup.rules.iter() {
+            problems.check_lost_severity(paging, rule);
+        }
     } else if !setup.alertmanagers.is_empty() {
         let message = "No route has a receiver with an integration, so no alert reaches anyone. \
                        Add one to Alertmanager's configuration.";
@@ -55,8 +53,12 @@ pub(super) fn find(
             problems.add_failing_rule(&rule.name, error);
         }
     }
+    for (name, error) in setup.failed_recordings.iter().flatten() {
+        problems.add_failing_recording(name, error);
+    }
+    problems.check_queue(setup);
     problems.check_reloads(setup);
-    problems.check_silences(setup, paging, rules);
+    problems.check_long_mutes(setup, paging, rules);
     problems.check_counters(setup);
     problems.check_completeness(setup);
     problems.into_sorted()
@@ -82,7 +84,10 @@ impl Problems {
                 continue;
             };
             let what = match rule.outcome {
-                Outcome::NotNotified => NOT_NOTIFIED,
+                Outcome::NotNotified => {
+                    self.add_discarded_rule(&rule.name, &problem.cause);
+                    continue;
+                }
                 _ if rule.notifies() => ["may miss a receiver."; 2],
                 _ => ["may reach no one."; 2],
             };
@@ -92,7 +97,12 @@ impl Problems {
 
     /// Says where alerts are missing. See [`Arrival`].
     fn check_arrival(&mut self, setup: &AuditedSetup, arrival: &Arrival) {
-        if arrival.lacking.is_empty() {
+        let level = if arrival.is_broken { Level::Error } else { Level::Warning };
+        let redirects = arrival.redirects(setup);
+        for message in &redirects {
+            self.add_naming(level, Kind::Redirect, message.clone(), arrival.lacking.clone());
+        }
+        if arrival.lacking.is_empty() || !redirects.is_empty() {
             return;
         }
         let mut finding = common::not_arriving(
@@ -102,14 +112,23 @@ impl Problems {
         if let Some(errors) = common::push_errors(&setup.failed_targets) {
             finding.fix = errors.sentences();
         }
-        let level = if arrival.is_broken { Level::Error } else { Level::Warning };
         self.add_naming(level, Kind::NotArriving, finding.sentences(), arrival.lacking.clone());
     }
 
-    fn check_reloads(&mut self, setup: &AuditedSetup) {
-        if setup.metrics.as_ref().is_ok_and(|it| it.has_failed_reload) {
-            self.add_findings(Kind::FailedReload, [common::failed_reload("Prometheus")]);
+    fn check_queue(&mut self, setup: &AuditedSetup) {
+        if let Ok(metrics) = &setup.metrics
+            && metrics.has_overflowed(setup.firing.as_ref().map_or(0, Vec::len))
+        {
+            self.add_findings(
+                Kind::DroppedAlerts,
+                metrics.queue_capacity.map(common::dropped_alerts),
+            );
         }
+    }
+
+    fn check_reloads(&mut self, setup: &AuditedSetup) {
+        let engine = setup.metrics.as_ref().ok().and_then(|metrics| metrics.failed_reload);
+        self.add_findings(Kind::FailedReload, engine.map(common::failed_reload));
         let mut counters = setup.alertmanagers.iter().flat_map(|it| it.counters.iter().flatten());
         if counters.any(|it| it.has_failed_reload) {
             self.add_findings(Kind::FailedReload, [common::failed_reload("Alertmanager")]);
@@ -128,7 +147,7 @@ impl Problems {
             }
             let cause = format!("Routes or relabeling discard every rule of severity {severity}.");
             for rule in urgent {
-                self.add_rule(Level::Warning, Kind::Routing, &rule.name, NOT_NOTIFIED, &cause);
+                self.add_discarded_rule(&rule.name, &cause);
             }
         }
     }
@@ -143,22 +162,19 @@ impl Problems {
         }
     }
 
-    fn check_silences(&mut self, setup: &AuditedSetup, paging: &Paging, rules: &[RuleAnswer]) {
-        let all = setup.alertmanagers.iter().flat_map(|it| it.silences.iter().flatten());
-        let long = all.filter(|silence| silence.ends_at.since(silence.starts_at) > LONG_SILENCE);
-        // The replicas of a cluster have the same silences.
-        let long = BTreeMap::from_iter(long.map(|silence| (&silence.id, silence)));
+    fn check_long_mutes(&mut self, setup: &AuditedSetup, paging: &Paging, rules: &[RuleAnswer]) {
+        let silences = setup.alertmanagers.iter().flat_map(|it| it.silences.iter().flatten());
+        let firing = setup.firing.iter().flatten().map(|alert| &alert.labels);
+        let mutes = Mutes::new(paging, silences, firing.clone(), setup.read_at);
         for rule in rules.iter().filter(|rule| rule.outcome != Outcome::NotNotified) {
-            let known: LabelSet = rule.labels.iter().collect();
-            let received =
-                Vec::from_iter(paging.entries().iter().filter_map(|it| it.receives(&known)));
-            let muting =
-                long.values().filter(|it| received.iter().any(|known| mutes_all(it, known)));
-            let Some(silence) = muting.max_by_key(|silence| silence.ends_at) else { continue };
-            let comment = quote(&*truncate_for_display(&silence.comment));
-            let rest = format!("until {:.10} ({comment}).", silence.ends_at.to_rfc3339_millis());
-            let what = ["is silenced", "are silenced"];
-            self.add_rule(Level::Warning, Kind::Silence, &rule.name, what, &rest);
+            self.check_mutes(&mutes, paging, &rule.name, &rule.labels.iter().collect());
+        }
+        for labels in firing {
+            if let Some(switch) = mutes.inhibitor_of_alert(paging, labels)
+                && paging.of(labels).may_page()
+            {
+                self.add_inhibited(labels.get("alertname").unwrap_or("An unnamed alert"), switch);
+            }
         }
     }
 
@@ -182,7 +198,10 @@ impl Problems {
                 }
                 _ => continue,
             };
-            let message = format!("{what} failed since Alertmanager started.");
+            // A reload resets the series that name their receiver.
+            let since =
+                if to.is_empty() { "Alertmanager started" } else { "Alertmanager's last reload" };
+            let message = format!("{what} failed since {since}.");
             self.add(Level::Warning, Kind::FailedNotifications, message);
         }
     }
@@ -195,6 +214,8 @@ impl Problems {
         let mut gaps = Vec::new();
         gaps.extend(setup.unreadable.iter().map(|(url, error)| ("an Alertmanager", error.at(url))));
         gaps.extend(firing.map(|error| ("the firing alerts", error)));
+        let recordings = setup.failed_recordings.as_ref().err();
+        gaps.extend(recordings.map(|error| ("the recording rules", error.at(&setup.url))));
         gaps.extend(silences.map(|error| ("the silences", error)));
         gaps.extend(counters.map(|error| ("the failure counters", error)));
         let alerts = read().find_map(|it| Some(it.has_samples.as_ref().err()?.at(&it.url)));
@@ -219,18 +240,11 @@ impl Problems {
             let message = format!("The audit has skipped {skipped} of the Alertmanagers.");
             self.add(Level::Warning, Kind::Incomplete, message);
         }
-        if setup.settings.as_ref().is_some_and(|settings| settings.entries().len() > 1) {
+        if setup.settings.as_ref().is_some_and(|settings| settings.entries(&setup.listed).len() > 1)
+        {
             let message = "The entries of alerting.alertmanagers relabel alerts differently. The \
                            audit assumes that every Alertmanager gets each entry's alerts.";
             self.add(Level::Warning, Kind::Incomplete, message);
         }
     }
-}
-
-/// Returns true if the silence mutes every alert that has the `known` labels.
-fn mutes_all(silence: &Silence, known: &LabelSet) -> bool {
-    let is_certain =
-        |it: &Matcher| known.get(it.name()).is_some_and(|value| it.matches_value(value));
-    let mut sets = silence.matcher_sets.compiled().sets.iter().flatten();
-    sets.any(|set| !set.is_empty() && set.iter().all(is_certain))
 }

@@ -1,12 +1,13 @@
 //! All of the audit's I/O: GET requests to Prometheus and its Alertmanagers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use serde::Deserialize as _;
 use serde_json::Value;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::options::AuditOptions;
@@ -22,6 +23,7 @@ use crate::daemon::protection::prometheus::{
 };
 use crate::engine::{Counters, Plan};
 use crate::model::{GettableSilence, Silence, Timestamp};
+use crate::net::Redirect;
 
 const MAX_ALERTMANAGERS: usize = 100;
 const RELIST_INTERVAL: Duration = Duration::from_secs(1);
@@ -35,11 +37,17 @@ pub(crate) struct AuditedSetup {
     /// `None` for a rule engine that does not serve its configuration, such as vmalert.
     pub(super) settings: Option<Arc<Settings>>,
     pub(super) rules: Arc<[Rule]>,
+    /// The name and the error of each recording rule that fails.
+    pub(super) failed_recordings: Result<Vec<(String, String)>, ReadError>,
     pub(super) read_at: Timestamp,
     pub(super) server: Server,
     pub(super) metrics: Result<Metrics, ReadError>,
     pub(super) firing: Result<Vec<FiringAlert>, ReadError>,
     pub(super) samples: Arc<[Sample]>,
+    /// The URLs in Prometheus's list, except for known sidecars.
+    pub(super) listed: BTreeSet<String>,
+    /// Those with a redirect that would lose Prometheus's pushes.
+    pub(super) redirects: BTreeMap<String, Redirect>,
     /// Whether Prometheus's list leads to no Alertmanager.
     pub(super) lists_none: bool,
     /// Why that list is unknown, unless the rule engine has none.
@@ -63,7 +71,7 @@ pub(super) struct Alertmanager {
     pub(super) started_at: Option<Timestamp>,
     /// For each of the samples, whether it has that alert.
     pub(super) has_samples: Result<Vec<bool>, ReadError>,
-    pub(super) silences: Result<Vec<Silence>, ReadError>,
+    pub(super) silences: Result<Vec<Arc<Silence>>, ReadError>,
     pub(super) counters: Result<Option<Counters>, ReadError>,
 }
 
@@ -92,15 +100,21 @@ impl AuditedSetup {
             }
             Ok(listed) => listed.clone(),
             Err(error) if error.kind == ReadErrorKind::NotFound => {
-                return Err(anyhow!(
-                    "{} does not list its Alertmanagers\n{PASS_A_URL}",
-                    client.base
-                ));
+                let url = client.base;
+                return Err(anyhow!("cannot read the Alertmanagers of {url}\n{PASS_A_URL}"));
             }
             Err(error) => return Err(failed(error.clone())),
         };
-        let (firing, metrics, server) =
-            tokio::join!(client.firing_alerts(relabeling), client.metrics(), client.server());
+        let targets = listed.clone().unwrap_or_default();
+        // The credentials are only for the Alertmanagers that the audit reads.
+        let asker = if urls == targets { other.clone() } else { Client::new(url, None)? };
+        let (firing, metrics, server, failed_recordings, redirects) = tokio::join!(
+            client.firing_alerts(Arc::clone(&relabeling)),
+            client.metrics(),
+            client.server(),
+            client.failed_recordings(),
+            read_redirects(&asker, &targets, &relabeling),
+        );
         let (server, read_at) = (server.unwrap_or_default(), clock::now());
         let alerts = firing.as_deref().unwrap_or_default();
         let mut setup = Self {
@@ -113,6 +127,9 @@ impl AuditedSetup {
             url: client.base,
             settings,
             rules,
+            failed_recordings,
+            listed: targets,
+            redirects,
             read_at,
             server,
             metrics,
@@ -139,7 +156,10 @@ impl AuditedSetup {
         for (url, read) in urls.iter().zip(reads) {
             match read.await? {
                 Ok(Some(alertmanager)) => self.alertmanagers.push(alertmanager),
-                Ok(None) => self.failed_targets.retain(|failed| failed != url),
+                Ok(None) => {
+                    self.failed_targets.retain(|failed| failed != url);
+                    self.listed.remove(url);
+                }
                 Err(error) => self.unreadable.push((url.clone(), error)),
             }
         }
@@ -164,6 +184,19 @@ async fn read_list(prometheus: &Client) -> Result<BTreeSet<String>, ReadError> {
         }
         sleep(RELIST_INTERVAL).await;
     }
+}
+
+async fn read_redirects(
+    client: &Client,
+    urls: &BTreeSet<String>,
+    settings: &Settings,
+) -> BTreeMap<String, Redirect> {
+    let clients = urls.iter().take(MAX_ALERTMANAGERS).map(|url| client.at(url));
+    let reads: JoinSet<_> = clients
+        .map(|client| async move { Some((client.base.clone(), client.redirect().await?)) })
+        .collect();
+    let found = reads.join_all().await.into_iter().flatten();
+    found.filter(|(url, redirect)| settings.loses_pushes(url, redirect)).collect()
 }
 
 /// Without the API's path or a trailing slash.
@@ -196,7 +229,6 @@ async fn read_alertmanager(
         plan,
         is_clustered: status.is_clustered,
         started_at: status.started_at,
-
         has_samples,
         silences,
         counters,
@@ -224,9 +256,9 @@ fn decode_status(body: &[u8]) -> Result<Option<Status>, String> {
     }))
 }
 
-fn decode_silences(body: &[u8]) -> Result<Vec<Silence>, String> {
+fn decode_silences(body: &[u8]) -> Result<Vec<Arc<Silence>>, String> {
     let all: Vec<GettableSilence> = serde_json::from_slice(body).map_err(|it| it.to_string())?;
-    Ok(all.into_iter().filter(|it| it.status.state == "active").map(Silence::from).collect())
+    Ok(all.into_iter().map(|silence| Arc::new(silence.into())).collect())
 }
 
 fn prometheus_error(options: &AuditOptions, client: &Client, error: &ReadError) -> anyhow::Error {
@@ -238,11 +270,18 @@ fn alertmanager_error(options: &AuditOptions, setup: &AuditedSetup) -> anyhow::E
     let Some((url, error)) = setup.unreadable.first() else {
         return anyhow!("found only tocsin sidecars, and no Alertmanager\n{PASS_A_URL}");
     };
+    let mut lines = vec![format!("cannot read any Alertmanager: {}", error.at(url))];
+    if let Some(redirect) = setup.redirects.get(url) {
+        lines.push(common::redirected(url, redirect).sentences());
+        return anyhow!(lines.join("\n"));
+    }
     let fix = match error.kind {
-        ReadErrorKind::Denied if options.http_config.is_some() => {
+        ReadErrorKind::Denied | ReadErrorKind::WebPage if options.http_config.is_some() => {
             "Correct the credentials or the CA in --http.config.file."
         }
-        ReadErrorKind::Denied => "Pass its credentials or its CA with --http.config.file.",
+        ReadErrorKind::Denied | ReadErrorKind::WebPage => {
+            "Pass its credentials or its CA with --http.config.file."
+        }
         ReadErrorKind::NotUnderstood | ReadErrorKind::TooLarge => error.prometheus_fix(false),
         _ if !options.alertmanager_urls.is_empty() => {
             "Check the host, the port and the path in --alertmanager.url."
@@ -252,7 +291,6 @@ fn alertmanager_error(options: &AuditOptions, setup: &AuditedSetup) -> anyhow::E
         }
         _ => PASS_A_URL,
     };
-    let mut lines = vec![format!("cannot read any Alertmanager: {}", error.at(url))];
     lines.extend(common::push_errors(&setup.failed_targets).map(|it| it.sentences()));
     lines.push(fix.to_owned());
     if matches!(error.kind, ReadErrorKind::NotFound | ReadErrorKind::Invalid) {

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::Serialize;
 
@@ -12,8 +13,11 @@ use super::options::AuditOptions;
 use super::problems;
 use super::read::AuditedSetup;
 use crate::config::PagerList;
-use crate::daemon::protection::check::{Level, Problem, Receiver, Router, RuleAnswer, Watched};
+use crate::daemon::protection::check::{
+    Level, Problem, Receiver, Router, RuleAnswer, Watched, count,
+};
 use crate::engine::{Paging, Plan};
+use crate::model::format_duration;
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -25,6 +29,8 @@ pub(crate) struct AuditReport {
     pub(crate) alertmanagers_listed: bool,
     /// Set if nothing shows whether alerts arrive.
     pub(crate) caveat: Option<String>,
+    /// Advice that is not about a problem.
+    pub(crate) tip: Option<String>,
     /// Errors first.
     pub(crate) problems: Vec<Problem>,
     /// Those that known labels reach. The likely pagers come first, and then the busiest.
@@ -52,15 +58,19 @@ impl AuditReport {
         }
         let settings = setup.settings.clone().unwrap_or_default();
         let paging_with = |pagers: Option<&PagerList>| {
-            Paging::with_plans(options.paging_flags(pagers), &settings.entries(), &plans)
+            Paging::with_plans(
+                options.paging_flags(pagers),
+                &settings.entries(&setup.listed),
+                &plans,
+            )
         };
         let paging = paging_with(options.pagers.as_ref())?;
         let router = Router::new(&paging, Some(&settings.config), None);
         let rules = router.answers(&setup.rules, None);
         let watched = Watched::new(&paging, options.pagers.as_ref());
         let pagers = command::likely_pagers(options, &paging, &rules);
-        let severities =
-            command::paging_severities(&paging_with(pagers.as_ref())?, &settings.config, &rules);
+        let suggested = paging_with(pagers.as_ref())?;
+        let severities = command::paging_severities(&suggested, &settings.config, &rules);
         let suggestion = pagers.as_ref().map(|it| Suggestion::new(options, setup, it, &severities));
 
         let mut receivers = by_receiver(&rules);
@@ -80,6 +90,7 @@ impl AuditReport {
                 .collect(),
             alertmanagers_listed: options.alertmanager_urls.is_empty(),
             caveat: arrival.caveat(setup),
+            tip: restart_tip(setup, &suggested),
             problems: problems::find(setup, &paging, &router, &watched, &rules, &arrival),
             receivers,
             rules,
@@ -90,6 +101,22 @@ impl AuditReport {
     pub(crate) fn has_errors(&self) -> bool {
         self.problems.iter().any(|problem| problem.level == Level::Error)
     }
+}
+
+/// Counts the paging rules whose alerts a restart of Prometheus would resolve.
+fn restart_tip(setup: &AuditedSetup, paging: &Paging) -> Option<String> {
+    let mut holds = Vec::new();
+    for rule in setup.rules.iter().filter(|rule| rule.times_out_in_a_restart(&setup.server)) {
+        if rule.labels.as_ref().is_some_and(|labels| paging.of(&labels.known).may_page()) {
+            holds.push(rule.hold);
+        }
+    }
+    let grace = format_duration(*holds.iter().min()?.min(&Duration::from_mins(1)));
+    Some(format!(
+        "A Prometheus restart can resolve the alerts of {}, and page again. Start it with \
+         --rules.alert.for-grace-period={grace}.",
+        count(holds.len(), "paging rule")
+    ))
 }
 
 fn by_receiver(rules: &[RuleAnswer]) -> Vec<ReceiverRules> {

@@ -45,6 +45,14 @@ pub(super) fn alertmanager_findings(
         Some(Listed::Some) | None => {}
     }
     findings.extend(observed.and_then(|it| common::push_errors(&it.failing_targets)));
+    if observed.is_some_and(Observation::leaks_relabeling) {
+        findings.push(Finding::warning(
+            "an entry's own alert_relabel_configs need Prometheus 3.7: older versions leak them into \
+             tocsin's entry, so an alert can page twice",
+            "Move the rules to Prometheus's global alerting.alert_relabel_configs, and remove them \
+             from tocsin's prometheus.yml.",
+        ));
+    }
     if let Some(error) = followed.and_then(|observed| observed.settings_error.as_ref()) {
         findings.push(Finding::warning(
             format!("tocsin uses an earlier copy of Prometheus's {}", error.message),
@@ -65,7 +73,7 @@ pub(super) fn alertmanager_findings(
 /// Why Prometheus's list cannot stand in for a `prometheus.yml`.
 fn unusable_list(observed: &Observation) -> Option<Finding> {
     if observed.list == List::Unsupported {
-        let message = format!("{} does not list its Alertmanagers", observed.url);
+        let message = format!("tocsin cannot read the Alertmanagers of {}", observed.url);
         let fix = format!("Check that this is your rule engine's port. If so: {PASS_A_FILE}");
         return Some(Finding::failed(message, &fix));
     }
@@ -73,8 +81,8 @@ fn unusable_list(observed: &Observation) -> Option<Finding> {
         return Some(Finding::failed(
             "an entry in Prometheus's alerting.alertmanagers has its own alert_relabel_configs, so \
              tocsin cannot tell which Alertmanager should get an alert",
-            "Pass a prometheus.yml with --config.file. Copy each Alertmanager's entry into it, \
-             including its alert_relabel_configs.",
+            "Move the rules to the global alerting.alert_relabel_configs. Or, with Prometheus 3.7 \
+             or later, copy each Alertmanager's entry into a prometheus.yml for --config.file.",
         ));
     }
     if let Some([first, other]) = &observed.separate_pair {
@@ -167,6 +175,15 @@ impl Link<'_> {
         }
     }
 
+    /// Names a redirect that no credentials would avoid.
+    fn redirected(&self, queue: &QueueView) -> Option<Finding> {
+        let (url, redirect) =
+            (&queue.alertmanager, queue.last_response.as_ref()?.redirect.as_ref()?);
+        let is_lost =
+            self.followed.map_or(redirect.keeps_api_path, |it| it.loses_pushes(url, redirect));
+        is_lost.then(|| common::redirected(url, redirect))
+    }
+
     /// `accepting` counts the other Alertmanagers of its entry that accept alerts. `is_locked_out`
     /// means that Prometheus still delivers to the entry.
     fn failing(
@@ -180,7 +197,11 @@ impl Link<'_> {
         let reason = queue.last_response.as_ref().and_then(|last| last.reason);
         let is_rejected = reason.is_some_and(needs_credentials);
         let is_unproven = accepting == 0 && self.followed.is_some_and(|it| !it.is_proven);
-        let fix = if self.followed.is_some() && is_rejected {
+        let redirected = self.redirected(queue);
+        let message = redirected.as_ref().map_or(message, |it| it.message.clone());
+        let fix = if let Some(redirected) = &redirected {
+            &redirected.fix
+        } else if self.followed.is_some() && is_rejected {
             "Pass a prometheus.yml with its credentials and CA with --config.file, and protect \
              tocsin's own port with --web.config.file."
         } else if is_unproven {
@@ -197,7 +218,7 @@ impl Link<'_> {
             Finding::failed(message, fix)
         } else if is_unproven {
             Finding::failed(
-                format!("the fallback is off until forwarding has worked; {message}"),
+                format!("the backup is not paged until forwarding has worked; {message}"),
                 fix,
             )
         } else if is_locked_out {
@@ -206,7 +227,7 @@ impl Link<'_> {
                 fix,
             )
         } else {
-            Finding::failed(format!("only the fallback can page; {message}"), fix)
+            Finding::failed(format!("only the backup can be paged; {message}"), fix)
         }
     }
 }

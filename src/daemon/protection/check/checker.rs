@@ -12,7 +12,7 @@ use super::protection_lost::Loss;
 use super::receivers::{Receivers, Versions};
 use super::verdict::{Finding, LastPage, Link, Sender, Verdict, integration_name};
 use super::watched::Watched;
-use super::{lapse, setup};
+use super::{failing, lapse, setup};
 use crate::daemon::Options;
 
 /// `check.json` in the data directory: what outlives a restart. This is a stored format.
@@ -61,7 +61,7 @@ impl Checker {
             ("configuration", "Configuration", observed.configuration.clone()),
             ("ruleEngine", engine, observed.rule_engine.clone()),
             ("alertmanagers", "Alertmanagers", observed.alertmanagers.clone()),
-            ("pagers", "Pagers", if is_watching(facts) { watched.findings() } else { Vec::new() }),
+            ("pagers", "Pagers", pager_findings(&watched, facts)),
             ("confirmation", "Confirmation", self.confirmation(facts)),
             ("coverage", "Coverage", coverage),
             ("receivers", "Receivers", self.receivers(facts)),
@@ -150,6 +150,15 @@ impl Checker {
         receivers.update(&mut self.evidence.integrations);
         receivers.findings(Some(&self.evidence.integrations))
     }
+}
+
+fn pager_findings(watched: &Watched<'_>, facts: &Facts) -> Vec<Finding> {
+    if !is_watching(facts) {
+        return Vec::new();
+    }
+    let summary = facts.confirmation.iter();
+    let failing = summary.flat_map(|summary| failing::of_pagers(&summary.health, facts));
+    failing.chain(watched.findings()).collect()
 }
 
 /// Returns true for a fallback, and for a sidecar that only confirms.

@@ -2,14 +2,19 @@
 //! single rules are in `answers`.
 
 use super::routes::Class;
-use super::verdict::{Finding, list};
+use super::verdict::{Finding, Risk, list};
 use crate::config::PrometheusConfig;
 use crate::daemon::protection::prometheus::{Rule, RuleLabels};
 use crate::engine::Paging;
 use crate::model::{Matchers, ui_url};
+use crate::net::Redirect;
 
 /// How the names of the rules that tocsin ships begin.
 pub(crate) const OWN_RULES: &str = "Tocsin";
+
+/// Follows "restart". Alertmanager exits if the flag is repeated, or if it is older.
+pub(crate) const RECEIVER_NAMES: &str = "Alertmanager (0.27 or later) with \
+    --enable-feature=receiver-name-in-metrics. If it has that flag already, add the value after a comma.";
 
 pub(crate) fn no_alertmanagers() -> Finding {
     Finding::failed(
@@ -27,6 +32,24 @@ pub(crate) fn failed_reload(program: &str) -> Finding {
         format!("{program}'s last reload failed, so it does not run what its files say"),
         "Its log has the error, which would also stop its next startup.",
     )
+    .risking(Risk::FailedReload)
+}
+
+pub(crate) fn dropped_alerts(capacity: u64) -> Finding {
+    Finding::warning(
+        format!("Prometheus has dropped alerts, because its queue holds only {capacity}"),
+        "Raise its --alertmanager.notification-queue-capacity.",
+    )
+    .risking(Risk::DroppedAlerts)
+}
+
+/// For a redirect that Prometheus's pushes to `url` get too.
+pub(crate) fn redirected(url: &str, redirect: &Redirect) -> Finding {
+    let (url, Redirect { status, target, .. }) = (ui_url(url), redirect);
+    Finding::warning(
+        format!("{url} redirects to {target}, and a push that follows a {status} loses its alerts"),
+        "List an address that does not redirect in alerting.alertmanagers.",
+    )
 }
 
 pub(crate) fn push_errors(urls: &[String]) -> Option<Finding> {
@@ -40,6 +63,7 @@ pub(crate) fn not_arriving(rules: impl IntoIterator<Item = String>, target: &str
         format!("{target} has not received the firing alerts of {}", list(rules)),
         "Check where the rule engine sends them, and its relabeling.",
     )
+    .risking(Risk::NoBackup)
 }
 
 /// Shows that each `--delivery.must-page` selects one of the user's rules.

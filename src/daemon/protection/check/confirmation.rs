@@ -84,7 +84,7 @@ impl Confirmation {
             let message = format!("a page is overdue for {overdue} of the firing alerts");
             findings.push(Finding::warning(message, "See `tocsin history --failed`."));
         }
-        findings.extend(failing::findings(&summary.health, facts));
+        findings.extend(failing::of_counters(&summary.health, facts));
         findings.extend(routes.slow(options.fallback_after));
         let window = scaled(CRASH_LOOP_WINDOW, options.prometheus_interval);
         findings.extend(self.restarting(summary, window, facts.now));
@@ -149,7 +149,8 @@ impl Confirmation {
                 last.since(run[0]) <= loop_window && now.since(last) < loop_window
             });
             let message = format!("{url} has started {} times within an hour", startups.len());
-            let fix = "Restarts delay the fallback. Find the cause in its log, or add a replica.";
+            let fix =
+                "Restarts delay the backup's pages. Find the cause in its log, or add a replica.";
             if is_looping && summary.logs.len() == 1 {
                 Finding::failed(message, fix)
             } else {
@@ -292,7 +293,7 @@ impl WatchedRoutes<'_> {
         };
         Some(Finding::warning(
             format!(
-                "the fallback would wait {} for Alertmanager's {route}{others}",
+                "a page to the backup would wait {} for Alertmanager's {route}{others}",
                 format_duration(deadline)
             ),
             "Shorten its group_interval and group_wait, or --delivery.fallback-after.",

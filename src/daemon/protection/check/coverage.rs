@@ -4,7 +4,7 @@ use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use super::answers::{Outcome, Problems, Router, RoutingError};
+use super::answers::{Kind, Level, Mutes, Outcome, Problem, Problems, Router, RoutingError};
 use super::common;
 use super::facts::{Facts, Rules};
 use super::fate::{Fate, Judge, is_timed};
@@ -18,23 +18,33 @@ use crate::model::{LabelSet, Matchers, format_label_set};
 const MAX_PROBLEMS: usize = 5;
 /// These report the check's own findings, and must not keep one alive.
 const OWN_ALERTS: [&str; 3] = [PROTECTION_LOST, RULE_ENGINE_SILENT, "TocsinPagesAtRisk"];
+const ROOT_FIX: &str = "Give the root route in fallback.yml a receiver with an integration. With \
+                        --delivery.pagers, it gets only the alerts that page.";
 
 /// The results for one version of the rules and routes. With 10,000 rules they take seconds.
 pub(super) struct RuleCoverage {
     paging: Arc<Paging>,
     fallback: Arc<Plan>,
     rules_version: Option<u64>,
+    mutes: Mutes,
     pub(super) tally: Tally,
     /// The findings that do not depend on what is firing.
     standing: Vec<Finding>,
-    /// The errors that the audit would report for the rules.
+    /// The problems that the audit would report for the rules.
     problems: Problems,
     /// Of the alerts that were firing at the last check.
-    fates: HashMap<LabelSet, (Fate, Option<RoutingError>)>,
+    fates: HashMap<LabelSet, AlertResult>,
+}
+
+struct AlertResult {
+    fate: Fate,
+    error: Option<RoutingError>,
+    /// The dead man's switch that keeps it from paging.
+    inhibitor: Option<String>,
 }
 
 impl RuleCoverage {
-    /// Reuses `old` unless the rules or routes have changed. `relabels` is `--alerts.relabel`.
+    /// Reuses `old` unless the rules, routes or mutes have changed. `relabels` is `--alerts.relabel`.
     pub(super) fn update(
         old: Option<Self>,
         facts: &Facts,
@@ -42,10 +52,12 @@ impl RuleCoverage {
         relabels: bool,
     ) -> Self {
         let rules_version = facts.rules.known().map(|(version, _)| version);
+        let mutes = Mutes::new(&facts.paging, &facts.silences, &facts.firing, facts.now);
         if let Some(old) = old
             && Arc::ptr_eq(&old.paging, &facts.paging)
             && Arc::ptr_eq(&old.fallback, fallback)
             && old.rules_version == rules_version
+            && old.mutes == mutes
         {
             return old;
         }
@@ -60,10 +72,11 @@ impl RuleCoverage {
             let (router, relabeling) =
                 (Router::new(judge.paging, file, None), file.filter(|_| relabels));
             for rule in rules {
-                if let Some(error) =
-                    rule.stored_labels(relabeling).and_then(|it| router.rule_error(&it.known))
-                {
-                    problems.add_lost_rule(&rule.name, &error);
+                let Some(labels) = rule.stored_labels(relabeling) else { continue };
+                router.check_rule(&mut problems, &rule.name, &labels.known);
+                problems.check_lost_severity(judge.paging, rule);
+                if judge.paging.of(&labels.known).may_page() {
+                    problems.check_mutes(&mutes, judge.paging, &rule.name, &labels.known);
                 }
             }
             for (name, error) in &tally.failing {
@@ -76,6 +89,7 @@ impl RuleCoverage {
             paging: Arc::clone(&facts.paging),
             fallback: Arc::clone(fallback),
             rules_version,
+            mutes,
             tally,
             standing,
             problems,
@@ -93,16 +107,27 @@ impl RuleCoverage {
             BTreeSet::from_iter(self.tally.unprotected.iter().map(String::as_str));
         for labels in &facts.firing {
             let name = labels.get("alertname").unwrap_or("an unnamed alert");
-            let (fate, error) = old
-                .remove(labels)
-                .unwrap_or_else(|| (judge.fate(labels), router.alert_error(labels)));
-            if fate == Fate::Unprotected {
+            let result = old.remove(labels).unwrap_or_else(|| {
+                let inhibitor = self.mutes.inhibitor_of_alert(judge.paging, labels);
+                let inhibitor = inhibitor.filter(|_| judge.paging.of(labels).may_page());
+                AlertResult {
+                    fate: judge.fate(labels),
+                    error: router.alert_error(labels),
+                    inhibitor: inhibitor.map(str::to_owned),
+                }
+            });
+            if result.fate == Fate::Unprotected {
                 unprotected.insert(name);
             }
-            if let Some(error) = error.as_ref().filter(|_| !OWN_ALERTS.contains(&name)) {
-                problems.add_lost_alert(labels, error);
+            if !OWN_ALERTS.contains(&name) {
+                if let Some(error) = &result.error {
+                    problems.add_lost_alert(labels, error);
+                }
+                if let Some(switch) = &result.inhibitor {
+                    problems.add_inhibited(name, switch);
+                }
             }
-            self.fates.insert(labels.clone(), (fate, error));
+            self.fates.insert(labels.clone(), result);
         }
         let mut findings = Vec::from_iter(unprotected_finding(&unprotected, judge.paging));
         findings.extend(problem_findings(problems, judge.paging));
@@ -117,11 +142,9 @@ impl RuleCoverage {
             let alert = format_label_set(&facts.silent);
             findings.push(Finding::failed(
                 format!(
-                    "the fallback does not route {alert}, so a dead Prometheus may page no one"
+                    "no route leads {alert} to the backup, so a dead Prometheus may page no one"
                 ),
-                &format!(
-                    "Add a route for alertname=\"{RULE_ENGINE_SILENT}\" to the fallback's pager."
-                ),
+                &format!("Add a route for alertname=\"{RULE_ENGINE_SILENT}\" to fallback.yml."),
             ));
         }
         if let Some(summary) = &facts.confirmation
@@ -129,7 +152,8 @@ impl RuleCoverage {
         {
             let count = summary.counts.misrouted;
             let message = format!("Alertmanager routes {count} of the firing alerts to no pager");
-            findings.push(Finding::warning(message, "See `tocsin explain`."));
+            findings
+                .push(Finding::warning(message, "See `tocsin explain`.").risking(Risk::NoPager));
         }
         match &facts.rules {
             Rules::NotPolled => findings.push(Finding::warning(
@@ -150,20 +174,16 @@ fn unprotected_finding(names: &BTreeSet<&str>, paging: &Paging) -> Option<Findin
         return None;
     }
     let names = list(names.iter().map(|name| (*name).to_owned()));
-    let message = format!("Alertmanager pages for {names}, but the fallback would notify no one");
+    let message = format!("Alertmanager pages for {names}, but no route leads them to the backup");
     Some(match paging.flags().pagers {
-        Pagers::Followed(_) => Finding::failed(
-            message,
-            "Give the fallback's root route a receiver with an integration. With \
-             --delivery.pagers, it gets only the alerts that page.",
-        ),
+        Pagers::Followed(_) => Finding::failed(message, ROOT_FIX),
         Pagers::ConfirmOnly(_) => Finding::failed(
             message,
-            "Route these alerts in the fallback. Or replace --delivery.confirm-only with \
+            "Route these alerts in fallback.yml. Or replace --delivery.confirm-only with \
              --delivery.pagers, and route everything to the backup.",
         ),
         Pagers::All => Finding::warning(
-            format!("Alertmanager notifies for {names}, but the fallback would notify no one"),
+            format!("Alertmanager notifies for {names}, but no route leads them to the backup"),
             "Name your pagers with --delivery.pagers, so that tocsin knows which alerts page.",
         ),
     })
@@ -178,17 +198,17 @@ fn gap(judge: Judge<'_>, selector: &Matchers) -> Option<Finding> {
     };
     let Some(miss) = find_miss(&|route| judge.notifies(route)) else {
         find_miss(&|route| judge.notifies(route) && !is_timed(plan, route))?;
-        let message = format!("time intervals can mute {selector} in the fallback");
+        let message = format!("time intervals can mute {selector} at the backup");
         return Some(Finding::warning(message, ""));
     };
     let receiver = &plan.routes.get(miss)?.options.receiver;
     Some(Finding::failed(
         format!(
-            "an alert with {selector} can end at the fallback's {}, whose receiver {receiver:?} \
+            "an alert with {selector} can end at the backup's {}, whose receiver {receiver:?} \
              has no integrations",
             describe(plan, miss)
         ),
-        "Give the fallback a first route with the same matchers as --delivery.must-page.",
+        "Give fallback.yml a first route with the same matchers as --delivery.must-page.",
     ))
 }
 
@@ -198,32 +218,30 @@ fn rule_findings(tally: &Tally, paging: &Paging) -> Vec<Finding> {
         findings.push(Finding::failed("Prometheus cannot evaluate any rule that pages", ""));
     }
     findings.extend(evidence_finding(tally));
-    let mut warn = |names: &BTreeSet<String>, what: &str, fix: &str| {
-        if !names.is_empty() {
-            findings.push(Finding::warning(format!("{what} {}", list(names.clone())), fix));
-        }
+    let warning = |names: &BTreeSet<String>, what: &str, fix: &str| {
+        (!names.is_empty())
+            .then(|| Finding::warning(format!("{what} {}", list(names.clone())), fix))
     };
-    warn(
-        &tally.doubtful,
-        "depending on their series' labels, the fallback may notify no one of",
-        "Give the fallback's root route a receiver with an integration. With --delivery.pagers, it \
-         gets only the alerts that page.",
-    );
-    warn(&tally.timed, "the fallback's time intervals can mute", "");
-    warn(
+    let doubtful = "depending on their series' labels, the backup may not be paged for";
+    findings
+        .extend(warning(&tally.doubtful, doubtful, ROOT_FIX).map(|it| it.risking(Risk::NoBackup)));
+    findings.extend(warning(&tally.timed, "the backup's time intervals can mute", ""));
+    findings.extend(warning(
         &tally.dropped,
         "Prometheus's alert_relabel_configs drop",
         "Correct them, unless these alerts should reach no one.",
-    );
-    warn(
+    ));
+    let miscased = warning(
         &tally.miscased,
         "only a label value's case keeps these from paging:",
         "Write it as in --delivery.must-page.",
     );
+    findings.extend(miscased.map(|it| it.risking(Risk::NoPager)));
     if paging.flags().pagers.flag().is_none() {
         let fix = "Name your pagers with --delivery.pagers, such as pagerduty.";
-        warn(&tally.chats, "chat counts as a pager:", fix);
-        warn(&tally.needless, "an outage would page for rules that Alertmanager discards:", fix);
+        findings.extend(warning(&tally.chats, "chat counts as a pager:", fix));
+        let needless = "an outage would page for rules that Alertmanager discards:";
+        findings.extend(warning(&tally.needless, needless, fix));
     }
     let Tally { rules, paging: pages, undetermined, .. } = *tally;
     findings.push(Finding::ok(match (pages, undetermined) {
@@ -252,20 +270,35 @@ fn misrouted_finding(tally: &Tally, paging: &Paging) -> Option<Finding> {
 
 /// They are only warnings here, because the other rules are still protected.
 fn problem_findings(problems: Problems, paging: &Paging) -> Vec<Finding> {
-    let is_risk = !problems.names(Outcome::NoOne).is_empty();
-    let misrouted = problems.names(Outcome::NoPager);
+    let (lost, misrouted) = (problems.names(Outcome::NoOne), problems.names(Outcome::NoPager));
     let all = problems.into_sorted();
+    let (shown, hidden) = all.split_at(all.len().min(MAX_PROBLEMS));
     let mut findings = Vec::new();
-    for problem in all.iter().take(MAX_PROBLEMS) {
-        let is_misrouted = !problem.rules.is_disjoint(&misrouted);
+    for problem in shown {
+        let is_misrouted = problem.level == Level::Error && !problem.rules.is_disjoint(&misrouted);
         let fix = if is_misrouted { misrouted_fix(paging) } else { String::new() };
         let finding = Finding::warning(problem.message.trim_end_matches('.'), &fix);
-        findings.push(if is_risk { finding.risking(Risk::NoReceiver) } else { finding });
+        findings.push(risk(problem, &lost).into_iter().fold(finding, Finding::risking));
     }
-    if let more @ 1.. = all.len().saturating_sub(MAX_PROBLEMS) {
-        findings.push(Finding::warning(count(more, "more problem"), "See `tocsin check --rules`."));
+    if !hidden.is_empty() {
+        let finding =
+            Finding::warning(count(hidden.len(), "more problem"), "See `tocsin audit --rules`.");
+        findings
+            .push(hidden.iter().filter_map(|it| risk(it, &lost)).fold(finding, Finding::risking));
     }
     findings
+}
+
+/// `lost` are the rules that reach no one.
+fn risk(problem: &Problem, lost: &BTreeSet<String>) -> Option<Risk> {
+    match problem.kind {
+        // A silence is the user's choice.
+        Kind::Silence => None,
+        Kind::Inhibition => Some(Risk::Inhibited),
+        Kind::Evaluation => Some(Risk::FailingRule),
+        _ if problem.rules.is_disjoint(lost) => Some(Risk::NoPager),
+        _ => Some(Risk::NoReceiver),
+    }
 }
 
 /// Asks for at least one rule that the fallback would page for.
@@ -285,8 +318,8 @@ fn evidence_finding(tally: &Tally) -> Option<Finding> {
         ));
     }
     Some(Finding::failed(
-        "the fallback would page for none of your rules",
+        "the backup would be paged for none of your rules",
         "See `tocsin check --rules`. Check that --delivery.pagers names an integration that a rule \
-         reaches, and that the fallback routes that rule too.",
+         reaches, and that fallback.yml routes that rule too.",
     ))
 }

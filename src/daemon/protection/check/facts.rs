@@ -14,7 +14,7 @@ use crate::daemon::protection::prometheus::{Observation, Rule, silent_labels};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::{Handle, Options};
 use crate::engine::{IntegrationCounts, Paging, Plan};
-use crate::model::{Alert, FiringFacts, IntegrationId, LabelSet, Timestamp};
+use crate::model::{Alert, FiringFacts, IntegrationId, LabelSet, Silence, Timestamp};
 
 /// How many firing alerts Coverage examines.
 const MAX_ALERTS: usize = 10_000;
@@ -37,6 +37,8 @@ pub(super) struct Facts {
     pub(super) rules: Rules,
     /// The labels of the firing alerts, if tocsin is a fallback.
     pub(super) firing: Vec<LabelSet>,
+    /// The copies of the Alertmanagers' silences.
+    pub(super) silences: Vec<Arc<Silence>>,
     /// The labels that `RuleEngineSilent` would have.
     pub(super) silent: LabelSet,
     pub(super) lapses: Vec<(Arc<Alert>, Arc<FiringFacts>)>,
@@ -129,6 +131,9 @@ impl Facts {
 
         let confirmation = daemon.confirmation();
         let lapses = daemon.engine.read(|state| state.engine.lapses(state.now)).await?;
+        let view = daemon.engine.delivery().await.filter(|_| is_fallback);
+        let silences = view.iter().flat_map(|view| view.silences().iter());
+        let silences = silences.map(|(silence, _)| Arc::clone(silence)).collect();
         let name = polled.map_or("…", Observation::name);
         let silent = silent_labels(name, &daemon.own_rules().borrow());
         Some(Self {
@@ -141,6 +146,7 @@ impl Facts {
             confirmation,
             rules: Rules::of(polled),
             firing,
+            silences,
             silent,
             lapses,
             observed,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::common::RECEIVER_NAMES;
 use super::facts::Facts;
 use super::routes::cases;
 use super::verdict::{Finding, ago, integration_name, list};
@@ -10,15 +11,12 @@ use crate::model::{IntegrationId, LabelSet, LabelSetBuilder, Timestamp, ui_url};
 
 const TEST_ALERT: &str = "PagerTest";
 
-pub(super) fn findings(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
-    let detail = |since: Timestamp, reason: Option<&str>| match reason {
-        Some(reason) => format!("first {}; reason: {reason}", ago(facts.now, since)),
-        None => format!("first {}", ago(facts.now, since)),
-    };
+/// For the Pagers link.
+pub(super) fn of_pagers(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
     let mut findings = Vec::new();
     for failing in health.failing.iter().filter(|it| !it.is_uncertain) {
         let name = integration_name(&failing.pager);
-        let detail = detail(failing.since, failing.reason.as_deref());
+        let detail = detail(facts.now, failing.since, failing.reason.as_deref());
         let test = match test_command(&failing.pager, facts) {
             Some(command) => format!("`{command}`"),
             None => "`amtool alert add` and labels that route to it".to_owned(),
@@ -31,18 +29,10 @@ pub(super) fn findings(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
             ),
         ));
     }
-    for failing in &health.failing_series {
-        let what = notifications_of(&failing.series);
-        let detail = detail(failing.since, failing.reason.as_deref());
-        findings.push(Finding::warning(
-            format!("Alertmanager's {what} are failing (since their last success: {detail})"),
-            "Alertmanager's log names the receiver. The next success clears this warning.",
-        ));
-    }
     let uncertain = health.failing.iter().filter(|it| it.is_uncertain);
     if let Some(first) = uncertain.clone().min_by_key(|it| it.since) {
         let pagers = list(uncertain.map(|it| integration_name(&it.pager)));
-        let detail = detail(first.since, first.reason.as_deref());
+        let detail = detail(facts.now, first.since, first.reason.as_deref());
         findings.push(Finding::warning(
             format!("{pagers} may be failing ({detail}): no request of the same type has succeeded since"),
             "Alertmanager's log names the receiver. The next success clears this warning.",
@@ -54,6 +44,20 @@ pub(super) fn findings(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
             format!("{what} are failing at {url}, so pages depend on the other Alertmanagers"),
             "See its log, and compare its keys and network with theirs. Its next success clears \
              this warning.",
+        ));
+    }
+    findings
+}
+
+/// For the Confirmation link: what the failure counters show besides, and what they cannot show.
+pub(super) fn of_counters(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for failing in &health.failing_series {
+        let what = notifications_of(&failing.series);
+        let detail = detail(facts.now, failing.since, failing.reason.as_deref());
+        findings.push(Finding::warning(
+            format!("Alertmanager's {what} are failing (since their last success: {detail})"),
+            "Alertmanager's log names the receiver. The next success clears this warning.",
         ));
     }
     if !health.sharing.is_empty() {
@@ -69,14 +73,23 @@ pub(super) fn findings(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
     findings
 }
 
-fn sharing_fix(health: &PagerHealth) -> String {
-    let mut fix = "Restart Alertmanager (0.26 or later) with \
-                   --enable-feature=receiver-name-in-metrics."
-        .to_owned();
-    if let Some(reason) = health.by_counters.values().next().map(NoLog::reason) {
-        fix = format!("{fix} Or let tocsin read its notification log: {}.", reason.fix());
+fn detail(now: Timestamp, since: Timestamp, reason: Option<&str>) -> String {
+    match reason {
+        Some(reason) => format!("first {}; reason: {reason}", ago(now, since)),
+        None => format!("first {}", ago(now, since)),
     }
-    fix
+}
+
+fn sharing_fix(health: &PagerHealth) -> String {
+    match health.by_counters.values().next().map(NoLog::reason) {
+        Some(reason) => {
+            format!(
+                "Let tocsin read its notification log: {}. Or restart {RECEIVER_NAMES}",
+                reason.fix()
+            )
+        }
+        None => format!("Restart {RECEIVER_NAMES}"),
+    }
 }
 
 /// A command that pages `pager`. `None` if the routes do not reveal labels that a shell leaves alone.

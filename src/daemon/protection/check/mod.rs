@@ -33,9 +33,10 @@ mod verdict;
 mod watched;
 
 pub(crate) use self::answers::{
-    Kind, Level, MAX_NAMED, Outcome, Problem, Problems, Receiver, Router, RuleAnswer,
+    Kind, Level, MAX_NAMED, Mutes, Outcome, Problem, Problems, Receiver, Router, RuleAnswer,
     URGENT_SEVERITIES,
 };
+pub(crate) use self::common::RECEIVER_NAMES;
 pub use self::drill::{DrillError, DrillResult};
 pub(crate) use self::fate::RuleJudge;
 pub(crate) use self::task::{CheckHandle, CheckTask};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::verdict::{Finding, LinkStatus, ago, integration_name, list};
+use super::verdict::{Finding, LinkStatus, Risk, ago, integration_name, list};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::engine::{IntegrationCounts, LastFailure};
 use crate::model::{FailureReason, IntegrationId, Timestamp};
@@ -164,7 +164,7 @@ impl Receivers<'_> {
         if self.now.since(failure.at) < FAILURE_PERIOD {
             Finding::failed(message, REPAIR)
         } else {
-            Finding::warning(message, DRILL)
+            Finding::warning(message, DRILL).risking(Risk::NoBackup)
         }
     }
 }

@@ -60,8 +60,9 @@ pub(super) fn findings(
         findings.extend(missing_pushes(daemon, observed, now));
     }
     findings.push(link);
-    if observed.ready.is_ok() && observed.has_failed_reload {
-        findings.push(common::failed_reload("Prometheus"));
+    if observed.ready.is_ok() {
+        findings.extend(observed.failed_reload.map(common::failed_reload));
+        findings.extend(observed.overflowed_capacity.map(common::dropped_alerts));
     }
     if let (Ok(()), Some(error)) = (&observed.ready, &observed.metrics_error) {
         findings.push(Finding::warning(
@@ -78,7 +79,8 @@ fn missing_pushes(daemon: &Handle, observed: &Observation, now: Timestamp) -> Op
         return Some(common::not_arriving(observed.lacking.clone(), "tocsin"));
     }
     let idle = now.since(observed.last_push_at.unwrap_or(daemon.started));
-    let is_idle = idle > scaled(PUSH_PERIOD, daemon.check.poll_interval);
+    let is_idle =
+        idle > scaled(PUSH_PERIOD, daemon.check.poll_interval) && !observed.may_resend_after(now);
     let message = "it has pushed nothing lately, so nothing shows that it still sends to tocsin";
     (is_idle && observed.list == List::Unsupported).then(|| Finding::warning(message, WATCHDOG))
 }
@@ -111,6 +113,7 @@ fn polled(observed: &Observation, address: Option<SocketAddr>, now: Timestamp) -
     let fix = if observed.list == List::Unsupported { NO_LIST } else { CANNOT_REACH };
     if let Some(expected) = &observed.expected_push
         && observed.last_push_at < expected.due_since
+        && !observed.may_resend_after(now)
     {
         return Finding::failed(format!("{} is firing, but no push arrives", expected.rule), fix);
     }

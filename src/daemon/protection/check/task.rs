@@ -220,7 +220,9 @@ fn log_changes(previous: Option<&Verdict>, verdict: &Verdict) {
     }
     if verdict.lapse.as_ref() != previous.and_then(|it| it.lapse.as_ref()) {
         match &verdict.lapse {
-            Some(status) => tracing::warn!(component = "check", status, "Paging is degraded"),
+            Some(status) => {
+                tracing::warn!(component = "check", status, "Firing alerts need the backup")
+            }
             None => tracing::info!(component = "check", "No firing alert needs the backup"),
         }
     }

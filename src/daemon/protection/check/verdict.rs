@@ -27,20 +27,33 @@ impl LinkStatus {
     }
 }
 
-/// A cause of lost pages that does not fail the check. `tocsin_pages_at_risk` reports it.
+/// A cause of lost pages that does not fail the check, and that the user has not chosen.
+/// `tocsin_pages_at_risk` reports it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Risk {
     StalePagers,
     UnwatchedService,
     NoReceiver,
+    NoPager,
+    NoBackup,
+    FailingRule,
+    Inhibited,
+    DroppedAlerts,
+    FailedReload,
 }
 
 impl Risk {
     /// Each with its value of the label `reason`.
-    pub(super) const ALL: [(Self, &str); 3] = [
+    pub(super) const ALL: [(Self, &str); 9] = [
         (Self::StalePagers, "stale_pagers"),
         (Self::UnwatchedService, "unwatched_service"),
         (Self::NoReceiver, "no_receiver"),
+        (Self::NoPager, "no_pager"),
+        (Self::NoBackup, "no_backup"),
+        (Self::FailingRule, "failing_rule"),
+        (Self::Inhibited, "inhibited"),
+        (Self::DroppedAlerts, "dropped_alerts"),
+        (Self::FailedReload, "failed_reload"),
     ];
 }
 
@@ -55,13 +68,13 @@ pub struct Finding {
     #[serde(skip)]
     keeps_heartbeat: bool,
     #[serde(skip)]
-    risk: Option<Risk>,
+    risks: Vec<Risk>,
 }
 
 impl Finding {
     fn new(status: LinkStatus, message: impl AsRef<str>, fix: &str) -> Self {
         let (message, fix) = (printable_line(message.as_ref()), printable_line(fix));
-        Self { status, message, fix, keeps_heartbeat: status.passes(), risk: None }
+        Self { status, message, fix, keeps_heartbeat: status.passes(), risks: Vec::new() }
     }
 
     /// Marks a lack of proof that is no reason to wake anyone.
@@ -69,8 +82,9 @@ impl Finding {
         Self { keeps_heartbeat: true, ..self }
     }
 
-    pub(super) fn risking(self, risk: Risk) -> Self {
-        Self { risk: Some(risk), ..self }
+    pub(super) fn risking(mut self, risk: Risk) -> Self {
+        self.risks.push(risk);
+        self
     }
 
     /// The message and the fix, as the audit prints them.
@@ -199,7 +213,10 @@ impl Verdict {
     }
 
     pub(super) fn has_risk(&self, risk: Risk) -> bool {
-        self.links.iter().flat_map(|link| &link.findings).any(|finding| finding.risk == Some(risk))
+        self.links
+            .iter()
+            .flat_map(|link| &link.findings)
+            .any(|finding| finding.risks.contains(&risk))
     }
 
     fn link(&self, id: &str) -> Option<&Link> {

@@ -20,7 +20,7 @@ use super::targets::{Identity, Reply, with_api_v2};
 use crate::config::HttpClientConfig;
 use crate::forward::PeerInfo;
 use crate::model::{LabelSet, Timestamp, printable_line, truncate_for_display};
-use crate::net::{ClientOptions, HttpClient, Request, Response, SendError};
+use crate::net::{ClientOptions, HttpClient, Redirect, Request, Response, SendError};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Short, because a dead Alertmanager delays the list by this much.
@@ -58,6 +58,8 @@ pub(crate) enum ReadErrorKind {
     /// The server has no such endpoint.
     NotFound,
     TooLarge,
+    /// The server is a Prometheus in agent mode.
+    Agent,
     /// tocsin cannot parse the configuration that the server has loaded.
     NotUnderstood,
     /// The response is not what this API returns.
@@ -103,6 +105,9 @@ impl ReadError {
             ReadErrorKind::NotFound => {
                 "Check the port and the path in --prometheus.url. Behind a proxy, check that Prometheus runs."
             }
+            ReadErrorKind::Agent => {
+                "A Prometheus agent has no rules. Point --prometheus.url at the server that evaluates them."
+            }
             ReadErrorKind::TooLarge => "tocsin cannot read a response of this size.",
             ReadErrorKind::NotUnderstood => {
                 "Upgrade tocsin, or change that part of the configuration."
@@ -124,7 +129,7 @@ impl ReadError {
 
     /// Accepts only a complete 200 that is not a web page.
     fn check(response: &Response) -> Result<(), Self> {
-        use ReadErrorKind::{Denied, NotFound, TooLarge, WebPage};
+        use ReadErrorKind::{Agent, Denied, NotFound, TooLarge, WebPage};
         match response.status.as_u16() {
             200 if response.is_web_page() => {
                 Err(Self::new(WebPage, "the response is a web page, such as a login page"))
@@ -137,6 +142,8 @@ impl ReadError {
             401 | 403 | 407 => Err(Self::new(Denied, response.status_text())),
             // vmalert responds with 400 to a path that it does not know.
             400 | 404 | 405 | 501 => Err(Self::new(NotFound, response.status_text())),
+            // Prometheus has this status for failed queries too, but tocsin sends none.
+            422 => Err(Self::new(Agent, response.status_text())),
             _ => Err(Self::other(response.status_text())),
         }
     }
@@ -219,6 +226,15 @@ impl Client {
             && queues["alertmanagers"].as_array().is_some_and(Vec::is_empty)
     }
 
+    /// The redirect with which an Alertmanager's address responds to a request for its status.
+    pub(crate) async fn redirect(&self) -> Option<Redirect> {
+        let path = "/api/v2/status";
+        let url = Url::parse(&format!("{}{path}", self.base)).ok()?;
+        let mut request = Request::new(Method::GET, url.clone(), STATUS_TIMEOUT);
+        request.follows_redirects = false;
+        Redirect::of(&self.configured.send(request).await.ok()?, &url, path)
+    }
+
     pub(super) async fn ready(&self) -> Result<(), ReadError> {
         let response =
             get(&self.configured, &format!("{}/-/ready", self.root().await), TIMEOUT).await?;
@@ -265,6 +281,12 @@ impl Client {
         previous: Arc<[Rule]>,
     ) -> Result<Arc<[Rule]>, ReadError> {
         self.query_rules("exclude_alerts=true", settings, previous).await
+    }
+
+    /// The name and the error of each recording rule that fails.
+    pub(crate) async fn failed_recordings(&self) -> Result<Vec<(String, String)>, ReadError> {
+        self.data("rules?type=record", |groups: RuleGroups| Ok(groups.into_failed_recordings()))
+            .await
     }
 
     /// The rules that are called `name` or like one of `previous`. An old Prometheus ignores the

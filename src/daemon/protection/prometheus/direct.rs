@@ -104,6 +104,7 @@ mod tests {
             delivered: false,
             error: String::new(),
             reason: Some(reason),
+            redirect: None,
         };
         QueueView {
             alertmanager: URL.to_owned(),

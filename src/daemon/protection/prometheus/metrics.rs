@@ -2,6 +2,10 @@
 
 use std::collections::BTreeMap;
 
+/// The rule engines that report their last reload, by the prefix of that metric.
+const RULE_ENGINES: [(&str, &str); 3] =
+    [("prometheus", "Prometheus"), ("vmalert", "vmalert"), ("thanos_rule", "Thanos Ruler")];
+
 /// Each value is `None` if the server does not export it.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Metrics {
@@ -9,8 +13,14 @@ pub(crate) struct Metrics {
     pub(super) bytes: usize,
     /// When the configuration was last loaded: the source of `lastConfigTime`.
     pub(super) config_loaded_at: Option<f64>,
-    /// A failed reload may have applied in part.
-    pub(crate) has_failed_reload: bool,
+    /// The name of the program, if its last reload failed. That may have applied in part.
+    pub(crate) failed_reload: Option<&'static str>,
+    /// The major and the minor version.
+    pub(super) version: Option<(u32, u32)>,
+    pub(crate) queue_capacity: Option<u64>,
+    /// Counts the alerts that overflowed the queue, but also those that no Alertmanager accepted,
+    /// and in Prometheus 2 those from before it had discovered one.
+    dropped: u64,
     pub(super) samples_appended: Option<u64>,
     pub(super) wal_writes_failed: Option<u64>,
     /// By push URL.
@@ -32,7 +42,12 @@ impl Metrics {
         for line in text.lines() {
             let Some((series, value)) = line.rsplit_once(' ') else { continue };
             let (name, labels) = series.split_once('{').unwrap_or((series, ""));
-            if let Some(name) = name.strip_prefix("prometheus_")
+            if let Some(prefix) = name.strip_suffix("_config_last_reload_successful") {
+                let engine = RULE_ENGINES.iter().find(|(known, _)| *known == prefix);
+                if let Some((_, program)) = engine.filter(|_| value.parse() == Ok(0.0)) {
+                    metrics.failed_reload = Some(program);
+                }
+            } else if let Some(name) = name.strip_prefix("prometheus_")
                 && let Ok(value) = value.parse()
             {
                 metrics.add(name, labels, value);
@@ -45,7 +60,9 @@ impl Metrics {
         let count = value as u64;
         match name {
             "config_last_reload_success_timestamp_seconds" => self.config_loaded_at = Some(value),
-            "config_last_reload_successful" => self.has_failed_reload = value == 0.0,
+            "build_info" => self.version = parse_version(label(labels, "version")),
+            // Newer versions have one series for each Alertmanager.
+            "notifications_dropped_total" => self.dropped = self.dropped.max(count),
             "tsdb_wal_writes_failed_total" => self.wal_writes_failed = Some(count),
             // It has one series for each type of sample.
             "tsdb_head_samples_appended_total" => {
@@ -57,6 +74,7 @@ impl Metrics {
             // The two above have no series while the list is empty.
             "notifications_queue_capacity" => {
                 self.notifications.get_or_insert_default();
+                self.queue_capacity = Some(count);
             }
             _ => {}
         }
@@ -70,9 +88,22 @@ impl Metrics {
     }
 
     fn notifications_to(&mut self, labels: &str) -> &mut Notifications {
-        let value = labels.split_once("alertmanager=\"").unwrap_or_default().1;
-        let url = value.split('"').next().unwrap_or_default();
-        self.notifications.get_or_insert_default().entry(url.to_owned()).or_default()
+        let url = label(labels, "alertmanager").to_owned();
+        self.notifications.get_or_insert_default().entry(url).or_default()
+    }
+
+    /// Returns true if one read shows that the queue has overflowed: only that explains so many
+    /// dropped alerts, or more alerts are `firing` than it holds.
+    pub(crate) fn has_overflowed(&self, firing: usize) -> bool {
+        let Some(capacity) = self.queue_capacity.filter(|_| self.dropped > 0) else { return false };
+        firing as u64 > capacity
+            || (self.dropped >= capacity && self.failed_targets().next().is_none())
+    }
+
+    /// The errors by target. `None` while Prometheus has no target.
+    fn errors(&self) -> Option<Vec<(&String, u64)>> {
+        let targets = self.notifications.as_ref().filter(|targets| !targets.is_empty())?;
+        Some(targets.iter().map(|(url, counts)| (url, counts.errors)).collect())
     }
 
     /// Decides whether Prometheus stores no samples: a write to its WAL has failed since it last
@@ -96,6 +127,34 @@ impl Metrics {
     }
 }
 
+/// Tells an overflow of the queue from the other causes of dropped alerts, by successive reads.
+#[derive(Debug, Default)]
+pub(super) struct OverflowWatch {
+    /// Prometheus counts a failed push first, and its alerts as dropped a moment later.
+    was_delivering: bool,
+}
+
+impl OverflowWatch {
+    /// Returns true if the queue has overflowed between two reads.
+    pub(super) fn update(&mut self, previous: &Metrics, current: &Metrics) -> bool {
+        let is_delivering = previous.errors().is_some() && previous.errors() == current.errors();
+        let was_delivering = std::mem::replace(&mut self.was_delivering, is_delivering);
+        was_delivering && is_delivering && current.dropped > previous.dropped
+    }
+}
+
+/// The value of a label, in the text after a series' `{`. Empty if it is missing.
+fn label<'a>(labels: &'a str, name: &str) -> &'a str {
+    let mut pairs = labels.split("\",").filter_map(|pair| pair.split_once("=\""));
+    let value = pairs.find(|(known, _)| *known == name).unwrap_or_default().1;
+    value.split('"').next().unwrap_or_default()
+}
+
+fn parse_version(text: &str) -> Option<(u32, u32)> {
+    let mut numbers = text.split('.').map(str::parse);
+    Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -108,16 +167,67 @@ mod tests {
              prometheus_tsdb_head_samples_appended_total{type=\"histogram\"} 3\n\
              prometheus_notifications_errors_total{alertmanager=\"http://a/api/v2/alerts\"} 2\n\
              prometheus_notifications_sent_total{alertmanager=\"http://a/api/v2/alerts\"} 5\n\
+             prometheus_build_info{goversion=\"go1.24\",version=\"3.10.1+ds1\"} 1\n\
              prometheus_config_last_reload_successful NaN\n",
         );
         let counters = Notifications { sent: 5, errors: 2 };
         let expected = Metrics {
             bytes: metrics.bytes,
             samples_appended: Some(1_234_570),
+            version: Some((3, 10)),
             notifications: Some(BTreeMap::from([("http://a/api/v2/alerts".to_owned(), counters)])),
             ..Metrics::default()
         };
         assert_eq!(metrics, expected);
+    }
+
+    #[test]
+    fn a_failed_reload_names_its_rule_engine() {
+        for (prefix, value, expected) in [
+            ("prometheus", 0, Some("Prometheus")),
+            ("vmalert", 0, Some("vmalert")),
+            ("thanos_rule", 0, Some("Thanos Ruler")),
+            ("vmalert", 1, None),
+            ("vm_promscrape", 0, None),
+        ] {
+            let text = format!("{prefix}_config_last_reload_successful {value}");
+            assert_eq!(Metrics::parse(&text).failed_reload, expected, "{text}");
+        }
+    }
+
+    /// A queue of 10 alerts. `errors` is `None` without a target.
+    fn dropping(dropped: u64, errors: Option<u64>) -> Metrics {
+        let errors = errors.map(|count| {
+            format!("prometheus_notifications_errors_total{{alertmanager=\"a\"}} {count}")
+        });
+        Metrics::parse(&format!(
+            "prometheus_notifications_queue_capacity 10\n\
+             prometheus_notifications_dropped_total {dropped}\n{}",
+            errors.unwrap_or_default()
+        ))
+    }
+
+    #[test]
+    fn alerts_that_are_dropped_at_startup_or_after_an_error_are_no_overflow() {
+        for (dropped, errors, firing, expected) in [
+            (1, 0, 1, false),
+            (50, 50, 1, false),
+            (0, 0, 11, false),
+            (1, 5, 11, true),
+            (10, 0, 0, true),
+        ] {
+            assert_eq!(
+                dropping(dropped, Some(errors)).has_overflowed(firing),
+                expected,
+                "{dropped}"
+            );
+        }
+        let reads =
+            [(0, None), (1, Some(0)), (1, Some(0)), (1, Some(1)), (2, Some(1)), (3, Some(1))];
+        let reads = reads.map(|(dropped, errors)| dropping(dropped, errors));
+        let mut watch = OverflowWatch::default();
+        let found = Vec::from_iter(reads.windows(2).map(|it| watch.update(&it[0], &it[1])));
+        assert_eq!(found, [false, false, false, false, true]);
     }
 
     /// For each read of appended samples and failed writes, whether no samples are stored.

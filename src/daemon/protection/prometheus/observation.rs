@@ -16,6 +16,7 @@ use super::settings::Settings;
 use super::targets::{OwnTarget, Targets, origin};
 use crate::engine::SilentRuleEngine;
 use crate::model::Timestamp;
+use crate::net::Redirect;
 
 const UNREAD: &str = "Prometheus has not been ready yet";
 
@@ -93,7 +94,11 @@ pub(crate) struct Observation {
     pub(crate) ready: Result<(), ReadError>,
     pub(crate) list: List,
     pub(crate) listed: Listed,
-    pub(crate) has_failed_reload: bool,
+    /// [`Metrics::failed_reload`](super::Metrics::failed_reload)
+    pub(crate) failed_reload: Option<&'static str>,
+    pub(super) version: Option<(u32, u32)>,
+    /// The capacity of its queue, if that has overflowed lately.
+    pub(crate) overflowed_capacity: Option<u64>,
     /// The push URLs of the Alertmanagers for which it counts more and more errors.
     pub(crate) failing_targets: Vec<String>,
     /// The firing rules whose alerts tocsin should have received by now, and has not.
@@ -116,6 +121,8 @@ pub(crate) struct Observation {
     pub(crate) expected_push: Option<ExpectedPush>,
     /// Its last push since tocsin's startup.
     pub(crate) last_push_at: Option<Timestamp>,
+    /// For a rule engine without a list: when its shortest-lived alert times out without a push.
+    pub(super) resend_due_at: Option<Timestamp>,
     /// Two listed Alertmanagers that have long been in separate clusters.
     pub(crate) separate_pair: Option<[String; 2]>,
     /// Whether the fallback pages for all alerts that the listed Alertmanagers do not accept.
@@ -145,7 +152,9 @@ impl Observation {
             ready: Err(ReadError::other("no response yet")),
             list: List::Unreadable(ReadError::other(UNREAD)),
             listed: Listed::Some,
-            has_failed_reload: false,
+            failed_reload: None,
+            version: None,
+            overflowed_capacity: None,
             failing_targets: Vec::new(),
             lacking: BTreeSet::new(),
             server: Server::default(),
@@ -159,6 +168,7 @@ impl Observation {
             has_alerts_to_push: false,
             expected_push: None,
             last_push_at: None,
+            resend_due_at: None,
             separate_pair: None,
             is_proven: state.has_accepted,
             locked_out: BTreeSet::new(),
@@ -228,6 +238,12 @@ impl Observation {
         })
     }
 
+    /// Returns true if it need not have pushed again by `at`. Only Prometheus reports its resend
+    /// delay, so for another rule engine the validity of its alerts decides.
+    pub(crate) fn may_resend_after(&self, at: Timestamp) -> bool {
+        self.lacking.is_empty() && self.resend_due_at > Some(at)
+    }
+
     /// Includes tocsin's earlier runs.
     pub(crate) fn has_pushed(&self) -> bool {
         self.state.pushed_as.is_some()
@@ -281,6 +297,16 @@ impl Observation {
     /// Returns true if an entry of its `alertmanagers` has `alert_relabel_configs` of its own.
     pub(crate) fn relabels_per_entry(&self) -> bool {
         self.settings.relabels_per_entry()
+    }
+
+    /// Returns true if the labels that one entry's relabeling changes may reach the other entries.
+    pub(crate) fn leaks_relabeling(&self) -> bool {
+        self.settings.changes_labels_per_entry() && self.version < Some((3, 7))
+    }
+
+    /// See [`Settings::loses_pushes`].
+    pub(crate) fn loses_pushes(&self, url: &str, redirect: &Redirect) -> bool {
+        self.settings.loses_pushes(url, redirect)
     }
 }
 

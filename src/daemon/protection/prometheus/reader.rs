@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::client::{Client, ReadError, ReadErrorKind};
 use super::fault::error_of_all;
-use super::metrics::Metrics;
+use super::metrics::{Metrics, OverflowWatch};
 use super::observation::{ExpectedPush, List, Listed, Observation};
 use super::proof::Proof;
 use super::rules::{PUSH_PERIOD, Rule};
@@ -25,6 +25,8 @@ const IDENTIFY_PERIOD: Duration = Duration::from_mins(1);
 const LARGE_METRICS_PERIOD: Duration = Duration::from_mins(1);
 const RETRY_DELAY: Duration = Duration::from_mins(1);
 const READ_PERIOD: Duration = Duration::from_mins(5);
+/// For how long an overflow of Prometheus's queue counts. `TocsinPagesAtRisk` needs 5m.
+const OVERFLOW_RETENTION: Duration = Duration::from_mins(10);
 const SEPARATION_DELAY: Duration = Duration::from_mins(5);
 
 const MAX_TARGETS: usize = 100;
@@ -40,6 +42,8 @@ pub(super) struct Reader {
     /// The last list and the last metrics that were read.
     listed: Vec<String>,
     metrics: Option<Metrics>,
+    overflow: OverflowWatch,
+    overflow_ends_at: Instant,
     /// Whether it has served its rules, although it has no `/-/ready`.
     lacks_readiness: bool,
     identify_at: Instant,
@@ -80,6 +84,8 @@ impl Reader {
             listeners: listeners.to_vec(),
             listed: Vec::new(),
             metrics: None,
+            overflow: OverflowWatch::default(),
+            overflow_ends_at: now,
             lacks_readiness: false,
             identify_at: now,
             read_metrics_at: now,
@@ -118,6 +124,9 @@ impl Reader {
         let mut reload = Reload::None;
         if has_returned || is_asked || now >= self.read_metrics_at {
             reload = self.read_metrics().await;
+        }
+        if now >= self.overflow_ends_at {
+            self.observed.overflowed_capacity = None;
         }
         let has_failed = self.observed.settings_error.is_some();
         let may_be_stale = has_failed || reload == Reload::Unknown;
@@ -198,11 +207,13 @@ impl Reader {
     }
 
     async fn read_metrics(&mut self) -> Reload {
+        let read = self.client.metrics().await;
         // A server without a list evaluates its rules against another server's samples.
         if self.observed.list == List::Unsupported {
+            self.observed.failed_reload = read.ok().and_then(|metrics| metrics.failed_reload);
+            self.read_metrics_at = self.after(LARGE_METRICS_PERIOD);
             return Reload::Unknown;
         }
-        let read = self.client.metrics().await;
         self.observed.metrics_error = match &read {
             Err(error) if error.kind != ReadErrorKind::NotFound => Some(error.clone()),
             _ => None,
@@ -223,12 +234,17 @@ impl Reader {
             Reload::Unknown
         } else if metrics.config_loaded_at != previous.and_then(|it| it.config_loaded_at) {
             Reload::Happened
-        } else if metrics.has_failed_reload {
+        } else if metrics.failed_reload.is_some() {
             Reload::Unknown
         } else {
             Reload::None
         };
-        self.observed.has_failed_reload = metrics.has_failed_reload;
+        self.observed.failed_reload = metrics.failed_reload;
+        self.observed.version = metrics.version;
+        if previous.is_some_and(|previous| self.overflow.update(previous, &metrics)) {
+            self.observed.overflowed_capacity = metrics.queue_capacity;
+            self.overflow_ends_at = self.after(OVERFLOW_RETENTION);
+        }
         // After a failed write, the next read shows whether samples are still stored.
         let has_failed =
             previous.is_some_and(|it| it.wal_writes_failed < metrics.wal_writes_failed);

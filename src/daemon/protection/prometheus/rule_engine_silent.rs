@@ -7,13 +7,13 @@ use tokio::time::Instant;
 
 use super::client::ReadErrorKind;
 use super::fault::Fault;
-use super::observation::Observation;
+use super::observation::{List, Observation};
 use super::own_alert::{Raised, silent_labels};
 use super::timeouts::TimedOut;
 use crate::daemon::protection::timers::scaled;
 use crate::daemon::{Handle, clock};
 use crate::engine::SilentRuleEngine;
-use crate::model::Timestamp;
+use crate::model::{Change, Timestamp};
 
 const SILENCE_DELAY: Duration = Duration::from_mins(12);
 const RESEND_PERIOD: Duration = Duration::from_mins(1);
@@ -57,7 +57,14 @@ impl Outage {
                 self.alive_at = clock::now();
             }
         }
-        let Some(fault) = Fault::find(observed, is_pushing) else {
+        if observed.list == List::Unsupported && (is_pushing || observed.resend_due_at.is_none()) {
+            observed.resend_due_at = resend_due_at(daemon, observed).await;
+        }
+        let limit = scaled(SILENCE_DELAY, self.interval);
+        // Counting a missing push only from then on leaves the other faults their whole delay.
+        let is_early = observed.may_resend_after(clock::now() + limit);
+        let fault = Fault::find(observed, is_pushing);
+        let Some(fault) = fault.filter(|it| !(is_early && matches!(it, Fault::NoPush(_)))) else {
             self.fault_at = None;
             self.faults = None;
             observed.state.silent_for = Duration::ZERO;
@@ -69,7 +76,6 @@ impl Outage {
         };
         let now = Instant::now();
         let elapsed = now - self.fault_at.replace(now).unwrap_or(now);
-        let limit = scaled(SILENCE_DELAY, self.interval);
         // A suspended process was not running.
         let silent_for = observed.state.silent_for + elapsed.min(self.interval * 2);
         observed.state.silent_for = silent_for.min(limit);
@@ -123,6 +129,21 @@ impl Outage {
         let raised = observed.state.raised.get_or_insert_with(|| Raised::new(&labels));
         raised.send(&daemon.engine, annotations).await;
     }
+}
+
+/// Its last push plus the shortest validity among its firing alerts. One alert's own end would not
+/// do, because a restarted rule engine neither resends nor resolves what has ended meanwhile.
+async fn resend_due_at(daemon: &Handle, observed: &Observation) -> Option<Timestamp> {
+    let (sender, last_push_at) = (observed.sender()?.to_owned(), observed.last_push_at);
+    let read = daemon.engine.read(move |state| {
+        let own = Vec::from_iter(state.engine.alerts().iter().filter(|stored| {
+            stored.phase == Change::Firing && stored.alert.sender() == Some(sender.as_str())
+        }));
+        let pushed_at = own.iter().map(|stored| stored.alert.updated_at).max().max(last_push_at)?;
+        let valid = own.iter().filter(|stored| stored.valid_until() > pushed_at);
+        Some(pushed_at + valid.map(|it| it.valid_until().since(it.alert.updated_at)).min()?)
+    });
+    read.await.flatten()
 }
 
 /// A restored alert may have been resolved while tocsin was down, so it does not count.

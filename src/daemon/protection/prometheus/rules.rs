@@ -87,6 +87,13 @@ impl Rule {
             && server.resend_delay <= period
     }
 
+    /// Returns true if its alerts can time out in a restart of Prometheus, which waits for a `for`
+    /// below the grace period again. An alert is valid for four resends, of which one has passed.
+    pub(crate) fn times_out_in_a_restart(&self, server: &Server) -> bool {
+        let remaining = self.interval.max(server.resend_delay).saturating_mul(3);
+        self.hold < server.for_grace_period && self.hold >= remaining
+    }
+
     /// The `alertname` that Prometheus sends, if that is known.
     pub(super) fn sent_name(&self) -> Option<&str> {
         self.labels.as_ref()?.known.get("alertname")
@@ -172,6 +179,13 @@ impl RuleGroups {
             }
         }
         all
+    }
+
+    /// The name and the error of each recording rule whose last evaluation failed.
+    pub(super) fn into_failed_recordings(self) -> Vec<(String, String)> {
+        let all = self.groups.into_iter().flat_map(|group| group.rules);
+        let failed = all.filter(|rule| rule.r#type == "recording" && rule.health == "err");
+        failed.map(|it| (it.name, truncate_for_display(&it.last_error).into_owned())).collect()
     }
 }
 

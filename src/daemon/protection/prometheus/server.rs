@@ -14,6 +14,8 @@ pub(crate) struct Server {
     pub(super) host: Option<String>,
     /// `--rules.alert.resend-delay`
     pub(super) resend_delay: Duration,
+    /// `--rules.alert.for-grace-period`
+    pub(super) for_grace_period: Duration,
     pub(crate) started_at: Option<Timestamp>,
 }
 
@@ -30,6 +32,8 @@ impl Server {
             ),
             host: host.map(str::to_owned),
             started_at: runtime["startTime"].as_str().and_then(|at| Timestamp::parse(at).ok()),
+            for_grace_period: parse_duration(flag("rules.alert.for-grace-period"))
+                .unwrap_or_default(),
             resend_delay: parse_duration(flag("rules.alert.resend-delay")).unwrap_or_default(),
         }
     }

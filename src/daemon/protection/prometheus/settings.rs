@@ -6,10 +6,13 @@ use std::path::Path;
 use serde_json::{Map, Value, json};
 
 use super::rule_labels::RuleLabels;
+use super::targets::address;
 use crate::config::PrometheusConfig;
 use crate::config::yaml::reinterpret;
 use crate::daemon::IntakeRules;
 use crate::engine::EntryDefinition;
+use crate::model::RelabelAction;
+use crate::net::Redirect;
 
 /// The keys of an entry that choose its targets and alerts, and not how to connect.
 const NOT_CLIENT_KEYS: [&str; 6] = [
@@ -21,6 +24,10 @@ const NOT_CLIENT_KEYS: [&str; 6] = [
     "timeout",
 ];
 
+/// The keys of an entry's HTTP client that cannot get it past a login.
+const NOT_LOGIN_KEYS: [&str; 5] =
+    ["scheme", "follow_redirects", "enable_http2", "no_proxy", "tls_config"];
+
 #[derive(Debug, Default)]
 pub(crate) struct Settings {
     /// The external labels and all alert relabeling, as the text of a `prometheus.yml`.
@@ -29,8 +36,43 @@ pub(crate) struct Settings {
     pub(crate) config: PrometheusConfig,
     /// A hash of each entry's HTTP client settings. Empty for settings that were restored.
     pub(super) clients: BTreeSet<String>,
-    /// Whether an entry has no `alert_relabel_configs`. False for settings that were restored.
-    has_plain_entry: bool,
+    /// Empty for settings that were restored.
+    entries: Vec<Entry>,
+}
+
+/// An entry of `alertmanagers`.
+#[derive(Debug)]
+struct Entry {
+    /// `None` if discovery or relabeling decides them.
+    addresses: Option<Vec<String>>,
+    /// Whether it has credentials, a client certificate, headers or a proxy.
+    may_log_in: bool,
+    relabels_alerts: bool,
+}
+
+impl Entry {
+    fn of(entry: &Value) -> Self {
+        let keys = || entry.as_object().into_iter().flatten().filter(|(_, value)| is_set(value));
+        let is_dynamic = keys().any(|(key, _)| key == "relabel_configs" || is_discovery(key));
+        let groups = entry["static_configs"].as_array().into_iter().flatten();
+        let targets = groups.filter_map(|group| group["targets"].as_array()).flatten();
+        let addresses = targets.filter_map(Value::as_str).map(str::to_owned);
+        let has_certificate =
+            ["cert", "cert_file", "cert_ref"].iter().any(|key| is_set(&entry["tls_config"][key]));
+        Self {
+            addresses: (!is_dynamic).then(|| addresses.collect()),
+            may_log_in: has_certificate
+                || keys().any(|(key, _)| is_client_key(key) && !NOT_LOGIN_KEYS.contains(&&**key)),
+            relabels_alerts: is_set(&entry["alert_relabel_configs"]),
+        }
+    }
+
+    fn may_list(&self, url: &str) -> bool {
+        // Prometheus 2 adds the scheme's port.
+        let host = address(url).trim_end_matches(":80").trim_end_matches(":443");
+        let is_target = |target: &String| target == address(url) || target == host;
+        self.addresses.as_ref().is_none_or(|all| host.is_empty() || all.iter().any(is_target))
+    }
 }
 
 impl Settings {
@@ -51,14 +93,13 @@ impl Settings {
         }
         let alerting = &file["alerting"];
         let mut relabeling_entries = Vec::new();
-        let mut has_plain_entry = false;
+        let mut entries = Vec::new();
         let mut clients = BTreeSet::new();
         for entry in alerting["alertmanagers"].as_array().into_iter().flatten() {
             clients.insert(client_hash(entry));
             let rules = relabel_rules(entry);
-            if rules.is_empty() {
-                has_plain_entry = true;
-            } else {
+            entries.push(Entry::of(entry));
+            if !rules.is_empty() {
                 relabeling_entries.push(json!({ "alert_relabel_configs": rules }));
             }
         }
@@ -69,7 +110,7 @@ impl Settings {
                 "alertmanagers": relabeling_entries,
             },
         });
-        Ok(Self { clients, has_plain_entry, ..Self::parse(text.to_string())? })
+        Ok(Self { clients, entries, ..Self::parse(text.to_string())? })
     }
 
     pub(super) fn parse(text: String) -> Result<Self, String> {
@@ -82,11 +123,29 @@ impl Settings {
         !self.config.alerting.alertmanagers.is_empty()
     }
 
-    /// One entry for each distinct way in which the entries relabel alerts. Never empty.
-    pub(crate) fn entries(&self) -> Vec<EntryDefinition> {
+    /// Returns true if such relabeling does more than drop alerts.
+    pub(crate) fn changes_labels_per_entry(&self) -> bool {
+        use RelabelAction::{Drop, DropEqual, Keep, KeepEqual};
+        let entries = self.config.alerting.alertmanagers.iter();
+        let mut rules = entries.flat_map(|entry| entry.alert_relabel_configs.configured().0);
+        rules.any(|rule| !matches!(rule.action, Some(Keep | Drop | KeepEqual | DropEqual)))
+    }
+
+    /// Returns true if Prometheus's pushes to `url` must get this redirect too. It follows with a
+    /// GET, and counts the alerts as sent. Any other redirect may lead to a login that it passes.
+    pub(crate) fn loses_pushes(&self, url: &str, redirect: &Redirect) -> bool {
+        let mut listing = self.entries.iter().filter(|entry| entry.may_list(url)).peekable();
+        redirect.keeps_api_path || (listing.peek().is_some() && listing.all(|it| !it.may_log_in))
+    }
+
+    /// One entry for each distinct way in which alerts are relabeled on their way to the
+    /// Alertmanagers at `urls`. Never empty.
+    pub(crate) fn entries(&self, urls: &BTreeSet<String>) -> Vec<EntryDefinition> {
+        let mut plain = self.entries.iter().filter(|entry| !entry.relabels_alerts);
+        let has_plain_entry = plain.any(|entry| urls.iter().any(|url| entry.may_list(url)));
         let relabeling = self.config.alerting.alertmanagers.iter();
         let mut entries = Vec::from_iter(relabeling.map(EntryDefinition::from));
-        if self.has_plain_entry || entries.is_empty() {
+        if has_plain_entry || entries.is_empty() {
             entries.push(EntryDefinition::new([0; 16], &[], self.config.name_validation));
         }
         let mut seen = BTreeSet::new();
@@ -144,9 +203,25 @@ fn relabel_rules(section: &Value) -> Vec<Map<String, Value>> {
     rules
 }
 
+/// Prometheus prints some keys even if the file omits them.
+fn is_set(value: &Value) -> bool {
+    !(value.is_null()
+        || value == false
+        || value == ""
+        || value.as_array().is_some_and(Vec::is_empty))
+}
+
+fn is_discovery(key: &str) -> bool {
+    key.ends_with("_sd_configs")
+}
+
+fn is_client_key(key: &str) -> bool {
+    !is_discovery(key) && !NOT_CLIENT_KEYS.contains(&key)
+}
+
 fn client_hash(entry: &Value) -> String {
     let mut keys = entry.as_object().cloned().unwrap_or_default();
-    keys.retain(|key, _| !key.ends_with("_sd_configs") && !NOT_CLIENT_KEYS.contains(&key.as_str()));
+    keys.retain(|key, _| is_client_key(key));
     format!("{:x}", md5::compute(Value::Object(keys).to_string()))
 }
 
@@ -181,6 +256,33 @@ mod tests {
         let is_sent = |name| restored.sends_all(&RuleLabels::written(name, [].into_iter()));
         assert_eq!([is_sent("Public"), is_sent("Private")], [true, false]);
         assert!(!with_entries("{alert_relabel_configs: []}").relabels_per_entry());
+    }
+
+    #[test]
+    fn a_redirect_elsewhere_loses_pushes_only_if_the_entry_cannot_log_in() {
+        let loses = |entries: &str, keeps_api_path| {
+            let redirect = Redirect { status: 302, target: String::new(), keeps_api_path };
+            with_entries(entries).loses_pushes("http://am:80/api/v2/alerts", &redirect)
+        };
+        let own = "{static_configs: [{targets: [tocsin]}], basic_auth: {username: a}}";
+        for (keys, expected) in [
+            ("http_headers: null, follow_redirects: true, tls_config: {ca_file: a}", true),
+            ("basic_auth: {username: a}", false),
+            ("sigv4: {}", false),
+            ("tls_config: {cert_file: a}", false),
+            ("http_headers: {A: {values: [b]}}", false),
+            ("proxy_from_environment: true", false),
+        ] {
+            for targets in ["static_configs: [{targets: [am]}]", "dns_sd_configs: [{names: [a]}]"] {
+                let entries = format!("{{{targets}, {keys}}}, {own}");
+                assert_eq!(
+                    [loses(&entries, false), loses(&entries, true)],
+                    [expected, true],
+                    "{keys}"
+                );
+            }
+        }
+        assert!(!loses("", false));
     }
 
     #[test]

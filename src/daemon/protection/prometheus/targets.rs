@@ -28,7 +28,7 @@ pub(super) fn origin(url: &str) -> &str {
 }
 
 /// The host and port of a URL.
-fn address(url: &str) -> &str {
+pub(super) fn address(url: &str) -> &str {
     origin(url).split_once("://").unwrap_or_default().1
 }
 

@@ -16,7 +16,7 @@ use super::proof::Rising;
 use super::reader::Reader;
 use super::rule_engine_silent::Outage;
 use super::rules::PUSH_PERIOD;
-use super::targets::MAX_EMPTY_AT_STARTUP;
+use super::targets::{MAX_EMPTY_AT_STARTUP, with_api_v2};
 use super::timeouts::{QuietTimeouts, TimedOut};
 use crate::daemon::protection::timers::scaled;
 use crate::daemon::reload::delivery::DeliverySwitch;
@@ -24,6 +24,7 @@ use crate::daemon::storage::json_file::JsonFile;
 use crate::daemon::{Handle, IntakeRules, Options, clock};
 use crate::discovery::{TargetGroup, TargetSets};
 use crate::engine::{DeliveryEvent, Event};
+use crate::forward::QueueView;
 use crate::model::Timestamp;
 
 /// For how long Prometheus's last failed push counts.
@@ -220,14 +221,19 @@ impl PrometheusTask {
             return state.has_accepted;
         }
         let mut failures = Vec::new();
-        for last in daemon.manager.queues().await.into_iter().filter_map(|it| it.last_response) {
+        let mut urls: Vec<&str> = state.targets.alertmanagers().collect();
+        for QueueView { alertmanager, last_response, .. } in daemon.manager.queues().await {
+            let Some(last) = last_response else { continue };
+            // Prometheus's counters show these pushes as delivered.
+            if last.redirect.is_some_and(|it| observed.settings.loses_pushes(&alertmanager, &it)) {
+                urls.retain(|url| with_api_v2(url) != alertmanager);
+            }
             if let Some(reason) = last.reason {
                 failures.push(reason);
             } else if Timestamp::parse(&last.at).is_ok_and(|at| proof.is_proven_at(at)) {
                 state.has_accepted = true;
             }
         }
-        let urls: Vec<&str> = state.targets.alertmanagers().collect();
         let rising =
             Rising { lasting: self.fallback_after, recent: scaled(ERROR_RETENTION, self.interval) };
         state.has_accepted || proof.is_outage(&urls, &failures, rising, clock::now())

@@ -17,6 +17,7 @@ mod task;
 use std::sync::Arc;
 
 pub(crate) use self::counters::parse as parse_counters;
+pub(crate) use self::port::cluster_listen_address;
 pub use self::status::DeliveryStatus;
 pub(crate) use self::status::compile as compile_config;
 pub(crate) use self::summary::Summary;

@@ -13,9 +13,11 @@ use crate::config::{NUMERIC_HOST_SUFFIX, parse_url};
 use crate::engine::{NoLog, UnknownReason};
 use crate::gossip::{PulledState, StateReader};
 use crate::model::truncate_for_display;
+use crate::net::host_name;
 
 /// The port of Alertmanager's default `--cluster.listen-address`.
 const DEFAULT_PORT: u16 = 9094;
+const ON_LOOPBACK: &str = "127.0.0.1:9094";
 const DNS_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a round waits for a port that failed last time. A firewall that drops packets would
 /// otherwise delay every page by a timeout for each address.
@@ -114,21 +116,26 @@ impl ClusterPort {
 
 /// The default, `0.0.0.0:9094`, is bad advice: Alertmanager then exits on a host without a private
 /// address.
-fn clustering_off(url: Option<&Url>) -> NoLog {
+pub(crate) fn cluster_listen_address(url: Option<&Url>) -> &'static str {
     let is_local = match url.and_then(Url::host) {
-        Some(Host::Domain(name)) => name == "localhost",
+        Some(Host::Domain(name)) => name == "localhost" || host_name().as_deref() == Some(name),
         Some(Host::Ipv4(ip)) => ip.is_loopback(),
         Some(Host::Ipv6(ip)) => ip.is_loopback(),
         None => false,
     };
-    let fix = if is_local {
-        "restart the Alertmanager with --cluster.listen-address=127.0.0.1:9094"
-    } else {
-        "restart the Alertmanager with --cluster.listen-address=PRIVATE_IP:9094, or with \
-         forceEnableClusterMode under the operator; that port has no authentication"
-    };
+    if is_local { ON_LOOPBACK } else { "PRIVATE_IP:9094" }
+}
+
+fn clustering_off(url: Option<&Url>) -> NoLog {
+    let address = cluster_listen_address(url);
+    let mut fix = format!("restart the Alertmanager with --cluster.listen-address={address}");
+    if address != ON_LOOPBACK {
+        fix.push_str(
+            ", or with forceEnableClusterMode under the operator; that port has no authentication",
+        );
+    }
     let cause = "clustering is off, so there is no port to read the notification log from";
-    NoLog::ClusteringOff(UnknownReason::new(cause, fix))
+    NoLog::ClusteringOff(UnknownReason::new(cause, &fix))
 }
 
 /// Tries each address at which the peer `name` may listen, beginning with the `known` one.

@@ -2,6 +2,7 @@
 //! and the web UI all show these answers.
 
 mod answer;
+mod mutes;
 mod problems;
 mod routed;
 mod router;
@@ -10,6 +11,7 @@ mod tree;
 mod typos;
 
 pub(crate) use self::answer::{Level, Outcome, Receiver, RuleAnswer};
+pub(crate) use self::mutes::Mutes;
 pub(crate) use self::problems::{Kind, MAX_NAMED, Problem, Problems};
 pub(crate) use self::routed::URGENT_SEVERITIES;
 pub(crate) use self::router::{Router, RoutingError};

@@ -5,9 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use super::answer::{Level, Outcome};
+use super::mutes::Mutes;
 use super::router::RoutingError;
 use crate::daemon::protection::check::verdict::{Finding, LinkStatus, list_up_to};
-use crate::model::LabelSet;
+use crate::daemon::protection::prometheus::Rule;
+use crate::engine::Paging;
+use crate::model::{LabelSet, LabelSetBuilder, quote, truncate_for_display};
 
 /// How many rules or routes a message names.
 pub(crate) const MAX_NAMED: usize = 3;
@@ -17,7 +20,7 @@ const TIMEOUTS: [&str; 3] = ["query timed out", "deadline exceeded", "query was 
 #[derive(Clone, Serialize)]
 pub(crate) struct Problem {
     pub(crate) level: Level,
-    kind: Kind,
+    pub(crate) kind: Kind,
     pub(crate) message: String,
     /// The names of all the rules that it affects.
     pub(crate) rules: BTreeSet<String>,
@@ -30,6 +33,8 @@ pub(crate) enum Kind {
     NoAlertmanagers,
     NoRules,
     NotArriving,
+    Redirect,
+    DroppedAlerts,
     NoIntegrations,
     FailedReload,
     /// The audit could not see everything.
@@ -37,8 +42,10 @@ pub(crate) enum Kind {
     PagersFlag,
     MustPageFlag,
     FiringAlert,
+    Inhibition,
     Routing,
     Evaluation,
+    RecordingRule,
     UnreachableRoute,
     FailedNotifications,
     Silence,
@@ -124,10 +131,78 @@ impl Problems {
         } else {
             (Level::Error, "cannot fire.")
         };
-        // The series that follow differ from rule to rule.
-        let summary = error.split(" {").next().unwrap_or(error).trim_end_matches([':', '.']);
-        let rest = format!("Prometheus reports: {summary}.");
-        self.add_rule(level, Kind::Evaluation, name, [what; 2], &rest);
+        self.add_rule(level, Kind::Evaluation, name, [what; 2], &reported(error));
+    }
+
+    pub(crate) fn add_failing_recording(&mut self, name: &str, error: &str) {
+        let what = [
+            "is not recorded, so a rule that reads it may not fire.",
+            "are not recorded, so a rule that reads them may not fire.",
+        ];
+        self.add_rule(Level::Warning, Kind::RecordingRule, name, what, &reported(error));
+    }
+
+    pub(crate) fn add_discarded_rule(&mut self, name: &str, cause: &str) {
+        let what = ["is not notified.", "are not notified."];
+        self.add_rule(Level::Warning, Kind::Routing, name, what, cause);
+    }
+
+    /// Warns if relabeling removes the rule's `severity`, and the routes would have read it.
+    pub(crate) fn check_lost_severity(&mut self, paging: &Paging, rule: &Rule) {
+        let (Some(sent), Some(severity)) = (&rule.labels, rule.written.get("severity")) else {
+            return;
+        };
+        if sent.known.get("severity").is_some() || sent.templated.contains("severity") {
+            return;
+        }
+        let mut restored = LabelSetBuilder::new(&sent.known);
+        restored.set("severity", severity);
+        let restored = restored.build();
+        if paging.of(&restored).may_page()
+            && !paging.receivers(&restored).is_subset(&paging.receivers(&sent.known))
+        {
+            let what = ["misses a receiver.", "miss a receiver."];
+            let cause = "Prometheus's alert_relabel_configs remove the label severity.";
+            self.add_rule(Level::Warning, Kind::Routing, &rule.name, what, cause);
+        }
+    }
+
+    /// Warns if all alerts of a rule with these `known` labels are muted for a long time.
+    pub(crate) fn check_mutes(
+        &mut self,
+        mutes: &Mutes,
+        paging: &Paging,
+        name: &str,
+        known: &LabelSet,
+    ) {
+        if let Some(silence) = mutes.silence_of_rule(paging, known) {
+            let comment = quote(&*truncate_for_display(&silence.comment));
+            let rest = format!("until {:.10} ({comment}).", silence.ends_at.to_rfc3339_millis());
+            self.add_rule(
+                Level::Warning,
+                Kind::Silence,
+                name,
+                ["is silenced", "are silenced"],
+                &rest,
+            );
+        }
+        if let Some(switch) = mutes.inhibitor_of_rule(paging, known) {
+            self.add_inhibited(name, switch);
+        }
+    }
+
+    pub(crate) fn add_inhibited(&mut self, name: &str, switch: &str) {
+        let rest = format!(
+            "by {switch}, which always fires. Correct Alertmanager's inhibit_rules. A label that \
+             both alerts lack counts as equal."
+        );
+        self.add_rule(
+            Level::Warning,
+            Kind::Inhibition,
+            name,
+            ["is inhibited", "are inhibited"],
+            &rest,
+        );
     }
 
     pub(crate) fn is_lost(&self, name: &str) -> bool {
@@ -153,4 +228,10 @@ impl Problems {
         all.sort_by_key(|problem| (problem.level, problem.kind));
         all
     }
+}
+
+fn reported(error: &str) -> String {
+    // The series that follow differ from rule to rule.
+    let summary = error.split(" {").next().unwrap_or(error).trim_end_matches([':', '.']);
+    format!("Prometheus reports: {summary}.")
 }

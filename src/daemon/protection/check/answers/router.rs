@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use super::answer::{Level, OtherReceiver, Outcome, Receiver, RoutingProblem, RuleAnswer};
+use super::problems::Problems;
 use super::routed::Routed;
 use super::tree::Tree;
 use crate::config::PrometheusConfig;
@@ -65,13 +66,21 @@ impl<'a> Router<'a> {
         only_error(self.judge(labels, &self.route_if_suspect(labels)?, &Spread::default()))
     }
 
-    /// The error in the answer for a rule, at a fraction of that answer's cost.
-    pub(crate) fn rule_error(&self, known: &LabelSet) -> Option<RoutingError> {
-        let mut routed = self.route_if_suspect(known)?;
+    /// Adds the error in the answer for a rule, at a fraction of that answer's cost. Of the warnings,
+    /// it adds only that a rule which must page ends at an empty receiver.
+    pub(crate) fn check_rule(&self, problems: &mut Problems, name: &str, known: &LabelSet) {
+        let Some(mut routed) = self.route_if_suspect(known) else { return };
         for one in &mut routed {
             one.possible = one.tree.possible_routes(&one.labels).collect();
         }
-        only_error(self.judge(known, &routed, &self.judge.spread(known)))
+        let (outcome, Some(problem)) = self.judge(known, &routed, &self.judge.spread(known)) else {
+            return;
+        };
+        if problem.level == Level::Error {
+            problems.add_lost_rule(name, &(outcome, problem.cause));
+        } else if outcome == Outcome::NotNotified && self.paging.of(known) == Pages::Misrouted {
+            problems.add_discarded_rule(name, &problem.cause);
+        }
     }
 
     /// `None` if these labels alone rule out an error.
