@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Measure `tocsin audit` with 200 routes, and 1,000 and 10,000 rules: audit.py TOCSIN.
 
-Half of the rules have no team, so each of those can reach most of the receivers.
+There are also 5,000 recording rules, of which one in a hundred fails.
+Half of the alerting rules have no team, so each of those can reach most of the receivers.
 Also measures the memory of `tocsin check --rules` with 3,000 rules and 500 routes.
 Needs GNU time. Exits 1 if a target is missed.
 """
@@ -17,6 +18,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 OUTPUTS: list[list[str]] = [[], ["--rules"], ["--json"]]
+RECORDING_RULES = 5_000
 RUNS = 5
 MAX_SECONDS = 1
 MAX_GROWTH = 12
@@ -31,7 +33,8 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         self.send_response(200)
         self.end_headers()
-        self.wfile.write(RESPONSES.get(self.path.split("?")[0], b""))
+        path = self.path if self.path in RESPONSES else self.path.split("?")[0]
+        self.wfile.write(RESPONSES.get(path, b""))
 
     def log_request(self, *_: object, **__: object) -> None:
         pass
@@ -65,13 +68,26 @@ def rule(n: int, teams: int) -> object:
     }
 
 
+def recording_rule(n: int) -> object:
+    return {
+        "type": "recording",
+        "name": f"service:errors{n}:rate5m",
+        "query": f'sum by (service) (rate(errors_total{{service="s{n}"}}[5m]))',
+        "labels": {"window": "5m"},
+        "health": "ok" if n % 100 else "err",
+        "lastError": "" if n % 100 else "found duplicate series for the match group",
+    }
+
+
 def serve(url: str, rules: int, teams: int) -> None:
     groups = [{"rules": [rule(n, teams) for n in range(rules)]}]
+    recordings = [{"rules": [recording_rule(n) for n in range(RECORDING_RULES)]}]
     targets = [{"url": f"{url}/api/v2/alerts"}]
     config = {"original": alertmanager_config(teams)}
     for path, body in {
         "/api/v1/status/config": {"data": {"yaml": "global: {}"}},
         "/api/v1/rules": {"data": {"groups": groups}},
+        "/api/v1/rules?type=record": {"data": {"groups": recordings}},
         "/api/v1/alerts": {"data": {"alerts": []}},
         "/api/v1/alertmanagers": {"data": {"activeAlertmanagers": targets}},
         "/api/v2/status": {"config": config, "uptime": "2026-01-01T00:00:00Z"},
