@@ -33,6 +33,8 @@ pub(crate) use protection::audit::{AuditOptions, AuditReport, AuditedSetup};
 pub use protection::check::{DrillError, DrillResult, Link, LinkStatus, Verdict};
 pub(crate) use protection::check::{Level, Outcome, RECEIVER_NAMES, RuleAnswer, count};
 pub(crate) use protection::prometheus::{PolledRules, Rule, RuleHealth, RuleState};
+#[cfg(test)]
+pub(crate) use protection::prometheus::{PushCounters, SimulatedPolls, unproven_entry};
 pub use reload::check::{CheckedConfig, check};
 pub(crate) use reload::delivery::ESCALATION_IN_FALLBACK;
 pub use reload::intake_rules::IntakeRules;

@@ -25,3 +25,4 @@ mod slow_silences;
 mod stages;
 mod store;
 mod storms;
+mod world;

@@ -29,10 +29,10 @@ pub(crate) struct Metrics {
 
 /// Prometheus's counters for one of its Alertmanagers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Notifications {
+pub(crate) struct Notifications {
     /// Includes the alerts of requests that failed.
-    pub(super) sent: u64,
-    pub(super) errors: u64,
+    pub(crate) sent: u64,
+    pub(crate) errors: u64,
 }
 
 impl Metrics {

@@ -23,6 +23,8 @@ mod rule_labels;
 mod rules;
 mod server;
 mod settings;
+#[cfg(test)]
+mod simulated;
 mod targets;
 mod task;
 mod timeouts;
@@ -42,3 +44,5 @@ pub(crate) use self::server::Server;
 pub(crate) use self::settings::Settings;
 pub(crate) use self::targets::{Identity, MAX_EMPTY_AT_STARTUP, OwnTarget};
 pub(crate) use self::task::{PrometheusHandle, PrometheusTask};
+#[cfg(test)]
+pub(crate) use self::{metrics::Notifications as PushCounters, simulated::SimulatedPolls};

@@ -7,8 +7,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::metrics::Notifications;
+use super::observation::Observation;
 use super::targets::with_api_v2;
+use crate::daemon::protection::timers::scaled;
+use crate::forward::QueueView;
 use crate::model::{FailureReason, Timestamp};
+
+/// For how long Prometheus's last failed push counts.
+const ERROR_RETENTION: Duration = Duration::from_mins(5);
 
 /// Returns true for a forwarding failure that credentials or a CA would fix.
 pub(crate) fn needs_credentials(reason: FailureReason) -> bool {
@@ -64,9 +70,15 @@ impl Target {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Rising {
     /// They began at least this long ago. The restart of an Alertmanager is no outage.
-    pub(super) lasting: Duration,
+    lasting: Duration,
     /// The last one is at most this old.
-    pub(super) recent: Duration,
+    recent: Duration,
+}
+
+impl Rising {
+    pub(super) fn new(lasting: Duration, poll_interval: Duration) -> Self {
+        Self { lasting, recent: scaled(ERROR_RETENTION, poll_interval) }
+    }
 }
 
 impl Proof {
@@ -113,14 +125,37 @@ impl Proof {
         self.withdrawn_at = now;
     }
 
-    /// Returns true if a request that was accepted at this time proves that tocsin can forward.
-    pub(super) fn is_proven_at(&self, at: Timestamp) -> bool {
-        at >= self.withdrawn_at
+    /// Returns false while a wrong setup may be why no Alertmanager accepts alerts.
+    pub(super) fn judge_forwarding(
+        &self,
+        Observation { state, settings, .. }: &mut Observation,
+        queues: &[QueueView],
+        rising: Rising,
+        now: Timestamp,
+    ) -> bool {
+        if state.has_accepted || !state.is_adopted {
+            return state.has_accepted;
+        }
+        let mut failures = Vec::new();
+        let mut urls: Vec<&str> = state.targets.alertmanagers().collect();
+        for QueueView { alertmanager, last_response, .. } in queues {
+            let Some(last) = last_response else { continue };
+            // Prometheus's counters show these pushes as delivered.
+            if last.redirect.as_ref().is_some_and(|it| settings.loses_pushes(alertmanager, it)) {
+                urls.retain(|url| with_api_v2(url) != *alertmanager);
+            }
+            if let Some(reason) = last.reason {
+                failures.push(reason);
+            } else if Timestamp::parse(&last.at).is_ok_and(|at| at >= self.withdrawn_at) {
+                state.has_accepted = true;
+            }
+        }
+        state.has_accepted || self.is_outage(&urls, &failures, rising, now)
     }
 
     /// Returns true if Prometheus cannot deliver to the Alertmanagers at `urls` either. `failures`
     /// are why tocsin's last requests to them failed.
-    pub(super) fn is_outage(
+    fn is_outage(
         &self,
         urls: &[&str],
         failures: &[FailureReason],

@@ -16,7 +16,7 @@ use super::proof::Rising;
 use super::reader::Reader;
 use super::rule_engine_silent::Outage;
 use super::rules::PUSH_PERIOD;
-use super::targets::{MAX_EMPTY_AT_STARTUP, with_api_v2};
+use super::targets::MAX_EMPTY_AT_STARTUP;
 use super::timeouts::{QuietTimeouts, TimedOut};
 use crate::daemon::protection::timers::scaled;
 use crate::daemon::reload::delivery::DeliverySwitch;
@@ -24,11 +24,7 @@ use crate::daemon::storage::json_file::JsonFile;
 use crate::daemon::{Handle, IntakeRules, Options, clock};
 use crate::discovery::{TargetGroup, TargetSets};
 use crate::engine::{DeliveryEvent, Event};
-use crate::forward::QueueView;
-use crate::model::Timestamp;
 
-/// For how long Prometheus's last failed push counts.
-const ERROR_RETENTION: Duration = Duration::from_mins(5);
 /// The shortest pause between polls, however often a user asks for one.
 const MIN_PAUSE: Duration = Duration::from_secs(1);
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(5);
@@ -213,36 +209,16 @@ impl PrometheusTask {
         daemon.engine.send_event(Event::Delivery(DeliveryEvent::DirectPath(Box::new(path)))).await;
     }
 
-    /// Returns false while a wrong setup may be why no Alertmanager accepts alerts.
     async fn judge_forwarding(&mut self, daemon: &Handle) -> bool {
         let Reader { observed, proof, .. } = &mut self.reader;
-        let state = &mut observed.state;
-        if state.has_accepted || !state.is_adopted {
-            return state.has_accepted;
-        }
-        let mut failures = Vec::new();
-        let mut urls: Vec<&str> = state.targets.alertmanagers().collect();
-        for QueueView { alertmanager, last_response, .. } in daemon.manager.queues().await {
-            let Some(last) = last_response else { continue };
-            // Prometheus's counters show these pushes as delivered.
-            if last.redirect.is_some_and(|it| observed.settings.loses_pushes(&alertmanager, &it)) {
-                urls.retain(|url| with_api_v2(url) != alertmanager);
-            }
-            if let Some(reason) = last.reason {
-                failures.push(reason);
-            } else if Timestamp::parse(&last.at).is_ok_and(|at| proof.is_proven_at(at)) {
-                state.has_accepted = true;
-            }
-        }
-        let rising =
-            Rising { lasting: self.fallback_after, recent: scaled(ERROR_RETENTION, self.interval) };
-        state.has_accepted || proof.is_outage(&urls, &failures, rising, clock::now())
+        let queues = daemon.manager.queues().await;
+        let rising = Rising::new(self.fallback_after, self.interval);
+        proof.judge_forwarding(observed, &queues, rising, clock::now())
     }
 
     async fn judge_pushes(&mut self, daemon: &Handle, has_read_rules: bool) {
         let Reader { observed, proof, .. } = &mut self.reader;
-        let rising =
-            Rising { lasting: Duration::ZERO, recent: scaled(ERROR_RETENTION, self.interval) };
+        let rising = Rising::new(Duration::ZERO, self.interval);
         observed.failing_targets = observed
             .state
             .targets

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use super::alertmanager::{Alertmanager, Link};
-use super::world::{
-    DEADLINE, FAILING_DEADLINE, FALLBACK_AFTER, MINUTE, MISROUTED_DEADLINE, STEP, World, labels_of,
-};
 use crate::engine::tests::sim::{Answer, START, Sent, secs};
+use crate::engine::tests::world::{
+    Alertmanager, DEADLINE, FAILING_DEADLINE, FALLBACK_AFTER, Link, MINUTE, MISROUTED_DEADLINE,
+    STEP, World, labels_of,
+};
 use crate::model::Timestamp;
 
 /// An alert is certain to meet a flush of its group in this time.

@@ -5,14 +5,12 @@ use std::collections::BTreeMap;
 
 use fastrand::Rng;
 
-use super::alertmanager::{Lagging, Link};
 use super::must_page::{route, routing};
 use super::simulation::every;
-use super::world::{DEADLINE, MINUTE, STEP, World, labels_of};
 use crate::engine::alert_hash;
 use crate::engine::tests::sim::{Answer, START, receiver, secs};
 use crate::engine::tests::simulation::long_seeds;
-use crate::model::Regex;
+use crate::engine::tests::world::{DEADLINE, Lagging, Link, MINUTE, STEP, World, labels_of};
 use crate::seeds;
 
 /// `source` inhibits `a`, and `c` goes to a second pager. That one always works.
@@ -72,9 +70,8 @@ impl Run {
                 alertmanager.broken.insert(Link::ClusterPort);
             }
         }
-        world.pagers = Some(Regex::matcher("team/webhook|second/.*").unwrap());
         world.read_phase = random.u64(..MINUTE / STEP) * STEP;
-        world.start();
+        world.set_pagers("team/webhook,second/.*");
         let (answer, alerts) = (Answer::Ok, BTreeMap::new());
         Self {
             world,

@@ -1,13 +1,10 @@
 //! A failing pager under `--delivery.pagers`, with the notification log and without it.
 
-use super::alertmanager::Link;
 use super::must_page::{route, routing};
-use super::scenarios::NOTHING;
 use super::storms::push_storm;
-use super::world::{MINUTE, World, labels_of};
 use crate::engine::tests::sim::{Answer, START, matcher, root, secs};
+use crate::engine::tests::world::{Link, MINUTE, NOTHING, World, labels_of};
 use crate::engine::{NoLog, PlanDefinition, RouteDefinition, Series, SeriesCounts};
-use crate::model::Regex;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Setup {
@@ -42,8 +39,7 @@ pub(super) fn quiet_site(setup: Setup, definition: &PlanDefinition, answer: Answ
         alertmanager.has_metrics = true;
         alertmanager.is_clustered = setup == Setup::Log;
     }
-    world.pagers = Some(Regex::matcher("team/webhook").unwrap());
-    world.start();
+    world.set_pagers("team/webhook");
     world.confirm();
     world.answer("team", answer);
     world
@@ -60,13 +56,6 @@ fn sites(answer: Answer) -> impl Iterator<Item = World> {
     })
 }
 
-pub(super) fn wait(world: &mut World, seconds: u64) {
-    let until = world.elapsed() + seconds;
-    while world.elapsed() < until {
-        world.step();
-    }
-}
-
 pub(super) fn pages_for(world: &World, name: &str) -> usize {
     world.sidecar.sent.iter().filter(|sent| sent.names().iter().any(|it| it == name)).count()
 }
@@ -74,7 +63,7 @@ pub(super) fn pages_for(world: &World, name: &str) -> usize {
 #[track_caller]
 pub(super) fn assert_paged_within(world: &mut World, name: &str, seconds: u64) {
     assert_eq!(pages_for(world, name), 0);
-    wait(world, seconds);
+    world.wait(seconds);
     assert_eq!(pages_for(world, name), 1, "{:?}", world.states(name));
 }
 
@@ -141,7 +130,7 @@ fn an_inhibited_alert_is_paged_only_after_its_source_ends() {
 fn a_pager_that_recovers_within_a_minute_is_not_failing() {
     for mut world in sites(Answer::Retry) {
         world.fire("a");
-        wait(&mut world, 90);
+        world.wait(90);
         world.answer("team", Answer::Ok);
         world.fire("b");
         world.run(20);
@@ -253,7 +242,7 @@ fn a_replica_is_named_while_it_alone_fails() {
             alertmanager.sim.answers.insert("team".to_owned(), answer);
         }
         world.fire(alert);
-        wait(&mut world, 600);
+        world.wait(600);
         assert_eq!(world.confirmer.health().failing_replicas.len(), named, "{alert}");
     }
 }
@@ -293,7 +282,7 @@ fn a_pager_that_works_through_its_rate_limit_is_not_failing() {
             world.run(minute);
             // A group whose flush meets the open limit gets through.
             world.alertmanagers[0].sim.fire(&[("number", &format!("lucky{minute}"))]);
-            wait(&mut world, 25);
+            world.wait(25);
             world.answer("team", Answer::Ok);
             world.step();
             world.answer("team", Answer::Retry);
@@ -311,7 +300,7 @@ fn a_request_that_a_reload_interrupts_is_no_failure() {
         let mut world = site(setup, &config("slack"), Answer::Ok);
         world.alertmanagers.iter_mut().for_each(|it| it.sim.latency = secs(30));
         world.fire("a");
-        wait(&mut world, 50);
+        world.wait(50);
         world.reload(&config("slack"));
         for alertmanager in &world.alertmanagers {
             assert!(alertmanager.counters().series.values().any(|it| it.failed_requests == 1));
@@ -336,12 +325,11 @@ fn a_reload_before_an_alert_does_not_excuse_its_failure() {
 fn the_page_that_a_repaired_route_causes_ends_the_fallback() {
     for (answer, is_overdue) in [(Answer::Ok, false), (Answer::Refuse, true)] {
         let mut world = site(Setup::Counters, &routing("chat", vec![]), answer);
-        world.pagers = Some(Regex::matcher(".*/webhook").unwrap());
-        world.start();
+        world.set_pagers(".*/webhook");
         world.confirm();
         world.answer("chat", Answer::Refuse);
         world.fire("a");
-        wait(&mut world, 190);
+        world.wait(190);
         world.reload(&routing("team", vec![]));
         world.run(8);
         assert!(world.is_overdue("a"));
@@ -390,7 +378,7 @@ fn the_end_of_a_silence_is_noticed_within_a_minute() {
     for mut world in sites(Answer::Ok) {
         world.silence("a", 90);
         world.fire("a");
-        wait(&mut world, 90 + MINUTE);
+        world.wait(90 + MINUTE);
         assert!(world.states("a")[0].starts_with("waiting"), "{:?}", world.states("a"));
     }
 }
@@ -464,9 +452,9 @@ fn an_alertmanager_that_always_dies_before_it_notifies_is_replaced_only_with_its
         world.fire("a");
         while world.elapsed() < 16 * MINUTE {
             world.alertmanagers[0].restart(world.sidecar.now);
-            wait(&mut world, 10);
+            world.wait(10);
             world.alertmanagers[0].started_at = None;
-            wait(&mut world, 15);
+            world.wait(15);
         }
         assert_eq!((world.alertmanagers[0].sim.sent.len(), pages_for(&world, "a")), (0, pages));
         world.alertmanagers[0].restart(world.sidecar.now);
@@ -482,7 +470,7 @@ fn an_outage_pages_only_what_outlasts_a_long_group_wait() {
     definition.routes[0].group_wait = Some(secs(10 * MINUTE));
     for setup in SETUPS {
         let mut world = site(setup, &definition, Answer::Ok);
-        world.alertmanagers.iter_mut().for_each(|it| it.started_at = None);
+        world.kill_alertmanagers();
         world.fire("a");
         world.fire("b");
         world.run(6);
@@ -600,8 +588,7 @@ fn a_restart_does_not_blame_the_pager_that_works() {
     definition.routes[1].continues = true;
     definition.routes.push(route("name=noise", "team"));
     let mut world = site(Setup::Counters, &definition, Answer::Refuse);
-    world.pagers = Some(Regex::matcher(".*").unwrap());
-    world.start();
+    world.set_pagers(".*/.*");
     world.confirm();
     world.fire("noise");
     world.run(3);

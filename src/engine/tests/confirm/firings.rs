@@ -1,8 +1,8 @@
 //! Alerts that fire again, flap, or fire only through the timeout grace.
 
-use super::scenarios::{NOTHING, failing, firing, inhibiting};
-use super::world::{MINUTE, STEP, World, labels_of, upstream};
+use super::scenarios::{failing, firing, inhibiting};
 use crate::engine::tests::sim::{Answer, Sim, receiver, secs};
+use crate::engine::tests::world::{MINUTE, NOTHING, STEP, World, labels_of, upstream};
 use crate::engine::{Event, PlanDefinition};
 use crate::model::Alert;
 
@@ -16,7 +16,7 @@ fn resolved_under_a_silence(mut world: World) -> World {
 
 fn with_grace(definition: &PlanDefinition) -> World {
     let mut world = World::new(definition, 1);
-    world.grace = 15 * MINUTE;
+    world.flags.timeout_grace = secs(15 * MINUTE);
     world.start();
     world
 }
@@ -175,8 +175,8 @@ fn an_undelivered_alert_is_paged_when_its_rule_engine_returns() {
 #[test]
 fn a_source_inhibits_for_as_long_as_the_grace_extends_its_targets() {
     let mut world = with_grace(&inhibiting());
-    let options = world.sidecar.engine.delivery().options();
-    world.sidecar.apply(PlanDefinition { options, ..inhibiting() });
+    world.fallback = inhibiting();
+    world.start();
     let mut standalone = Sim::new(inhibiting());
     standalone.engine.limits.timeout_grace = secs(15 * MINUTE);
     let since = standalone.now;

@@ -1,7 +1,6 @@
 //! Confirmation in virtual time, with default timers: the deadline is 7m30s, and the logs are read
 //! every minute, or every 15s while an alert waits at a pager that has counters.
 
-mod alertmanager;
 mod answers;
 mod checker;
 mod counter_simulation;
@@ -19,4 +18,3 @@ mod shared_series;
 mod simulation;
 mod storms;
 mod upgrades;
-mod world;

@@ -1,12 +1,11 @@
 //! `--delivery.must-page`: which alerts are misrouted.
 
-use super::alertmanager::Link;
-use super::scenarios::{NOTHING, inhibiting};
-use super::world::World;
+use super::scenarios::inhibiting;
 use crate::engine::tests::sim::{Answer, matcher, receiver};
 use crate::engine::tests::stages::interval;
+use crate::engine::tests::world::{Link, NOTHING, World, selectors};
 use crate::engine::{PlanDefinition, RouteDefinition};
-use crate::model::{Matchers, Regex};
+use crate::model::Regex;
 
 /// The receiver `team` is the pager. Alerts that none of `routes` matches go to `root`.
 pub(super) fn routing(root: &str, routes: Vec<RouteDefinition>) -> PlanDefinition {
@@ -24,8 +23,8 @@ pub(super) fn route(selector: &str, receiver: &str) -> RouteDefinition {
 }
 
 pub(super) fn set_flags(world: &mut World, only: &str, must_page: &str) {
-    world.only = Some(Regex::matcher(only).unwrap());
-    world.must_page = vec![Matchers::from(vec![matcher(must_page).compile().unwrap()])];
+    world.flags.confirm_only = Some(Regex::matcher(only).unwrap());
+    world.flags.must_page = selectors(must_page);
     world.start();
 }
 

@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::alertmanager::{Alertmanager, Link};
-use super::world::{DEADLINE, FALLBACK_AFTER, MINUTE, STEP, World, labels_of};
 use crate::engine::alert_hash;
 use crate::engine::tests::sim::{START, Sent, secs};
+use crate::engine::tests::world::{
+    Alertmanager, DEADLINE, FALLBACK_AFTER, Link, MINUTE, STEP, World, labels_of,
+};
 use crate::model::Timestamp;
 
 const VALIDITY: u64 = 4 * MINUTE;
@@ -172,7 +173,7 @@ impl OutageChecker {
             if watched.unmuted_at + secs(STEP) < now && !is_overdue {
                 return Err("paged while muted or ended");
             }
-            let closes_at = self.reachable_at + secs(VALIDITY + world.grace - STEP);
+            let closes_at = self.reachable_at + world.flags.timeout_grace + secs(VALIDITY - STEP);
             let is_outage = self.unreachable_at + secs(2 * STEP) >= now;
             let has_lasted =
                 is_outage && (self.reachable_at + secs(2 * STEP) >= now || now >= closes_at);
@@ -227,7 +228,7 @@ impl OutageChecker {
              fallback {:?}",
             clock(world.sidecar.now),
             world.states(name),
-            world.grace,
+            world.flags.timeout_grace.as_secs(),
             clock(watched.fired_at),
             clock(watched.renewed_at),
             clock(watched.excused_until),

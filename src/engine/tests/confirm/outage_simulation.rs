@@ -5,15 +5,13 @@ use std::collections::BTreeMap;
 
 use fastrand::Rng;
 
-use super::alertmanager::Alertmanager;
 use super::answers::{AnswerChecker, Totals};
 use super::must_page::route;
 use super::outage_checker::OutageChecker;
 use super::outages::{unread, with_routes};
-use super::upgrades::CUT;
-use super::world::{MINUTE, STEP, World};
 use crate::engine::tests::sim::{Answer, START, secs};
 use crate::engine::tests::simulation::long_seeds;
+use crate::engine::tests::world::{Alertmanager, CUT, MINUTE, STEP, World};
 use crate::engine::{DeliveryEvent, Event, RouteDefinition};
 use crate::model::{Alert, Timestamp};
 use crate::seeds;
@@ -40,7 +38,7 @@ impl Run {
         let night = RouteDefinition { mute_time_intervals, ..route("name=page-night", "team") };
         let definition = with_routes(vec![night, route("name=~page.*|Watchdog", "team")]);
         let mut world = unread(&definition);
-        world.grace = random.u64(..2) * 15 * MINUTE;
+        world.flags.timeout_grace = secs(random.u64(..2) * 15 * MINUTE);
         world.read_phase = random.u64(..MINUTE / STEP) * STEP;
         world.start();
         let model = Alertmanager::new(definition, 0, START);
@@ -80,9 +78,8 @@ impl Run {
             }
             if self.every(120) {
                 let until = self.world.elapsed() + self.random.u64(60..1200);
-                let silence = self.world.silence(name, until);
-                self.model.sim.handle(Event::Delivery(silence.clone()));
-                self.world.sidecar.handle(Event::Delivery(silence));
+                let silence = self.world.copy_silence(name, until);
+                self.model.sim.handle(Event::Delivery(silence));
             }
         }
     }
@@ -142,7 +139,7 @@ impl Run {
             }
             self.mirror_pushes();
             self.world.step();
-            self.model.advance(secs(STEP));
+            self.model.advance_to(self.world.now());
             self.mirror_pushes();
             match &mut answers {
                 Some(answers) => answers.check(&mut self.world)?,

@@ -4,13 +4,13 @@
 
 use std::collections::BTreeSet;
 
-use super::alertmanager::{ENTRY, Link};
 use super::must_page::{route, routing};
-use super::scenarios::NOTHING;
-use super::world::{MINUTE, World, labels_of};
 use crate::engine::tests::sim::{Answer, matcher, secs};
+use crate::engine::tests::world::{
+    ENTRY, Link, MINUTE, NOTHING, World, alert, labels_of, relabel_rule, selectors,
+};
 use crate::engine::{InhibitRuleDefinition, PlanDefinition, RouteDefinition, Spared};
-use crate::model::{GroupBy, Matchers, Regex, RelabelAction, RelabelConfig};
+use crate::model::{GroupBy, Regex, RelabelAction, RelabelConfig};
 
 /// Each alert has its own group, and `page-source` inhibits the alerts called `page-target…`.
 pub(super) fn with_routes(routes: Vec<RouteDefinition>) -> PlanDefinition {
@@ -31,9 +31,7 @@ pub(super) fn usual() -> PlanDefinition {
 /// Two Alertmanagers, whose configuration has not been read yet.
 pub(super) fn unread(definition: &PlanDefinition) -> World {
     let mut world = World::new(definition, 2);
-    world.pagers = Some(Regex::matcher("team/.*").unwrap());
-    world.refills = true;
-    world.start();
+    world.set_pagers("team/.*");
     world
 }
 
@@ -45,12 +43,8 @@ pub(super) fn protected(definition: &PlanDefinition) -> World {
 }
 
 pub(super) fn must_page(world: &mut World, selector: &str) {
-    world.must_page = vec![Matchers::from(vec![matcher(selector).compile().unwrap()])];
+    world.flags.must_page = selectors(selector);
     world.start();
-}
-
-pub(super) fn kill_alertmanagers(world: &mut World) {
-    world.alertmanagers.iter_mut().for_each(|it| it.started_at = None);
 }
 
 pub(super) fn fire_all(world: &mut World, names: &[&'static str]) {
@@ -88,7 +82,7 @@ fn only_a_broken_pager_causes_a_page() {
 #[test]
 fn an_outage_pages_only_for_what_reaches_a_pager() {
     let mut world = protected(&usual());
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     fire_all(&mut world, &["page", "warning", "Watchdog"]);
     world.run(10);
     assert_eq!(world.pages(), ["3:00 page"]);
@@ -102,7 +96,7 @@ fn a_dead_mans_switch_never_pages_even_if_it_is_routed_to_a_pager() {
     fire_all(&mut world, &["Watchdog", "DeadMansSwitch", "ProtectionLost"]);
     world.run(15);
     assert_eq!(world.states("Watchdog"), ["excluded"]);
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     world.run(30);
     assert_eq!(world.pages(), NOTHING);
 }
@@ -110,7 +104,7 @@ fn a_dead_mans_switch_never_pages_even_if_it_is_routed_to_a_pager() {
 #[test]
 fn protection_lost_pages_if_no_alertmanager_accepts_it() {
     let mut world = protected(&usual());
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     world.fire("ProtectionLost");
     world.run(5);
     assert_eq!(world.pages(), ["3:00 ProtectionLost"]);
@@ -120,7 +114,7 @@ fn protection_lost_pages_if_no_alertmanager_accepts_it() {
 fn the_copied_inhibition_rules_apply_in_an_outage_and_after_a_restart() {
     for restarts in [false, true] {
         let mut world = protected(&usual());
-        kill_alertmanagers(&mut world);
+        world.kill_alertmanagers();
         let targets = numbered("page-target", 200);
         fire_all(&mut world, &targets);
         fire_all(&mut world, &["page-source", "warning"]);
@@ -143,7 +137,7 @@ fn the_copied_inhibition_rules_apply_in_an_outage_and_after_a_restart() {
 #[test]
 fn a_source_need_not_page_and_may_arrive_during_group_wait() {
     let mut world = protected(&usual());
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     world.run(5);
     world.fire("page-target");
     world.step();
@@ -155,7 +149,7 @@ fn a_source_need_not_page_and_may_arrive_during_group_wait() {
 #[test]
 fn a_target_that_returns_just_before_its_source_causes_no_page() {
     let mut world = protected(&usual());
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     fire_all(&mut world, &["source", "page-target"]);
     world.run(3);
     // Both time out while Prometheus restarts, and the target's group outlasts that.
@@ -171,7 +165,7 @@ fn a_target_that_returns_just_before_its_source_causes_no_page() {
 #[test]
 fn a_source_that_times_out_just_before_its_target_causes_no_page() {
     let mut world = protected(&usual());
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     fire_all(&mut world, &["source", "page-target"]);
     world.run(2);
     // Prometheus dies between the two resends, and the target's group flushes at 6:30.
@@ -185,9 +179,9 @@ fn a_source_that_times_out_just_before_its_target_causes_no_page() {
 #[test]
 fn an_alert_that_is_pushed_once_pages_when_its_source_ends() {
     let mut world = protected(&usual());
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     world.fire("source");
-    world.sidecar.fire(&[("alertname", "page-target"), ("name", "page-target")]);
+    world.fire_once("page-target");
     world.run(10);
     world.resolve("source");
     world.run(15);
@@ -203,7 +197,7 @@ fn a_time_interval_mutes_only_if_it_mutes_every_route_to_a_pager() {
     };
     let others = vec![muted, route("name=page-twice", "team"), route("name=page", "chat")];
     let mut world = protected(&with_routes(others));
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     fire_all(&mut world, &["page", "page-twice"]);
     world.run(59);
     assert_eq!(paged(&mut world), ["page-twice"]);
@@ -216,7 +210,7 @@ fn a_time_interval_mutes_only_if_it_mutes_every_route_to_a_pager() {
 fn without_a_copy_an_outage_pages_for_must_page_or_else_for_everything() {
     for (selector, pages) in [(Some("name=page"), &["page"][..]), (None, &["page", "warning"])] {
         let mut world = unread(&usual());
-        kill_alertmanagers(&mut world);
+        world.kill_alertmanagers();
         selector.into_iter().for_each(|selector| must_page(&mut world, selector));
         fire_all(&mut world, &["page", "warning", "Watchdog"]);
         world.run(10);
@@ -246,7 +240,7 @@ fn the_copy_follows_a_reload_and_needs_no_cluster_port() {
     }
     world.reload(&with_routes(vec![route("name=~page.*|db", "team")]));
     world.run(2);
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     fire_all(&mut world, &["page", "db", "warning"]);
     world.run(10);
     assert_eq!(paged(&mut world), ["db", "page"]);
@@ -259,7 +253,7 @@ fn during_a_rollout_an_alert_pages_if_it_would_at_any_alertmanager() {
     new.inhibit_rules.clear();
     world.alertmanagers[1].sim.apply(new);
     world.run(2);
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     fire_all(&mut world, &["page", "db", "source", "page-target", "page-target2"]);
     world.run(10);
     assert_eq!(paged(&mut world), ["db", "page", "page-target"]);
@@ -298,7 +292,7 @@ fn after_the_last_pager_is_removed_must_page_still_pages() {
         world.run(20);
         assert_eq!(paged(&mut world), pages);
         assert!(world.confirmer.paging().matches_nothing());
-        kill_alertmanagers(&mut world);
+        world.kill_alertmanagers();
         fire_all(&mut world, &["page2", "warning2"]);
         world.run(25);
         assert!(paged(&mut world).contains(&"page2".to_owned()));
@@ -308,19 +302,13 @@ fn after_the_last_pager_is_removed_must_page_still_pages() {
 
 #[test]
 fn an_entry_inhibits_only_the_alerts_that_it_receives() {
-    let keeping = |names: &str| RelabelConfig {
-        source_labels: Some(vec!["name".into()]),
-        regex: Some(Regex::relabel(names).unwrap()),
-        action: Some(RelabelAction::Keep),
-        ..RelabelConfig::default()
-    };
     let production = PlanDefinition { inhibit_rules: Vec::new(), ..usual() };
     let mut world = unread(&production);
-    world.entry_rules.insert(ENTRY, vec![keeping("source|.*production")]);
-    world.entry_rules.insert([2; 16], vec![keeping("source|.*staging")]);
+    world.entry_rules.insert(ENTRY, vec![relabel_rule(RelabelAction::Keep, "source|.*production")]);
+    world.entry_rules.insert([2; 16], vec![relabel_rule(RelabelAction::Keep, "source|.*staging")]);
     world.add_entry(&usual());
     world.run(1);
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     fire_all(&mut world, &["source", "page-target-production", "page-target-staging"]);
     world.run(10);
     assert_eq!(paged(&mut world), ["page-target-production"]);
@@ -329,10 +317,10 @@ fn an_entry_inhibits_only_the_alerts_that_it_receives() {
 #[test]
 fn with_confirm_only_the_fallbacks_own_routes_select_the_alerts() {
     let mut world = World::new(&usual(), 1);
-    world.only = Some(Regex::matcher("team/.*").unwrap());
+    world.flags.confirm_only = Some(Regex::matcher("team/.*").unwrap());
     world.start();
     world.run(1);
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     fire_all(&mut world, &["source", "page-target", "warning"]);
     world.run(5);
     assert_eq!(paged(&mut world), ["page-target", "source", "warning"]);
@@ -380,7 +368,7 @@ fn the_fallback_resolves_its_page_after_the_alert_has_stopped_paging() {
 #[test]
 fn fallback_on_pages_again_and_still_applies_the_copied_mutes() {
     let mut world = unread(&usual());
-    world.fallback_on = vec![matcher("name=failing")];
+    world.flags.fallback_on = selectors("name=failing");
     world.start();
     fire_all(&mut world, &["page", "source", "page-target", "warning"]);
     world.run(5);
@@ -392,7 +380,7 @@ fn fallback_on_pages_again_and_still_applies_the_copied_mutes() {
 #[test]
 fn only_an_alert_that_has_reached_no_one_counts_as_unreached() {
     let mut world = protected(&routing("team", vec![]));
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     world.sidecar.answers.insert("team".to_owned(), Answer::Retry);
     fire_all(&mut world, &["page", "TocsinAlertsStranded", "TocsinAlertsOverdue"]);
     let counts = |world: &World| {
@@ -421,11 +409,10 @@ fn an_outage_waits_for_the_shortest_group_wait_of_the_unmuted_routes_to_pagers()
     let muted = RouteDefinition { mute_time_intervals: vec!["noon".into()], ..waiting(1, "team") };
     let routes = vec![waiting(20, "team"), waiting(10, "team"), waiting(1, "chat"), muted];
     let mut world = protected(&with_routes(routes));
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     fire_all(&mut world, &["page", "page-short"]);
-    let (labels, now) =
-        ([("alertname", "page-skewed"), ("name", "page-skewed")], world.sidecar.now);
-    world.sidecar.push(&labels, now + secs(60 * MINUTE), now + secs(90 * MINUTE));
+    let now = world.now();
+    world.push(vec![alert("page-skewed", "", (now + secs(3600), now + secs(5400)), now)]);
     world.run(7);
     world.resolve("page-short");
     world.kill_sidecar();
@@ -436,7 +423,7 @@ fn an_outage_waits_for_the_shortest_group_wait_of_the_unmuted_routes_to_pagers()
 #[test]
 fn the_alerts_of_a_groups_first_30_seconds_share_its_first_page() {
     let mut world = protected(&usual());
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     world.run(5);
     world.fire("page");
     world.step();
@@ -452,7 +439,7 @@ fn a_plan_without_a_revision_ignores_the_copied_group_wait() {
     let mut stored = world.sidecar.engine.delivery().plan().unwrap().definition().clone();
     stored.options.paging_revision = None;
     world.sidecar.apply(stored);
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     world.fire("page");
     world.run(5);
     assert_eq!(world.pages(), ["3:00 page"]);
@@ -465,7 +452,7 @@ fn the_reminder_waits_for_alertmanagers_longer_group_interval() {
     let mut world = protected(&with_routes(vec![slow]));
     world.fire("page");
     world.run(5);
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     world.run(60);
     assert_eq!(world.pages(), ["10:00 page", "30:00 page"]);
 }

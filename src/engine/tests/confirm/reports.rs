@@ -1,17 +1,16 @@
 //! What the history is told about a firing that no log entry confirms.
 
-use super::alertmanager::Link;
-use super::failing_pagers::{Setup, config, site, wait};
+use super::failing_pagers::{Setup, config, site};
 use super::must_page::{route, routing};
-use super::world::World;
 use crate::engine::Report;
 use crate::engine::tests::sim::Answer;
-use crate::model::{Confirmation, ConfirmationState, Regex};
+use crate::engine::tests::world::{Link, World};
+use crate::model::{Confirmation, ConfirmationState};
 
 /// Resolves the alert, and returns the last state that was reported for it.
 fn end(world: &mut World, name: &'static str) -> Confirmation {
     world.resolve(name);
-    wait(world, 360);
+    world.wait(360);
     let last = world.reports.iter().rev().find_map(|report| match report {
         Report::Confirmations { alert, changed } if alert.name() == name => changed.first(),
         _ => None,
@@ -26,7 +25,7 @@ fn an_alertmanager_is_read_soon_after_it_returns() {
     world.run(1);
     assert!(world.confirmer.health().by_counters.is_empty());
     world.alertmanagers[0].restart(world.sidecar.now);
-    wait(&mut world, 15);
+    world.wait(15);
     assert_eq!(world.confirmer.health().by_counters.len(), 1);
 }
 
@@ -61,7 +60,7 @@ fn without_the_log_a_mute_does_not_deny_an_earlier_page() {
         // An alert causes an early read only if it is later than the last one.
         world.step();
         world.fire("a");
-        wait(&mut world, after);
+        world.wait(after);
         world.silence("a", 3600);
         world.fire("apart");
         world.run(4);
@@ -78,9 +77,9 @@ fn an_alert_that_arrives_muted_after_an_outage_was_not_paged() {
     world.alertmanagers[0].broken.insert(Link::Push);
     world.fire("a");
     world.fire_elsewhere("apart");
-    wait(&mut world, 65);
+    world.wait(65);
     world.alertmanagers[0].broken.clear();
-    wait(&mut world, 120);
+    world.wait(120);
     let last = end(&mut world, "a");
     assert!(matches!(last.state, ConfirmationState::Muted(_)) && !last.by_counters, "{last:?}");
 }
@@ -91,8 +90,7 @@ fn the_page_names_another_pager_that_got_the_alert() {
     definition.routes[1].continues = true;
     definition.routes.push(route("name=noise", "team"));
     let mut world = site(Setup::Log, &definition, Answer::Refuse);
-    world.pagers = Some(Regex::matcher(".*").unwrap());
-    world.start();
+    world.set_pagers(".*/.*");
     world.confirm();
     world.fire("noise");
     world.run(3);

@@ -1,9 +1,8 @@
 //! The corners of the rules, what a round costs, and what reaches the history.
 
-use super::alertmanager::Link;
-use super::scenarios::{NOTHING, failing, firing, inhibiting, muted_at_noon, to};
-use super::world::{World, labels_of, upstream};
+use super::scenarios::{failing, firing, inhibiting, muted_at_noon, to};
 use crate::engine::tests::sim::{Answer, START, root, secs};
+use crate::engine::tests::world::{Link, NOTHING, World, labels_of, upstream};
 use crate::engine::{DeliveryEvent, Event, ListedAlert, Question, Report, alert_hash};
 use crate::model::{ConfirmationState, RelabelConfig};
 

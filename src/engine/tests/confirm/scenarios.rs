@@ -1,13 +1,10 @@
 //! The situations that users meet.
 
-use super::alertmanager::Link;
-use super::world::{World, upstream};
 use crate::engine::tests::sim::{Answer, matcher, receiver, secs};
 use crate::engine::tests::stages::interval;
+use crate::engine::tests::world::{Link, NOTHING, World, upstream};
 use crate::engine::{InhibitRuleDefinition, PlanDefinition, RouteDefinition};
 use crate::model::Regex;
-
-pub(super) const NOTHING: [&str; 0] = [];
 
 /// One Alertmanager, to which the alert `a` has just been sent.
 pub(super) fn firing(definition: &PlanDefinition) -> World {
@@ -93,7 +90,7 @@ fn one_failing_integration_is_enough_unless_it_is_excluded() {
         (Some(".*/webhook"), "excluded", &[]),
     ] {
         let mut world = World::new(&two_kinds, 1);
-        world.only = only.map(|only| Regex::matcher(only).unwrap());
+        world.flags.confirm_only = only.map(|only| Regex::matcher(only).unwrap());
         world.start();
         world.answer("team/slack/1", Answer::Refuse);
         world.fire("a");
@@ -265,7 +262,7 @@ fn a_crashing_replica_and_unrelated_reloads_do_not_hide_a_failing_receiver() {
         }
         world.run(minute);
     }
-    assert_eq!(world.pages(), ["8:15 a"]);
+    assert_eq!(world.pages(), ["8:00 a"]);
 }
 
 #[test]

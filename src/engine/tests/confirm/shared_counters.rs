@@ -1,13 +1,11 @@
 //! No log, and the pager `team` has the same type as `chat`, so that Alertmanager counts them together.
 
-use super::alertmanager::{Alertmanager, Lagging, Link};
-use super::failing_pagers::{Setup, assert_paged_within, config, pages_for, site, wait};
+use super::failing_pagers::{Setup, assert_paged_within, config, pages_for, site};
 use super::must_page::routing;
-use super::scenarios::NOTHING;
 use super::storms::push_storm;
-use super::world::{MINUTE, World};
 use crate::engine::PlanDefinition;
 use crate::engine::tests::sim::{Answer, START, root, secs};
+use crate::engine::tests::world::{Alertmanager, Lagging, Link, MINUTE, NOTHING, World};
 
 /// While `Watchdog` fires, `chat` gets a message each minute.
 fn shared() -> PlanDefinition {
@@ -47,7 +45,7 @@ fn each_alert_is_paged_within_90s_while_nothing_succeeds() {
                 world.fire(name);
                 assert_paged_within(&mut world, name, 90);
                 assert!(world.reasons().last().unwrap().contains("may not have notified team"));
-                wait(&mut world, 30);
+                world.wait(30);
                 world.resolve(name);
             }
             let status = world.sidecar.engine.pager_status().unwrap();
@@ -67,7 +65,7 @@ fn an_inconsistent_read_in_a_storm_of_retries_is_no_success() {
         world.answer("team", Answer::Retry);
         push_storm(&mut world, "Many", "many", 0..crate::seeds::count(300) as usize);
         world.alertmanagers[0].lagging = Some(lagging);
-        wait(&mut world, MINUTE);
+        world.wait(MINUTE);
         world.alertmanagers[0].lagging = None;
         assert_paged_within(&mut world, "many", 210 - MINUTE);
         world.fire("b");
@@ -86,7 +84,7 @@ fn a_busy_chat_delays_the_page_until_the_second_failure() {
                 if !is_first {
                     world.fire_elsewhere("b");
                 }
-                wait(&mut world, 35);
+                world.wait(35);
                 world.answer("team", answer);
                 world.fire("a");
                 assert_paged_within(&mut world, "a", if is_first { first } else { joining });
@@ -159,7 +157,7 @@ fn a_replica_that_keeps_restarting_need_not_fail_too() {
         world.fire("a");
         for uptime in [25, 25, 25, 15] {
             world.alertmanagers[1].restart(world.sidecar.now);
-            wait(&mut world, uptime);
+            world.wait(uptime);
         }
         assert_eq!(pages_for(&world, "a"), 1);
     }
@@ -196,7 +194,7 @@ fn a_request_that_a_reload_interrupts_is_repeated_before_the_deadline() {
     for mut world in sites(shared(), Answer::Ok) {
         world.alertmanagers[0].sim.latency = secs(20);
         world.fire("a");
-        wait(&mut world, 35);
+        world.wait(35);
         world.reload(&shared());
         world.confirm();
         assert_eq!(world.confirmer.health().failing.len(), 1);
@@ -209,7 +207,7 @@ fn a_request_that_a_reload_interrupts_is_repeated_before_the_deadline() {
 fn a_reload_just_before_a_rejection_does_not_delay_the_page() {
     for mut world in sites(shared(), Answer::Refuse) {
         world.fire("a");
-        wait(&mut world, 25);
+        world.wait(25);
         world.reload(&shared());
         assert_paged_within(&mut world, "a", 90 - 25);
     }
@@ -222,7 +220,7 @@ fn the_counters_behind_a_load_balancer_are_unreadable_for_one_deadline() {
     let mut other = Alertmanager::new(shared(), 1, START);
     other.sim.answers.insert("team".to_owned(), Answer::Refuse);
     other.sim.fire(&[("name", "old")]);
-    other.advance(secs(MINUTE));
+    other.advance_to(START + secs(MINUTE));
     world.fire("a");
     for minute in 1..=20 {
         world.alertmanagers[0].other_process = (minute % 2 == 0).then(|| other.counters());
@@ -240,11 +238,11 @@ fn the_first_failure_outlasts_a_restart() {
     for mut world in sites(shared(), Answer::Refuse) {
         world.fire("Watchdog");
         world.fire("a");
-        wait(&mut world, 25);
+        world.wait(25);
         for _ in 0..5 {
             // Each restart hides the failure of one flush, and each process sees only one.
             world.kill_sidecar();
-            wait(&mut world, 10 * MINUTE);
+            world.wait(10 * MINUTE);
         }
         assert_eq!(pages_for(&world, "a"), 1);
     }

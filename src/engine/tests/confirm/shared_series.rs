@@ -2,9 +2,9 @@
 
 use super::must_page::{route, routing, set_flags};
 use super::storms::{by_name, push_storm};
-use super::world::{MINUTE, World, labels_of, upstream};
 use crate::engine::PlanDefinition;
 use crate::engine::tests::sim::{Answer, START, receiver, secs};
+use crate::engine::tests::world::{MINUTE, World, labels_of, upstream};
 
 /// One Alertmanager whose `/metrics` can be read. The receiver `team` is the pager.
 fn world(definition: &PlanDefinition) -> World {

@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 
 use fastrand::Rng;
 
-use super::alertmanager::Link;
 use super::checker::Checker;
 use super::must_page::{route, routing, set_flags};
-use super::world::{MINUTE, STEP, World};
 use crate::engine::PlanDefinition;
 use crate::engine::tests::sim::{self, Answer, secs};
 use crate::engine::tests::simulation::long_seeds;
+use crate::engine::tests::world::{Link, MINUTE, STEP, World};
 use crate::seeds;
 
 /// `b` flaps, `c` also comes from a second replica, and reloads change the route of `d`.
@@ -110,7 +109,7 @@ fn simulate(setting: Setting, seeds: impl Iterator<Item = u64> + Clone) -> usize
     for seed in seeds.clone() {
         let mut random = Rng::with_seed(seed);
         let mut world = World::new(&upstream(&mut random), random.u32(1..=3));
-        world.grace = random.u64(..2) * 15 * MINUTE;
+        world.flags.timeout_grace = secs(random.u64(..2) * 15 * MINUTE);
         set_flags(&mut world, "team/.*", "name=~.+");
         world.read_phase = random.u64(..MINUTE / STEP) * STEP;
         for alertmanager in &mut world.alertmanagers {

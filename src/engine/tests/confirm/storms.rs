@@ -2,11 +2,9 @@
 
 use std::ops::Range;
 
-use super::alertmanager::Link;
 use super::must_page::{route, routing, set_flags};
-use super::scenarios::NOTHING;
-use super::world::World;
 use crate::engine::tests::sim::{Answer, labels, matcher, secs};
+use crate::engine::tests::world::{Link, NOTHING, World};
 use crate::engine::{Event, PlanDefinition, Question};
 use crate::model::{Alert, GroupBy, LabelSet, Timestamp};
 

@@ -1,23 +1,13 @@
 //! Short outages, moving Alertmanagers and restarts repeat no page, and lose none.
 
-use super::alertmanager::Link;
-use super::outages::{
-    fire_all, kill_alertmanagers, numbered, paged, protected, spared, unread, usual,
-};
-use super::scenarios::NOTHING;
-use super::world::{MINUTE, World};
+use super::outages::{fire_all, numbered, paged, protected, spared, unread, usual};
+use crate::engine::Spared;
 use crate::engine::tests::sim::{Answer, START, secs};
-use crate::engine::{Event, Spared};
-
-pub(super) const CUT: [Link; 4] = [Link::Push, Link::Status, Link::ClusterPort, Link::Groups];
-
-fn cut_off(world: &mut World) {
-    world.alertmanagers.iter_mut().for_each(|it| it.broken.extend(CUT));
-}
+use crate::engine::tests::world::{MINUTE, NOTHING, World};
 
 fn with_grace() -> World {
     let mut world = unread(&usual());
-    world.grace = 15 * MINUTE;
+    world.flags.timeout_grace = secs(15 * MINUTE);
     world.start();
     world.run(1);
     world
@@ -36,13 +26,12 @@ fn a_short_outage_pages_only_for_the_new_alert() {
     let mut world = protected(&usual());
     fire_all(&mut world, &numbered("page", 50));
     world.run(5);
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     world.fire("page-new");
     world.run(8);
     let until = Some(START + secs(10 * MINUTE));
     assert_eq!(spared(&world, "page7"), Some(Spared::AlreadyPaged { until }));
-    let now = world.sidecar.now;
-    world.alertmanagers.iter_mut().for_each(|it| it.restart(now));
+    world.restart_alertmanagers();
     world.run(30);
     assert_eq!(world.pages(), ["7:00 page-new"]);
 }
@@ -55,7 +44,7 @@ fn a_long_outage_pages_again_when_alertmanager_would_close_the_incident() {
     ] {
         world.fire("page");
         world.run(5);
-        cut_off(&mut world);
+        world.cut_off();
         world.run(65);
         let resolves = world.alertmanagers.iter().flat_map(|it| &it.sim.sent);
         let resolved_at = resolves.filter(|sent| sent.names() == ["-page"]).map(|sent| sent.at);
@@ -69,7 +58,7 @@ fn restarts_during_an_outage_do_not_postpone_the_second_page() {
     let mut world = protected(&usual());
     world.fire("page");
     world.run(5);
-    cut_off(&mut world);
+    world.cut_off();
     for minute in 7..15 {
         world.run(minute);
         world.kill_sidecar();
@@ -82,13 +71,13 @@ fn a_resend_from_before_a_restart_repeats_no_page_once_the_alertmanagers_are_bac
     let mut world = with_grace();
     world.fire("page");
     world.run(5);
-    cut_off(&mut world);
+    world.cut_off();
     world.run(10);
     world.firing.clear();
     world.step();
     world.kill_sidecar();
     world.run(12);
-    world.alertmanagers.iter_mut().for_each(|it| it.broken.clear());
+    world.repair_links();
     world.run(40);
     assert_eq!(world.pages(), NOTHING);
 }
@@ -101,7 +90,7 @@ fn a_page_does_not_count_after_alertmanager_has_timed_the_alert_out() {
     world.firing.clear();
     world.kill_sidecar();
     world.run(8);
-    cut_off(&mut world);
+    world.cut_off();
     world.run(15);
     world.fire("page");
     world.run(17);
@@ -145,13 +134,13 @@ fn an_alert_that_returns_after_an_upgrade_gets_time_to_be_accepted() {
         world.run(6);
         world.kill_sidecar();
         // The new addresses appear before the old ones expire, so they inherit nothing.
-        let mut all = Vec::from_iter(world.alertmanagers.iter().map(|it| it.destination.clone()));
+        let mut all = world.destinations();
         for (index, alertmanager) in world.alertmanagers.iter_mut().enumerate() {
             alertmanager.destination.url = format!("http://new{index}/api/v2/alerts").into();
             all.push(alertmanager.destination.clone());
         }
-        world.sidecar.handle(Event::Destinations(all.clone()));
-        world.sidecar.handle(Event::Destinations(all.split_off(2)));
+        world.discover(&all);
+        world.discover(&all[2..]);
         world.run(12);
         let (labels, now) = ([("alertname", "page"), ("name", "page")], world.sidecar.now);
         if resolves {
@@ -171,7 +160,7 @@ fn nothing_is_stranded_while_prometheus_starts_and_its_alertmanagers_move() {
     fire_all(&mut world, &["page", "page-silenced"]);
     world.run(5);
     let firing = std::mem::take(&mut world.firing);
-    cut_off(&mut world);
+    world.cut_off();
     world.run(8);
     assert_eq!(spared(&world, "page"), Some(Spared::AlreadyPaged { until: None }));
     assert!(matches!(spared(&world, "page-silenced"), Some(Spared::WasMuted { .. })));
@@ -189,9 +178,9 @@ fn an_alert_that_was_muted_waits_for_a_push_or_for_15_minutes() {
     world.silence("page", 6 * MINUTE);
     world.silence("page-once", 6 * MINUTE);
     world.fire("page");
-    world.sidecar.fire(&[("alertname", "page-once"), ("name", "page-once")]);
+    world.fire_once("page-once");
     world.run(5);
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     world.run(12);
     assert_eq!(world.pages(), ["8:00 page"]);
     world.run(21);
@@ -205,7 +194,7 @@ fn an_alert_that_is_pushed_once_pages_if_its_alertmanager_dies_before_notifying(
     let mut world = protected(&usual());
     world.fire("page");
     world.firing.clear();
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     world.run(4);
     assert_eq!(world.pages(), ["3:00 page"]);
 }
@@ -217,7 +206,7 @@ fn an_alert_that_only_the_grace_keeps_firing_is_not_paged() {
     world.fire("page");
     world.firing.clear();
     world.run(4);
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     world.run(10);
     assert_eq!(spared(&world, "page"), Some(Spared::Ended));
     assert_eq!(world.pages(), NOTHING);
@@ -290,15 +279,14 @@ fn a_pause_begins_even_if_no_alertmanager_accepted_the_firing_before_it() {
     let mut world = protected(&usual());
     world.fire("page");
     world.run(5);
-    kill_alertmanagers(&mut world);
+    world.kill_alertmanagers();
     world.resolve("page");
     world.step();
     world.fire("page");
     world.run(6);
     world.resolve("page");
     world.run(30);
-    let now = world.sidecar.now;
-    world.alertmanagers.iter_mut().for_each(|it| it.restart(now));
+    world.restart_alertmanagers();
     world.answer("team", Answer::Refuse);
     world.run(40);
     world.fire("page");

@@ -3,177 +3,182 @@
 use super::*;
 use crate::engine::NotifyStatus;
 use crate::engine::tests::sim::{Answer, labels};
+use crate::engine::tests::simulation::notifier::Downtime;
 
 /// tocsin has paged for `a` at 2:00, and it is 3:00.
-fn paged() -> Site {
-    let mut site = site();
-    site.links[0].is_up = false;
-    site.fire("a");
-    site.run(3 * MINUTE);
-    assert_eq!(site.sent(), ["2:00 +a"]);
-    site
+fn paged() -> World {
+    let mut world = site(1);
+    world.cut_off();
+    world.fire("a");
+    world.run(3);
+    assert_eq!(world.pages(), ["2:00 a"]);
+    world
 }
 
 #[test]
 fn the_page_is_counted_as_delivered() {
-    let site = paged();
-    let balance = site.sim.engine.delivery().balance();
+    let world = paged();
+    let balance = world.sidecar.engine.delivery().balance();
     assert_eq!((balance.accepted, balance.count(Outcome::Delivered)), (1, 1));
 }
 
 #[test]
 fn a_newly_stranded_alert_waits_for_group_interval_after_the_last_notification() {
-    let mut site = paged();
-    site.fire("b");
-    site.run(8 * MINUTE);
-    assert_eq!(site.sent(), ["7:00 +a +b"]);
-    site.links[0].is_up = true;
-    site.links[0].rejects = vec!["c"];
-    site.run(11 * MINUTE);
-    site.fire("c");
-    site.run(20 * MINUTE);
-    assert_eq!(site.sent(), ["13:00 +a +b +c"]);
+    let mut world = paged();
+    world.fire("b");
+    world.run(8);
+    assert_eq!(world.pages(), ["7:00 a b"]);
+    world.repair_links();
+    world.alertmanagers[0].rejects.insert("c", 400);
+    world.run(11);
+    world.fire("c");
+    world.run(20);
+    assert_eq!(world.pages(), ["13:00 a b c"]);
 }
 
 #[test]
 fn covered_alerts_stay_out_of_an_open_incident() {
-    let mut site = paged();
-    site.links[0].is_up = true;
-    site.fire("b");
-    site.run(10 * MINUTE);
-    site.resolve("a");
-    site.run(20 * MINUTE);
-    site.resolve("b");
-    site.run(30 * MINUTE);
-    assert_eq!(site.sent(), ["12:00 -a"]);
+    let mut world = paged();
+    world.repair_links();
+    world.fire("b");
+    world.run(10);
+    world.resolve("a");
+    world.run(20);
+    world.resolve("b");
+    world.run(30);
+    assert_eq!(world.pages(), ["12:00 -a"]);
 }
 
 #[test]
 fn retries_stop_when_an_alertmanager_accepts_the_alert() {
-    let mut site = site();
-    site.sim.answers.insert("team".to_owned(), Answer::Retry);
-    site.links[0].is_up = false;
-    site.fire("a");
-    site.run(3 * MINUTE);
-    assert_ne!(site.sim.attempts, 0);
-    site.links[0].is_up = true;
-    site.forward();
-    site.sim.answers.clear();
-    site.run(20 * MINUTE);
-    assert_eq!(site.sent(), NOTHING);
+    let mut world = site(1);
+    world.sidecar.answers.insert("team".to_owned(), Answer::Retry);
+    world.cut_off();
+    world.fire("a");
+    world.run(3);
+    assert_ne!(world.sidecar.attempts, 0);
+    world.repair_links();
+    world.reconnect();
+    world.sidecar.answers.clear();
+    world.run(20);
+    assert_eq!(world.pages(), NOTHING);
     // Nothing shows that the receiver has recovered, so its failure ends only after an hour.
     for (later, is_failing) in [(0, true), (1, false)] {
-        let now = site.sim.now + std::time::Duration::from_hours(later);
-        site.sim.engine.expire_failures(now, |_| false);
-        let mut counts = site.sim.engine.delivery().counts().integrations.values();
+        let now = world.sidecar.now + std::time::Duration::from_hours(later);
+        world.sidecar.engine.expire_failures(now, |_| false);
+        let mut counts = world.sidecar.engine.delivery().counts().integrations.values();
         assert_eq!(counts.any(|counts| counts.failure_streak.is_some()), is_failing);
     }
 }
 
 #[test]
 fn the_end_of_a_silence_does_not_page_for_a_covered_alert() {
-    let mut site = paged();
-    site.fire("b");
-    site.run(8 * MINUTE);
-    site.links[0].is_up = true;
-    site.copy_silence("a", 20 * MINUTE);
-    site.resolve("b");
-    site.run(40 * MINUTE);
-    assert_eq!(site.sent(), ["7:00 +a +b", "12:00 -b"]);
+    let mut world = paged();
+    world.fire("b");
+    world.run(8);
+    world.repair_links();
+    world.copy_silence("a", 20 * MINUTE);
+    world.resolve("b");
+    world.run(40);
+    assert_eq!(world.pages(), ["7:00 a b", "12:00 -b"]);
 }
 
 #[test]
 fn the_log_entry_outlives_a_long_silence_and_expires_after_the_resolve() {
-    let mut site = paged();
-    site.copy_silence("a", 24 * 60 * MINUTE);
-    site.run(9 * 60 * MINUTE);
-    assert_eq!(site.sim.engine.delivery().nflog().len(), 1);
-    site.resolve("a");
-    site.run(18 * 60 * MINUTE);
-    assert_eq!(site.sent(), ["542:00 -a"]);
-    assert!(site.sim.engine.delivery().nflog().is_empty());
+    let mut world = paged();
+    world.copy_silence("a", 24 * 60 * MINUTE);
+    world.run(9 * 60);
+    assert_eq!(world.sidecar.engine.delivery().nflog().len(), 1);
+    world.resolve("a");
+    world.run(18 * 60);
+    assert_eq!(world.pages(), ["542:00 -a"]);
+    assert!(world.sidecar.engine.delivery().nflog().is_empty());
 }
 
 #[test]
 fn an_incident_is_resolved_under_the_key_that_opened_it() {
-    let always = plan(vec![root(&[])]);
-    for (next, next_key) in [(fallback_plan("us"), US_KEY), (always, ALERTMANAGER_KEY)] {
-        let mut site = paged();
-        site.sim.apply(next);
-        site.run(5 * MINUTE);
-        site.resolve("a");
-        site.run(20 * MINUTE);
-        assert_eq!(site.keys(), [next_key, next_key, EU_KEY]);
-        assert!(site.sim.sent[2].notification.fallback);
-        assert_eq!(site.sent(), ["3:00 +a", "8:00 -a", "10:00 -a"]);
+    for next_key in [US_KEY, ALERTMANAGER_KEY] {
+        let mut world = paged();
+        if next_key == US_KEY {
+            world.sidecar.name = "us".into();
+            world.start();
+        } else {
+            world.sidecar.apply(upstream());
+        }
+        world.run(5);
+        world.resolve("a");
+        world.run(20);
+        assert_eq!(keys(&world), [next_key, next_key, EU_KEY]);
+        assert!(world.sidecar.sent[2].notification.fallback);
+        assert_eq!(world.pages(), ["3:00 a", "8:00 -a", "10:00 -a"]);
     }
 }
 
 /// The Alertmanager uses the key without a fallback label too.
 #[test]
 fn an_incident_under_a_shared_key_stays_open_while_anything_fires_in_it() {
-    let mut site = Site::new(plan(vec![root(&[])]), vec![Link::new(1, "am")]);
-    site.fire("a");
-    site.run(MINUTE);
-    site.sim.apply(fallback_plan("eu"));
-    site.fire("b");
-    site.resolve("a");
-    site.run(30 * MINUTE);
-    site.resolve("b");
-    site.run(40 * MINUTE);
-    assert_eq!(site.keys(), [ALERTMANAGER_KEY; 2]);
-    assert_eq!(site.sent(), ["0:30 +a", "31:00 -a"]);
+    let mut world = site(1);
+    world.sidecar.apply(upstream());
+    world.fire("a");
+    world.run(1);
+    world.start();
+    world.fire("b");
+    world.resolve("a");
+    world.run(30);
+    world.resolve("b");
+    world.run(40);
+    assert_eq!(keys(&world), [ALERTMANAGER_KEY; 2]);
+    assert_eq!(world.pages(), ["0:30 a", "31:00 -a"]);
 }
 
 #[test]
 fn a_peer_resolves_what_a_dead_peer_has_paged_even_under_a_silence() {
-    let mut world = World::new(&["cluster", "cluster"]);
+    let mut world = pair(["cluster", "cluster"]);
     world.cluster();
-    world.sites[0].links[0].is_up = false;
-    world.sites.iter_mut().for_each(|site| site.fire("a"));
-    world.run(3 * MINUTE);
-    assert_eq!(world.sites[0].sent(), ["2:00 +a"]);
-    let mut survivor = world.sites.remove(1);
-    survivor.copy_silence("a", 60 * MINUTE);
-    survivor.resolve("a");
-    survivor.run(20 * MINUTE);
-    assert_eq!(survivor.sent(), ["5:45 -a"]);
+    world.alertmanagers[0].conditions[0] = Some(Condition::Unavailable);
+    world.fire("a");
+    world.run(3);
+    assert_eq!(world.pages(), ["2:00 a"]);
+    world.sidecar.go_down(Downtime::Kill);
+    world.copy_silence("a", 60 * MINUTE);
+    world.resolve("a");
+    world.run(20);
+    assert_eq!(transcript(world.sidecar_at(1)), ["5:45 -a"]);
 }
 
 #[test]
 fn a_wait_for_peers_starts_over_when_the_fallback_starts() {
-    let mut world = World::new(&["cluster", "cluster"]);
+    let mut world = pair(["cluster", "cluster"]);
     world.cluster();
-    world.sites.iter_mut().for_each(|site| site.fire("a"));
+    world.fire("a");
     // The second peer's wait runs from 5:30 to 5:45. It finds the Alertmanager down at 5:40, the
     // first at 5:50.
-    world.run(3 * MINUTE + 40);
-    world.sites[1].links[0].is_up = false;
-    world.run(3 * MINUTE + 50);
-    world.kill_alertmanager();
-    world.run(10 * MINUTE);
-    assert_eq!(world.sites[0].sent(), ["5:50 +a"]);
-    assert_eq!(world.sites[1].sent(), NOTHING);
+    world.run_to_second(3 * MINUTE + 40);
+    world.alertmanagers[0].conditions[1] = Some(Condition::Unavailable);
+    world.run_to_second(3 * MINUTE + 50);
+    world.kill_alertmanagers();
+    world.run(10);
+    assert_eq!(world.pages(), ["5:50 a"]);
+    assert_eq!(transcript(world.sidecar_at(1)), NOTHING);
 }
 
 #[test]
 fn groups_with_their_own_tocsin_label_keep_separate_keys() {
-    let definition = PlanDefinition { routes: vec![root(&["tocsin"])], ..fallback_plan("eu") };
-    let mut site = Site::new(definition, Vec::new());
-    site.sim.fire(&[("name", "a"), ("tocsin", "x")]);
-    site.sim.advance(secs(MINUTE));
+    let mut world = World::with(&upstream(), 0, |it| it.fallback = plan(vec![root(&["tocsin"])]));
+    world.sidecar.fire(&[("name", "a"), ("tocsin", "x")]);
+    world.sidecar.advance(secs(2 * MINUTE));
     let expected = labels(&[("exported_tocsin", "x"), ("tocsin", "fallback:eu")]);
-    assert_eq!(site.sim.sent[0].notification.group_labels, expected);
+    assert_eq!(world.sidecar.sent[0].notification.group_labels, expected);
 }
 
 #[test]
 fn the_live_view_tells_stranded_alerts_from_covered_ones() {
-    let mut site = site();
-    site.links[0].rejects = vec!["a"];
-    site.fire("a");
-    site.fire("b");
-    site.run(3 * MINUTE);
-    let live = site.sim.engine.live(site.sim.now);
+    let mut world = site(1);
+    world.alertmanagers[0].rejects.insert("a", 400);
+    world.fire("a");
+    world.fire("b");
+    world.run(3);
+    let live = world.sidecar.engine.live(world.sidecar.now);
     let group = &live.groups[0];
     let statuses = live.members(group).flat_map(|(alert, member)| group.statuses(alert, member));
     let reminder =

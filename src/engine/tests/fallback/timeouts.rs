@@ -1,52 +1,48 @@
 //! Alerts that their rule engine stops resending.
 
-use super::{MINUTE, START, Site, fallback_plan, secs, site};
-use crate::engine::tests::sim::{labels, matcher, receiver};
-use crate::engine::{DeliveryEvent, Event, InhibitRuleDefinition, PlanDefinition, RouteDefinition};
-use crate::model::Alert;
+use super::*;
+use crate::engine::tests::sim::{matcher, receiver};
+use crate::engine::tests::world::alert;
+use crate::engine::{DeliveryEvent, InhibitRuleDefinition, RouteDefinition};
 
 const PROMETHEUS: &str = "http://prometheus:9090/graph";
 const HOUR: u64 = 60 * MINUTE;
 
 /// A sidecar whose Alertmanager is unreachable from the start.
-fn cut_off(grace_minutes: u64) -> Site {
-    let mut site = site();
-    site.sim.engine.limits.timeout_grace = secs(grace_minutes * MINUTE);
-    site.links[0].is_up = false;
-    site
+fn cut_off(grace_minutes: u64) -> World {
+    let mut world = site(1);
+    world.flags.timeout_grace = secs(grace_minutes * MINUTE);
+    world.start();
+    world.cut_off();
+    world
 }
 
 /// The Alertmanager times the alert out at 19m, and may send its resolve 5m later.
 #[test]
 fn the_reminder_waits_for_the_timeout_grace() {
-    let mut site = cut_off(15);
-    site.fire("a");
-    site.run(60 * MINUTE);
-    assert_eq!(site.sent(), ["2:00 +a", "27:00 +a"]);
+    let mut world = cut_off(15);
+    world.fire("a");
+    world.run(60);
+    assert_eq!(world.pages(), ["2:00 a", "27:00 a"]);
 }
 
 /// Pushes alerts once a minute until `minute`, valid for 4m. `-a` is resolved.
-fn push_until(site: &mut Site, url: &str, names: &[&str], minute: u64) {
-    while site.elapsed() < minute * MINUTE {
-        let now = site.sim.now;
-        let alert = |name: &&str| Alert {
-            labels: labels(&[("name", name.trim_start_matches('-'))]),
-            annotations: labels(&[]),
-            starts_at: START,
-            ends_at: if name.starts_with('-') { now } else { now + secs(4 * MINUTE) },
-            updated_at: now,
-            generator_url: url.into(),
-            timeout: false,
+fn push_until(world: &mut World, url: &str, names: &[&str], minute: u64) {
+    while world.elapsed() < minute * MINUTE {
+        let now = world.sidecar.now;
+        let pushed = |name: &&str| match name.strip_prefix('-') {
+            Some(name) => alert(name, url, (START, now), now),
+            None => alert(name, url, (START, now + secs(4 * MINUTE)), now),
         };
-        site.sim.handle(Event::Alerts { alerts: names.iter().map(alert).collect(), path: None });
-        site.run(site.elapsed() + MINUTE);
+        world.push(names.iter().map(pushed).collect());
+        world.run_to_second(world.elapsed() + MINUTE);
     }
 }
 
 /// Repeats at every flush, so that a repeat of a held alert would show. `a` inhibits `target`, and
 /// `RuleEngineSilent` goes to a receiver without integrations.
-fn definition(name: &str) -> PlanDefinition {
-    let mut plan = fallback_plan(name);
+fn definition() -> PlanDefinition {
+    let mut plan = upstream();
     plan.routes[0].repeat_interval = Some(secs(4 * MINUTE));
     plan.receivers.push(receiver("null", &[]));
     plan.routes.push(RouteDefinition {
@@ -64,95 +60,97 @@ fn definition(name: &str) -> PlanDefinition {
 }
 
 /// `a` has an open incident and times out at 18m, which is now. The next flush is at 22m.
-fn timed_out(url: &str) -> Site {
-    let mut site = cut_off(0);
-    site.sim.apply(definition("eu"));
-    push_until(&mut site, url, &["a"], 15);
-    site.run(18 * MINUTE);
-    assert_eq!(site.sent(), ["2:00 +a", "7:00 +a", "12:00 +a", "17:00 +a"]);
-    site
+fn timed_out(url: &str) -> World {
+    let mut world = cut_off(0);
+    world.fallback = definition();
+    world.start();
+    push_until(&mut world, url, &["a"], 15);
+    world.run(18);
+    assert_eq!(world.pages(), ["2:00 a", "7:00 a", "12:00 a", "17:00 a"]);
+    world
 }
 
 #[test]
 fn a_timeout_is_resolved_after_a_day_without_repeats() {
-    let mut site = timed_out(PROMETHEUS);
-    site.sim.advance(secs(24 * HOUR - 5));
-    assert_eq!(site.sent(), [""; 0]);
-    site.sim.advance(secs(HOUR));
-    assert_eq!(site.sent(), ["1462:00 -a"]);
+    let mut world = timed_out(PROMETHEUS);
+    world.sidecar.advance(secs(24 * HOUR - 5));
+    assert_eq!(world.pages(), [""; 0]);
+    world.sidecar.advance(secs(HOUR));
+    assert_eq!(world.pages(), ["1462:00 -a"]);
 }
 
 #[test]
 fn a_timeout_is_resolved_once_its_rule_engine_has_pushed_for_three_validities() {
-    let mut site = timed_out(PROMETHEUS);
-    push_until(&mut site, "http://other:9090/graph", &["-b"], 40);
+    let mut world = timed_out(PROMETHEUS);
+    push_until(&mut world, "http://other:9090/graph", &["-b"], 40);
     // A pause of more than the validity restarts the count.
-    push_until(&mut site, PROMETHEUS, &["-b"], 51);
-    site.run(55 * MINUTE);
-    push_until(&mut site, PROMETHEUS, &["-b"], 67);
-    assert_eq!(site.sent(), [""; 0]);
-    push_until(&mut site, PROMETHEUS, &["-b"], 68);
-    site.run(2 * HOUR);
-    assert_eq!(site.sent(), ["72:00 -a"]);
+    push_until(&mut world, PROMETHEUS, &["-b"], 51);
+    world.run(55);
+    push_until(&mut world, PROMETHEUS, &["-b"], 67);
+    assert_eq!(world.pages(), [""; 0]);
+    push_until(&mut world, PROMETHEUS, &["-b"], 68);
+    world.run_to_second(2 * HOUR);
+    assert_eq!(world.pages(), ["72:00 -a"]);
 }
 
 #[test]
 fn the_daemon_can_confirm_a_timeout_unless_the_alert_is_valid() {
-    let confirm = |site: &mut Site| {
-        let ids = site.sim.engine.alerts().iter().map(|stored| stored.id).collect();
-        site.sim.handle(Event::Delivery(DeliveryEvent::TimeoutsConfirmed(ids)));
+    let confirm = |world: &mut World| {
+        let ids = world.sidecar.engine.alerts().iter().map(|stored| stored.id).collect();
+        world.sidecar.handle(Event::Delivery(DeliveryEvent::TimeoutsConfirmed(ids)));
     };
-    let mut site = timed_out(PROMETHEUS);
-    push_until(&mut site, PROMETHEUS, &["a"], 19);
-    confirm(&mut site);
-    site.run(HOUR);
-    assert!(site.sent().iter().all(|sent| sent.ends_with("+a")));
-    confirm(&mut site);
-    site.restart(0);
-    site.run(2 * HOUR);
-    assert!(site.sent()[0].ends_with(" -a"));
+    let mut world = timed_out(PROMETHEUS);
+    push_until(&mut world, PROMETHEUS, &["a"], 19);
+    confirm(&mut world);
+    world.run_to_second(HOUR);
+    assert!(world.pages().iter().all(|sent| sent.ends_with("a")));
+    confirm(&mut world);
+    world.restart_sidecar(0);
+    world.run_to_second(2 * HOUR);
+    assert!(world.pages()[0].ends_with(" -a"));
 }
 
 #[test]
 fn the_hold_and_the_count_survive_restarts() {
-    let mut site = timed_out(PROMETHEUS);
-    site.restart(0);
-    site.run(HOUR);
-    push_until(&mut site, PROMETHEUS, &["-b"], 70);
-    site.restart(0);
-    assert_eq!(site.sent(), [""; 0]);
-    push_until(&mut site, PROMETHEUS, &["-b"], 73);
-    site.restart(0);
-    site.run(2 * HOUR);
-    assert_eq!(site.sent(), ["92:00 -a"]);
+    let mut world = timed_out(PROMETHEUS);
+    world.restart_sidecar(0);
+    world.run_to_second(HOUR);
+    push_until(&mut world, PROMETHEUS, &["-b"], 70);
+    world.restart_sidecar(0);
+    assert_eq!(world.pages(), [""; 0]);
+    push_until(&mut world, PROMETHEUS, &["-b"], 73);
+    world.restart_sidecar(0);
+    world.run_to_second(2 * HOUR);
+    assert_eq!(world.pages(), ["92:00 -a"]);
 }
 
 #[test]
 fn an_explicit_resolve_or_a_missing_generator_url_holds_nothing() {
-    let mut site = timed_out(PROMETHEUS);
-    site.run(30 * MINUTE);
-    push_until(&mut site, PROMETHEUS, &["-a"], 33);
-    assert_eq!(site.sent(), ["32:00 -a"]);
-    let mut site = timed_out("");
-    site.run(HOUR);
-    assert_eq!(site.sent(), ["22:00 -a"]);
+    let mut world = timed_out(PROMETHEUS);
+    world.run(30);
+    push_until(&mut world, PROMETHEUS, &["-a"], 33);
+    assert_eq!(world.pages(), ["32:00 -a"]);
+    let mut world = timed_out("");
+    world.run_to_second(HOUR);
+    assert_eq!(world.pages(), ["22:00 -a"]);
 }
 
 #[test]
 fn a_held_alert_inhibits_nothing_and_outlasts_the_others_in_its_group() {
-    let mut site = timed_out(PROMETHEUS);
-    push_until(&mut site, "http://other:9090/graph", &["target"], 24);
-    push_until(&mut site, "http://other:9090/graph", &["-target"], 40);
-    assert_eq!(site.sent(), ["22:00 +a +target", "27:00 +a -target"]);
+    let mut world = timed_out(PROMETHEUS);
+    push_until(&mut world, "http://other:9090/graph", &["target"], 24);
+    push_until(&mut world, "http://other:9090/graph", &["-target"], 40);
+    assert_eq!(world.pages(), ["22:00 a target", "27:00 a -target"]);
 }
 
 #[test]
 fn a_reload_does_not_resolve_a_held_alert() {
-    let mut site = timed_out(PROMETHEUS);
-    site.sim.apply(definition("renamed"));
-    site.run(HOUR);
-    assert_eq!(site.sent(), [""; 0]);
-    push_until(&mut site, PROMETHEUS, &["-b"], 80);
-    assert_eq!(site.keys(), [r#"{}:{tocsin="fallback:eu"}"#]);
-    assert!(site.sent()[0].ends_with(" -a"));
+    let mut world = timed_out(PROMETHEUS);
+    world.sidecar.name = "renamed".into();
+    world.start();
+    world.run_to_second(HOUR);
+    assert_eq!(world.pages(), [""; 0]);
+    push_until(&mut world, PROMETHEUS, &["-b"], 80);
+    assert_eq!(keys(&world), [r#"{}:{tocsin="fallback:eu"}"#]);
+    assert!(world.pages()[0].ends_with(" -a"));
 }

@@ -8,7 +8,7 @@ use crate::model::{Alert, LogEntry, LogKey, NotificationReason, NotifiedBy, Time
 
 /// How a process is down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Downtime {
+pub(crate) enum Downtime {
     /// A graceful shutdown, then a restart.
     Stop,
     /// A crash, which loses what was not yet on disk.
@@ -19,7 +19,7 @@ pub(super) enum Downtime {
 
 /// A notification that a receiver got.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Message {
+pub(crate) struct Message {
     pub(super) at: Timestamp,
     /// The tick of the flush, whose state the notification shows.
     pub(super) as_of: Timestamp,
@@ -34,7 +34,7 @@ pub(super) struct Message {
     pub(super) is_reminder: bool,
 }
 
-pub(super) trait Notifier {
+pub(crate) trait Notifier {
     fn next_due(&self) -> Option<Timestamp>;
     fn advance(&mut self, to: Timestamp);
     fn push(&mut self, alerts: Vec<Alert>);

@@ -15,7 +15,7 @@ use crate::config::ConfigHash;
 use crate::discovery::{TargetGroup, TargetSets};
 use crate::engine::{Event, probe_interval};
 use crate::forward::{
-    BoxFuture, KnownTargets, Manager, Metrics, Options, Post, Prepared, SetConfig, Store,
+    BoxFuture, KnownTargets, Manager, Metrics, Options, Post, Prepared, QueueView, SetConfig, Store,
 };
 use crate::model::{
     Accepted, Alert, AlertId, Destination, ForwardOutcome, LabelSet, PendingAlerts, Refill,
@@ -23,15 +23,17 @@ use crate::model::{
 };
 
 /// The virtual time in which the forwarders run.
-pub(super) struct Time {
+pub(crate) struct Time {
     runtime: Runtime,
     origin: Instant,
 }
 
 impl Time {
-    pub(super) fn new() -> Self {
-        let runtime =
-            Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+    pub(crate) fn new() -> Self {
+        let mut builder = Builder::new_current_thread();
+        // A task that yields then waits until all others are idle.
+        builder.event_interval(u32::MAX);
+        let runtime = builder.enable_time().start_paused(true).build().unwrap();
         let origin = runtime.block_on(async { Instant::now() });
         Self { runtime, origin }
     }
@@ -40,6 +42,14 @@ impl Time {
     pub(super) fn pass(&self, until: Timestamp) {
         let until = self.origin + until.since(START);
         self.runtime.block_on(async { sleep_until(until).await });
+    }
+
+    /// Likewise, and also runs all that is due at `until` itself.
+    pub(crate) fn pass_through(&self, until: Timestamp) {
+        self.runtime.block_on(async {
+            sleep_until(self.origin + until.since(START)).await;
+            tokio::task::yield_now().await;
+        });
     }
 }
 
@@ -58,7 +68,7 @@ impl RunningFlag {
 
 /// One process, from its startup to its exit, as its forwarder sees it.
 #[derive(Clone)]
-pub(super) struct Process {
+pub(crate) struct Process {
     sim: Arc<Mutex<Sim>>,
     known_targets: watch::Sender<KnownTargets>,
     origin: Instant,
@@ -66,12 +76,12 @@ pub(super) struct Process {
 }
 
 impl Process {
-    pub(super) fn now(&self) -> Timestamp {
+    pub(crate) fn now(&self) -> Timestamp {
         START + self.origin.elapsed()
     }
 
     /// Waits while the process is suspended, and forever once it has exited.
-    pub(super) async fn runs(&self) {
+    pub(crate) async fn runs(&self) {
         while !*self.flag.is_running.lock().unwrap() {
             self.flag.changed.notified().await;
         }
@@ -150,9 +160,9 @@ impl Store for Process {
 }
 
 /// An entry of `alertmanagers`, with its client and the addresses that it discovers.
-pub(super) type Entry = (SetConfig, Arc<dyn Post>, Vec<String>);
+pub(crate) type Entry = (SetConfig, Arc<dyn Post>, Vec<String>);
 
-pub(super) fn set_config(number: u8) -> SetConfig {
+pub(crate) fn set_config(number: u8) -> SetConfig {
     let hash = ConfigHash::from_bytes([number; 16]);
     SetConfig {
         hash,
@@ -166,34 +176,40 @@ pub(super) fn set_config(number: u8) -> SetConfig {
     }
 }
 
+fn groups(addresses: &[String]) -> Vec<TargetGroup> {
+    vec![TargetGroup::new("0".to_owned(), addresses, LabelSet::default())]
+}
+
 /// A tocsin across restarts.
-pub(super) struct Daemon {
+pub(crate) struct Daemon {
     sim: Arc<Mutex<Sim>>,
     known_targets: watch::Sender<KnownTargets>,
     time: Arc<Time>,
+    discovery: Option<mpsc::Sender<TargetSets>>,
     forwarder: Option<(Manager, JoinHandle<()>, Arc<RunningFlag>)>,
     pub(super) queue_capacity: usize,
     pub(super) max_batch_size: usize,
 }
 
 impl Daemon {
-    pub(super) fn new(time: &Arc<Time>, sim: Sim) -> Self {
+    pub(crate) fn new(time: &Arc<Time>, sim: Sim) -> Self {
         Self {
             sim: Arc::new(Mutex::new(sim)),
             known_targets: watch::Sender::default(),
             time: Arc::clone(time),
+            discovery: None,
             forwarder: None,
             queue_capacity: 10_000,
             max_batch_size: 256,
         }
     }
 
-    pub(super) fn sim(&self) -> MutexGuard<'_, Sim> {
+    pub(crate) fn sim(&self) -> MutexGuard<'_, Sim> {
         self.sim.lock().unwrap()
     }
 
     /// Starts the forwarder, unless it was only suspended.
-    pub(super) fn start(
+    pub(crate) fn start(
         &mut self,
         fallback_after: Option<Duration>,
         entries: impl FnOnce(&Process) -> Vec<Entry>,
@@ -211,8 +227,7 @@ impl Daemon {
         };
         let (mut sets, mut targets) = (Vec::new(), TargetSets::new());
         for (config, client, addresses) in entries(&process) {
-            let group = TargetGroup::new("0".to_owned(), &addresses, LabelSet::default());
-            targets.insert(config.hash.to_string(), vec![group]);
+            targets.insert(config.hash.to_string(), groups(&addresses));
             sets.push((config, client));
         }
         let clock = process.clone();
@@ -231,10 +246,25 @@ impl Daemon {
         manager.apply_config(Prepared { sets });
         manager.set_probe_interval(fallback_after.map(probe_interval));
         let (sender, receiver) = mpsc::channel(1);
-        sender.try_send(targets).unwrap();
+        self.discovery.insert(sender).try_send(targets).unwrap();
         let running = manager.clone();
         let task = tokio::spawn(async move { running.run(receiver).await });
         self.forwarder = Some((manager, task, flag));
+    }
+
+    pub(crate) fn manager(&self) -> Option<&Manager> {
+        self.forwarder.as_ref().map(|(manager, ..)| manager)
+    }
+
+    /// Sets the addresses of the entries with these numbers.
+    pub(crate) fn discover(&self, entries: &[(u8, Vec<String>)]) {
+        let entries = entries.iter();
+        let targets = entries.map(|(set, all)| (set_config(*set).hash.to_string(), groups(all)));
+        self.discovery.as_ref().unwrap().try_send(targets.collect()).unwrap();
+    }
+
+    pub(crate) fn queues(&self) -> Vec<QueueView> {
+        self.time.runtime.block_on(self.manager().unwrap().queues())
     }
 
     pub(super) fn advance(&self, to: Timestamp) {
@@ -248,7 +278,7 @@ impl Daemon {
         }
     }
 
-    pub(super) fn go_down(&mut self, how: Downtime) {
+    pub(crate) fn go_down(&mut self, how: Downtime) {
         self.sim().go_down(how);
         self.forwarder.iter().for_each(|(.., flag)| flag.set(false));
         if let Some((_, task, _)) = self.forwarder.take_if(|_| how != Downtime::Frozen) {
@@ -257,7 +287,7 @@ impl Daemon {
     }
 
     /// Recovers or resumes the engine. [`Self::start`] follows.
-    pub(super) fn come_up(&self, how: Downtime, now: Timestamp) {
+    pub(crate) fn come_up(&self, how: Downtime, now: Timestamp) {
         self.sim().come_up(how, now);
         self.forwarder.iter().for_each(|(.., flag)| flag.set(true));
     }

@@ -4,12 +4,10 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::views::Views;
 use crate::engine::dispatch::nflog::alert_hash;
-use crate::engine::tests::confirm::alertmanager::Link;
 use crate::engine::tests::confirm::must_page::routing;
-use crate::engine::tests::confirm::world::{DEADLINE, MINUTE, STEP, World, labels_of};
 use crate::engine::tests::sim::{Answer, START, Sent, secs};
+use crate::engine::tests::world::{DEADLINE, Link, MINUTE, STEP, Views, World, labels_of};
 use crate::model::PageOutcome::{
     self, BackupPaged, Missed, NoPageDue, Paged, ProbablyPaged, Unknown, Waiting,
 };

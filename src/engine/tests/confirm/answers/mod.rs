@@ -3,7 +3,6 @@
 mod checker;
 mod scenarios;
 mod simulation;
-mod views;
 
 use std::ops::Range;
 

@@ -1,13 +1,9 @@
 //! The outcome and the reason in ordinary situations, with the log and without it.
 
-use super::simulation::{PROMETHEUS, poll_prometheus};
-use super::views::Views;
-use crate::engine::tests::confirm::failing_pagers::{SETUPS, Setup, config, site, wait};
+use crate::engine::tests::confirm::failing_pagers::{SETUPS, Setup, config, site};
 use crate::engine::tests::confirm::must_page::{route, routing};
-use crate::engine::tests::confirm::outages::kill_alertmanagers;
-use crate::engine::tests::confirm::upgrades::CUT;
-use crate::engine::tests::confirm::world::{MINUTE, World};
 use crate::engine::tests::sim::{Answer, START, secs};
+use crate::engine::tests::world::{MINUTE, Views, World};
 use crate::engine::{DeliveryEvent, Event, PlanDefinition};
 use crate::model::PageOutcome;
 
@@ -20,6 +16,7 @@ struct Site {
 fn sites(definition: PlanDefinition, answer: Answer) -> impl Iterator<Item = Site> {
     SETUPS.into_iter().map(move |setup| {
         let mut world = site(setup, &definition, answer);
+        world.poll_prometheus();
         let views = Views::attach(&mut world);
         world.run(1);
         world.step();
@@ -31,9 +28,9 @@ impl Site {
     /// Fires an alert, resolves it after this many seconds, and waits for a read.
     fn fire_for(&mut self, name: &'static str, seconds: u64) {
         self.world.fire(name);
-        wait(&mut self.world, seconds);
+        self.world.wait(seconds);
         self.world.resolve(name);
-        wait(&mut self.world, MINUTE);
+        self.world.wait(MINUTE);
     }
 
     /// The report must agree with `explain`, unless it has no row for such an outcome.
@@ -111,7 +108,7 @@ fn the_first_page_after_a_repair_is_not_said_to_be_ahead() {
         site.fire_for("a", MINUTE);
         site.world.answer("team", Answer::Ok);
         site.world.fire("apart");
-        wait(&mut site.world, 90);
+        site.world.wait(90);
         let outcome = if site.setup == Setup::Log { "paged" } else { "waiting" };
         site.assert("apart", outcome, "notified team (webhook)");
     }
@@ -132,7 +129,7 @@ fn an_old_alert_that_arrives_during_a_round_gets_the_routes_that_it_reads() {
 fn a_failing_pagers_alert_says_when_the_backup_is_due() {
     for mut site in sites(config("slack"), Answer::Refuse) {
         site.world.fire("a");
-        wait(&mut site.world, MINUTE);
+        site.world.wait(MINUTE);
         site.assert("a", "waiting", "the backup is due at 12:02:20 UTC");
         site.world.run(3);
         site.assert("a", "backup_paged", "failed webhook requests, so tocsin paged team.");
@@ -146,7 +143,7 @@ fn a_failing_pagers_alert_says_when_the_backup_is_due() {
 #[test]
 fn an_outage_misses_a_short_firing_and_pages_the_backup_for_a_long_one() {
     for mut site in sites(config("slack"), Answer::Ok) {
-        kill_alertmanagers(&mut site.world);
+        site.world.kill_alertmanagers();
         site.world.fire("source");
         site.world.fire("a");
         site.assert("source", "waiting", "the backup is due at 12:03:00 UTC");
@@ -160,12 +157,10 @@ fn an_outage_misses_a_short_firing_and_pages_the_backup_for_a_long_one() {
 #[test]
 fn a_page_during_a_lockout_is_not_called_missed() {
     for mut site in sites(config("slack"), Answer::Ok) {
-        site.world.sidecar.sender = PROMETHEUS;
-        site.world.alertmanagers.iter_mut().for_each(|it| it.broken = CUT.into());
-        poll_prometheus(&mut site.world);
+        site.world.cut_off();
         site.fire_for("a", MINUTE);
         site.world.run(10);
-        site.world.alertmanagers.iter_mut().for_each(|it| it.broken.clear());
+        site.world.repair_links();
         site.world.run(12);
         site.assert("a", "unknown", "locked out");
     }
@@ -189,7 +184,7 @@ fn a_page_from_before_the_upgrade_counts_while_no_alertmanager_can_be_read() {
         site.world.sidecar.handle(Event::Delivery(DeliveryEvent::HasOutcomes(false)));
         site.world.fire("a");
         site.world.run(15);
-        kill_alertmanagers(&mut site.world);
+        site.world.kill_alertmanagers();
         site.world.kill_sidecar();
         site.world.confirm();
         let paged = if site.setup == Setup::Log { "paged" } else { "probably_paged" };

@@ -6,14 +6,11 @@ use super::checker::{AnswerChecker, Totals};
 use super::long_seeds;
 use crate::engine::tests::confirm::failing_pagers::{Setup, config, quiet_site};
 use crate::engine::tests::confirm::simulation::every;
-use crate::engine::tests::confirm::upgrades::CUT;
-use crate::engine::tests::confirm::world::{MINUTE, STEP, World};
 use crate::engine::tests::sim::Answer;
-use crate::engine::{DeliveryEvent, DirectPath, Event};
+use crate::engine::tests::world::{MINUTE, STEP, World};
 use crate::seeds;
 
 const ALERTS: [&str; 5] = ["a", "b", "apart", "source", "noise"];
-pub(super) const PROMETHEUS: &str = "http://prometheus";
 
 /// Each includes the previous ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,19 +18,6 @@ enum Faults {
     None,
     Receivers,
     Programs,
-}
-
-/// Tells tocsin what Prometheus's counters show.
-pub(super) fn poll_prometheus(world: &mut World) {
-    let all = world.alertmanagers.iter();
-    let locked = all.clone().filter(|it| it.started_at.is_some() && !it.broken.is_empty());
-    let path = DirectPath {
-        sender: Some(PROMETHEUS.into()),
-        is_ready: true,
-        listed: all.map(|it| it.destination.url.clone()).collect(),
-        unreached: locked.map(|it| (it.destination.url.clone(), Some(world.sidecar.now))).collect(),
-    };
-    world.sidecar.handle(Event::Delivery(DeliveryEvent::DirectPath(Box::new(path))));
 }
 
 fn change_alerts(world: &mut World, random: &mut Rng) {
@@ -44,8 +28,7 @@ fn change_alerts(world: &mut World, random: &mut Rng) {
             (true, true) => world.resolve(name),
         }
         if every(random, 90) {
-            let silence = world.silence(name, world.elapsed() + random.u64(60..900));
-            world.sidecar.handle(Event::Delivery(silence));
+            world.copy_silence(name, world.elapsed() + random.u64(60..900));
         }
     }
 }
@@ -66,15 +49,14 @@ fn inject_faults(world: &mut World, random: &mut Rng, faults: Faults) {
     if faults < Faults::Programs {
         return;
     }
-    let (now, first) = (world.sidecar.now, &world.alertmanagers[0]);
+    let first = &world.alertmanagers[0];
     let (is_down, is_locked) = (first.started_at.is_none(), !first.broken.is_empty());
-    let all = world.alertmanagers.iter_mut();
     if every(random, if is_down || is_locked { 5 } else { 20 }) {
         match (is_down, is_locked) {
-            (true, _) => all.for_each(|it| it.restart(now)),
-            (_, true) => all.for_each(|it| it.broken.clear()),
-            _ if random.bool() => all.for_each(|it| it.started_at = None),
-            _ => all.for_each(|it| it.broken = CUT.into()),
+            (true, _) => world.restart_alertmanagers(),
+            (_, true) => world.repair_links(),
+            _ if random.bool() => world.kill_alertmanagers(),
+            _ => world.cut_off(),
         }
     }
     if every(random, 40) {
@@ -89,13 +71,10 @@ fn run(seed: u64, faults: Faults, totals: &mut Totals) -> Result<(), String> {
     let mut world =
         quiet_site(setup, &config(random.choice(["slack", "webhook"]).unwrap()), Answer::Ok);
     world.read_phase = random.u64(..MINUTE / STEP) * STEP;
-    world.sidecar.sender = PROMETHEUS;
+    world.poll_prometheus();
     let mut checker = AnswerChecker::attach(&mut world, &ALERTS);
     world.step();
     while world.elapsed() < 55 * MINUTE {
-        if world.elapsed() % 15 == STEP {
-            poll_prometheus(&mut world);
-        }
         change_alerts(&mut world, &mut random);
         inject_faults(&mut world, &mut random, faults);
         world.step();

@@ -1,15 +1,13 @@
 //! Simulates outages with `--delivery.local=fallback`, and checks what a pager would show while
 //! they last.
 //!
-//! The real engine and forwarder run against a simulated network. The checker sees only the
-//! [`Observation`]s of a run, never the engine's state. Timers are short, so that a run of a few
-//! minutes holds several outages.
+//! The checker sees only the [`Observation`]s of a run, never the engine's state. Timers are short,
+//! so that a run of a few minutes holds several outages.
 
 mod checker;
 mod coverage;
-mod network;
 mod resolves;
-mod world;
+mod run;
 
 use std::cell::RefCell;
 use std::ops::Range;
@@ -19,11 +17,11 @@ use proptest::prelude::*;
 use proptest::test_runner::{RngSeed, TestCaseError, TestRunner};
 
 use self::checker::{Exercised, check};
-use self::network::Condition;
-use self::world::World;
+use self::run::Run;
 use super::super::sim::{Answer, START};
 use super::notifier::{Downtime, Message};
 use super::{ALERTS, NAMES, fixed_seed, long_seeds};
+use crate::engine::tests::world::Condition;
 use crate::model::{Alert, Timestamp};
 use crate::seeds;
 
@@ -236,14 +234,14 @@ fn scenario() -> impl Strategy<Value = Scenario> {
 
 /// Runs a scenario. The error has the violation and a timeline.
 fn run(deployment: Deployment, scenario: &Scenario) -> Result<Exercised, String> {
-    let mut world = World::new(deployment);
+    let mut run = Run::new(deployment);
     let mut lines = Vec::new();
     for (pause, step) in scenario {
-        world.advance(*pause);
-        world.step(step);
-        lines.push((world.now, step));
+        run.advance(*pause);
+        run.step(step);
+        lines.push((run.now(), step));
     }
-    let observations = world.finish();
+    let observations = run.finish();
     check(deployment, &observations).map_err(|violation| {
         let steps = lines.iter().map(|(at, step)| (*at, format!("{step:?}")));
         let mut lines: Vec<_> = steps

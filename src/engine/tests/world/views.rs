@@ -7,25 +7,25 @@ use std::time::Duration;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use super::World;
 use crate::engine::Report;
-use crate::engine::tests::confirm::world::World;
 use crate::engine::tests::sim::{START, matcher, secs};
 use crate::explain::{Question, Sources, gather, render};
 use crate::history::{History, HistoryEvent, Rules, Scope, Settings, Zone};
 use crate::model::{FiringFacts, Matchers, Timestamp};
 use crate::report::{Request, report};
 
-pub(super) struct Views {
+pub(crate) struct Views {
     history: History,
     rules: Rules,
     unwritten: Vec<HistoryEvent>,
     /// The last facts that the history was given, by alert and `startsAt`.
-    pub(super) recorded: BTreeMap<(u64, Timestamp), Arc<FiringFacts>>,
+    pub(crate) recorded: BTreeMap<(u64, Timestamp), Arc<FiringFacts>>,
     _directory: TempDir,
 }
 
 impl Views {
-    pub(super) fn attach(world: &mut World) -> Self {
+    pub(crate) fn attach(world: &mut World) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let settings = Settings {
             directory: directory.path().to_owned(),
@@ -46,7 +46,7 @@ impl Views {
         }
     }
 
-    pub(super) fn record(&mut self, world: &mut World) {
+    pub(crate) fn record(&mut self, world: &mut World) {
         world.take_reports();
         for (at, report) in world.recorded.as_mut().unwrap().drain(..) {
             if let Report::Facts(all) = &report {
@@ -66,7 +66,7 @@ impl Views {
     }
 
     /// Explains the alert's latest firing as of `at`.
-    pub(super) fn explain(
+    pub(crate) fn explain(
         &mut self,
         world: &mut World,
         name: &str,
@@ -96,7 +96,7 @@ impl Views {
         render(&evidence, &Zone::named(None))
     }
 
-    pub(super) fn report(&mut self, world: &mut World) -> Value {
+    pub(crate) fn report(&mut self, world: &mut World) -> Value {
         self.write(world);
         let paging = world.confirmer.paging();
         let request = Request {

@@ -3,8 +3,8 @@
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
+use super::Condition;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::engine::tests::sim::Sim;
 use crate::engine::{
@@ -15,10 +15,14 @@ use crate::model::{
     Alert, Destination, LogEntry, LogKey, NotifiedBy, Silence, Timestamp, UpstreamMute,
 };
 
-pub(super) const ENTRY: [u8; 16] = [1; 16];
+pub(crate) const ENTRY: [u8; 16] = [1; 16];
+/// All that tocsin uses.
+pub(crate) const CUT: [Link; 4] = [Link::Push, Link::Status, Link::ClusterPort, Link::Groups];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Link {
+pub(crate) enum Link {
+    /// Prometheus's own pushes.
+    Direct,
     Push,
     Status,
     ClusterPort,
@@ -28,41 +32,49 @@ pub(super) enum Link {
 
 /// The counter that Alertmanager collects just before a request fails. It collects the other just after.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Lagging {
+pub(crate) enum Lagging {
     Requests,
     FailedRequests,
 }
 
-pub(super) struct Alertmanager {
-    pub(super) sim: Sim,
-    pub(super) destination: Destination,
+pub(crate) struct Alertmanager {
+    pub(crate) sim: Sim,
+    pub(crate) destination: Destination,
     /// `None` while it is down.
-    pub(super) started_at: Option<Timestamp>,
-    pub(super) broken: BTreeSet<Link>,
-    pub(super) reports_time_mutes: bool,
+    pub(crate) started_at: Option<Timestamp>,
+    pub(crate) broken: BTreeSet<Link>,
+    /// For each sidecar, what else is wrong with its forwarder's link.
+    pub(crate) conditions: [Option<Condition>; 2],
+    /// For each sidecar, whether its forwarder has ever received the status.
+    pub(super) has_served_api: [bool; 2],
+    /// By an alert's name: the status that a forwarded request with it gets.
+    pub(crate) rejects: BTreeMap<&'static str, u16>,
+    /// When a sidecar got a 200 that it has no reason to distrust, which sidecar, and for what.
+    pub(crate) accepted: Vec<(Timestamp, usize, Vec<Alert>)>,
+    pub(crate) reports_time_mutes: bool,
     /// Whether `/metrics` can be read.
-    pub(super) has_metrics: bool,
+    pub(crate) has_metrics: bool,
     /// `--enable-feature=receiver-name-in-metrics`
-    pub(super) names_receivers: bool,
-    pub(super) is_clustered: bool,
+    pub(crate) names_receivers: bool,
+    pub(crate) is_clustered: bool,
     /// Makes the first response of each read inconsistent while requests fail.
-    pub(super) lagging: Option<Lagging>,
+    pub(crate) lagging: Option<Lagging>,
     /// The last read in which that hid a success, which only the next read can show.
-    pub(super) hid_success_at: Cell<Timestamp>,
+    pub(crate) hid_success_at: Cell<Timestamp>,
     last_read: RefCell<Counters>,
     /// What `/metrics` returns while a load balancer picks another replica.
-    pub(super) other_process: Option<Counters>,
+    pub(crate) other_process: Option<Counters>,
     /// By an alert's hash: when it last started with an old log entry that lists it as firing again.
-    pub(super) revived_at: BTreeMap<u64, Timestamp>,
+    pub(crate) revived_at: BTreeMap<u64, Timestamp>,
     reloads: u64,
     /// The webhook requests that reloads have failed since its startup.
     interrupted: u64,
     /// A request that would list more alerts fails.
-    pub(super) max_listed: usize,
+    pub(crate) max_listed: usize,
 }
 
 impl Alertmanager {
-    pub(super) fn new(definition: PlanDefinition, position: u32, now: Timestamp) -> Self {
+    pub(crate) fn new(definition: PlanDefinition, position: u32, now: Timestamp) -> Self {
         let cluster = Cluster { position, ..Cluster::default() };
         let url = format!("http://am{position}/api/v2/alerts").into();
         Self {
@@ -70,6 +82,10 @@ impl Alertmanager {
             destination: Destination { set: ENTRY, url },
             started_at: Some(now),
             broken: BTreeSet::new(),
+            conditions: [None; 2],
+            has_served_api: [false; 2],
+            rejects: BTreeMap::new(),
+            accepted: Vec::new(),
             reports_time_mutes: true,
             has_metrics: false,
             names_receivers: false,
@@ -87,35 +103,55 @@ impl Alertmanager {
 
     /// Alertmanager knows only its log, and does not tell one firing from the next. The engine
     /// begins to at each event, so that is turned off again and again.
-    pub(super) fn advance(&mut self, by: Duration) {
+    pub(crate) fn advance_to(&mut self, now: Timestamp) {
         // Otherwise an alert that arrives 15m after startup counts as new.
         self.sim.engine.delivery.grace = RestartGrace::default();
         self.sim.engine.delivery.firings.suspend();
-        self.sim.advance(by);
-        self.sim.engine.delivery.firings.suspend();
+        if self.sim.next_due().is_some_and(|at| at <= now) {
+            self.sim.advance(now.since(self.sim.now));
+            self.sim.engine.delivery.firings.suspend();
+        }
+        self.sim.now = self.sim.now.max(now);
     }
 
-    pub(super) fn has(&self, link: Link) -> bool {
+    pub(crate) fn receive(&mut self, alerts: Vec<Alert>, now: Timestamp) {
+        self.advance_to(now);
+        self.sim.handle(Event::Alerts { alerts, path: None });
+    }
+
+    /// Takes a forwarder's request, and returns the status of the response.
+    pub(super) fn post(&mut self, alerts: &[Alert], now: Timestamp) -> u16 {
+        let rejection = alerts.iter().find_map(|it| self.rejects.get(it.labels.get("name")?));
+        if let Some(status) = rejection {
+            return *status;
+        }
+        if !alerts.is_empty() {
+            self.receive(alerts.to_vec(), now);
+        }
+        200
+    }
+
+    pub(crate) fn has(&self, link: Link) -> bool {
         self.started_at.is_some() && !self.broken.contains(&link)
     }
 
-    pub(super) fn definition(&self) -> PlanDefinition {
+    pub(crate) fn definition(&self) -> PlanDefinition {
         self.sim.engine.delivery().plan().unwrap().definition().clone()
     }
 
-    pub(super) fn reload(&mut self, definition: &PlanDefinition) {
+    pub(crate) fn reload(&mut self, definition: &PlanDefinition) {
         self.reloads += 1;
         self.interrupted += self.sim.in_flight() as u64;
         self.sim.apply(definition.clone());
     }
 
     /// Starts with its log and silences. Alertmanager does not store alerts.
-    pub(super) fn restart(&mut self, now: Timestamp) {
+    pub(crate) fn restart(&mut self, now: Timestamp) {
         self.restart_with(self.state(), now);
     }
 
     /// Starts with the log and silences of an earlier [`Self::state`].
-    pub(super) fn restart_with(&mut self, state: Vec<DeliveryEvent>, now: Timestamp) {
+    pub(crate) fn restart_with(&mut self, state: Vec<DeliveryEvent>, now: Timestamp) {
         let mut sim = Sim::starting(self.definition(), self.sim.cluster, now);
         sim.answers = std::mem::take(&mut self.sim.answers);
         sim.failed = std::mem::take(&mut self.sim.failed);
@@ -149,7 +185,7 @@ impl Alertmanager {
     }
 
     /// All that a push/pull gives a peer.
-    pub(super) fn state(&self) -> Vec<DeliveryEvent> {
+    pub(crate) fn state(&self) -> Vec<DeliveryEvent> {
         let silences = self.silences().into_iter().map(|silence| DeliveryEvent::PeerSilence {
             silence: Box::new(Arc::unwrap_or_clone(silence)),
             expires_at: Timestamp::MAX,
@@ -158,7 +194,7 @@ impl Alertmanager {
     }
 
     /// The log entries that it has broadcast since the last call.
-    pub(super) fn broadcasts(&mut self) -> Vec<DeliveryEvent> {
+    pub(crate) fn broadcasts(&mut self) -> Vec<DeliveryEvent> {
         self.sim.records.clear();
         let entries = self.sim.gossip.drain(..).filter_map(|action| match action {
             Action::GossipEntry(key, entry) => Some(from_peer(key, entry)),
@@ -167,7 +203,7 @@ impl Alertmanager {
         entries.collect()
     }
 
-    pub(super) fn read(&self) -> Result<Reading, UnknownReason> {
+    pub(crate) fn read(&self) -> Result<Reading, UnknownReason> {
         let unreachable = UnknownReason::from("the cluster port is unreachable");
         if !self.has(Link::ClusterPort) && !self.has(Link::Status) {
             return Err(unreachable);
@@ -214,7 +250,7 @@ impl Alertmanager {
     }
 
     /// Like Alertmanager's, they exist before the first request.
-    pub(super) fn counters(&self) -> Counters {
+    pub(crate) fn counters(&self) -> Counters {
         if let Some(counters) = &self.other_process {
             return counters.clone();
         }
@@ -240,17 +276,17 @@ impl Alertmanager {
         Counters { reloaded_at: self.reloads, series, ..Counters::default() }
     }
 
-    pub(super) fn list(&self, question: &Question) -> Result<Vec<ListedAlert>, UnknownReason> {
+    pub(crate) fn list(&self, question: &Question) -> Result<Vec<ListedAlert>, UnknownReason> {
         if !self.has(Link::Groups) {
             return Err("the request timed out".into());
         }
         let is_selected = |alert: &Alert| question.names.contains(alert.name());
         let (delivery, now) = (self.sim.engine.delivery(), self.sim.now);
         let (view, mut listed) = (delivery.view().unwrap(), Vec::new());
-        for group in delivery.groups() {
-            let by_time =
-                if self.reports_time_mutes { view.muted_by(&group.options, now) } else { None };
-            let alerts = group.alerts.iter().map(|member| &member.alert);
+        for group in delivery.dispatcher().groups() {
+            // Alertmanager marks a group as muted when it flushes it.
+            let by_time = group.marker.muted_by().first().filter(|_| self.reports_time_mutes);
+            let alerts = group.members.iter().filter(|it| !it.orphaned).map(|member| &member.alert);
             let alerts = alerts.filter(|alert| !alert.is_resolved_at(now) && is_selected(alert));
             let alerts: Vec<_> = alerts.collect();
             let group_starts_at = alerts.iter().map(|it| it.starts_at).min().unwrap_or_default();
@@ -258,12 +294,12 @@ impl Alertmanager {
                 let status = delivery.status(&alert.labels, now);
                 let silence = status.silenced_by.first().cloned().map(UpstreamMute::Silence);
                 let source = status.inhibited_by.first().map(|source| source.to_string().into());
-                let time = by_time.as_ref().map(|names| UpstreamMute::Time((*names[0]).into()));
+                let time = by_time.map(|name| UpstreamMute::Time((**name).into()));
                 listed.push(ListedAlert {
                     hash: alert_hash(&alert.labels),
                     starts_at: alert.starts_at,
                     group_starts_at,
-                    group_receiver: Arc::clone(&group.receiver),
+                    group_receiver: Arc::clone(&group.options.receiver),
                     receivers: view.receivers(&alert.labels),
                     mute: silence.or_else(|| source.map(UpstreamMute::Inhibition)).or(time),
                 });
@@ -276,6 +312,6 @@ impl Alertmanager {
     }
 }
 
-fn from_peer(key: LogKey, entry: LogEntry) -> DeliveryEvent {
+pub(super) fn from_peer(key: LogKey, entry: LogEntry) -> DeliveryEvent {
     DeliveryEvent::PeerEntry { key, entry: LogEntry { by: NotifiedBy::Peer, ..entry } }
 }

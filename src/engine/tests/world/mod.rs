@@ -1,0 +1,303 @@
+//! The main mode in virtual time: Prometheus, its sidecar with the real forwarder, the
+//! Alertmanagers and their pagers.
+//!
+//! | Question | Module |
+//! |---|---|
+//! | What does Prometheus push, and what do tocsin's polls show? | `prometheus` |
+//! | How is tocsin configured, started and stopped? | `sidecar` |
+//! | What happens to a request of the forwarder? | `network` |
+//! | What does an Alertmanager send, count and list? | `alertmanager` |
+//! | When and how are the Alertmanagers read? | `rounds` |
+//! | What do the views answer? | `views` |
+//!
+//! The timers are the defaults: groups wait 30s and flush every 5m, alerts are resent every minute
+//! and valid for 4m, and `--delivery.fallback-after` is 2m.
+
+mod alertmanager;
+mod network;
+mod prometheus;
+mod rounds;
+mod sidecar;
+mod views;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+pub(super) use self::alertmanager::{Alertmanager, CUT, ENTRY, Lagging, Link};
+pub(super) use self::network::Condition;
+use self::prometheus::Prometheus;
+pub(super) use self::prometheus::{PROMETHEUS, alert, labels_of};
+use self::sidecar::{Sidecar, default_flags};
+pub(super) use self::sidecar::{relabel_rule, selectors};
+pub(super) use self::views::Views;
+use super::sim::{Answer, START, Sim, plan, root, secs};
+use super::simulation::process::Time;
+use super::stages::silence;
+use crate::daemon;
+use crate::engine::{Confirmer, DeliveryEvent, Event, PlanDefinition, Question, Report};
+use crate::model::{Destination, RelabelConfig, Timestamp};
+
+pub(super) const STEP: u64 = 5;
+pub(super) const MINUTE: u64 = 60;
+pub(super) const FALLBACK_AFTER: u64 = 2 * MINUTE;
+pub(super) const DEADLINE: u64 = 7 * MINUTE + 30;
+pub(super) const MISROUTED_DEADLINE: u64 = 2 * MINUTE + 30;
+pub(super) const FAILING_DEADLINE: u64 = MINUTE + 15;
+pub(super) const NOTHING: [&str; 0] = [];
+
+pub(super) struct World {
+    pub(super) sidecar: Sidecar,
+    /// A second tocsin, which receives the same alerts and does not confirm.
+    pub(super) peer: Option<Sidecar>,
+    /// Whether the two exchange their notification logs and silences.
+    is_clustered: bool,
+    pub(super) confirmer: Confirmer,
+    pub(super) alertmanagers: Vec<Alertmanager>,
+    pub(super) prometheus: Prometheus,
+    /// What Prometheus resends, and since when it fires.
+    pub(super) firing: BTreeMap<&'static str, Timestamp>,
+    /// The same for another replica, which sends only to the Alertmanagers.
+    pub(super) elsewhere: BTreeMap<&'static str, Timestamp>,
+
+    /// tocsin's flags. They and the next four fields take effect at [`Self::start`].
+    pub(super) flags: daemon::Options,
+    /// `fallback.yml`
+    pub(super) fallback: PlanDefinition,
+    /// The `alert_relabel_configs` of the entries that have none in `entry_rules`.
+    pub(super) relabel: Vec<RelabelConfig>,
+    pub(super) entry_rules: BTreeMap<[u8; 16], Vec<RelabelConfig>>,
+    /// The entries' `timeout`.
+    pub(super) timeout: Duration,
+
+    /// The second of each minute at which the logs are read, or `u64::MAX` for never.
+    pub(super) read_phase: u64,
+    pub(super) read_at: Timestamp,
+    /// By push URL: the startup that the sidecar has seen.
+    seen_startups: BTreeMap<Arc<str>, Timestamp>,
+    pub(super) reports: Vec<Report>,
+    /// If set, all reports are moved here, for a history.
+    recorded: Option<Vec<(Timestamp, Report)>>,
+    /// What the Alertmanagers were asked.
+    pub(super) questions: Vec<Question>,
+
+    /// See [`Self::now`].
+    advanced_to: Timestamp,
+    time: Arc<Time>,
+    /// Has the Alertmanagers while the forwarders run.
+    network: Arc<Mutex<Vec<Alertmanager>>>,
+}
+
+/// The Alertmanagers' configuration: one group for all alerts.
+pub(super) fn upstream() -> PlanDefinition {
+    plan(vec![root(&[])])
+}
+
+impl World {
+    /// With `--delivery.confirm`, and this configuration at each Alertmanager.
+    pub(super) fn new(definition: &PlanDefinition, replicas: u32) -> Self {
+        Self::with(definition, replicas, |world| world.flags.confirm = true)
+    }
+
+    /// With the default flags, unless `configure` changes them before the first startup.
+    pub(super) fn with(
+        definition: &PlanDefinition,
+        replicas: u32,
+        configure: impl FnOnce(&mut Self),
+    ) -> Self {
+        let alertmanagers =
+            (0..replicas).map(|position| Alertmanager::new(definition.clone(), position, START));
+        let (time, flags) = (Arc::new(Time::new()), default_flags());
+        let mut world = Self {
+            sidecar: Sidecar::new(&time, "eu", START),
+            peer: None,
+            is_clustered: false,
+            confirmer: rounds::confirmer(&flags, START),
+            alertmanagers: alertmanagers.collect(),
+            prometheus: Prometheus::default(),
+            firing: BTreeMap::new(),
+            elsewhere: BTreeMap::new(),
+            flags,
+            // Each alert has its own group, so that no page waits for `group_interval`.
+            fallback: plan(vec![root(&["name"])]),
+            relabel: Vec::new(),
+            entry_rules: BTreeMap::new(),
+            timeout: secs(10),
+            read_phase: 0,
+            read_at: START,
+            seen_startups: BTreeMap::new(),
+            reports: Vec::new(),
+            recorded: None,
+            questions: Vec::new(),
+            advanced_to: START,
+            time,
+            network: Arc::default(),
+        };
+        configure(&mut world);
+        world.start();
+        world
+    }
+
+    /// A scenario may advance the sidecar's engine alone. The rest catches up at the next step.
+    pub(super) fn now(&self) -> Timestamp {
+        self.advanced_to.max(self.sidecar.now)
+    }
+
+    pub(super) fn elapsed(&self) -> u64 {
+        self.now().since(START).as_secs()
+    }
+
+    /// Replaces an Alertmanager with one that has its data and another address.
+    pub(super) fn move_alertmanager(&mut self, index: usize) {
+        let (url, now) = (format!("http://am{index}-{}/api/v2/alerts", self.elapsed()), self.now());
+        let alertmanager = &mut self.alertmanagers[index];
+        alertmanager.restart(now);
+        alertmanager.broken.clear();
+        alertmanager.destination.url = url.into();
+        self.discover(&self.destinations());
+    }
+
+    /// Adds a second entry with one Alertmanager.
+    pub(super) fn add_entry(&mut self, definition: &PlanDefinition) {
+        let mut other = Alertmanager::new(definition.clone(), 0, self.now());
+        other.destination = Destination { set: [2; 16], url: "http://other/api/v2/alerts".into() };
+        other.broken.insert(Link::Gossip);
+        self.alertmanagers.push(other);
+        self.start();
+    }
+
+    pub(super) fn destinations(&self) -> Vec<Destination> {
+        self.alertmanagers.iter().map(|it| it.destination.clone()).collect()
+    }
+
+    pub(super) fn kill_alertmanagers(&mut self) {
+        self.alertmanagers.iter_mut().for_each(|it| it.started_at = None);
+    }
+
+    pub(super) fn restart_alertmanagers(&mut self) {
+        let now = self.now();
+        self.alertmanagers.iter_mut().for_each(|it| it.restart(now));
+    }
+
+    /// Locks tocsin out of every Alertmanager.
+    pub(super) fn cut_off(&mut self) {
+        self.alertmanagers.iter_mut().for_each(|it| it.broken.extend(CUT));
+    }
+
+    pub(super) fn repair_links(&mut self) {
+        self.alertmanagers.iter_mut().for_each(|it| it.broken.clear());
+    }
+
+    /// Silences an alert at every Alertmanager, from now until `second`.
+    pub(super) fn silence(&mut self, name: &str, second: u64) -> DeliveryEvent {
+        let mut silence = Box::new(silence(&[&format!("name={name}")], second));
+        silence.id = format!("{name}-{second}").into();
+        silence.starts_at = self.now();
+        silence.updated_at = self.now();
+        let event = DeliveryEvent::PeerSilence { silence, expires_at: Timestamp::MAX };
+        for alertmanager in &mut self.alertmanagers {
+            alertmanager.sim.handle(Event::Delivery(event.clone()));
+        }
+        event
+    }
+
+    /// Likewise, and the sidecars that run copy the silence at once.
+    pub(super) fn copy_silence(&mut self, name: &str, second: u64) -> DeliveryEvent {
+        let event = self.silence(name, second);
+        self.running().for_each(|it| drop(it.handle(Event::Delivery(event.clone()))));
+        event
+    }
+
+    /// Sets how a receiver or an integration responds to every Alertmanager.
+    pub(super) fn answer(&mut self, target: &str, answer: Answer) {
+        for alertmanager in &mut self.alertmanagers {
+            alertmanager.sim.answers.insert(target.to_owned(), answer);
+        }
+    }
+
+    pub(super) fn reload(&mut self, definition: &PlanDefinition) {
+        self.alertmanagers.iter_mut().for_each(|it| it.reload(definition));
+    }
+
+    fn gossip(&mut self) {
+        let is_push_pull = self.elapsed().is_multiple_of(MINUTE);
+        for from in 0..self.alertmanagers.len() {
+            let sender = &mut self.alertmanagers[from];
+            let mut events = sender.broadcasts();
+            if !sender.has(Link::Gossip) {
+                continue;
+            }
+            if is_push_pull {
+                events.extend(sender.state());
+            }
+            for (to, peer) in self.alertmanagers.iter_mut().enumerate() {
+                if to != from && peer.has(Link::Gossip) {
+                    events
+                        .iter()
+                        .for_each(|event| drop(peer.sim.handle(Event::Delivery(event.clone()))));
+                }
+            }
+        }
+    }
+
+    /// Runs the programs' own timers. Prometheus pushes nothing, and nothing is polled or read.
+    pub(super) fn advance(&mut self, by: Duration) {
+        self.read_before_refill();
+        let now = self.now() + by;
+        self.advanced_to = now;
+        self.run_forwarders(|_| ());
+        self.running().for_each(|it| it.advance_to(now));
+        let running = self.alertmanagers.iter_mut().filter(|it| it.started_at.is_some());
+        running.for_each(|it| it.advance_to(now));
+        self.gossip();
+        self.gossip_between_sidecars();
+    }
+
+    pub(super) fn step(&mut self) {
+        self.advance(secs(STEP));
+        self.resend();
+        self.poll_if_due();
+        self.confirm_if_due();
+    }
+
+    pub(super) fn wait(&mut self, seconds: u64) {
+        let until = self.elapsed() + seconds;
+        while self.elapsed() < until {
+            self.step();
+        }
+    }
+
+    /// Runs until `minute`, and checks that the journal and a snapshot restore the same state.
+    pub(super) fn run(&mut self, minute: u64) {
+        self.run_to_second(minute * MINUTE);
+    }
+
+    pub(super) fn run_to_second(&mut self, second: u64) {
+        self.wait(second.saturating_sub(self.elapsed()));
+        self.running().for_each(Sidecar::assert_recoverable);
+    }
+
+    /// The backup's notifications since the last call, such as `8:00 a` and `15:30 -a`.
+    pub(super) fn pages(&mut self) -> Vec<String> {
+        transcript(&mut self.sidecar)
+    }
+
+    /// The annotation `fallback_reason` of each alert in the backup's notifications.
+    pub(super) fn reasons(&self) -> Vec<&str> {
+        let alerts = self.sidecar.sent.iter().flat_map(|sent| sent.notification.alerts.iter());
+        alerts.map(|alert| alert.annotations.get("fallback_reason").unwrap_or_default()).collect()
+    }
+}
+
+/// A program's notifications since the last call.
+pub(super) fn transcript(sim: &mut Sim) -> Vec<String> {
+    let line = |(at, names): (u64, Vec<String>)| {
+        format!("{} {}", clock(START + secs(at)), names.join(" "))
+    };
+    sim.take_sent().into_iter().map(line).collect()
+}
+
+fn clock(at: Timestamp) -> String {
+    let seconds = at.since(START).as_secs();
+    format!("{}:{:02}", seconds / MINUTE, seconds % MINUTE)
+}

@@ -1,0 +1,323 @@
+//! A tocsin: its flags, its engine and its forwarder.
+
+use std::collections::BTreeSet;
+use std::ops::{Deref, DerefMut};
+use std::sync::{Arc, LazyLock};
+
+use super::alertmanager::from_peer;
+use super::network::Client;
+use super::{ENTRY, World, rounds, upstream};
+use crate::daemon::{self, unproven_entry};
+use crate::engine::tests::sim::{Sim, matcher, secs};
+use crate::engine::tests::simulation::notifier::{Downtime, Notifier};
+use crate::engine::tests::simulation::process::{Daemon, Entry, Process, Time, set_config};
+use crate::engine::{
+    Action, Cluster, DeliveryEvent, EntryDefinition, Event, Handled, Options, PlanDefinition,
+    ReportLevel, StoreLimits,
+};
+use crate::forward::{Post, QueueView, SetConfig};
+use crate::model::{
+    Destination, Matchers, NameValidation, NotifiedBy, Regex, RelabelAction, RelabelConfig,
+    Timestamp,
+};
+
+/// The server's defaults, apart from the one that depends on the machine's memory.
+pub(super) fn default_flags() -> daemon::Options {
+    static FLAGS: LazyLock<daemon::Options> = LazyLock::new(daemon::Options::default);
+    daemon::Options { alerts_max_bytes: Some(StoreLimits::default().max_bytes), ..FLAGS.clone() }
+}
+
+pub(crate) fn selectors(text: &str) -> Vec<Matchers> {
+    vec![Matchers::from(vec![matcher(text).compile().unwrap()])]
+}
+
+/// Keeps or drops the alerts whose `name` matches.
+pub(crate) fn relabel_rule(action: RelabelAction, names: &str) -> RelabelConfig {
+    RelabelConfig {
+        source_labels: Some(vec!["name".into()]),
+        regex: Some(Regex::relabel(names).unwrap()),
+        action: Some(action),
+        ..RelabelConfig::default()
+    }
+}
+
+/// Scenarios use the engine directly, so the forwarder has it only while it runs.
+pub(in crate::engine::tests) struct Sidecar {
+    sim: Sim,
+    daemon: Daemon,
+    /// `--delivery.fallback-name`
+    pub(crate) name: Arc<str>,
+    pub(crate) down: Option<Downtime>,
+}
+
+impl Deref for Sidecar {
+    type Target = Sim;
+
+    fn deref(&self) -> &Sim {
+        &self.sim
+    }
+}
+
+impl DerefMut for Sidecar {
+    fn deref_mut(&mut self) -> &mut Sim {
+        &mut self.sim
+    }
+}
+
+impl Sidecar {
+    /// It has no configuration until it is started.
+    pub(super) fn new(time: &Arc<Time>, name: &str, now: Timestamp) -> Self {
+        let [mut sim, spare] = [(); 2].map(|()| Sim::starting(upstream(), Cluster::default(), now));
+        sim.handle(Event::PlanRemoved);
+        Self { sim, daemon: Daemon::new(time, spare), name: name.into(), down: None }
+    }
+
+    fn swap_engine(&mut self) {
+        std::mem::swap(&mut self.sim, &mut *self.daemon.sim());
+    }
+
+    /// Pushed alerts are queued for the forwarder.
+    pub(crate) fn handle(&mut self, event: Event) -> Handled {
+        let handled = self.sim.handle(event);
+        if let Some(manager) = self.daemon.manager() {
+            manager.send(handled.accepted.iter().map(|state| state.id).collect());
+        }
+        handled
+    }
+
+    pub(super) fn advance_to(&mut self, now: Timestamp) {
+        self.sim.advance(now.since(self.sim.now));
+    }
+
+    pub(crate) fn go_down(&mut self, how: Downtime) {
+        self.swap_engine();
+        self.daemon.go_down(how);
+        self.swap_engine();
+        self.down = Some(how);
+    }
+
+    /// Recovers or resumes the engine. [`World::start_sidecar`] follows.
+    pub(crate) fn come_up(&mut self, now: Timestamp) {
+        self.swap_engine();
+        self.daemon.come_up(self.down.take().unwrap(), now);
+        self.swap_engine();
+    }
+
+    fn stop_forwarder(&mut self) {
+        self.daemon.go_down(Downtime::Kill);
+    }
+
+    /// Checks that the journal, and then a snapshot, restore the same state.
+    pub(super) fn assert_recoverable(&mut self) {
+        for _ in 0..2 {
+            let (mut recovered, engine) = (self.recovered(), &self.engine);
+            recovered.poll(self.now);
+            assert_eq!(recovered.delivery().coverage, engine.delivery().coverage);
+            assert_eq!(recovered.delivery().direct, engine.delivery().direct);
+            assert_eq!(recovered.ledger().balance(), engine.ledger().balance());
+            let recovered = (!engine.delivery().options().confirms).then(|| recovered.snapshot());
+            self.checkpoint();
+            assert!(recovered.is_none_or(|it| Some(it.into_bytes()) == self.snapshot));
+        }
+    }
+}
+
+impl World {
+    pub(crate) fn sidecars(&mut self) -> impl Iterator<Item = &mut Sidecar> {
+        std::iter::once(&mut self.sidecar).chain(&mut self.peer)
+    }
+
+    pub(crate) fn sidecar_at(&mut self, index: usize) -> &mut Sidecar {
+        self.sidecars().nth(index).unwrap()
+    }
+
+    pub(crate) fn running(&mut self) -> impl Iterator<Item = &mut Sidecar> {
+        self.sidecars().filter(|it| it.down.is_none())
+    }
+
+    /// Adds a second tocsin with this fallback name. It runs from the next [`Self::start`] on.
+    pub(crate) fn add_peer(&mut self, name: &str) {
+        self.peer = Some(Sidecar::new(&self.time, name, self.now()));
+    }
+
+    /// Sets `--delivery.pagers`.
+    pub(crate) fn set_pagers(&mut self, list: &str) {
+        self.flags.pagers = Some(list.parse().unwrap());
+        self.start();
+    }
+
+    /// Applies the flags and the configuration, with new forwarders and a new confirmer.
+    pub(crate) fn start(&mut self) {
+        if self.recorded.is_some() {
+            self.sidecar.engine.set_report_level(ReportLevel::Changes);
+        }
+        self.confirmer = rounds::confirmer(&self.flags, self.now());
+        self.reconnect();
+        self.restart_polls();
+    }
+
+    /// Replaces the forwarders, so that they retry at once. A scenario's times then do not depend
+    /// on the jitter of a backoff.
+    pub(crate) fn reconnect(&mut self) {
+        self.running().for_each(Sidecar::stop_forwarder);
+        self.run_forwarders(|_| ());
+        for index in 0..self.sidecars().count() {
+            if self.sidecar_at(index).down.is_none() {
+                self.start_sidecar(index);
+            }
+        }
+        self.forward();
+    }
+
+    pub(crate) fn kill_sidecar(&mut self) {
+        self.take_reports();
+        self.sidecar.kill();
+        self.start();
+    }
+
+    /// Stops the sidecar, and starts it `downtime` seconds later.
+    pub(crate) fn restart_sidecar(&mut self, downtime: u64) {
+        self.sidecar.checkpoint();
+        self.sidecar.now = self.now() + secs(downtime);
+        self.kill_sidecar();
+    }
+
+    pub(crate) fn start_without_data(&mut self) {
+        self.sidecar.stop_forwarder();
+        self.sidecar = Sidecar::new(&self.time, &self.sidecar.name, self.now());
+        self.start();
+    }
+
+    pub(super) fn take_reports(&mut self) {
+        if let Some(recorded) = &mut self.recorded {
+            recorded.extend(self.sidecar.engine.take_reports());
+            recorded.extend(self.reports.drain(..).map(|report| (self.sidecar.now, report)));
+        }
+    }
+
+    /// Each entry of `alertmanagers`, with its `alert_relabel_configs`.
+    fn entries(&self) -> Vec<([u8; 16], Vec<RelabelConfig>)> {
+        let sets = self.alertmanagers.iter().map(|it| it.destination.set).chain([ENTRY]);
+        let rules = |set| (set, self.entry_rules.get(&set).unwrap_or(&self.relabel).clone());
+        BTreeSet::from_iter(sets).into_iter().map(rules).collect()
+    }
+
+    /// Gives the engine its configuration, as the server does.
+    pub(crate) fn configure_sidecar(&mut self, index: usize) {
+        let (mut entries, mut planned) = (Vec::new(), Vec::new());
+        for (set, rules) in self.entries() {
+            let entry = EntryDefinition::new(set, &rules, NameValidation::Utf8);
+            let is_proven = self.prometheus.is_proven();
+            planned.push(if is_proven { entry.clone() } else { unproven_entry(set) });
+            entries.push(entry);
+        }
+        let name = Arc::clone(&self.sidecar_at(index).name);
+        // The server's limit depends on the machine.
+        let options = Options { max_requests: usize::MAX, ..self.flags.fallback(name) };
+        let definition = PlanDefinition { options, entries: planned, ..self.fallback.clone() };
+        let (limits, confirms) = (self.flags.store(), self.flags.confirm);
+        let sim = &mut self.sidecar_at(index).sim;
+        sim.engine.limits = limits;
+        Notifier::apply(sim, definition);
+        if confirms {
+            sim.engine.track_acceptances(&entries);
+        }
+        if let Some(event) = sim.engine.switch_outcomes(confirms) {
+            sim.handle(Event::Delivery(event));
+        }
+    }
+
+    /// Configures a sidecar, and starts its forwarder unless that was only suspended.
+    pub(crate) fn start_sidecar(&mut self, index: usize) {
+        self.configure_sidecar(index);
+        let (entries, destinations) = (self.entries(), self.destinations());
+        let (network, timeout) = (Arc::clone(&self.network), self.timeout);
+        let entries = |process: &Process| {
+            let client: Arc<dyn Post> = Arc::new(Client::new(index, process.clone(), network));
+            let entry = |(set, rules): ([u8; 16], Vec<RelabelConfig>)| -> Entry {
+                let rules = rules.into_iter().map(|it| it.compile(NameValidation::Utf8).unwrap());
+                let alert_relabel_configs = rules.collect();
+                let config = SetConfig { timeout, alert_relabel_configs, ..set_config(set[0]) };
+                (config, Arc::clone(&client), addresses(&destinations, set))
+            };
+            entries.into_iter().map(entry).collect()
+        };
+        let after = self.flags.fallback_after;
+        self.sidecar_at(index).daemon.start(Some(after), entries);
+    }
+
+    /// Discovery finds these Alertmanagers.
+    pub(crate) fn discover(&mut self, found: &[Destination]) {
+        let sets = self.entries().into_iter();
+        let sets = Vec::from_iter(sets.map(|(set, _)| (set[0], addresses(found, set))));
+        self.running().for_each(|it| it.daemon.discover(&sets));
+        self.forward();
+    }
+
+    /// Lets the forwarders do all that is due.
+    pub(crate) fn forward(&mut self) {
+        self.read_before_refill();
+        self.run_forwarders(|_| ());
+    }
+
+    pub(super) fn queues(&mut self) -> Vec<QueueView> {
+        self.run_forwarders(|world| world.sidecar.daemon.queues())
+    }
+
+    /// Runs the forwarders up to the present, and calls `then` while they have the engines.
+    pub(super) fn run_forwarders<T>(&mut self, then: impl FnOnce(&Self) -> T) -> T {
+        let now = self.now();
+        self.swap_with_forwarders();
+        self.time.pass_through(now);
+        let result = then(self);
+        self.swap_with_forwarders();
+        result
+    }
+
+    fn swap_with_forwarders(&mut self) {
+        self.sidecars().for_each(Sidecar::swap_engine);
+        std::mem::swap(&mut self.alertmanagers, &mut *self.network.lock().unwrap());
+    }
+
+    /// Makes the sidecars that run a cluster, in their order.
+    pub(crate) fn cluster(&mut self) {
+        self.is_clustered = true;
+        let logs = Vec::from_iter(self.running().map(|it| it.log()));
+        for (position, sidecar) in (0..).zip(self.running()) {
+            let others = (0..).zip(&logs).filter(|(other, _)| *other != position);
+            for (key, entry) in others.flat_map(|(_, log)| log.clone()) {
+                sidecar.handle(Event::Delivery(from_peer(key, entry)));
+            }
+            // After a restart, it waits until it has the other's log.
+            sidecar.cluster = Cluster { position, settled: false };
+            sidecar.settle();
+        }
+    }
+
+    pub(crate) fn gossip_between_sidecars(&mut self) {
+        let Some(peer) = self.peer.as_mut().filter(|_| self.is_clustered) else { return };
+        broadcast(&mut self.sidecar, peer);
+        broadcast(peer, &mut self.sidecar);
+    }
+}
+
+fn broadcast(from: &mut Sidecar, to: &mut Sidecar) {
+    for action in from.gossip.drain(..).filter(|_| to.down.is_none()).collect::<Vec<_>>() {
+        to.handle(Event::Delivery(match action {
+            Action::GossipEntry(key, entry) if entry.by != NotifiedBy::Peer => {
+                from_peer(key, entry)
+            }
+            Action::GossipSilence(silence, expires_at) => {
+                let silence = Box::new(Arc::unwrap_or_clone(silence));
+                DeliveryEvent::PeerSilence { silence, expires_at }
+            }
+            _ => continue,
+        }));
+    }
+}
+
+/// The hosts of an entry's push URLs.
+fn addresses(all: &[Destination], set: [u8; 16]) -> Vec<String> {
+    let own = all.iter().filter(|it| it.set == set);
+    own.map(|it| it.url.split('/').nth(2).unwrap().to_owned()).collect()
+}
