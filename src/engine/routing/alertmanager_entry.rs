@@ -18,6 +18,8 @@ pub struct EntryDefinition {
     set: [u8; 16],
     legacy_names: bool,
     alert_relabel_configs: Vec<RuleDefinition>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_unproven: bool,
 }
 
 /// Identifies the entries that receive the same alerts: a hash of their `alert_relabel_configs`.
@@ -53,7 +55,13 @@ impl EntryDefinition {
             set,
             legacy_names: names == NameValidation::Legacy,
             alert_relabel_configs: rules.collect(),
+            is_unproven: false,
         }
+    }
+
+    /// Marks rules that only turn the fallback off until forwarding has worked. They drop no alert.
+    pub(crate) fn unproven(self) -> Self {
+        Self { is_unproven: true, ..self }
     }
 
     pub(crate) fn key(&self) -> EntryKey {
@@ -78,6 +86,7 @@ impl EntryDefinition {
         Ok(AlertmanagerEntry {
             set: self.set,
             key: self.key(),
+            is_unproven: self.is_unproven,
             rules: rules.collect::<Result<_, _>>()?,
         })
     }
@@ -94,6 +103,8 @@ impl From<&AlertmanagerConfig> for EntryDefinition {
 pub(crate) struct AlertmanagerEntry {
     pub(crate) set: [u8; 16],
     pub(crate) key: EntryKey,
+    /// See [`EntryDefinition::unproven`].
+    pub(crate) is_unproven: bool,
     rules: Vec<RelabelRule>,
 }
 

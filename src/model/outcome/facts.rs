@@ -73,7 +73,7 @@ pub enum PageStage {
     GroupInterval,
     /// It has met a flush.
     Flushed,
-    /// Requests fail. Without a deadline, it takes another failure to make it overdue.
+    /// Requests fail. The deadline is set only if it will hold.
     Failing {
         deadline: Option<Timestamp>,
     },

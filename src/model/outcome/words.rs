@@ -255,7 +255,7 @@ impl Judgment<'_> {
                 format!(" If that lasts, the backup is due at {}.", utc(at, "%H:%M:%S UTC"))
             }
             PageReason::Failing { deadline: None } => {
-                " The backup is paged if the next flush fails too.".to_owned()
+                " If that lasts, the backup is paged.".to_owned()
             }
             _ => String::new(),
         }

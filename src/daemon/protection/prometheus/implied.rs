@@ -31,5 +31,5 @@ pub(crate) fn unproven_entry(set: [u8; 16]) -> EntryDefinition {
         action: Some(RelabelAction::Keep),
         ..RelabelConfig::default()
     };
-    EntryDefinition::new(set, &[keep], NameValidation::Utf8)
+    EntryDefinition::new(set, &[keep], NameValidation::Utf8).unproven()
 }

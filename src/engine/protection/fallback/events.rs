@@ -149,9 +149,7 @@ impl Engine {
     }
 
     pub(in crate::engine) fn track_direct_path(&mut self, now: Timestamp, path: &DirectPath) {
-        if !self.delivery.direct.unreached.keys().eq(path.unreached.keys()) {
-            self.review_all_outcomes();
-        }
+        self.note_lockouts(path);
         self.delivery.direct.clone_from(path);
         self.decide_all(now);
     }

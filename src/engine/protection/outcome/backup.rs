@@ -3,22 +3,23 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::lockout::Lockout;
 use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::marker::AlertState;
 use crate::engine::dispatch::member::GroupMember;
 use crate::engine::engine::Engine;
-use crate::engine::protection::fallback::spared::Spared;
+use crate::engine::protection::fallback::evidence::Mark;
 use crate::engine::protection::pagers::mutes::{CopiedMute, muting_interval};
 use crate::model::{
-    Alert, AlertId, AtBackup, FiringFacts, Hold, PageEvidence, PageOutcome, PageRoute, PageStage,
-    Timestamp, UpstreamMute,
+    Alert, AlertId, AtBackup, FiringFacts, Hold, PageEvidence, PageOutcome, PageReason, PageRoute,
+    PageStage, Timestamp, UpstreamMute,
 };
 
 type Member<'a> = (&'a AggregationGroup, &'a GroupMember);
 
 impl Engine {
-    /// The firing alerts that are missed or stranded, with their facts. A fallback that does not
-    /// confirm knows only the backup's side.
+    /// The firing alerts that are missed or stranded, or whose pager's requests fail, with their
+    /// facts. A fallback that does not confirm knows only the backup's side.
     #[must_use]
     pub fn lapses(&self, now: Timestamp) -> Vec<(Arc<Alert>, Arc<FiringFacts>)> {
         let firing = self.alerts.iter().filter(|it| self.delivery.grace.is_firing(&it.alert, now));
@@ -26,9 +27,7 @@ impl Engine {
             let is_stranded =
                 self.delivery.coverage.as_ref().is_some_and(|it| it.is_stranded(stored.id));
             let facts = match self.delivery.outcomes.as_ref().and_then(|it| it.latest(stored.id)) {
-                Some(facts) if is_stranded || facts.judge().outcome() == PageOutcome::Missed => {
-                    Arc::clone(facts)
-                }
+                Some(facts) if is_stranded || is_lapse(facts) => Arc::clone(facts),
                 None if is_stranded => {
                     let backup = self.backup_of_stranded(now, stored.id, &FiringFacts::default());
                     Arc::new(FiringFacts { backup, ..FiringFacts::default() })
@@ -71,15 +70,21 @@ impl Engine {
         if is_unwatched && let Some(hold) = self.copied_mute(now, id) {
             return AtBackup::Held(hold);
         }
-        if is_unwatched && self.is_locked_out(id) {
+        let lockout = match self.alerts.get_by_id(id) {
+            Some(stored) if is_unwatched => Some(self.lockout(id, stored.alert.starts_at, facts)),
+            _ => None,
+        };
+        if lockout == Some(Lockout::Shown) {
             return AtBackup::LockedOut;
         }
         let told = told(&self.members(id));
         if !told.is_empty() {
             return AtBackup::OpenIncident(told);
         }
-        let coverage = self.delivery.coverage.as_ref().filter(|_| is_unwatched);
-        coverage.and_then(|it| it.stranded_at(id)).map_or(AtBackup::Idle, AtBackup::Expected)
+        if lockout != Some(Lockout::No) {
+            return AtBackup::Idle;
+        }
+        self.backup_due_at(id, facts).map_or(AtBackup::Idle, AtBackup::Expected)
     }
 
     /// Only a flush that began by the time that it `ended_at` can still page.
@@ -143,16 +148,19 @@ impl Engine {
         groups.filter_map(|group| Some((group, group.member(id)?))).collect()
     }
 
-    fn is_locked_out(&self, id: AlertId) -> bool {
-        let (direct, Some(stored)) = (&self.delivery.direct, self.alerts.get_by_id(id)) else {
-            return false;
-        };
-        let spared = self.delivery.coverage.as_ref().and_then(|it| it.spared.all().get(&id));
-        let mut all = self.ledger.destinations().iter().map(|state| &state.destination);
-        matches!(spared, Some(Spared::LockedOut { .. }))
-            || all.any(|to| {
-                direct.unreached.contains_key(&to.url) && direct.carries(&stored.alert, to)
-            })
+    /// When the backup is due if no Alertmanager accepts the alert, unless that is still open.
+    fn backup_due_at(&self, id: AlertId, facts: &FiringFacts) -> Option<Timestamp> {
+        let coverage = self.delivery.coverage.as_ref()?;
+        let is_spared = coverage.spared.all().contains_key(&id);
+        // The wait of an alert that was paged or muted depends on its next push.
+        let mark = coverage.evidence.mark(id);
+        if mark == Some(Mark::Muted) || (coverage.is_confirmed(id) && !is_spared) {
+            return None;
+        }
+        let waits = facts.pagers.iter().filter(|_| self.followed.is_some()).map(|at| at.group_wait);
+        let alert = &self.alerts.get_by_id(id)?.alert;
+        let waited_at = alert.starts_at.min(alert.updated_at) + waits.min().unwrap_or_default();
+        Some(coverage.stranded_at(id)?.max(waited_at))
     }
 
     fn silence(&self, now: Timestamp, id: AlertId) -> Option<Hold> {
@@ -172,6 +180,19 @@ impl Engine {
             CopiedMute::Time(interval) => UpstreamMute::Time((*interval).into()),
         }))
     }
+}
+
+fn is_lapse(facts: &FiringFacts) -> bool {
+    let judgment = facts.judge();
+    if !matches!(judgment.reason, PageReason::Failing { .. }) || facts.route != PageRoute::Pagers {
+        return judgment.outcome() == PageOutcome::Missed;
+    }
+    facts.pagers.iter().any(|at| match at.stage {
+        // A request that has succeeded since may have been the page.
+        PageStage::Failing { deadline: None } => at.evidence != PageEvidence::Mixed,
+        PageStage::Failing { .. } | PageStage::Overdue { .. } => true,
+        _ => false,
+    })
 }
 
 /// A request that only waits for a rate limit is still on its way.

@@ -84,7 +84,9 @@ impl Engine {
             Some((_, old)) => (Span { ended_at: None, ..old.span }, FiringFacts::clone(&old.facts)),
             None => {
                 let span = Span { began_at: alert.starts_at.min(now), accepted_at, ended_at: None };
-                let routed = self.followed.as_ref().map(|it| it.paging.facts(&alert.labels));
+                // An unproven entry's relabeling is not the real one, so the next read routes it.
+                let followed = self.followed.as_ref().filter(|_| !self.is_unproven());
+                let routed = followed.map(|it| it.paging.facts(&alert.labels));
                 (span, routed.unwrap_or_default())
             }
         };
@@ -142,6 +144,12 @@ impl Engine {
                     facts.backup = self.backup_while_firing(now, key.0, &facts);
                 } else if read.phase == FiringPhase::Firing {
                     facts.phase = FiringPhase::Ended;
+                } else if old.facts.phase == FiringPhase::Ended
+                    && facts.phase == FiringPhase::Read
+                    && old.span.accepted_at.is_none()
+                    && let Some(why) = self.lockout(key.0, key.1, &facts).lost_evidence()
+                {
+                    facts.pagers.iter_mut().for_each(|at| at.lose_evidence(why));
                 }
                 self.set_facts(now, key, facts);
             }

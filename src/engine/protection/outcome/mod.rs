@@ -5,8 +5,10 @@
 //! | Which firings have facts, and what is stored? | `open` |
 //! | When does a firing begin, end and get counted? | `events` |
 //! | What has become of it at the backup? | `backup` |
+//! | Is only tocsin locked out? | `lockout` |
 //! | What has become of it at a pager? | `confirm::facts` |
 
 mod backup;
 mod events;
+mod lockout;
 pub(in crate::engine) mod open;

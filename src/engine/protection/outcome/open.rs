@@ -48,6 +48,8 @@ pub(crate) struct OpenFirings {
     pub(super) needs_full_review: bool,
     /// Of the silence table, at the last review after a new silence.
     pub(super) silences_version: u32,
+    /// By push URL: the last poll that showed a delivery by Prometheus while tocsin was failing.
+    pub(super) locked_out_at: BTreeMap<Arc<str>, Timestamp>,
     /// The firings that were closed since the startup.
     pub(super) counts: BTreeMap<PageOutcome, u64>,
 }

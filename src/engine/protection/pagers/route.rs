@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::mutes::muting_interval;
 use super::paging::{NoPage, Pages, Paging, routes};
 use crate::engine::routing::plan::Plan;
-use crate::model::{ConfirmationSubject, FiringFacts, LabelSet, PageRoute, PagerFacts};
+use crate::model::{ConfirmationSubject, FiringFacts, LabelSet, PageRoute, PagerFacts, Timestamp};
 
 /// By convention, no one expects a notification of these.
 const QUIET_SEVERITIES: [&str; 3] = ["info", "none", "debug"];
@@ -34,6 +35,27 @@ impl Paging {
             Pages::No(_) => (PageRoute::NoPager(receivers()), Vec::new()),
         };
         FiringFacts { route, pagers, ..FiringFacts::default() }
+    }
+
+    /// A time interval that applies `at` this time, if every route of the alert to `pager` has one.
+    pub(in crate::engine) fn time_mute(
+        &self,
+        labels: &LabelSet,
+        pager: &ConfirmationSubject,
+        at: Timestamp,
+    ) -> Option<Arc<str>> {
+        let (pager, mut found) = (pager.integration()?, None);
+        if self.plans().all(|plan| plan.definition().time_intervals.is_empty()) {
+            return None;
+        }
+        for (entry, received) in self.receiving(labels) {
+            for (plan, route) in routes(entry.plans(), &received) {
+                if plan.integrations_of(route).any(|id| id == pager) {
+                    found = Some(muting_interval(plan, route, at)?);
+                }
+            }
+        }
+        found
     }
 
     /// Returns true if an alert with these labels need not reach any integration.

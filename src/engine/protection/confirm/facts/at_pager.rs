@@ -10,6 +10,7 @@ use crate::engine::protection::outcome::open::OpenFiring;
 use crate::model::{
     AlertId, AtBackup, Confirmation, ConfirmationState, ConfirmationSubject, FiringFacts,
     FiringPhase, LostEvidence, Obstacle, PageEvidence, PageStage, PagerFacts, Timestamp,
+    UpstreamMute,
 };
 
 pub(super) struct PagerRead<'a> {
@@ -23,6 +24,8 @@ pub(super) struct PagerRead<'a> {
     /// `None` unless it fires, and the entry has accepted it.
     state: Option<&'a Confirmation>,
     health: Option<&'a IntegrationHealth>,
+    /// What mutes its routes to the pager, by the copied configuration.
+    pub(super) time_mute: Option<Arc<str>>,
     now: Timestamp,
 }
 
@@ -44,7 +47,8 @@ impl<'a> PagerRead<'a> {
             let states = latest.filter(|_| firing.span.ended_at.is_none());
             let state = states.and_then(|it| it.states.iter().find(|it| it.subject == *pager));
             let health = read.entry.health.of(pager.integration());
-            Self { read, firing, next_at, tracked, mark, state, health, now: read.round.began_at }
+            let now = read.round.began_at;
+            Self { read, firing, next_at, tracked, mark, state, health, time_mute: None, now }
         });
         all.max_by_key(|it| {
             (it.tracked.map(Tracked::is_overdue), it.is_logged(), it.health.is_some())
@@ -142,6 +146,12 @@ impl<'a> PagerRead<'a> {
                 PageStage::Muted(by.clone())
             }
             (None, last @ PageStage::Overdue { .. }) => last.clone(),
+            // Alertmanager lists a group as muted only once it has flushed it.
+            (Some(ConfirmationState::Waiting { .. }) | None, _)
+                if let Some(interval) = &self.time_mute =>
+            {
+                PageStage::Muted(UpstreamMute::Time((**interval).into()))
+            }
             _ if self.until() < self.due_at(at) => PageStage::GroupWait,
             _ if self.firing.span.accepted_at.is_none() => PageStage::NotAccepted,
             (Some(ConfirmationState::Unknown(why)), _) => PageStage::Unreadable(Arc::clone(why)),
@@ -157,7 +167,7 @@ impl<'a> PagerRead<'a> {
 
     /// The stage of an alert that waits while something fails.
     fn failing(&self, at: &PagerFacts) -> Option<PageStage> {
-        let (tracked, round) = (self.tracked?, &self.read.round);
+        let tracked = self.tracked?;
         let has_failed =
             at.obstacle == Some(Obstacle::FailedRequests) && at.evidence != PageEvidence::Success;
         let deadline = match self.state?.state {
@@ -166,8 +176,8 @@ impl<'a> PagerRead<'a> {
             {
                 Some(deadline)
             }
-            ConfirmationState::Waiting { deadline, .. } if has_failed => Some(deadline)
-                .filter(|_| !round.by_counters || at.evidence == PageEvidence::NotSent),
+            // The deadline shortens if the pager turns out to be failing.
+            ConfirmationState::Waiting { .. } if has_failed => None,
             ConfirmationState::NoFailureSeen { .. }
                 if has_failed && !tracked.tally.is_settled() =>
             {

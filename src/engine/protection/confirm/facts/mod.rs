@@ -67,10 +67,15 @@ impl FactReader {
                 let candidates = responsible(&reads, paging, labels);
                 let mut is_read = true;
                 for at in facts.pagers.iter_mut().filter(|at| at.stage != PageStage::Rerouted) {
-                    let Some(read) = PagerRead::new(&candidates, key.0, old, next_at, &at.pager)
+                    let Some(mut read) =
+                        PagerRead::new(&candidates, key.0, old, next_at, &at.pager)
                     else {
                         continue;
                     };
+                    if old.span.accepted_at.is_some() && at.evidence != PageEvidence::Logged {
+                        let until = old.span.ended_at.unwrap_or(clock.began_at);
+                        read.time_mute = paging.time_mute(labels, &at.pager, until);
+                    }
                     is_read &= read.update(at, earlier.as_ref());
                     if let PageStage::Muted(UpstreamMute::Inhibition(source)) = &mut at.stage
                         && let Some(name) =

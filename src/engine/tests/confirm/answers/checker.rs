@@ -11,7 +11,7 @@ use crate::engine::tests::world::{DEADLINE, Link, MINUTE, STEP, Views, World, la
 use crate::model::PageOutcome::{
     self, BackupPaged, Missed, NoPageDue, Paged, ProbablyPaged, Unknown, Waiting,
 };
-use crate::model::{FiringFacts, Timestamp, hash_labels};
+use crate::model::{FiringFacts, LostEvidence, PageReason, Timestamp, hash_labels};
 
 const GROUP_WAIT: u64 = 30;
 const GROUP_INTERVAL: u64 = 5 * MINUTE;
@@ -59,6 +59,10 @@ struct Firing {
     is_in_old_log: bool,
     /// Whether tocsin read the Alertmanagers while it fired.
     was_read: bool,
+    /// Whether only tocsin was locked out at some time between its start and its last read.
+    was_locked_out: bool,
+    /// The time that its last reason gave for the backup.
+    backup_at: Option<u64>,
     false_since: Option<u64>,
     /// The outcome once it had ended and been read.
     settled: Option<PageOutcome>,
@@ -197,6 +201,10 @@ impl AnswerChecker {
             }
         }
         self.names.iter().for_each(|name| self.follow(world, name));
+        if world.alertmanagers.iter().any(|it| it.has(Link::Direct) && !it.has(Link::Push)) {
+            let unsettled = self.firings.iter_mut().filter(|it| it.settled.is_none());
+            unsettled.for_each(|it| it.was_locked_out = true);
+        }
         for index in 0..self.firings.len() {
             if now.is_multiple_of(3 * STEP)
                 && self.firings[index].ended_at.is_none_or(|at| now < at + 20 * MINUTE)
@@ -260,11 +268,15 @@ impl AnswerChecker {
             let is_in_old_log = last
                 .as_ref()
                 .is_some_and(|it| it.at_pager(world).last().is_some_and(|(_, fires)| *fires));
+            let mut next = Firing { name, began_at, is_in_old_log, ..Firing::default() };
             if let Some(last) = last {
-                last.ended_at.get_or_insert(began_at);
+                let ended_at = *last.ended_at.get_or_insert(began_at);
                 last.next_at = Some(began_at);
+                // A page that the lockout hid from the counters may still be open for this firing.
+                next.was_locked_out =
+                    last.was_locked_out && !self.has_log && began_at < ended_at + GROUP_INTERVAL;
             }
-            self.firings.push(Firing { name, began_at, is_in_old_log, ..Firing::default() });
+            self.firings.push(next);
             last = self.firings.last_mut();
         }
         let firing = last.unwrap();
@@ -286,7 +298,23 @@ impl AnswerChecker {
 
     fn check_firing(&mut self, world: &World, index: usize) -> Result<(), &'static str> {
         let (now, firing) = (world.elapsed(), &self.firings[index]);
-        let outcome = self.facts(firing).judge().outcome();
+        let judgment = self.facts(firing).judge();
+        let outcome = judgment.outcome();
+        let backup_at = match judgment.reason {
+            PageReason::Lost(LostEvidence::LockedOut) if !firing.was_locked_out => {
+                return Err("called a lockout without one");
+            }
+            PageReason::Failing { deadline: at } | PageReason::NotAccepted { backup_at: at } => {
+                at.map(second)
+            }
+            _ => None,
+        };
+        let paged_at = firing.sent_at(&mentions(world.sidecar.sent.iter(), firing.name));
+        if paged_at.is_some_and(|at| firing.backup_at > Some(at + STEP))
+            || backup_at.is_some_and(|at| at + LAG < now)
+        {
+            return Err("the time that it gave for the backup did not hold");
+        }
         let is_calm = !self.has_failed && self.disturbed_at.is_none();
         // Alertmanager itself loses the page of an alert whose last resolve was muted.
         if is_calm && matches!(outcome, Unknown | Missed) && !firing.is_in_old_log {
@@ -297,6 +325,7 @@ impl AnswerChecker {
         }
         let truth = self.check_truth(world, firing, outcome);
         let firing = &mut self.firings[index];
+        firing.backup_at = backup_at;
         let is_read = |at: u64| at.max(self.disturbed_at.unwrap_or(0)) + LAG <= now;
         if firing.ended_at.is_some_and(is_read) {
             firing.settled = Some(outcome);

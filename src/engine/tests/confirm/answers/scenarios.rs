@@ -167,6 +167,97 @@ fn a_page_during_a_lockout_is_not_called_missed() {
 }
 
 #[test]
+fn an_outage_is_not_called_a_lockout() {
+    for delay in [0, 30, 40] {
+        for mut site in sites(config("slack"), Answer::Ok) {
+            site.world.fire("noise");
+            site.world.wait(10);
+            site.world.kill_alertmanagers();
+            site.world.wait(delay);
+            site.world.fire("a");
+            site.world.confirm();
+            site.fire_for("a", 65);
+            site.assert("a", "missed", "was not accepting the alert");
+        }
+    }
+}
+
+#[test]
+fn a_firing_that_ends_before_a_poll_shows_the_lockout_is_unknown() {
+    let mut definition = config("slack");
+    definition.routes[0].group_wait = Some(secs(0));
+    for mut site in sites(definition, Answer::Ok) {
+        site.world.cut_off();
+        site.world.fire("a");
+        site.world.wait(20);
+        site.world.resolve("a");
+        site.world.confirm();
+        site.assert("a", "unknown", "tocsin was not reading Alertmanager");
+    }
+}
+
+#[test]
+fn retries_name_no_time_for_the_backup_and_are_a_lapse() {
+    for mut site in sites(config("slack"), Answer::Retry) {
+        site.world.fire("a");
+        site.world.wait(MINUTE);
+        site.assert("a", "waiting", "If that lasts, the backup is paged.");
+        assert_eq!(site.world.sidecar.engine.lapses(site.world.now()).len(), 1);
+        site.world.answer("team", Answer::Ok);
+        site.world.run(4);
+        assert_eq!(site.world.sidecar.engine.lapses(site.world.now()), []);
+    }
+}
+
+#[test]
+fn the_backups_time_in_an_outage_follows_a_long_group_wait() {
+    let mut definition = config("slack");
+    definition.routes[0].group_wait = Some(secs(10 * MINUTE));
+    for mut site in sites(definition, Answer::Ok) {
+        site.world.kill_alertmanagers();
+        site.world.fire("a");
+        site.world.wait(30);
+        site.assert("a", "waiting", "the backup is due at 12:11:05 UTC");
+        site.world.run(12);
+        assert_eq!(site.world.pages(), ["11:05 a"]);
+    }
+}
+
+#[test]
+fn an_alert_is_not_called_dropped_before_forwarding_has_worked() {
+    let mut world = World::with(&config("slack"), 1, |world| {
+        (world.flags.confirm, world.flags.pagers) = (true, "team/webhook".parse().ok());
+        world.kill_alertmanagers();
+    });
+    world.poll_prometheus();
+    let mut site = Site { setup: Setup::Log, views: Views::attach(&mut world), world };
+    site.world.fire("a");
+    site.world.fire("b");
+    site.world.run(1);
+    site.assert("a", "waiting", "No reachable Alertmanager has accepted it from tocsin.");
+    site.world.resolve("a");
+    site.world.run(4);
+    site.assert("a", "unknown", "tocsin was not reading Alertmanager");
+    // Prometheus's errors have shown an outage.
+    site.assert("b", "backup_paged", "down or unreachable");
+}
+
+#[test]
+fn a_muted_route_has_no_page_due_although_another_receiver_fails() {
+    let mut definition = config("webhook");
+    definition.routes[2].mute_time_intervals = vec!["noon".into()];
+    for mut site in sites(definition, Answer::Ok) {
+        site.world.answer("chat", Answer::Retry);
+        site.world.fire("noise");
+        site.world.fire("apart");
+        site.world.run(3);
+        site.assert("apart", "no_page_due", "The time interval noon muted it.");
+        site.fire_for("apart", 0);
+        site.assert("apart", "no_page_due", "The time interval noon muted it.");
+    }
+}
+
+#[test]
 fn an_alert_that_falls_to_an_empty_receiver_is_missed() {
     let routes = vec![route("name=a", "team"), route("name=noise", "null")];
     for mut site in sites(routing("null", routes), Answer::Ok) {

@@ -1,0 +1,69 @@
+//! Whether Prometheus has delivered a firing to an Alertmanager that tocsin cannot reach.
+
+use crate::engine::engine::Engine;
+use crate::engine::store::direct_path::DirectPath;
+use crate::model::{AlertId, AtBackup, FiringFacts, LostEvidence, Timestamp};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Lockout {
+    No,
+    /// No push of Prometheus is known to have failed. Every outage begins like this.
+    Possible,
+    /// Prometheus has delivered since the firing began, and since tocsin's requests began to fail.
+    Shown,
+}
+
+impl Lockout {
+    /// Why a page may have gone unseen, for a firing that no Alertmanager accepted from tocsin.
+    pub(super) const fn lost_evidence(self) -> Option<LostEvidence> {
+        match self {
+            Self::No => None,
+            Self::Possible => Some(LostEvidence::NotWatched),
+            Self::Shown => Some(LostEvidence::LockedOut),
+        }
+    }
+}
+
+impl Engine {
+    /// Must precede the change of the stored path.
+    pub(in crate::engine) fn note_lockouts(&mut self, path: &DirectPath) {
+        let Some(open) = &mut self.delivery.outcomes else { return };
+        let before = &self.delivery.direct.unreached;
+        open.needs_full_review |= *before != path.unreached;
+        open.locked_out_at.retain(|url, _| path.unreached.contains_key(url));
+        for (url, delivered_at) in &path.unreached {
+            // The first poll that finds tocsin failing may show a delivery from before that.
+            if let Some(at) = delivered_at
+                && before.get(url).is_some_and(|old| old < delivered_at)
+            {
+                open.locked_out_at.insert(url.clone(), *at);
+            }
+        }
+    }
+
+    pub(super) fn lockout(&self, id: AlertId, began_at: Timestamp, facts: &FiringFacts) -> Lockout {
+        let (Some(open), Some(stored)) = (&self.delivery.outcomes, self.alerts.get_by_id(id))
+        else {
+            return Lockout::No;
+        };
+        let mut lockout = if self.is_unproven() { Lockout::Possible } else { Lockout::No };
+        let direct = &self.delivery.direct;
+        for to in self.ledger.destinations().iter().map(|state| &state.destination) {
+            if !direct.unreached.contains_key(&to.url) || !direct.carries(&stored.alert, to) {
+                continue;
+            }
+            let has_delivered = open.locked_out_at.get(&to.url).is_some_and(|at| *at > began_at);
+            if has_delivered || facts.backup == AtBackup::LockedOut {
+                return Lockout::Shown;
+            }
+            lockout = Lockout::Possible;
+        }
+        lockout
+    }
+
+    /// Returns true while forwarding has never worked, which only tocsin's setup may be to blame for.
+    pub(super) fn is_unproven(&self) -> bool {
+        let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
+        policy.is_some_and(|policy| policy.entries.iter().any(|entry| entry.is_unproven))
+    }
+}

@@ -1,0 +1,40 @@
+//! A polled Prometheus, which also pushes to the Alertmanager itself.
+
+use super::failing_pagers::{Setup, config, site};
+use crate::engine::tests::sim::Answer;
+use crate::engine::tests::world::{Link, MINUTE, NOTHING, World, transcript};
+
+fn polled() -> World {
+    let mut world = site(Setup::Counters, &config("slack"), Answer::Ok);
+    world.poll_prometheus();
+    world
+}
+
+fn pager(world: &mut World) -> Vec<String> {
+    transcript(&mut world.alertmanagers[0].sim)
+}
+
+#[test]
+fn a_page_arrives_while_only_prometheus_or_only_tocsin_is_blocked() {
+    for link in [Link::Direct, Link::Push] {
+        let mut world = polled();
+        world.alertmanagers[0].broken.insert(link);
+        world.fire("a");
+        world.run(10);
+        assert_eq!(pager(&mut world), ["0:30 a"]);
+        assert_eq!(world.pages(), NOTHING);
+    }
+}
+
+#[test]
+fn an_hourly_rule_that_fires_during_a_restart_pages_after_it() {
+    let mut world = polled();
+    world.prometheus.intervals.insert("a", 60 * MINUTE);
+    world.kill_alertmanagers();
+    world.fire("a");
+    world.wait(100);
+    world.restart_alertmanagers();
+    world.run(3);
+    assert_eq!(pager(&mut world).len(), 1);
+    assert_eq!(world.pages(), NOTHING);
+}
