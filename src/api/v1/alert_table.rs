@@ -179,7 +179,7 @@ pub(super) struct AlertTable {
 
 impl AlertTable {
     /// Builds the table, reusing from `before` what depends only on an alert's labels.
-    fn new(
+    pub(super) fn new(
         live: Arc<StatusView>,
         upstream: Option<Arc<UpstreamSilences>>,
         confirmation: Option<Arc<ConfirmationSummary>>,

@@ -130,19 +130,25 @@ pub(crate) async fn list(
     let query = Query::new(query);
     let result = run_query(move || {
         let table = table();
-        let selection = Selection::read(&query, mode)?;
-        let options = ListOptions::read(&query)?;
-        table.cached(&key, || {
-            let found = selection.find(&table)?;
-            Ok(render(&table, &found, &options, &failing, durable))
-        })
+        table.cached(&key, || body(&table, &query, mode, &failing, durable))
     });
     respond(headers, result.await)
 }
 
+pub(super) fn body(
+    table: &AlertTable,
+    query: &Query,
+    mode: MatcherMode,
+    failing: &ForwardingFailures,
+    durable: bool,
+) -> Result<Bytes, Box<Response>> {
+    let (selection, options) = (Selection::read(query, mode)?, ListOptions::read(query)?);
+    Ok(render(table, &selection.find(table)?, &options, failing, durable))
+}
+
 /// The failures that currently keep alerts from reaching Alertmanagers.
-#[derive(Debug)]
-struct ForwardingFailures {
+#[derive(Debug, Default)]
+pub(super) struct ForwardingFailures {
     /// The push URLs of the Alertmanagers that accept nothing.
     alertmanagers: Vec<String>,
     /// True if no Alertmanager is discovered.

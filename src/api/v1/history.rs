@@ -50,7 +50,7 @@ pub(crate) async fn list(
     respond(headers, result.await)
 }
 
-fn find(
+pub(super) fn find(
     history: &History,
     live: &StatusView,
     alertmanager_plans: &[Arc<Plan>],

@@ -24,4 +24,6 @@ pub mod report;
 pub mod routes;
 mod selection;
 pub mod silences;
+#[cfg(test)]
+pub(crate) mod testing;
 pub mod timeline;

@@ -109,17 +109,26 @@ pub(crate) async fn get(
     let result = run_with_permit(permit, move || {
         let table = table();
         history.flush();
-        let now = clock::now();
-        let slots = slots(&query, now)?;
-        let wanted = match fingerprint(&query)? {
-            Some(fingerprint) => Wanted::of_alert(&table, &history, fingerprint, slots.since)
-                .map_err(|error| history_error(&error))?,
-            None => Wanted::of_rows(&table, &query, mode)?,
-        };
-        let body = render(&history, wanted, slots, now, pagers);
-        Ok(body.map_err(|error| history_error(&error))?.to_string())
+        Ok(body(&history, &table, &query, mode, pagers, clock::now())?.to_string())
     });
     respond(headers, result.await)
+}
+
+pub(super) fn body(
+    history: &History,
+    table: &AlertTable,
+    query: &Query,
+    mode: MatcherMode,
+    pagers: Pagers,
+    now: Timestamp,
+) -> Result<Value, Box<Response>> {
+    let slots = slots(query, now)?;
+    let wanted = match fingerprint(query)? {
+        Some(fingerprint) => Wanted::of_alert(table, history, fingerprint, slots.since)
+            .map_err(|error| history_error(&error))?,
+        None => Wanted::of_rows(table, query, mode)?,
+    };
+    render(history, wanted, slots, now, pagers).map_err(|error| history_error(&error))
 }
 
 fn fingerprint(query: &Query) -> Result<Option<Fingerprint>, Box<Response>> {

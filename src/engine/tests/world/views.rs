@@ -8,6 +8,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::World;
+use crate::api::v1::testing;
 use crate::engine::Report;
 use crate::engine::tests::sim::{START, matcher, secs};
 use crate::explain::{Question, Sources, gather, render};
@@ -94,6 +95,13 @@ impl Views {
         let matchers = Matchers::from(vec![matcher(&format!("name={name}")).compile().unwrap()]);
         let evidence = gather(&sources, &Question { matchers, at, ..Question::default() }).unwrap();
         render(&evidence, &Zone::named(None))
+    }
+
+    /// `GET /api/v1/{route}?{query}`
+    pub(crate) fn get(&mut self, world: &mut World, route: &str, query: &str) -> Value {
+        self.write(world);
+        let live = Arc::new(world.sidecar.engine.live(world.now()));
+        testing::get((route, query), &live, &self.history, world.flags.paging_flags().pagers)
     }
 
     pub(crate) fn report(&mut self, world: &mut World) -> Value {

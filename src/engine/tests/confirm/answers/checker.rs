@@ -1,6 +1,6 @@
 //! Judges the outcomes from outside: by what the receivers got, and which faults were present.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
@@ -11,7 +11,7 @@ use crate::engine::tests::world::{DEADLINE, Link, MINUTE, STEP, Views, World, la
 use crate::model::PageOutcome::{
     self, BackupPaged, Missed, NoPageDue, Paged, ProbablyPaged, Unknown, Waiting,
 };
-use crate::model::{FiringFacts, LostEvidence, PageReason, Timestamp, hash_labels};
+use crate::model::{Fingerprint, FiringFacts, LostEvidence, PageReason, Timestamp, hash_labels};
 
 const GROUP_WAIT: u64 = 30;
 const GROUP_INTERVAL: u64 = 5 * MINUTE;
@@ -393,11 +393,12 @@ impl AnswerChecker {
         })
     }
 
-    /// The web UI lays out the status view's facts, and `explain` and the report word their own answers.
+    /// Every view must give the outcome of the facts that were checked against the truth.
     fn compare_views(&mut self, world: &mut World) -> Result<(), String> {
         let report = self.views.report(world);
         let rows = report["shouldHavePaged"].as_array().unwrap();
-        let live = world.sidecar.engine.live(world.sidecar.now);
+        let query = "state=firing,acknowledged,silenced,inhibited,muted&group=name";
+        let groups = self.views.get(world, "groups", query)["groups"].take();
         let mut counts = BTreeMap::<_, usize>::new();
         for (index, firing) in self.firings.iter().enumerate() {
             let worded = self.facts(firing).judge().worded();
@@ -410,11 +411,11 @@ impl AnswerChecker {
             if !matches!(worded.outcome, Waiting | NoPageDue) && !rows.iter().any(is_row) {
                 return Err(self.describe(world, index, "the report lacks it"));
             }
-            let mut shown = live
-                .alerts
-                .iter()
-                .filter(|it| it.alert.name() == firing.name && firing.next_at.is_none());
-            if shown.any(|it| it.facts.as_ref().unwrap().judge().outcome() != worded.outcome) {
+            let mut own = groups.as_array().unwrap().iter();
+            let row =
+                own.find(|it| it["labels"]["name"] == firing.name && firing.next_at.is_none());
+            let shown = row.map(|it| &it["outcomes"][0]["pageOutcome"]);
+            if shown.map_or(firing.ended_at.is_none(), |it| it != expected.0) {
                 return Err(self.describe(world, index, "the web UI differs"));
             }
             let at = firing.next_at.map(|at| START + secs(at - 1));
@@ -445,6 +446,36 @@ impl AnswerChecker {
                     "the report counts {}, and not {counts:?}",
                     report["pageOutcomes"]
                 ));
+            }
+        }
+        self.compare_missed_pages(world)
+    }
+
+    /// The history has a row for each missed page, and the alert's strip a cross.
+    fn compare_missed_pages(&mut self, world: &mut World) -> Result<(), String> {
+        let events = self.views.get(world, "history", "failures=true&limit=1000")["events"].take();
+        for name in self.names {
+            let firings = self.firings.iter().filter(|it| it.name == *name);
+            let judged = Vec::from_iter(firings.map(|it| self.facts(it).judge().worded()));
+            let with = |outcome| judged.iter().filter(move |it| it.outcome == outcome);
+            let reasons = BTreeSet::from_iter(with(Missed).map(|it| it.reason.as_str()));
+            let rows = events.as_array().unwrap().iter().filter(|row| {
+                let mut names = row["names"].as_array().unwrap().iter();
+                row["outcome"] == "missed" && names.any(|it| it["name"] == *name)
+            });
+            let listed = BTreeSet::from_iter(rows.map(|row| row["reason"].as_str().unwrap()));
+            if listed != reasons {
+                return Err(format!("the history lists {listed:?} for {name}, not {reasons:?}"));
+            }
+            let fingerprint = Fingerprint::of(&labels_of(name)).to_string();
+            let strips = self.views.get(world, "timeline", &format!("fingerprint={fingerprint}"));
+            let slots = strips["alerts"][&fingerprint]["missed"].as_array().into_iter().flatten();
+            let crosses = slots.map(|count| count.as_u64().unwrap() as usize).sum();
+            // Firings that one read judges alike share a cross.
+            if !(reasons.len().min(1)..=with(Missed).count() + with(BackupPaged).count())
+                .contains(&crosses)
+            {
+                return Err(format!("the strip of {name} has {crosses} crosses for {judged:?}"));
             }
         }
         Ok(())
