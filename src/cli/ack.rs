@@ -18,7 +18,7 @@ use crate::net::now;
 
 const USE_A_SILENCE: &str = "the Alertmanagers send the notifications and do not support \
     acknowledgements: create a silence there instead (tocsin silence add --alertmanager.url=THEIR-URL)";
-const ONLY_THE_FALLBACK: &str = "This stops only the fallback. To stop Alertmanager's own pages \
+const ONLY_THE_FALLBACK: &str = "This stops only the backup. To stop Alertmanager's own pages \
     too, use tocsin silence add.";
 
 /// Acknowledge firing alerts: stop repeat notifications until they resolve.

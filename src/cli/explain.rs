@@ -110,7 +110,7 @@ fn render(response: &Value, at: Option<Timestamp>, verbose: bool) -> String {
 fn facts(response: &Value, at: Option<Timestamp>) -> Vec<String> {
     let (alert, verdict) = (&response["alert"], &response["verdict"]);
     let state = if verdict["timedOut"] == true { "timed out" } else { text(&alert["state"]) };
-    let stranded = if alert["stranded"] == true { ", stranded" } else { "" };
+    let stranded = if alert["stranded"] == true { ", needs the backup" } else { "" };
     let mut facts = vec![("alert", format!("{} {state}{stranded}", labels(&alert["labels"])))];
     let about = ["summary", "description"].map(|name| alert["annotations"][name].as_str());
     let about = about.into_iter().flatten().map(|text| truncate_for_display(text).into_owned());
@@ -130,7 +130,7 @@ fn facts(response: &Value, at: Option<Timestamp>) -> Vec<String> {
     let upstream = list(&response["alertmanagerRoutes"]).map(|route| (route, " (in Alertmanager)"));
     for (route, place) in upstream.chain(list(&response["routes"]).map(|route| (route, ""))) {
         let steps: Vec<&str> = list(&route["path"]).map(text).collect();
-        let only = if route["fallback"] == true { " (only for the fallback)" } else { place };
+        let only = if route["fallback"] == true { " (for the backup)" } else { place };
         let line = format!("{} → receiver {}{only}", steps.join(" → "), text(&route["receiver"]));
         facts.push(("route", with_position(&line, route)));
     }

@@ -124,7 +124,7 @@ impl Format {
         let problem = |row: &Value| self.problem(report, row);
         let headings = |title| [title, "Result", "Receiver", "Alert", "Error"];
         if !report["shouldHavePaged"].is_array() {
-            let pages = ["Paged by the fallback", "Receiver", "Alert"];
+            let pages = ["Backup paged", "Receiver", "Alert"];
             return [
                 self.list(report, "problems", &headings("Late or not delivered"), problem),
                 self.list(report, "fallbackPages", &pages, |row| self.page(report, row)),

@@ -177,11 +177,6 @@ fn deployment_notes(request: &Request, activity: &Activity) -> impl Iterator<Ite
             "tocsin cannot see Alertmanager's notifications without --delivery.pagers.",
         ),
         (
-            request.confirms,
-            "Alertmanager's pages are a lower bound: its log keeps only the last notification of \
-             each group, and tocsin reads it every --delivery.confirm-interval.",
-        ),
-        (
             activity.has_unconfirmed
                 || (request.confirms && confirming_since(request, activity).is_none()),
             "Confirmation could not tell what an Alertmanager did with some alerts. Their pages \

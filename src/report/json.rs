@@ -263,7 +263,7 @@ fn add_problems(report: &mut Value, request: &Request, activity: &Activity, peri
             && periods.of(record.at) == Some(CURRENT)
     });
     if has_other_failures && let Some(notes) = report["notes"].as_array_mut() {
-        notes.push(json!("Some repeats or resolves failed. `tocsin history --failed` lists them."));
+        notes.push(json!("Some repeats or resolves failed. See tocsin history --failed."));
     }
 }
 

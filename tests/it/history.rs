@@ -665,7 +665,7 @@ async fn a_fallback_is_explained_before_and_after() {
     let dead = free_port();
     for (after, kind, sentence) in [
         ("1h", "pending", format!("127.0.0.1:{dead} has not accepted the alert from tocsin")),
-        ("1s", "notified", "unreachable\". team was notified by the fallback after".to_owned()),
+        ("1s", "notified", "unreachable\". team was notified as the backup after".to_owned()),
     ] {
         let yaml = format!(
             "alerting: {{alertmanagers: [{{static_configs: [{{targets: ['127.0.0.1:{dead}']}}]}}]}}"
@@ -686,7 +686,7 @@ async fn a_fallback_is_explained_before_and_after() {
         if kind == "notified" {
             eventually("the history marks it", || async {
                 let listed = tocsin.printed(&["history"]).await;
-                listed.contains("first notification (fallback)").then_some(())
+                listed.contains("first notification (backup)").then_some(())
             })
             .await;
             tocsin.assert_replayed().await;

@@ -56,7 +56,7 @@ function colors(row) {
 async function withLog({ page, tocsin, banner, row, hasOutcome, total, look }) {
   await tocsin.push([critical('ReplicationLag', 'db', 'db-2 is 48s behind db-1')]);
   await page.goto(tocsin.url);
-  await hasOutcome('ReplicationLag', /Paged\s+Alertmanager notified db/, ['good']);
+  await hasOutcome('ReplicationLag', /^\s*Paged\s*$/, ['good']);
   await banner.getByText('backup (webhook) has never delivered').waitFor();
   assert.equal(await row('ReplicationLag').getByLabel('Acknowledge').count(), 1);
   await look('unprotected');
@@ -92,7 +92,7 @@ async function withLog({ page, tocsin, banner, row, hasOutcome, total, look }) {
 
   await page.goto(`${tocsin.url}#/routes?filter=team=db`);
   await page.locator('.tree').first().locator('.matched', { hasText: /db\s+pager/ }).waitFor();
-  assert.match((await page.locator('h2.section').allInnerTexts()).join('|'), /^Alertmanager\|tocsin's fallback/);
+  assert.match((await page.locator('h2.section').allInnerTexts()).join('|'), /^Alertmanager\|tocsin's backup/);
   await look('routes');
   await page.goto(`${tocsin.url}#/silences/new?filter=alertname=ReplicationLag`);
   await page.getByRole('heading', { name: '1 notification for matching alerts' }).waitFor();
@@ -125,7 +125,8 @@ async function withoutLog({ page, tocsin, row, hasOutcome, total, look }) {
   assert.doesNotMatch(await page.locator('.protected').innerText(), /reached backup/);
   await row('ReplicationLag').getByRole('link', { name: 'ReplicationLag' }).click();
   await page.locator('.verdict[data-tone=green]', { hasText: 'Probably paged' }).waitFor();
-  assert.doesNotMatch(await page.locator('.panel figcaption').innerText(), /No page/);
+  await row('ReplicationLag').getByTitle(/1 firing began/).waitFor({ state: 'attached' });
+  assert.equal(await row('ReplicationLag').getByTitle(/No page/).count(), 0);
   await look('probable');
 
   await page.goto(`${tocsin.url}#/delivery`);
@@ -142,7 +143,11 @@ async function withFailingBackup({ page, tocsin, banner, row, hasOutcome, look }
   await banner.getByText("The backup's page failed too").waitFor();
   await row('DiskFull').getByRole('button', { name: 'DiskFull', exact: true }).click();
   await page.locator('.members li', { hasText: 'shop-1' }).getByRole('img', { name: 'Missed' }).waitFor();
+  await page.getByRole('link', { name: '1 missed page in 24h' }).waitFor();
   await look('missed');
+  await page.getByRole('link', { name: '1 missed page in 24h' }).click();
+  await page.locator('.log li.missed', { hasText: /DiskFull.*Missed: oncall/s }).waitFor();
+  await look('missed-history');
 }
 
 async function withoutFallback({ page, tocsin, alertmanager, banner, look }) {

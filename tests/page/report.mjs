@@ -98,7 +98,7 @@ export const reportTests = {
     assert.equal(await words(tile(page, 'Pages')), 'Pages 88 Up from 60');
     assert.equal(await words(tile(page, 'Acknowledged')), 'Acknowledged 9 Previously unknown');
     await card(page, 'Alertmanager outages').getByText(/Down for 3h/).waitFor();
-    assert.match(await words(card(page, 'Paged by the fallback')), /NodeDown 3 alerts Sent to backup/);
+    assert.match(await words(card(page, 'Backup paged')), /NodeDown 3 alerts Sent to backup/);
     await page.getByRole('img', { name: 'The busiest hour starts at 10:00, with 12 pages.' }).waitFor();
     const sizes = (bars, side) => bars.evaluateAll((all, side) => all.map(bar => bar.getBBox()[side]), side);
     const [oncall, before] = await sizes(card(page, 'Pages by receiver').locator('rect'), 'width');

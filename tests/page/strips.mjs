@@ -1,4 +1,4 @@
-// The last 24 hours in each row and in the panel. features.mjs runs these tests at desktop and at phone width.
+// The last 24 hours in each row. features.mjs runs these tests at desktop and at phone width.
 
 import assert from 'node:assert/strict';
 
@@ -29,7 +29,6 @@ async function replaceStrips(page, tocsin) {
     ...real,
     recordedSince: real.since,
     groups: Object.fromEntries(groups.map(group => [group.key, day(group)])),
-    alerts: Object.fromEntries(groups.map(group => [group.alerts[0].fingerprint, day(group)])),
   };
   await page.route('**/api/v1/timeline*', route => route.fulfill({ json }));
 }
@@ -40,8 +39,6 @@ export const stripTests = {
     await tocsin.push([alert('NodeDown', 'worker-3 is unreachable')]);
     await page.goto(tocsin.url);
     await row(page, 'NodeDown').getByRole('img', { name: /^Last 24 hours: 1 firing began, .* 1 page, .* Unknown before / }).waitFor();
-    await page.getByRole('link', { name: 'NodeDown', exact: true }).click();
-    await page.locator('.panel figcaption', { hasText: /^1 firing began, .* 1 page, / }).waitFor();
   },
 
   'strips tell a storm, a flap, a missed page and a silence apart': async ({ page, start, picture }) => {
@@ -67,9 +64,6 @@ export const stripTests = {
     assert.deepEqual(await marks('DiskFull', /Last muted between/), ['hollow']);
     assert.equal(await row(page, 'DiskFull').locator('.label').first().innerText(), 'instance=db-1:9100');
     await picture('strips');
-    await page.getByRole('link', { name: 'ShopDown', exact: true }).click();
-    await page.locator('.panel figcaption', { hasText: '1 failed page' }).waitFor();
-    await picture('strips-panel');
   },
 
   'the list does not wait for its strips': async ({ page, start }) => {

@@ -55,7 +55,7 @@ function describe(selections) {
   const what = plural(total('alerts'), name && !others.length ? `${name} alert` : 'alert');
   if (total('left')) return `Acknowledged ${what}. Acknowledge again for the other ${number(total('left'))}.`;
   const covered = selections.reduce((sum, selection) => sum + selection.covered, 0);
-  if (covered) return `Acknowledged ${what}. That stops only the fallback. To stop Alertmanager too, use a silence.`;
+  if (covered) return `Acknowledged ${what}. That stops only the backup. To stop Alertmanager too, use a silence.`;
   return `Acknowledged ${what}. A group stops repeating once all its alerts are acknowledged.`;
 }
 

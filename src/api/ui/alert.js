@@ -9,7 +9,6 @@ import { linkify } from './links.js';
 import { matchersFor, printMatchers } from './matchers.js';
 import { distance, labelList, nameList, plural, safeLink, waitingFor } from './parts.js';
 import { canAcknowledge, canSilence, forwardsOnly } from './settings.js';
-import { panelStrip } from './strip.js';
 import { clock, duration, now, toMs, zone } from './time.js';
 import { PAGE_OUTCOMES, routeList, verdictBox } from './verdict.js';
 
@@ -62,7 +61,9 @@ function content({ alert, verdict, events, next, routes = [], alertmanagerRoutes
   const links = others.filter(([, value]) => /^https?:\/\/\S+$/.test(value));
   const texts = others.filter(entry => !links.includes(entry));
   const [summary, description] = KNOWN.map(name => annotations[name]).filter(Boolean);
-  const timeline = [...next.map(item => nextItem(item, time)), ...events.map(item => eventItem(item, time))];
+  const shownEvents = events.filter(({ kind }) => kind !== 'accepted' || !verdict.pageOutcome);
+  const usedRoutes = routes.filter(({ fallback }) => !fallback || alert.stranded || verdict.fallback);
+  const timeline = [...next.map(item => nextItem(item, time)), ...shownEvents.map(item => eventItem(item, time))];
   const earlier = firings.slice(1).map(item => firingItem(item, address, verdict));
   return html`
     <h2>${icon(labels.severity, labels.severity)}<span>${labels.alertname ?? 'Unnamed alert'}</span></h2>
@@ -75,13 +76,12 @@ function content({ alert, verdict, events, next, routes = [], alertmanagerRoutes
       ${links.map(([name, value]) => safeLink(value, linkName(name)))}${safeLink(generatorURL, 'Graph')}
     </div>
     ${description && html`<p class="description" dir="auto">${linkify(description)}</p>`}
-    ${panelStrip(alert.fingerprint)}
 
     <h3>Timeline${firings[0] && html`<small> · ${firingLength(firings[0], time)}</small>`}</h3>
     ${notes.map(note => html`<p class="faint">${note}</p>`)}
     ${foldedList('timeline', timeline, EVENTS_SHOWN)}
     ${earlier.length > 0 && html`<h3>Earlier firings</h3>${foldedList('firings', earlier, FIRINGS_SHOWN)}`}
-    ${routeList(routes, filter, alertmanagerRoutes)}
+    ${routeList(usedRoutes, filter, alertmanagerRoutes)}
 
     <h3>Labels</h3>
     ${labelList(labels, { view: 'alerts', params: new URLSearchParams() })}

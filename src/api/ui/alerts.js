@@ -20,6 +20,7 @@ import { filterButton, message, nameList, number, plural, waitingFor } from './p
 import { draw } from './screen.js';
 import { searchField } from './search.js';
 import { canAcknowledge, canSilence } from './settings.js';
+import { missedPages } from './strip.js';
 import { unreadableWarnings } from './upstream.js';
 
 const PAGE_SIZE = 50;
@@ -33,7 +34,6 @@ const STATES = {
 const WHO_NOTIFIES = {
   alertmanagers: 'tocsin only forwards alerts. The Alertmanagers send the notifications and hold the silences.',
   shadow: 'Shadow mode (--delivery.local=shadow): tocsin shows the notifications that it would send, but sends none.',
-  fallback: 'The Alertmanagers send the notifications. tocsin notifies only when they fail.',
 };
 
 let areFacetsOpen = false;
@@ -81,6 +81,7 @@ function toggleFacets() {
 function content({ data, isWaiting }, address, feed) {
   return html`
     ${pagingBanner(data, feed.get('check').data)}
+    ${missedNote(missedPages())}
     ${data.held && heldNote(data.held)}
     ${unreadableWarnings(data.unreadable)}
     ${data.notifies in WHO_NOTIFIES && html`<p class="faint note">${WHO_NOTIFIES[data.notifies]}</p>`}
@@ -98,10 +99,15 @@ function content({ data, isWaiting }, address, feed) {
   `;
 }
 
+function missedNote({ count, since }) {
+  const link = linkTo('history', { outcome: 'missed', since });
+  return count > 0 && html`<p class="note missed-pages">${icon('missed')}<a href=${link}>${plural(count, 'missed page')} in 24h</a></p>`;
+}
+
 function heldNote(names) {
   return html`
     <p class="caution note">
-      ${icon('held')}The rule engine has stopped sending ${nameList(names, 3)}. That may still be firing, so the fallback's
+      ${icon('held')}The rule engine has stopped sending ${nameList(names, 3)}. That may still be firing, so the backup's
       incident stays open.
     </p>
   `;

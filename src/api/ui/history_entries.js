@@ -54,7 +54,7 @@ export const OUTCOMES = {
   alertmanager_inhibited: 'Alertmanager inhibited',
   alertmanager_muted: 'Alertmanager muted',
   alertmanager_no_integrations: 'No integrations',
-  alertmanager_unknown: 'Unconfirmed',
+  alertmanager_unknown: 'Unknown',
 };
 /** The `reason` of these outcomes is not about what muted the alert. */
 const ATTEMPTED = ['notified', 'resolved', 'failed', 'alertmanager_notified', 'alertmanager_resolved'];
@@ -149,7 +149,7 @@ function entryRow(entry, params, sorted) {
 function result(entry) {
   const { outcome, fallback, escalation, times, firstAt } = entry;
   const details = [
-    fallback && 'fallback',
+    fallback && 'backup',
     entry.fallbackReason,
     escalation && `escalated from ${escalation.from}`,
     mutedBy(entry),

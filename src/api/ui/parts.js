@@ -40,13 +40,14 @@ function waiting(next) {
   return toMs(next) > now() + 1000 ? html`in ${distance(next, 1)}` : 'now';
 }
 
+const STATE_NAMES = { unconfirmed: 'unknown', no_failure_seen: 'probably notified' };
 const NOTIFICATIONS = {
   misrouted: () => html`<b>No route to a pager</b>`,
   overdue: one => html`<b>${one.receiver}</b> ${one.uncertain ? 'may have missed it' : 'overdue'}`,
   failed: one => html`<b>${one.receiver}</b> failing`,
-  unconfirmed: one => html`<b>${one.receiver}</b> unconfirmed`,
+  unconfirmed: one => html`<b>${one.receiver}</b> unknown`,
   pending: one => html`<b>${one.receiver}</b> ${waiting(one.next)}`,
-  no_failure_seen: one => html`<b>${one.receiver}</b>: no failure seen`,
+  no_failure_seen: one => html`<b>${one.receiver}</b> probably notified`,
   notified: one => html`<b>${one.receiver}</b> ${one.at && html`${distance(one.at, 1)} ago`}`,
   withheld: one => html`<b>${one.receiver}</b> would have been notified ${one.at && html`${distance(one.at, 1)} ago`}`,
   sent: one => html`<b>${one.receiver}</b> accepted`,
@@ -73,7 +74,7 @@ export function notificationList(notifications, leadingItems) {
   });
   const item = one => html`
     <li class=${one.state} title=${one.error}>
-      ${icon(one.state, one.state.replaceAll('_', ' '))}
+      ${icon(one.state, STATE_NAMES[one.state] ?? one.state)}
       <span>${NOTIFICATIONS[one.state](one)}${one.count && ` (${plural(one.count, 'alert')})`}</span>
     </li>
   `;

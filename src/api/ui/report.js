@@ -31,7 +31,7 @@ import { PAGE_OUTCOMES } from './verdict.js';
  * @property {string[]} pagedInstead
  * @property {boolean} [pager] False if pagers are named and this integration is not one.
  *
- * @typedef {import('./verdict.js').Outcome & { alertname: string, firings: number, lastAt: string }} Paged
+ * @typedef {import('./verdict.js').Outcome & { alertname: string, firings: number, lastAt: string, examples: { labels: Labels }[] }} Paged
  * @typedef {{ at: string, receiver: string, alertname: string, alerts: number }} FallbackPage
  * @typedef {{ alertmanager: string, since: string, until: string | null, ongoing: boolean, error: string }} Outage
  *
@@ -230,9 +230,9 @@ function content(data, isWaiting, params) {
         <span class="current">${dayAndTime(since)} to ${dayAndTime(until)}</span>
         <span class="previous">Previous ${duration(toMs(until) - toMs(since), 1)}</span>
       </p>
-      ${data.notes.map(note => html`<p class="caution">${icon('info')}${note}</p>`)}
       ${pageOutcomes && outcomeTiles(pageOutcomes)}
       ${failures(data)}
+      ${data.notes.map(note => html`<p class="caution">${icon('info')}${note}</p>`)}
       <dl class="totals">${TOTALS.map(total => !hidden.includes(total.field) && tile(total, totals))}</dl>
       ${hasPages && card(`Pages by hour of day (${data.timeZone})`, hasHours && hourChart(hours), totals.pages)}
       <div class="pair">
@@ -260,7 +260,7 @@ function failures({ shouldHavePaged, problems, outages = [], fallbackPages, tota
   if (!shouldHavePaged)
     return html`
       ${card('Late or not delivered', rows(problems.map(problemRow)), totals.undelivered, more.problems)}
-      ${fallbackPages.length > 0 && card('Paged by the fallback', rows(fallbackPages.map(fallbackRow)), totals.pages, more.fallbackPages)}
+      ${fallbackPages.length > 0 && card('Backup paged', rows(fallbackPages.map(fallbackRow)), totals.pages, more.fallbackPages)}
       ${outageCard}
     `;
   const others = problems.filter(({ truncated, sender, pager }) => !truncated && (sender === 'tocsin' || pager === false));
@@ -304,11 +304,13 @@ function fallbackRow(page) {
 /**
  * Names a row's alerts, with a link to their history at that time.
  * @param {{ at: string, alertname: string, alerts: number }} row
+ * @param {Labels} [labels]
  */
-function alertCell({ at, alertname, alerts }, unit = 'alert') {
+function alertCell({ at, alertname, alerts }, unit = 'alert', labels = {}) {
   const around = { since: iso(toMs(at) - HOUR), at: iso(toMs(at) + HOUR) };
   const link = linkTo('history', new URLSearchParams({ ...around, ...filterFor({ alertname }) }));
-  return html`<p><a href=${link}>${alertname || UNNAMED}</a> ${alerts > 1 && html`<small>${plural(alerts, unit)}</small>`}</p>`;
+  const others = Object.entries(labels).filter(([name]) => name !== 'alertname').map(pair => pair.join('='));
+  return html`<p><a href=${link}>${alertname || UNNAMED}</a> <small>${alerts > 1 ? plural(alerts, unit) : others.join(' ')}</small></p>`;
 }
 
 /** @param {string} time */
@@ -369,12 +371,12 @@ function card(title, body, total, omitted = 0) {
 }
 
 /** @param {Paged} row */
-function pagedRow({ pageOutcome, pageTone, pageReason, alertname, firings, lastAt }) {
+function pagedRow({ pageOutcome, pageTone, pageReason, alertname, firings, lastAt, examples }) {
   const { name, picture } = PAGE_OUTCOMES[pageOutcome];
   return html`
     <li data-tone=${pageTone}>
       ${icon(picture)}
-      ${alertCell({ at: lastAt, alertname, alerts: firings }, 'firing')}
+      ${alertCell({ at: lastAt, alertname, alerts: firings }, 'firing', firings === 1 ? examples[0]?.labels : undefined)}
       <p class="outcome"><b>${name}</b><small>${pageReason}</small></p>
       <time class="faint" datetime=${lastAt}>${dayAndTime(lastAt)}</time>
     </li>

@@ -42,7 +42,7 @@ function alertmanagerTitle(index, count) {
 }
 
 function ownTitle(notifies, alertmanagers) {
-  if (notifies === 'fallback') return "tocsin's fallback, used only when Alertmanager fails";
+  if (notifies === 'fallback') return "tocsin's backup, used only when Alertmanager fails";
   return alertmanagers.length > 0 && 'tocsin';
 }
 

@@ -1,11 +1,11 @@
-// The last 24 hours of a row or an alert, from `GET /api/v1/timeline`. Each fact has its own shape, so color is extra.
+// The last 24 hours of a row, from `GET /api/v1/timeline`. Each fact has its own shape, so color is extra.
 
 import { html, svg } from './html.js';
 import { Feed } from './feed.js';
 import { number, plural } from './parts.js';
 import { draw } from './screen.js';
 import { confirms, hasHistory } from './settings.js';
-import { clock, toMs } from './time.js';
+import { clock, now, toMs } from './time.js';
 
 /**
  * @typedef {Record<'firing' | 'started' | 'muted' | 'pages' | 'missed', number[]>} Strip A count per slot, oldest first.
@@ -16,42 +16,34 @@ import { clock, toMs } from './time.js';
  * @property {number} slotSeconds
  * @property {string} recordedSince The history knows nothing before it.
  * @property {Record<string, Strip>} [groups]
- * @property {Record<string, Strip>} [alerts]
  */
 
 const INTERVAL = 30_000;
+const [STEP, DAY] = [600_000, 86_400_000];
 const HEIGHT = 36;
 /** Bars stand on this line. Pages are below it, and missed pages above the bars. */
 const BASE = 28;
 const [LOWEST_BAR, HIGHEST_BAR] = [8, 20];
-const [ROW_WIDTH, PANEL_WIDTH] = [144, 288];
-/** A strip with one mark each. */
-const LEGEND = {
-  Firing: { firing: [1, 1] },
-  'Fired again': { firing: [1, 1], started: [2, 1] },
-  Muted: { firing: [1, 1], muted: [1, 1] },
-  Page: { pages: [1] },
-  'Failed page': { missed: [1] },
-};
+const WIDTH = 144;
 
 /** It has its own slow timer, and a late response never holds up the list or marks it as stale. */
 const timelines = new Feed(draw);
 let lastState = '';
 
 /**
- * Requests the strips of the rows and the alert on screen, once those have loaded, and again when they change.
+ * Requests the strips of the rows on screen and the missed pages, once the rows have loaded, and again when they change.
  * @param {Feed} feed
- * @param {{ view: string, params: URLSearchParams }} address
+ * @param {{ view: string }} address
  */
-export function followStrips(feed, { view, params }) {
+export function followStrips(feed, { view }) {
   if (!hasHistory) return;
-  const [list, panel] = [feed.get('groups'), feed.get('alert')];
+  const list = feed.get('groups');
   /** @type {Row[]} */
   const rows = (view === 'alerts' && list.data?.groups) || [];
   /** @type {Record<string, string>} */
   const urls = {};
   if (rows.length) urls.list = list.url.replace('/groups?', '/timeline?');
-  if (panel.data && !params.has('time')) urls.panel = `api/v1/timeline?fingerprint=${panel.data.alert.fingerprint}`;
+  if (confirms && view === 'alerts' && list.data) urls.missed = `api/v1/history?limit=0&since=${dayAgo()}`;
   timelines.request(urls, INTERVAL);
 
   const state = JSON.stringify(rows.map(row => [row.key, row.count, row.notifications.map(line => line.state)]));
@@ -69,44 +61,31 @@ export function rowStrip(key) {
   const strip = timeline?.groups?.[key];
   if (!timeline || !strip) return null;
   const text = `Last 24 hours: ${describe(strip, timeline)}`;
-  return html`<span class="strip" role="img" aria-label=${text} title=${text}>${chart(strip, ROW_WIDTH, timeline)}</span>`;
+  return html`<span class="strip" role="img" aria-label=${text} title=${text}>${chart(strip, timeline)}</span>`;
 }
 
-/** @param {string} fingerprint */
-export function panelStrip(fingerprint) {
-  /** @type {Timeline | undefined} */
-  const timeline = timelines.get('panel').data;
-  const strip = timeline?.alerts?.[fingerprint];
-  if (!timeline || !strip) return null;
-  /** @param {number} quarter */
-  const tick = quarter => html`<span>${slotTime(timeline, (quarter * strip.firing.length) / 4).slice(-5)}</span>`;
-  /** @param {[string, Partial<Strip>]} entry */
-  const key = ([name, marks]) =>
-    html`<li>${chart({ firing: [], started: [], muted: [], pages: [], missed: [], ...marks }, 14)}${name}</li>`;
-  return html`
-    <h3>Last 24 hours</h3>
-    <figure class="strip">
-      ${chart(strip, PANEL_WIDTH, timeline)}
-      <div class="axis" aria-hidden="true">${[0, 1, 2, 3].map(tick)}</div>
-      <ul aria-hidden="true">${Object.entries(LEGEND).map(key)}</ul>
-      <figcaption>${describe(strip, timeline)}</figcaption>
-    </figure>
-  `;
+/** The pages that were missed in the last 24 hours. */
+export function missedPages() {
+  return { count: timelines.get('missed').data?.counts.missed ?? 0, since: dayAgo() };
+}
+
+/** It moves in steps, so that the request's URL rarely changes. */
+function dayAgo() {
+  return new Date(Math.floor(now() / STEP) * STEP - DAY).toISOString();
 }
 
 /**
  * @param {Strip} strip
- * @param {number} width
- * @param {Timeline} [timeline]
+ * @param {Timeline} timeline
  */
-function chart(strip, width, timeline) {
+function chart(strip, timeline) {
   const { firing, muted, pages, missed } = strip;
   /**
    * @param {number[]} counts
    * @param {(left: number, step: number, slot: number) => string} shape
    */
   const path = (counts, shape) => {
-    const step = width / counts.length;
+    const step = WIDTH / counts.length;
     return counts.map((count, slot) => (count > 0 ? shape(slot * step, step, slot) : '')).join('');
   };
   const active = firing.map((count, slot) => count - (muted[slot] ?? 0));
@@ -121,10 +100,10 @@ function chart(strip, width, timeline) {
   });
   const dots = path(pages, (left, step) => `M${left + step / 2} ${BASE + 5}h0`);
   const crosses = path(missed, (left, step, slot) => `M${left + step / 2 - 3} ${top(firing[slot]) - 8}l6 6m0 -6l-6 6`);
-  const unknown = timeline ? (firstRecordedSlot(timeline) * width) / firing.length : 0;
-  const line = timeline && svg`<path class="unknown" d="M0 ${BASE}.5H${unknown}" /><path class="known" d="M${unknown} ${BASE}.5H${width}" />`;
+  const unknown = (firstRecordedSlot(timeline) * WIDTH) / firing.length;
+  const line = svg`<path class="unknown" d="M0 ${BASE}.5H${unknown}" /><path class="known" d="M${unknown} ${BASE}.5H${WIDTH}" />`;
   return html`
-    <svg viewBox="0 0 ${width} ${HEIGHT}" aria-hidden="true">
+    <svg viewBox="0 0 ${WIDTH} ${HEIGHT}" aria-hidden="true">
       ${line}
       <path class="muted" d=${outline} /><path class="firing" d=${bars} />
       <path class="pages" d=${dots} /><path class="missed" d=${crosses} />

@@ -33,7 +33,7 @@ export function groupStatus({ outcomes = [], notifications }) {
       ${icon(PAGE_OUTCOMES[pageOutcome].picture)}
       <div>
         <strong>${PAGE_OUTCOMES[pageOutcome].name}</strong>${outcomes.length > 1 && ` (${plural(count, 'alert')})`}
-        <small title=${pageReason}>${pageReason}</small>
+        ${pageOutcome !== 'paged' && html`<small title=${pageReason}>${pageReason}</small>`}
       </div>
     </li>
   `);
@@ -110,7 +110,7 @@ export function routeList(routes, filter, upstream = []) {
   const link = `#/routes?filter=${filter}`;
   const first = upstream.map(({ path, receiver }) => html`<li><a href=${link}>${steps(path)}</a> → ${receiver} <span class="faint">in Alertmanager</span></li>`);
   const items = routes.slice(0, MAX_ROUTES).map(({ path, receiver, fallback, file, line }) => {
-    const note = fallback && html` <span class="faint">in the fallback</span>`;
+    const note = fallback && html` <span class="faint">for the backup</span>`;
     return html`<li title=${line ? `${file}:${line}` : null}><a href=${link}>${steps(path)}</a> → ${receiver}${note}</li>`;
   });
   const more = routes.length > MAX_ROUTES && html`<li><a href=${link}>${routes.length - MAX_ROUTES} more</a></li>`;

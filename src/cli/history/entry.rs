@@ -47,7 +47,7 @@ pub(super) fn is_announcement(entry: &Value) -> bool {
 
 fn result_with(entry: &Value, reason: &str) -> String {
     let attempts = entry["attempts"].as_u64().unwrap_or_default() as u32;
-    let failed = if entry["unconfirmed"] == true { "UNCONFIRMED" } else { "FAILED" };
+    let failed = if entry["unconfirmed"] == true { "NO RESPONSE" } else { "FAILED" };
     let mut parts = vec![match (text(&entry["outcome"]), attempts) {
         ("failed", 2..) => format!("{failed} {attempts}×: {reason}"),
         ("failed", _) => format!("{failed}: {reason}"),

@@ -201,7 +201,7 @@ fn row(event: &Value) -> [String; 6] {
                 "acknowledged".to_owned()
             }
             history::RECEIVER_TEST if outcome == "resolved" => "receiver test resolved".to_owned(),
-            why if event["fallback"] == true => format!("{why} (fallback)"),
+            why if event["fallback"] == true => format!("{why} (backup)"),
             why => why.to_owned(),
         },
         short_result(event),
@@ -251,7 +251,7 @@ fn render(response: &Value) -> String {
     // The server counts an unconfirmed notification as failed, although it may have arrived.
     let has_unconfirmed = events(response).any(|event| event["unconfirmed"] == true);
     let counts = counts.map(|(outcome, count)| match outcome.as_str() {
-        "failed" if has_unconfirmed => format!("{count} failed or unconfirmed"),
+        "failed" if has_unconfirmed => format!("{count} failed or without a response"),
         _ => format!("{count} {}", outcome_name(outcome)),
     });
     let counts: Vec<String> = counts.collect();
@@ -299,7 +299,7 @@ mod tests {
             let text = render(&json!({ "events": [event], "counts": { "failed": 1 } }));
             text.lines().last().unwrap().to_owned()
         };
-        assert_eq!([total(false), total(true)], ["1 failed.", "1 failed or unconfirmed."]);
+        assert_eq!([total(false), total(true)], ["1 failed.", "1 failed or without a response."]);
     }
 
     #[test]

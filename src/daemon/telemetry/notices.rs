@@ -60,36 +60,22 @@ pub(crate) fn log(notice: &Notice) {
     }
 }
 
-/// Logs that the fallback has started or ended.
+/// Logs what the check's lines omit when the fallback starts or ends: they need a firing alert.
 pub(crate) fn log_fallback(is_active: bool, engine: &Engine) {
-    let delivery = engine.delivery();
-    if is_active {
-        let cause = if delivery.is_fallback_forced() {
-            "an alert that matches --delivery.fallback-on fires, so tocsin notifies all alerts"
-        } else if delivery.stranded() == 0 {
-            "no Alertmanager is discovered or reachable, and no alert is due for the backup yet"
-        } else {
-            "tocsin notifies the alerts that no Alertmanager accepts, or that are overdue"
-        };
+    let num_alerts = engine.held_resolves();
+    if is_active && engine.delivery().stranded() == 0 {
         tracing::warn!(
             component = "delivery",
-            stranded = delivery.stranded(),
             status = engine.fallback_status(),
-            "Fallback started: {cause}"
+            "The backup is active, and no alert is due for it yet"
         );
-    } else {
-        // An outage's end is recorded only after the acceptances that end the fallback.
-        let status = engine.pager_status();
-        tracing::info!(component = "delivery", status, "Fallback ended: no alert is stranded");
-        let num_alerts = engine.held_resolves();
-        if num_alerts > 0 {
-            tracing::warn!(
-                component = "delivery",
-                num_alerts,
-                "Alerts timed out without a resolve and may still be firing, so the backup's \
-                 incidents stay open. Check that the rule engine is running"
-            );
-        }
+    } else if !is_active && num_alerts > 0 {
+        tracing::warn!(
+            component = "delivery",
+            num_alerts,
+            "Alerts timed out without a resolve and may still be firing, so the backup's incidents \
+             stay open. Check that the rule engine is running"
+        );
     }
 }
 

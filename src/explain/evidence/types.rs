@@ -281,11 +281,11 @@ impl AlertEvidence {
         }
     }
 
-    /// Returns the author of an Alertmanager's silence, if it is known.
-    pub(crate) fn author_of(&self, id: &str) -> Option<&str> {
+    /// Returns an Alertmanager's silence, if it is known.
+    pub(crate) fn silence(&self, id: &str) -> Option<&Silence> {
         let reported = self.alertmanagers.silences.iter().map(|(_, silence)| silence);
         let mut silences = reported.chain(&self.silences);
-        silences.find(|silence| silence.id == id).map(|silence| &*silence.created_by)
+        silences.find(|silence| silence.id == id).map(Arc::as_ref)
     }
 
     /// Adds the Alertmanagers' silences, each list with its push URL. This may compile their regexes.

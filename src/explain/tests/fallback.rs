@@ -38,7 +38,7 @@ fn a_failed_backup_comes_before_what_is_unknown() {
     set(&mut tocsin, &alert, "", State::Unknown("connection refused".into()));
     tocsin.run_until(at(200));
     let text = tocsin.explain("Disk")["verdict"]["text"].take();
-    assert!(text.as_str().unwrap().starts_with("The fallback has not notified."), "{text}");
+    assert!(text.as_str().unwrap().starts_with("The backup has not been paged."), "{text}");
 }
 
 #[test]
@@ -66,8 +66,7 @@ fn a_fallback_page_starts_with_what_is_broken() {
     set(&mut tocsin, &alert, "oncall", overdue());
     tocsin.run_until(at(200));
     let response = tocsin.explain("Disk");
-    let text =
-        "Alertmanager has not notified oncall (pagerduty). pager was notified by the fallback";
+    let text = "Alertmanager has not notified oncall (pagerduty). pager was notified as the backup";
     assert_verdict(&response, "notified", 0, text);
     assert!(response["verdict"]["summary"].as_str().unwrap().starts_with(text), "{response:#}");
     assert_eq!(response["verdict"]["label"], "FALLBACK");
@@ -86,9 +85,9 @@ fn a_spared_alert_promises_no_page() {
         let mut evidence = tocsin.evidence("Disk");
         evidence.current.as_mut().unwrap().spared = Some(spared);
         let verdict = rendered(&evidence)["verdict"].take();
-        assert!(!verdict.to_string().contains("the fallback notifies"), "{verdict:#}");
+        assert!(!verdict.to_string().contains("tocsin pages"), "{verdict:#}");
     }
-    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "the fallback notifies pager.");
+    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "tocsin pages pager.");
 }
 
 #[test]
@@ -122,7 +121,8 @@ fn a_pager_that_recovers_after_the_fallback_paged_does_not_come_first() {
     tocsin.run_until(at(700));
     notify(&mut tocsin, &alert, "oncall", 700);
     let verdict = tocsin.explain("Disk")["verdict"].take();
-    let start = "The page said: \"Alertmanager is down or unreachable\". pager was notified by the fallback";
+    let start =
+        "The page said: \"Alertmanager is down or unreachable\". pager was notified as the backup";
     assert!(verdict["text"].as_str().unwrap().starts_with(start), "{verdict:#}");
 }
 
@@ -145,8 +145,8 @@ fn a_second_page_in_an_outage_has_its_reason() {
     notify(&mut tocsin, &alert, "oncall", 30);
     tocsin.run_until(at(700));
     let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
-    assert!(text.contains("notified by the fallback at 12:"), "{text}");
-    assert!(text.contains("The fallback pages again because"), "{text}");
+    assert!(text.contains("notified as the backup at 12:"), "{text}");
+    assert!(text.contains("The backup is paged too, because"), "{text}");
 }
 
 #[test]
@@ -170,7 +170,7 @@ fn an_acknowledgement_holds_back_the_first_page_until_it_ends() {
     tocsin.run_until(at(3500));
     assert_eq!(tocsin.pages.len(), 0);
     let response = tocsin.explain("Disk");
-    assert_verdict(&response, "unknown", 3, "The fallback does not page: ana acknowledged");
+    assert_verdict(&response, "unknown", 3, "The backup is not paged: ana acknowledged");
     assert_eq!(response["next"].as_array().unwrap().len(), 0);
     assert_eq!(tocsin.engine.delivery().stranded_counts(tocsin.now).unwrap().unreached, 0);
     tocsin.run_until(at(3901));
@@ -215,7 +215,7 @@ fn the_pages_reason_comes_before_a_later_silence() {
     let reason = "Alertmanager has been down or unreachable since Jan 6 12:00 UTC";
     assert_eq!(tocsin.pages[0].alert.annotations.get("fallback_reason"), Some(reason));
     let verdict = tocsin.explain("Disk")["verdict"].take();
-    let start = format!("The page said: \"{reason}\". pager was notified by the fallback");
+    let start = format!("The page said: \"{reason}\". pager was notified as the backup");
     assert!(verdict["text"].as_str().unwrap().starts_with(&start), "{verdict:#}");
 }
 
@@ -261,5 +261,5 @@ fn no_deadline_is_mentioned_for_an_alert_that_was_paged_in_an_outage() {
     set(&mut tocsin, &alert, "oncall", super::confirmation::waiting());
     tocsin.resolve("Disk", 0);
     let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
-    assert!(text.contains("by the fallback") && !text.contains("The alert ended"), "{text}");
+    assert!(text.contains("as the backup") && !text.contains("The alert ended"), "{text}");
 }

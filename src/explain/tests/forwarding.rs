@@ -201,7 +201,7 @@ fn a_failure_of_the_fallback_stays_in_the_verdict_after_an_alertmanager_accepts(
         &response,
         "forwarded",
         3,
-        "The fallback has not notified. pager/webhook[0] failed",
+        "The backup has not been paged. pager/webhook[0] failed",
     );
     assert_eq!(response["routes"][0]["fallback"], true);
     assert_eq!(response["events"][0]["detail"], "Accepted 40s after tocsin received it");
@@ -224,7 +224,7 @@ fn the_fallback_names_its_timer_and_its_trigger() {
     assert_verdict(&response, "unknown", 3, "waiting for --delivery.fallback-after (2m).");
     assert!(response["verdict"]["decidedBy"].is_null());
     let text =
-        "the fallback had not notified: pager was waiting for --delivery.fallback-after (2m).";
+        "the backup had not been paged: pager was waiting for --delivery.fallback-after (2m).";
     assert_verdict(&tocsin.explain_at("Blip", 3), "unknown", 3, text);
 
     tocsin.fire("Broken");
@@ -241,7 +241,7 @@ fn the_fallback_names_its_timer_and_its_trigger() {
     tocsin.resolve("Disk", 5);
     tocsin.run_until(at(900));
     let events = tocsin.explain("Disk")["events"].to_string();
-    assert!(events.contains("as the fallback; Broken matched --delivery.fallback-on"), "{events}");
+    assert!(events.contains("as the backup; Broken matched --delivery.fallback-on"), "{events}");
 }
 
 fn fallback(hosts: &[&str], entries: Vec<EntryDefinition>) -> Instance {
@@ -349,7 +349,7 @@ fn a_held_resolve_is_named() {
     };
     tocsin.handle(Event::Alerts { alerts: vec![alert], path: None });
     tocsin.run_until(at(900));
-    let text = "The fallback is holding back the resolve, so the incident stays open at pager.";
+    let text = "tocsin is holding back the backup's resolve, so the incident stays open at pager.";
     assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
     tocsin.run_until(at(25 * 3600));
     assert!(!tocsin.explain("Disk").to_string().contains("holding back"));

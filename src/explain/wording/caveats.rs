@@ -88,7 +88,7 @@ impl Sentences<'_> {
             Caveat::Retried(error) => sentence(&format!("The earlier attempts failed: {error}")),
             Caveat::Waited(held) => sentence(&format!(
                 "The {} waited for {}",
-                if self.verdict.is_by_fallback() { "fallback's own page" } else { "notification" },
+                if self.verdict.is_by_fallback() { "backup's page" } else { "notification" },
                 phrase(self.evidence, held.reason, Some(held.options))
             )),
             Caveat::HeldBackBy(by) => format!("Before that, {by} had acknowledged the alert."),
@@ -124,7 +124,7 @@ impl Sentences<'_> {
                 self.mute(mute)
             ),
             UnsentResolve::Held => format!(
-                "The fallback is holding back the resolve, so the incident stays open at {names}. It \
+                "tocsin is holding back the backup's resolve, so the incident stays open at {names}. It \
                  sends the resolve once the rule engine has pushed for three of the alert's \
                  validities without it, or after a day. With --prometheus.url, a rule that is gone or \
                  inactive for as long counts too; tocsin checks that every 5m."

@@ -10,8 +10,8 @@ use super::text::{list, seconds, sentence};
 use crate::explain::evidence::{AlertEvidence, distinct};
 use crate::history::AlertHistory;
 use crate::model::{
-    Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, Timestamp,
-    UpstreamMute, truncate_for_display,
+    Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, PageReason,
+    Timestamp, UpstreamMute, truncate_for_display,
 };
 
 /// Further sentences of one kind are only counted.
@@ -41,28 +41,40 @@ pub(super) struct Upstream {
 
 impl Sentences<'_> {
     pub(super) fn upstream(&self) -> Upstream {
-        let (notified, states) =
-            (self.notified("Alertmanager notified"), self.states(|state| !state.strands()));
+        let (notified, states) = (self.notified(|_| true), self.states(|state| !state.strands()));
         // A muted or waiting pager matters more than who else was notified.
         let others =
             if self.verdict.is_held_upstream() { [states, notified] } else { [notified, states] };
         Upstream { missed: self.states(State::strands), others: others.concat() }
     }
 
-    /// When they notified, what mutes the alert, and what they missed outside the pagers.
-    pub(super) fn upstream_details(&self) -> Vec<String> {
-        let is_wanted = |state: &State| matches!(state, State::Muted(_) | State::Excluded { .. });
-        [self.notified("The log shows a delivery to"), self.states(is_wanted)].concat()
+    /// What an outcome with this reason leaves out: other receivers, and who silenced the alert.
+    pub(super) fn upstream_details(&self, reason: PageReason<'_>) -> Vec<String> {
+        let facts = self.evidence.facts.as_deref();
+        let mut details = self.notified(|to| facts.is_none_or(|facts| facts.at(to).is_none()));
+        match reason {
+            PageReason::Muted(UpstreamMute::Silence(id)) => {
+                details.extend(self.evidence.silence(id).map(|silence| {
+                    let [by, comment] =
+                        [&silence.created_by, &silence.comment].map(|it| truncate_for_display(it));
+                    sentence(&format!("{by} created the silence: {comment}"))
+                }));
+            }
+            PageReason::Muted(_) => {}
+            _ => details.extend(self.states(|state| matches!(state, State::Muted(_)))),
+        }
+        details.extend(self.states(|state| matches!(state, State::Excluded { .. })));
+        details
     }
 
-    fn notified(&self, lead: &str) -> Vec<String> {
-        let notified = self.evidence.confirmations.notified.iter();
-        let notified =
-            grouped(notified.map(|(id, at)| {
-                (self.notified_at(*at), Subject::Integration(id.clone()).to_string())
-            }));
-        let notified = notified.iter().map(|(at, names)| format!("{lead} {} {at}.", list(names)));
-        limited(notified.collect())
+    fn notified(&self, is_wanted: impl Fn(&Subject) -> bool) -> Vec<String> {
+        let notified = self.evidence.confirmations.notified.iter().filter_map(|(id, at)| {
+            let to = Subject::Integration(id.clone());
+            is_wanted(&to).then(|| (self.notified_at(*at), to.to_string()))
+        });
+        let sentence =
+            |(at, names): (_, Vec<_>)| format!("Alertmanager notified {} {at}.", list(&names));
+        limited(grouped(notified).into_iter().map(sentence).collect())
     }
 
     fn states(&self, is_wanted: fn(&State) -> bool) -> Vec<String> {
@@ -258,11 +270,11 @@ impl Sentences<'_> {
             }
             (State::Excluded { .. }, _) if self.evidence.following.is_enabled => format!(
                 "Alertmanager {has} not notified {to}. That is not one of --delivery.pagers, so the \
-                 fallback does not stand in for it."
+                 backup does not stand in for it."
             ),
             (State::Excluded { .. }, _) => format!(
                 "Alertmanager {has} not notified {to}, which --delivery.confirm-only excludes from \
-                 the fallback."
+                 the backup."
             ),
             (State::Muted(mute), _) => {
                 let to = if to.is_empty() { String::new() } else { format!(" for {to}") };
@@ -309,8 +321,10 @@ fn limited(mut sentences: Vec<String>) -> Vec<String> {
 /// Completes "The alert is".
 pub(super) fn muted(evidence: &AlertEvidence, mute: &UpstreamMute) -> String {
     match mute {
-        UpstreamMute::Silence(id) => match evidence.author_of(id) {
-            Some(author) => format!("silenced by {} (silence {id})", truncate_for_display(author)),
+        UpstreamMute::Silence(id) => match evidence.silence(id) {
+            Some(it) => {
+                format!("silenced by {} (silence {id})", truncate_for_display(&it.created_by))
+            }
             None => format!("silenced (silence {id})"),
         },
         UpstreamMute::Inhibition(source) => {

@@ -94,7 +94,10 @@ fn summary(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Valu
     let sentences = Sentences { evidence, verdict, zone };
     // An outcome is that of the whole firing, so it does not answer a question about one receiver.
     let mut json = match evidence.facts.as_ref().filter(|_| evidence.receiver.is_none()) {
-        Some(facts) => outcome_text(verdict, &facts.judge().worded(), &sentences.beside_outcome()),
+        Some(facts) => {
+            let judgment = facts.judge();
+            outcome_text(verdict, &judgment.worded(), &sentences.beside_outcome(judgment.reason))
+        }
         None => verdict_text(verdict.kind(), Some(verdict), &sentences.parts()),
     };
     json["notified"] = json!(verdict.is_notified());

@@ -9,7 +9,9 @@ use crate::explain::verdict::{
     Attempts, Cause, Caveat, Delivery, Doubt, Failure, Hold, Impact, Kind, NotEscalated, Verdict,
 };
 use crate::history::{NotificationRecord, Zone};
-use crate::model::{Escalation, Timestamp, UpstreamMute, quote, truncate_for_display, ui_url};
+use crate::model::{
+    Escalation, PageReason, Timestamp, UpstreamMute, quote, truncate_for_display, ui_url,
+};
 
 /// Further failures are only counted.
 const MAX_FAILURES: usize = 3;
@@ -20,7 +22,7 @@ const OVERDUE_TOLERANCE: Duration = Duration::from_secs(10);
 const UNLESS_DIRECT: &str =
     "No one was notified, unless Prometheus sent the alert to an Alertmanager directly.";
 const PAGED_AGAIN: &str =
-    "The fallback pages again because an Alertmanager that is cut off may close its incident.";
+    "The backup is paged too, because an Alertmanager that is cut off may close its incident.";
 
 pub(super) struct Sentences<'a> {
     pub(super) evidence: &'a AlertEvidence,
@@ -53,7 +55,7 @@ impl Sentences<'_> {
         let mut parts = Vec::new();
         if let Some(acknowledgement) = self.evidence.held_back_by() {
             let by = truncate_for_display(&acknowledgement.created_by);
-            parts.push(format!("The fallback does not page: {by} acknowledged the alert."));
+            parts.push(format!("The backup is not paged: {by} acknowledged the alert."));
         }
         if place == LocalPlace::First {
             parts.extend(self.local(place));
@@ -99,9 +101,10 @@ impl Sentences<'_> {
     }
 
     /// What a firing's outcome leaves out: times, errors, authors and other receivers.
-    pub(super) fn beside_outcome(&self) -> Vec<String> {
+    pub(super) fn beside_outcome(&self, reason: PageReason<'_>) -> Vec<String> {
         let mut parts = Vec::new();
         match &self.verdict.cause {
+            Cause::Delivered(_) if matches!(reason, PageReason::BackupPaged(..)) => {}
             Cause::Delivered(delivery) => parts.push(self.delivery(delivery, ["was", "were"])),
             Cause::NotAccepted { urls, error, .. } => {
                 parts.push(not_accepted(urls, "alert", *error))
@@ -112,7 +115,7 @@ impl Sentences<'_> {
             _ => {}
         }
         parts.push(self.failures());
-        parts.extend(self.upstream_details());
+        parts.extend(self.upstream_details(reason));
         let caveats = self.verdict.caveats.iter();
         let certain =
             caveats.filter(|it| !matches!(it, Caveat::ForwardedFirst | Caveat::ForwardedLater(_)));
@@ -140,16 +143,14 @@ impl Sentences<'_> {
     /// Returns tocsin's own side, if the verdict has one beside its cause.
     fn local(&self, place: LocalPlace) -> Option<String> {
         let local = self.verdict.local.as_ref()?;
-        let who = match self.evidence.config.routing.mode {
-            Mode::Shadow => return Some(self.shadow(local)),
-            Mode::Fallback => "The fallback",
-            Mode::Always | Mode::Never => "tocsin itself",
+        let what = match (self.evidence.config.routing.mode, place) {
+            (Mode::Shadow, _) => return Some(self.shadow(local)),
+            (Mode::Fallback, LocalPlace::AfterMissedPages) => "The backup's page failed too",
+            (Mode::Fallback, _) => "The backup has not been paged",
+            (_, LocalPlace::AfterMissedPages) => "tocsin itself failed too",
+            _ => "tocsin itself has not notified",
         };
-        let what = match place {
-            LocalPlace::AfterMissedPages => "failed too",
-            LocalPlace::First | LocalPlace::Last => "has not notified",
-        };
-        Some(format!("{who} {what}. {}", self.cause(local)))
+        Some(format!("{what}. {}", self.cause(local)))
     }
 
     /// Why the fallback paged comes first, then who was notified, and then the present state.
@@ -329,7 +330,7 @@ impl Sentences<'_> {
         // The engine applies the copied mutes only when the alert would be stranded.
         let is_following = self.evidence.following.is_enabled;
         let unless = if is_following { ", unless Alertmanager's rules mute the alert" } else { "" };
-        format!(" If no Alertmanager does, the fallback notifies {}{unless}.", list(fallback))
+        format!(" If no Alertmanager does, tocsin pages {}{unless}.", list(fallback))
     }
 
     fn not_routed(&self, receiver: &str) -> String {
@@ -367,7 +368,8 @@ impl Sentences<'_> {
             ),
             Hold::NothingToDeliver => format!("{from} has no integrations that could fail"),
             Hold::Covered => {
-                "the Alertmanagers have it, and only stranded alerts escalate".to_owned()
+                "the Alertmanagers have it, and only alerts that need the backup escalate"
+                    .to_owned()
             }
             Hold::Resolved => "it ended first".to_owned(),
         };
@@ -420,7 +422,7 @@ impl Sentences<'_> {
             _ if first.is_by_peer() => " by a cluster peer",
             Some(rule) if rule.when == "acknowledged" => " of the acknowledgement",
             Some(_) => " by escalation",
-            None if first.fallback => " by the fallback",
+            None if first.fallback => " as the backup",
             None => "",
         };
         // The time since the alert began is not the delay of a second page.

@@ -311,7 +311,7 @@ fn notification(
         NotificationOutcome::Failed => ("failed", format!("Could not notify {to}{of_resolve}")),
         NotificationOutcome::Pending => ("pending", format!("Notifying {to}")),
         muted if evidence.config.routing.mode == Mode::Fallback => {
-            (muted.as_str(), format!("The fallback found it {}", record.reason))
+            (muted.as_str(), format!("tocsin found it {}", record.reason))
         }
         muted => (muted.as_str(), capitalize(&record.reason)),
     };
@@ -372,12 +372,13 @@ fn detail(
         parts.push(format!("identical failures not shown: {repeats}"));
     }
     if record.fallback {
-        parts.push("as the fallback".to_owned());
+        parts.push("as the backup".to_owned());
     }
     parts.extend(record.escalation.iter().map(ToString::to_string));
     parts.extend(record.warnings.iter().cloned());
     parts.extend(why.map(String::from));
-    if record.is_new == Some(true) {
+    // An outcome gives the reason once for all integrations.
+    if record.is_new == Some(true) && evidence.facts.is_none() {
         parts.extend(record.fallback_reason().map(|reason| format!("reason: {reason}")));
     }
     parts.join("; ")

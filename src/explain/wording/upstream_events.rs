@@ -91,7 +91,7 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
                 state(kind, &capitalize(kind), &muted(evidence, mute))
             }
             (State::NoIntegrations, _) => state("dropped", "Not notified", "no integrations"),
-            (State::Unknown(reason), _) => state("unknown", "Unconfirmed", reason),
+            (State::Unknown(reason), _) => state("unknown", "Unknown", reason),
         };
         Some((event, &one.url))
     });

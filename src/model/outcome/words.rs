@@ -81,7 +81,7 @@ impl BackupCause {
                 format!("Alertmanager {has} been down or unreachable since {since}")
             }
             Self::NotAccepted => format!("No reachable Alertmanager {has} accepted this alert"),
-            Self::Recorded(text) if text.is_empty() => "The fallback was active".to_owned(),
+            Self::Recorded(text) if text.is_empty() => "The backup was due".to_owned(),
             Self::Recorded(text) => text.to_string(),
         }
     }
@@ -103,11 +103,17 @@ impl FiringFacts {
         let paged =
             self.pagers.iter().filter(|at| at.evidence == PageEvidence::Logged && !is_overdue(at));
         let paged = names(paged.map(|at| &at.pager));
-        if paged.is_empty() {
-            cause.words()
-        } else {
-            format!("{}. It did page {paged}", cause.words())
+        let is_probable =
+            |at: &&PagerFacts| self.at_pager(at).outcome() == PageOutcome::ProbablyPaged;
+        let probable = names(self.pagers.iter().filter(is_probable).map(|at| &at.pager));
+        let mut reason = cause.words();
+        if !paged.is_empty() {
+            reason = format!("{reason}. It did page {paged}");
         }
+        if !probable.is_empty() {
+            reason = format!("{reason}. {probable} probably got it");
+        }
+        reason
     }
 }
 
@@ -226,7 +232,7 @@ impl Judgment<'_> {
                 "It was acknowledged in tocsin, so the backup was not paged.".to_owned()
             }
             PageReason::Held(Hold::Fallback) => format!(
-                "No page to {to} is confirmed, and the fallback's configuration mutes or discards the alert."
+                "No page to {to} is confirmed, and the backup's configuration mutes or discards the alert."
             ),
             PageReason::EndedInGroupWait => format!("It ended within group_wait ({wait})."),
             PageReason::EndedBetweenFlushes => format!(

@@ -31,7 +31,7 @@ async fn only_undelivered_alerts_are_paged(
     assert!(ready.contains("alerts: 2 overdue") && !ready.contains("none missed"), "{ready}");
     assert_eq!(ready.contains("upgrade it to 0.28"), !has_muted_by, "{ready}");
     assert!(tocsin.printed(&["queues"]).await.contains(&counts(1, 2)));
-    tocsin.wait_for_log(&["level=WARN", "has accepted are overdue"]).await;
+    tocsin.wait_for_log(&["level=WARN", "is missed or needs the backup"]).await;
 
     receivers.repair();
     wait_for_readiness(&tocsin, &[&counts(2, 1)]).await;

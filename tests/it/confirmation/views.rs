@@ -70,7 +70,7 @@ async fn a_sidecar_shows_whom_the_alertmanager_has_and_has_not_notified() {
     assert_eq!(covered["toAcknowledge"]["alerts"], 1);
     let printed = tocsin.printed(&["ack", "alertname=~\".+\""]).await;
     assert!(printed.contains("Broken") && printed.contains("Delivered"), "{printed}");
-    assert!(printed.contains("This stops only the fallback."), "{printed}");
+    assert!(printed.contains("This stops only the backup."), "{printed}");
 }
 
 #[tokio::test]

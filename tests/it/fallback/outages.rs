@@ -203,11 +203,7 @@ async fn the_fallback_on_alert_strands_what_the_alertmanager_cannot_deliver() {
 
     fire(&tocsin, &[TRIGGER]).await;
     pager.wait_for_open(&[(FALLBACK, &format!("A {TRIGGER}"))]).await;
-    assert!(
-        tocsin
-            .log()
-            .contains("Fallback started: an alert that matches --delivery.fallback-on fires")
-    );
+    tocsin.wait_for_log(&["needs the backup", "matches --delivery.fallback-on"]).await;
     resolve(&tocsin, &[TRIGGER]).await;
     pager.wait_for_open(&[(FALLBACK, "A")]).await;
     tocsin.wait_for_metric("tocsin_fallback_stranded_alerts", 0.0).await;

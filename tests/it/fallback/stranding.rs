@@ -1,5 +1,6 @@
 //! Which alerts the fallback notifies, with mock Alertmanagers.
 
+use super::setup::wait_for_readiness;
 use super::{AFTER, FALLBACK, Pager, alertmanager_yml, fire, let_groups_flush, resolve, sidecar};
 use crate::harness::{Reply, Sink, free_addr};
 
@@ -55,7 +56,7 @@ async fn nothing_more_is_notified_once_the_alertmanager_is_back() {
     pager.wait_for_open(&[]).await;
 
     let alertmanager = Sink::start_at(address).await;
-    tocsin.wait_for_log(&["Fallback ended"]).await;
+    wait_for_readiness(&tocsin, "fallback: idle").await;
     fire(&tocsin, &["B"]).await;
     alertmanager.wait_for_body(|body| body[0]["labels"]["alertname"] == "B").await;
     let_groups_flush(&tocsin).await;

@@ -16,8 +16,8 @@ async fn views(tocsin: &Tocsin) -> Value {
         "ready": ready.lines().find_map(|line| line.strip_prefix("fallback: ")),
         "groups": tocsin.json("/api/v1/groups").await.get("stranded"),
         "explain": explained["alert"]["stranded"],
-        "explain command": printed.contains("stranded"),
-        "log": [log.matches("Fallback started").count(), log.matches("Fallback ended").count()],
+        "explain command": printed.contains("needs the backup"),
+        "log": [usize::from(log.contains("is missed or needs")), log.matches("No firing alert needs").count()],
     })
 }
 

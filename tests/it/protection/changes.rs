@@ -33,7 +33,9 @@ async fn the_list_outlives_prometheus_and_its_restart_pages_no_one() {
     wait_for_check(&site.tocsin, 0, &[]).await;
     let log = site.tocsin.log();
     let (_, since_protected) = log.split_once("msg=Protected").expect("a line");
-    assert!(!since_protected.contains("Fallback started"), "{log}");
+    for line in ["The backup is active", "needs the backup"] {
+        assert!(!since_protected.contains(line), "{log}");
+    }
     assert_eq!([pages(&site.sink, "/fallback"), pages(&site.sink, "/alertmanager")], [[""; 0]; 2]);
 }
 

@@ -220,9 +220,11 @@ fn log_changes(previous: Option<&Verdict>, verdict: &Verdict) {
     }
     if verdict.lapse.as_ref() != previous.and_then(|it| it.lapse.as_ref()) {
         match &verdict.lapse {
-            Some(status) => {
-                tracing::warn!(component = "check", status, "Firing alerts need the backup")
-            }
+            Some(status) => tracing::warn!(
+                component = "check",
+                status,
+                "A firing alert is missed or needs the backup"
+            ),
             None => tracing::info!(component = "check", "No firing alert needs the backup"),
         }
     }

@@ -251,18 +251,5 @@ impl Summary {
         } else if self.counts.misrouted == 0 && before.counts.misrouted > 0 {
             tracing::info!(component = "confirmation", "No alert is misrouted");
         }
-        let overdue = self.counts.overdue;
-        // A repaired route turns misrouted alerts into overdue ones.
-        let rerouted = before.counts.misrouted.saturating_sub(self.counts.misrouted);
-        if overdue > before.counts.overdue + rerouted {
-            tracing::warn!(
-                component = "confirmation",
-                overdue,
-                "Alerts that an Alertmanager has accepted are overdue. \
-                 Check its log, and see `tocsin explain`"
-            );
-        } else if overdue == 0 && before.counts.overdue > 0 {
-            tracing::info!(component = "confirmation", "No alert is overdue");
-        }
     }
 }
