@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::amtool::Table;
 use super::connection::Connection;
-use super::explain::{labels, list, target, text};
+use super::history::json::{labels, list, target, text};
 use super::time::{Since, format_local, parse_since, zone};
 use crate::model::{printable, printable_line};
 

@@ -8,6 +8,7 @@ use clap::Args;
 use http::header::{CONTENT_TYPE, HeaderValue};
 use http::{Method, StatusCode};
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::runtime::Runtime;
 
@@ -61,6 +62,16 @@ impl Connection {
         let (status, body) = self.get(path, query)?;
         self.check_status(status, &body)?;
         Ok(body)
+    }
+
+    /// Gives a response its type.
+    pub(super) fn decode<T: DeserializeOwned>(&self, body: Value) -> anyhow::Result<T> {
+        serde_json::from_value(body).with_context(|| {
+            format!(
+                "cannot read the response of {}; use a tocsin of its version",
+                self.display_url()
+            )
+        })
     }
 
     /// Fails with the error in a response of `/api/v1`, unless its status is 200.

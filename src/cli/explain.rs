@@ -8,12 +8,12 @@ use clap::Args;
 use http::StatusCode;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use serde_json::{Value, json};
 
 use super::connection::Connection;
 use super::selector::selector;
 use super::time::{format_local, parse_time, zone};
-use crate::model::{printable, printable_line, truncate_for_display};
+use crate::explain::response::{Answer, Explanation, NoAlert, Position, Summary};
+use crate::model::{LabelMap, WordedOutcome, printable, printable_line, truncate_for_display};
 
 /// How many other matching alerts are listed without `--verbose`.
 const MAX_MATCHES: usize = 20;
@@ -56,113 +56,119 @@ impl Explain {
         if status != StatusCode::NOT_FOUND {
             self.connection.check_status(status, &response)?;
         }
-        if self.json {
-            println!("{}", printable(&response.to_string()));
+        let json = format!("{response}\n");
+        let (text, answer) = if status == StatusCode::NOT_FOUND {
+            let NoAlert { error, mut verdict, .. } = self.connection.decode(response)?;
+            verdict.summary.text = error;
+            (join(&verdict_lines(None, &verdict)), verdict)
         } else {
-            print!("{}", render(&response, self.at, self.verbose));
-        }
-        Ok(ExitCode::from(exit_code(&response["verdict"])))
+            let response: Explanation = self.connection.decode(response)?;
+            (render(&response, self.at, self.verbose), response.verdict.answer)
+        };
+        print!("{}", printable(if self.json { &json } else { &text }));
+        Ok(ExitCode::from(exit_code(&answer.summary)))
     }
 }
 
-fn exit_code(verdict: &Value) -> u8 {
-    match (verdict["notified"].as_bool(), verdict["known"].as_bool()) {
-        (Some(true), _) => 0,
-        (_, Some(true)) => 1,
-        _ => 3,
+const fn exit_code(verdict: &Summary) -> u8 {
+    match (verdict.notified, verdict.known) {
+        (true, _) => 0,
+        (false, true) => 1,
+        (false, false) => 3,
     }
 }
 
-/// The firing's outcome, where it has one.
-fn headline(verdict: &Value) -> Option<String> {
-    let name = verdict["pageOutcome"].as_str().or_else(|| verdict["label"].as_str())?;
-    Some(name.replace('_', " ").to_uppercase())
+fn outcome_name(worded: &WordedOutcome) -> String {
+    worded.outcome.name().replace('_', " ").to_uppercase()
 }
 
-fn render(response: &Value, at: Option<Timestamp>, verbose: bool) -> String {
-    let verdict = &response["verdict"];
-    // An older server sends no label and no summary.
-    let label = headline(verdict)
-        .unwrap_or_else(|| verdict["answer"].as_str().unwrap_or("unknown").to_owned());
-    let texts = [&verdict["summary"], &verdict["text"], &response["error"]];
-    let summary = texts.into_iter().find_map(Value::as_str).unwrap_or_default();
-    let mut sections = vec![
-        tally(response, verbose)
-            .into_iter()
-            .chain([format!("{}   {summary}", label.to_uppercase())])
-            .collect(),
-        list(&verdict["details"]).map(|detail| format!("  {}", text(detail))).collect(),
-    ];
-    if response["alert"].is_object() {
-        sections.extend([
-            facts(response, at),
-            timeline(response),
-            earlier(response),
-            matches(response, verbose),
-        ]);
-    }
+/// The firing's outcome, where it has one. An older server sends no label either.
+fn headline(verdict: &Summary) -> Option<String> {
+    let label = || Some(verdict.label.clone()).filter(|label| !label.is_empty());
+    verdict.outcome.as_ref().map(outcome_name).or_else(label)
+}
+
+fn verdict_lines(tally: Option<String>, Answer { summary, answer }: &Answer) -> [Vec<String>; 2] {
+    let label = headline(summary).unwrap_or_else(|| format!("{answer:?}").to_uppercase());
+    let text = if summary.summary.is_empty() { &summary.text } else { &summary.summary };
+    [
+        tally.into_iter().chain([format!("{label}   {text}")]).collect(),
+        summary.details.iter().map(|detail| format!("  {detail}")).collect(),
+    ]
+}
+
+fn render(response: &Explanation, at: Option<Timestamp>, verbose: bool) -> String {
+    let [first, details] = verdict_lines(tally(response, verbose), &response.verdict.answer);
+    let (facts, timeline) = (facts(response, at, verbose), timeline(response, verbose));
+    join(&[first, details, facts, timeline, earlier(response), matches(response, verbose)])
+}
+
+fn join(sections: &[Vec<String>]) -> String {
     let sections = sections.iter().filter(|lines| !lines.is_empty());
     let sections =
         sections.map(|lines| lines.iter().map(|line| printable_line(line) + "\n").collect());
     sections.collect::<Vec<String>>().join("\n")
 }
 
-fn facts(response: &Value, at: Option<Timestamp>) -> Vec<String> {
-    let (alert, verdict) = (&response["alert"], &response["verdict"]);
-    let state = if verdict["timedOut"] == true { "timed out" } else { text(&alert["state"]) };
-    let stranded = if alert["stranded"] == true { ", needs the backup" } else { "" };
-    let mut facts = vec![("alert", format!("{} {state}{stranded}", labels(&alert["labels"])))];
-    let about = ["summary", "description"].map(|name| alert["annotations"][name].as_str());
+fn facts(response: &Explanation, at: Option<Timestamp>, verbose: bool) -> Vec<String> {
+    let Explanation { alert, verdict, routes, .. } = response;
+    let state = if verdict.timed_out { "timed out" } else { &alert.state };
+    let stranded = if alert.stranded { ", needs the backup" } else { "" };
+    let mut facts = vec![("alert", format!("{} {state}{stranded}", labels(&alert.labels)))];
+    let about = ["summary", "description"].map(|name| alert.annotations.get(name));
     let about = about.into_iter().flatten().map(|text| truncate_for_display(text).into_owned());
     facts.extend(about.map(|text| ("about", text)));
     facts.extend(at.map(|at| ("as of", format_local(&at.to_string()))));
-    // A route has its own line.
-    let is_listed = |rule: &Value| {
-        list(&response["routes"])
-            .any(|it| [&it["file"], &it["line"]] == [&rule["file"], &rule["line"]])
-    };
-    let rules =
-        if list(&verdict["rules"]).count() > 1 { &verdict["rules"] } else { &json!([verdict]) };
-    for rule in list(rules).filter(|rule| rule["decidedBy"].is_string() && !is_listed(rule)) {
-        facts.push(("decided by", with_position(text(&rule["decidedBy"]), rule)));
+    let rules = verdict.rules.as_deref().filter(|rules| rules.len() > 1);
+    for rule in rules.unwrap_or(std::slice::from_ref(&verdict.rule)) {
+        let Position { file, line, .. } = &rule.position;
+        // A route has its own line.
+        if let Some(name) = &rule.decided_by
+            && routes.iter().all(|it| (&it.position.file, &it.position.line) != (file, line))
+        {
+            facts.push(("decided by", with_position(name, &rule.position)));
+        }
     }
-    facts.extend(verdict["until"].as_str().map(|until| ("until", format_local(until))));
-    let upstream = list(&response["alertmanagerRoutes"]).map(|route| (route, " (in Alertmanager)"));
-    for (route, place) in upstream.chain(list(&response["routes"]).map(|route| (route, ""))) {
-        let steps: Vec<&str> = list(&route["path"]).map(text).collect();
-        let only = if route["fallback"] == true { " (for the backup)" } else { place };
-        let line = format!("{} → receiver {}{only}", steps.join(" → "), text(&route["receiver"]));
-        facts.push(("route", with_position(&line, route)));
+    facts.extend(verdict.until.iter().flatten().map(|until| ("until", format_local(until))));
+    let steps = |path: &[String], receiver| format!("{} → receiver {receiver}", path.join(" → "));
+    for route in &response.alertmanager_routes {
+        facts.push(("route", steps(&route.path, &route.receiver) + " (in Alertmanager)"));
     }
-    for rule in list(&response["unmatched"]) {
-        let line = format!("{}: {}", text(&rule["kind"]), text(&rule["why"]));
-        facts.push(("no match", with_position(&line, rule)));
+    let shows_backup = verbose || alert.stranded || verdict.fallback == Some(true);
+    for route in routes.iter().filter(|route| shows_backup || !route.fallback) {
+        let place = if route.fallback { " (for the backup)" } else { "" };
+        let line = steps(&route.path, &route.receiver) + place;
+        facts.push(("route", with_position(&line, &route.position)));
     }
-    for next in list(&response["next"]) {
-        facts.push((
-            "next",
-            format!("{}  {}", format_local(text(&next["at"])), text(&next["text"])),
-        ));
+    for rule in response.unmatched.iter().flatten() {
+        let line = format!("{}: {}", rule.kind, rule.why);
+        facts.push(("no match", with_position(&line, &rule.position)));
+    }
+    for next in &response.next {
+        facts.push(("next", format!("{}  {}", format_local(&next.at), next.text)));
     }
     // The verdict may include a note, with another first letter.
-    let is_new = |note: &&str| !text(&verdict["text"]).contains(note.get(1..).unwrap_or(note));
-    facts.extend(
-        list(&response["notes"]).map(text).filter(is_new).map(|note| ("note", note.to_owned())),
-    );
+    let text = &verdict.answer.summary.text;
+    let notes = response.notes.iter().filter(|note| !text.contains(note.get(1..).unwrap_or(note)));
+    facts.extend(notes.map(|note| ("note", note.clone())));
     facts.iter().map(|(name, value)| format!("  {name:<11}{value}")).collect()
 }
 
 /// Counts the verdicts if several alerts match, so that one does not pass for all.
-fn tally(response: &Value, verbose: bool) -> Option<String> {
-    let all = 1 + response["others"].as_u64().filter(|others| *others > 0)?;
-    let listed = || list(&response["matches"]).chain([response]);
+fn tally(response: &Explanation, verbose: bool) -> Option<String> {
+    if response.others == 0 {
+        return None;
+    }
+    let all = response.others.saturating_add(1);
+    let others = response.matches.iter().filter_map(|other| other.verdict.as_ref());
     let mut counts = BTreeMap::new();
-    for label in listed().filter_map(|one| headline(&one["verdict"])) {
+    for label in others.chain([&response.verdict.answer.summary]).filter_map(headline) {
         *counts.entry(label).or_insert(0) += 1;
     }
     let rest = all.saturating_sub(counts.values().sum());
     // With `--verbose`, the server checks every match that it lists.
-    let remedy = if !verbose && listed().count() as u64 == all { "-v" } else { "labels" };
+    let remedy =
+        if !verbose && response.matches.len() == response.others { "-v" } else { "labels" };
     let mut counts = Vec::from_iter(counts.iter().map(|(label, count)| format!("{count} {label}")));
     if rest > 0 {
         counts.push(format!("{rest} not checked (add {remedy})"));
@@ -170,58 +176,56 @@ fn tally(response: &Value, verbose: bool) -> Option<String> {
     Some(format!("{all} alerts match: {}. One of them:", counts.join(", ")))
 }
 
-fn timeline(response: &Value) -> Vec<String> {
-    let events = list(&response["events"]).rev().map(|event| {
-        let line = format!("{:<31}  {}", text(&event["text"]), text(&event["detail"]));
-        format!("  {}  {}", format_local(text(&event["at"])), with_position(&line, event))
+fn timeline(response: &Explanation, verbose: bool) -> Vec<String> {
+    let shows_arrival = verbose || response.verdict.answer.summary.outcome.is_none();
+    let events = response.events.iter().filter(|event| shows_arrival || event.kind != "accepted");
+    let lines = events.rev().map(|event| {
+        let line = format!("{:<31}  {}", event.text, event.detail);
+        format!("  {}  {}", format_local(&event.at), with_position(&line, &event.position))
     });
-    events.chain([format!("  (times in {})", zone())]).collect()
+    lines.chain([format!("  (times in {})", zone())]).collect()
 }
 
 /// Lists the earlier firings whose pages are known.
-fn earlier(response: &Value) -> Vec<String> {
-    let known = || list(&response["firings"]).filter(|firing| firing["pages"].is_u64());
-    let lines = known().take(MAX_FIRINGS).map(|firing| {
-        let receivers = list(&firing["receivers"]).map(text).collect::<Vec<_>>().join(", ");
-        let first = format_local(text(&firing["firstPageAt"]));
-        let pages = match firing["pages"].as_u64().unwrap_or_default() {
-            _ if let Some(outcome) = headline(firing) => outcome,
-            0 => "no new page recorded".to_owned(),
-            1 => format!("paged {receivers} at {first}"),
-            count => format!("paged {receivers} {count} times, first at {first}"),
+fn earlier(response: &Explanation) -> Vec<String> {
+    let known = || response.firings.iter().filter_map(|firing| Some((firing, firing.pages?)));
+    let lines = known().take(MAX_FIRINGS).map(|(firing, pages)| {
+        let receivers = firing.receivers.join(", ");
+        let [to, first] = [&firing.to, &firing.first_page_at]
+            .map(|at| format_local(at.as_deref().unwrap_or_default()));
+        let pages = match (&firing.outcome, pages) {
+            (Some(outcome), _) => outcome_name(outcome),
+            (None, 0) => "no new page recorded".to_owned(),
+            (None, 1) => format!("paged {receivers} at {first}"),
+            (None, count) => format!("paged {receivers} {count} times, first at {first}"),
         };
-        let [from, to] = ["from", "to"].map(|key| format_local(text(&firing[key])));
-        let end = if firing["timedOut"] == true { "; timed out" } else { "" };
-        format!("  {from} to {to}  {pages}{end}")
+        let end = if firing.timed_out { "; timed out" } else { "" };
+        format!("  {} to {to}  {pages}{end}", format_local(&firing.from))
     });
     let (title, count) = ("Earlier firings. Explain one with --at:".to_owned(), known().count());
     let more = count.checked_sub(MAX_FIRINGS + 1).map(|more| format!("  and {} more", more + 1));
     (count > 0).then_some(title).into_iter().chain(lines).chain(more).collect()
 }
 
-fn matches(response: &Value, verbose: bool) -> Vec<String> {
-    let count = response["others"].as_u64().unwrap_or_default() as usize;
+fn matches(response: &Explanation, verbose: bool) -> Vec<String> {
+    let count = response.others;
     let mut lines = vec![match count {
         0 => return Vec::new(),
         1 => "1 other alert matches. Add its differing labels to explain it:".to_owned(),
         _ => format!("{count} other alerts match. Add the differing labels to explain one:"),
     }];
     let limit = if verbose { usize::MAX } else { MAX_MATCHES };
-    let own = &response["alert"]["labels"];
-    lines.extend(list(&response["matches"]).take(limit).map(|other| {
-        let mut differing = other["labels"].as_object().cloned().unwrap_or_default();
-        for name in own.as_object().into_iter().flat_map(|own| own.keys()) {
-            differing.entry(name).or_insert(json!(""));
+    let own = &response.alert.labels;
+    lines.extend(response.matches.iter().take(limit).map(|other| {
+        let mut differing = other.labels.clone();
+        for name in own.keys() {
+            differing.entry(name.clone()).or_default();
         }
-        differing.retain(|name, value| name == "alertname" || own[name] != *value);
-        let state = if other["firing"] == true { "firing" } else { "resolved" };
-        let verdict = headline(&other["verdict"]).map(|label| format!("{label:<12}  "));
-        format!(
-            "  {}  {state:<8}  {}{}",
-            format_local(text(&other["startsAt"])),
-            verdict.unwrap_or_default(),
-            labels(&differing.into())
-        )
+        differing.retain(|name, value| name == "alertname" || own.get(name) != Some(value));
+        let state = if other.firing { "firing" } else { "resolved" };
+        let verdict = other.verdict.as_ref().and_then(headline);
+        let verdict = verdict.map(|label| format!("{label:<12}  ")).unwrap_or_default();
+        format!("  {}  {state:<8}  {verdict}{}", format_local(&other.starts_at), labels(&differing))
     }));
     let unlisted = count.saturating_sub(lines.len() - 1);
     lines.extend((unlisted > 0).then(|| format!("  and {unlisted} more")));
@@ -229,45 +233,43 @@ fn matches(response: &Value, verbose: bool) -> Vec<String> {
 }
 
 /// Appends the file and line of the rule, if it has one.
-fn with_position(line: &str, rule: &Value) -> String {
-    match (rule["file"].as_str(), rule["line"].as_u64()) {
+fn with_position(line: &str, position: &Position) -> String {
+    match (&position.file, position.line) {
         (Some(file), Some(number)) => format!("{line}   {file}:{number}"),
         _ => line.trim_end().to_owned(),
     }
 }
 
 /// Formats labels as `DiskFull{instance="db1",team="db"}`.
-pub(super) fn labels(labels: &Value) -> String {
-    let pairs = labels.as_object().into_iter().flatten().filter(|(name, _)| *name != "alertname");
-    let pairs: Vec<String> = pairs.map(|(name, value)| format!("{name}={value}")).collect();
-    format!("{}{{{}}}", text(&labels["alertname"]), pairs.join(","))
-}
-
-/// Formats `team/webhook[0]`, or only the receiver if there is no integration.
-pub(super) fn target(row: &Value) -> String {
-    match ["receiver", "integration"].map(|field| text(&row[field])) {
-        [receiver, ""] => receiver.to_owned(),
-        parts => parts.join("/"),
-    }
-}
-
-pub(super) fn list(value: &Value) -> impl DoubleEndedIterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
-}
-
-pub(super) fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
+pub(super) fn labels(labels: &LabelMap) -> String {
+    let pairs = labels.iter().filter(|(name, _)| *name != "alertname");
+    let pairs = pairs.map(|(name, value)| format!("{name}={}", serde_json::json!(value)));
+    let name = labels.get("alertname").map_or("", String::as_str);
+    format!("{name}{{{}}}", Vec::from_iter(pairs).join(","))
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
+
     use super::*;
+
+    fn render(response: &Value, at: Option<Timestamp>, verbose: bool) -> String {
+        super::render(&serde_json::from_value(response.clone()).unwrap(), at, verbose)
+    }
+
+    #[test]
+    fn the_answer_of_an_older_server_stands_in_for_the_label() {
+        let response =
+            json!({ "verdict": { "answer": "silenced", "text": "By ana.", "until": null } });
+        assert!(render(&response, None, false).starts_with("SILENCED   By ana.\n"));
+    }
 
     #[test]
     fn the_exit_code_follows_notified_and_known() {
-        let code = |notified, known| exit_code(&json!({ "notified": notified, "known": known }));
+        let code = |notified, known| exit_code(&Summary { notified, known, ..Summary::default() });
         assert_eq!([code(true, true), code(false, true), code(false, false)], [0, 1, 3]);
-        assert_eq!(exit_code(&Value::Null), 3);
+        assert_eq!(exit_code(&serde_json::from_str("{}").unwrap()), 3);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::amtool::Table;
 use super::connection::Connection;
-use super::explain::labels;
+use super::history::json::labels;
 use super::queues;
 use super::selector::selector;
 use super::time::{format_local, zone};

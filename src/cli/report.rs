@@ -6,30 +6,20 @@ use std::time::Duration;
 use clap::Args;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use serde_json::Value;
 
 use super::amtool::Table;
 use super::connection::Connection;
-use super::explain::{labels, list, target, text};
+use super::explain::labels;
+use super::replay::wrap;
 use super::selector::selector;
 use super::time::{Since, parse_since, parse_time};
 use crate::history::Zone;
-use crate::model::{self, PageOutcome, format_duration, printable, printable_line};
+use crate::model::{self, Got, PageOutcome, format_duration, printable, printable_line};
+use crate::report::response::{self, Named, Outage, PagedRow, Pair, Problem};
 
-/// The fields of `totals`, and their names.
-const TOTALS: [(&str, &str); 9] = [
-    ("escalations", "Escalations"),
-    ("late", "Late"),
-    ("undelivered", "Not delivered"),
-    ("notForwarded", "Not forwarded"),
-    ("firings", "Firings"),
-    ("flaps", "Flaps"),
-    ("acknowledged", "Acknowledged firings"),
-    ("medianSecondsToAcknowledge", "Time to acknowledge, median"),
-    ("p90SecondsToAcknowledge", "Time to acknowledge, p90"),
-];
-const CHAT_COUNTS: &str = "- Messages to chat count as pages. --receiver selects one pager.\n";
-const BAR_WIDTH: u64 = 30;
+const CHAT_COUNTS: &str = "Messages to chat count as pages. --receiver selects one pager.";
+/// The width of the notes and reasons in text.
+const MAX_COLUMNS: usize = 100;
 
 /// Summarize pages, noisy alerts and failed deliveries for an on-call review.
 ///
@@ -72,171 +62,276 @@ impl Report {
         query.extend(self.until.map(|until| ("until", until.to_string())));
         query.extend(TimeZone::system().iana_name().map(|name| ("tz", name.to_owned())));
         let response = self.connection.get_ok("/api/v1/report", &query)?;
-        let format = if self.markdown { Format::Markdown } else { Format::Text };
-        let shown = if self.json { format!("{response}\n") } else { format.render(&response) };
+        let shown = if self.json {
+            format!("{response}\n")
+        } else {
+            Layout { report: &self.connection.decode(response)?, is_markdown: self.markdown }
+                .render()
+        };
         print!("{}", printable(&shown));
         Ok(ExitCode::SUCCESS)
     }
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Format {
-    Text,
-    Markdown,
+#[derive(Clone, Copy)]
+struct Layout<'a> {
+    report: &'a response::Report,
+    is_markdown: bool,
 }
 
-impl Format {
-    fn render(self, report: &Value) -> String {
-        let [since, until] = ["since", "until"].map(|field| local_time(report, &report[field]));
-        let zone = text(&report["timeZone"]);
-        let mark = if self == Self::Markdown { "# " } else { "" };
-        let notes = list(&report["notes"]).map(|note| format!("- {}\n", text(note)));
-        let named = |row: &Value| figures(self.quote(text(&row["name"])), &row["pages"]);
-        let flapping = |row: &Value| figures(self.quote(&labels(&row["labels"])), &row["flaps"]);
-        let escalation = |row: &Value| {
-            let [from, to, when] = ["from", "to", "when"].map(|field| text(&row[field]));
-            figures(format!("{} to {}, {when}", self.quote(from), self.quote(to)), &row["count"])
+/// A row's name, and its figures for both periods.
+type Figures = (String, [Option<String>; 2]);
+
+impl Layout<'_> {
+    fn render(self) -> String {
+        let report = self.report;
+        let (since, until, zone) =
+            (self.time(&report.since), self.time(&report.until), &report.time_zone);
+        let mark = if self.is_markdown { "# " } else { "" };
+        // Without named pagers, every notification is a page.
+        let (pages, more) = match &report.paging {
+            Some(paging) => (&paging.pages, &paging.more),
+            None => (&report.pages, &report.more.pages),
         };
-        let mut notes: String = notes.collect();
-        if !report["paging"].is_object() && list(&report["receivers"]).count() > 1 {
-            notes.push_str(CHAT_COUNTS);
-        }
-        let outages = ["Outage", "Lasted", "Alertmanager", "Error"];
-        let [first, second] = self.missed(report);
+        let named = |rows: &[Named]| {
+            Vec::from_iter(rows.iter().map(|row| counts(self.quote(&row.name), row.pages)))
+        };
+        let flapping = report.flapping.iter();
+        let flapping = flapping.map(|row| counts(self.quote(&labels(&row.labels)), row.flaps));
+        let escalations = report.escalations.iter().map(|row| {
+            let (from, to) = (self.quote(&row.from), self.quote(&row.to));
+            counts(format!("{from} to {to}, {}", row.when), row.count)
+        });
+        let outages = report.outages.iter().map(|row| self.outage(row)).collect();
+        let [first, second] = self.missed();
         let sections = [
             format!("{mark}On-call report, {since} to {until} ({zone})\n"),
             first,
             second,
-            self.list(report, "outages", &outages, |row| self.outage(report, row)),
-            self.table(&["Total", "This period", "Previous"], totals(report)),
-            notes,
-            self.list(paging(report), "receivers", &["Receiver", "Pages", "Previous"], named),
-            self.list(paging(report), "alerts", &["Alert", "Pages", "Previous"], named),
-            self.list(report, "flapping", &["Flapping alert", "Flaps", "Previous"], flapping),
-            self.list(report, "escalations", &["Escalation", "Count", "Previous"], escalation),
-            self.table(&["Hour", "Pages", "Previous", ""], hours(paging(report))),
+            self.table(
+                &["Outage", "Lasted", "Alertmanager", "Error"],
+                outages,
+                report.more.outages,
+            ),
+            self.figures(["Total", "This period"], self.totals(), 0),
+            self.notes(),
+            self.figures(["Receiver", "Pages"], named(&pages.receivers), more.receivers),
+            self.figures(["Alert", "Pages"], named(&pages.alerts), more.alerts),
+            self.figures(["Flapping alert", "Flaps"], flapping.collect(), report.more.flapping),
+            self.figures(["Escalation", "Count"], escalations.collect(), report.more.escalations),
         ];
         sections.into_iter().filter(|section| !section.is_empty()).collect::<Vec<_>>().join("\n")
     }
 
-    /// The tables that answer what was missed.
-    fn missed(self, report: &Value) -> [String; 2] {
-        let problem = |row: &Value| self.problem(report, row);
-        let headings = |title| [title, "Result", "Receiver", "Alert", "Error"];
-        if !report["shouldHavePaged"].is_array() {
-            let pages = ["Backup paged", "Receiver", "Alert"];
-            return [
-                self.list(report, "problems", &headings("Late or not delivered"), problem),
-                self.list(report, "fallbackPages", &pages, |row| self.page(report, row)),
-            ];
-        }
-        let paged = ["Should have paged", "Firings", "Last", "Outcome", "Why"];
-        let others = list(&report["problems"]).filter(|row| {
-            row["truncated"] != true && (row["sender"] == "tocsin" || row["pager"] == false)
+    /// A note can have an alert's or a receiver's name in it.
+    fn notes(self) -> String {
+        let has_chat = self.report.paging.is_none() && self.report.pages.receivers.len() > 1;
+        let notes = self.report.notes.iter().map(String::as_str);
+        let lines = notes.chain(has_chat.then_some(CHAT_COUNTS)).flat_map(|note| {
+            if self.is_markdown {
+                vec![format!("- {}", self.quote(note))]
+            } else {
+                wrap("- ", "  ", note, MAX_COLUMNS)
+            }
         });
+        lines.map(|line| line + "\n").collect()
+    }
+
+    /// The tables that answer what was missed.
+    fn missed(self) -> [String; 2] {
+        let response::Report { problems, fallback_pages, more, .. } = self.report;
+        let headings = |title| [title, "Result", "Receiver", "Alert", "Error"];
+        let Some(paged) = &self.report.should_have_paged else {
+            let problems = problems.iter().map(|row| self.problem(row)).collect();
+            let pages = fallback_pages.iter().map(|row| {
+                let alerts = self.alerts(&row.alertname, row.alerts);
+                vec![self.time(&row.at), self.quote(&row.receiver), alerts]
+            });
+            return [
+                self.table(&headings("Late or not delivered"), problems, more.problems),
+                self.table(
+                    &["Backup paged", "Receiver", "Alert"],
+                    pages.collect(),
+                    more.fallback_pages,
+                ),
+            ];
+        };
+        let others = problems
+            .iter()
+            .filter(|row| !row.truncated && (row.sender == "tocsin" || row.pager == Some(false)));
         [
-            self.list(report, "shouldHavePaged", &paged, |row| self.paged(report, row)),
-            self.table(&headings("Other failures"), others.map(problem).collect()),
+            self.paged(paged, more.should_have_paged.unwrap_or_default()),
+            self.table(
+                &headings("Other failures"),
+                others.map(|row| self.problem(row)).collect(),
+                0,
+            ),
         ]
     }
 
-    fn paged(self, report: &Value, row: &Value) -> Vec<String> {
-        // An older server sends no outcome.
-        let who = outcome_label(row["pageOutcome"].as_str().unwrap_or_else(|| text(&row["got"])));
-        let why = self.quote(row["pageReason"].as_str().unwrap_or_else(|| text(&row["why"])));
-        let last = local_time(report, &row["lastAt"]);
-        vec![self.quote(text(&row["alertname"])), row["firings"].to_string(), last, who, why]
+    /// In text, a row's reason is below it.
+    fn paged(self, rows: &[PagedRow], more: usize) -> String {
+        let cells = rows.iter().map(|row| {
+            // An older server sends no outcome.
+            let got = serde_json::json!(row.got);
+            let name = row.outcome.as_ref().map(|it| it.outcome.name()).or_else(|| got.as_str());
+            let (firings, outcome) =
+                (row.firings.to_string(), outcome_label(name.unwrap_or_default()));
+            let mut cells =
+                vec![self.quote(&row.alertname), firings, self.time(&row.last_at), outcome];
+            if self.is_markdown {
+                cells.push(why(row).map(|why| self.quote(&why)).unwrap_or_default());
+            }
+            cells
+        });
+        let headings = ["Should have paged", "Firings", "Last", "Outcome", "Why"];
+        if self.is_markdown {
+            return self.table(&headings, cells.collect(), more);
+        }
+        let mut reasons = std::iter::once(None).chain(rows.iter().map(why));
+        let mut text = String::new();
+        for line in self.table(&headings[..4], cells.collect(), more).lines() {
+            let reason = reasons.next().flatten().map(|why| wrap("  ", "  ", &why, MAX_COLUMNS));
+            let lines = std::iter::once(line.to_owned()).chain(reason.into_iter().flatten());
+            text.extend(lines.map(|line| line + "\n"));
+        }
+        text
     }
 
-    fn outage(self, report: &Value, outage: &Value) -> Vec<String> {
-        let [since, until] =
-            ["since", "until"].map(|field| text(&outage[field]).parse::<Timestamp>().ok());
-        let lasted = match since.zip(until) {
-            Some((since, until)) => seconds(until.duration_since(since).as_secs().unsigned_abs()),
-            None if outage["ongoing"] == true => "ongoing".to_owned(),
+    fn outage(self, outage: &Outage) -> Vec<String> {
+        let parse = |at: &String| model::Timestamp::parse(at).ok();
+        let lasted = match parse(&outage.since).zip(outage.until.as_ref().and_then(parse)) {
+            Some((since, until)) => seconds(until.since(since).as_secs()),
+            None if outage.ongoing => "ongoing".to_owned(),
             None => "until it was removed".to_owned(),
         };
-        let [name, error] = ["alertmanager", "error"].map(|field| self.quote(text(&outage[field])));
-        vec![local_time(report, &outage["since"]), lasted, name, error]
+        let (name, error) = (self.quote(&outage.alertmanager), self.quote(&outage.error));
+        vec![self.time(&outage.since), lasted, name, error]
     }
 
-    fn problem(self, report: &Value, problem: &Value) -> Vec<String> {
-        let result = match problem["delaySeconds"].as_u64() {
-            Some(delay) if problem["sender"] == "alertmanager" => {
+    fn problem(self, problem: &Problem) -> Vec<String> {
+        let mut result = match problem.delay_seconds {
+            Some(delay) if problem.sender == "alertmanager" => {
                 format!("{} past the deadline", seconds(delay))
             }
             Some(delay) => format!("{} late", seconds(delay)),
-            None if problem["mayHaveArrived"] == true => "may have arrived".to_owned(),
+            None if problem.may_have_arrived => "may have arrived".to_owned(),
             None => "not delivered".to_owned(),
         };
-        let instead = Vec::from_iter(list(&problem["pagedInstead"]).map(|it| self.quote(text(it))));
-        let result = match &instead[..] {
-            [] => result,
-            names => format!("{result}; {} paged instead", names.join(", ")),
-        };
-        let result =
-            if problem["pager"] == false { format!("{result} (not a pager)") } else { result };
-        let (at, alerts) = (local_time(report, &problem["at"]), self.alerts(problem));
-        vec![at, result, self.quote(&target(problem)), alerts, self.quote(text(&problem["error"]))]
-    }
-
-    fn page(self, report: &Value, page: &Value) -> Vec<String> {
+        if !problem.paged_instead.is_empty() {
+            let names = Vec::from_iter(problem.paged_instead.iter().map(|name| self.quote(name)));
+            result = format!("{result}; {} paged instead", names.join(", "));
+        }
+        if problem.pager == Some(false) {
+            result.push_str(" (not a pager)");
+        }
+        let separator = if problem.integration.is_empty() { "" } else { "/" };
         vec![
-            local_time(report, &page["at"]),
-            self.quote(text(&page["receiver"])),
-            self.alerts(page),
+            self.time(&problem.at),
+            result,
+            self.quote(&format!("{}{separator}{}", problem.receiver, problem.integration)),
+            self.alerts(&problem.alertname, problem.alerts),
+            self.quote(problem.error.as_deref().unwrap_or_default()),
         ]
     }
 
-    fn alerts(self, row: &Value) -> String {
-        let name = self.quote(text(&row["alertname"]));
-        match row["alerts"].as_u64() {
-            Some(count @ 2..) => format!("{name} and {} more", count - 1),
-            _ => name,
-        }
+    fn alerts(self, name: &str, count: usize) -> String {
+        let name = self.quote(name);
+        if count > 1 { format!("{name} and {} more", count - 1) } else { name }
     }
 
-    /// Renders one of the report's lists, and says how many rows it leaves out.
-    fn list(
-        self,
-        report: &Value,
-        field: &str,
-        headings: &[&str],
-        row: impl Fn(&Value) -> Vec<String>,
-    ) -> String {
-        let table = self.table(headings, list(&report[field]).map(row).collect());
-        let gap = if self == Self::Markdown { "\n" } else { "" };
-        match report["more"][field].as_u64() {
-            Some(more @ 1..) => format!("{table}{gap}and {more} more\n"),
-            _ => table,
+    /// A total that is empty in both periods is left out, unless it says that no page was lost.
+    fn totals(self) -> Vec<Figures> {
+        let response::Report { totals, paging, page_outcomes, should_have_paged, .. } = self.report;
+        let outcomes = page_outcomes.iter().flatten();
+        let mut rows = Vec::from_iter(outcomes.map(|(it, pair)| (outcome_label(it.name()), *pair)));
+        let name = if rows.is_empty() { "Pages" } else { "Recorded pages" };
+        let mut add = |name: &str, pair: Pair| rows.push((name.to_owned(), pair));
+        add(name, paging.as_ref().map_or(totals.pages, |paging| paging.totals.pages));
+        if paging.is_some() {
+            add("All notifications", totals.pages);
         }
+        add("Escalations", totals.escalations);
+        if should_have_paged.is_none() {
+            add("Late", totals.late);
+            add("Not delivered", totals.undelivered);
+        }
+        add("Not forwarded", totals.not_forwarded);
+        add("Firings", totals.firings);
+        add("Flaps", totals.flaps);
+        add("Acknowledged firings", totals.acknowledged);
+        let lost = [outcome_label(PageOutcome::Missed.name()), "Not delivered".to_owned()];
+        rows.retain(|(name, pair)| {
+            pair.current.max(pair.previous) > Some(0) || lost.contains(name)
+        });
+        let mut rows = Vec::from_iter(rows.into_iter().map(|(name, pair)| counts(name, pair)));
+        for (name, Pair { current, previous }) in [
+            ("Time to acknowledge, median", totals.median_seconds_to_acknowledge),
+            ("Time to acknowledge, p90", totals.p90_seconds_to_acknowledge),
+        ] {
+            if current.or(previous).is_some() {
+                rows.push((name.to_owned(), [current, previous].map(|it| it.map(seconds))));
+            }
+        }
+        rows
     }
 
-    /// A table without rows is left out.
-    fn table(self, headings: &[&str], rows: Vec<Vec<String>>) -> String {
+    /// The previous period has a column only if it is known.
+    fn figures(self, [name, unit]: [&str; 2], rows: Vec<Figures>, more: usize) -> String {
+        let periods = 1 + usize::from(rows.iter().any(|(_, [_, previous])| previous.is_some()));
+        let rows = rows.into_iter().map(|(name, figures)| {
+            let cells = figures.map(|figure| figure.unwrap_or_else(|| "-".to_owned()));
+            std::iter::once(name).chain(cells.into_iter().take(periods)).collect()
+        });
+        self.table(&[name, unit, "Previous"][..=periods], rows.collect(), more)
+    }
+
+    /// A table without rows is left out. `more` is the number of rows that the server left out.
+    fn table(self, headings: &[&str], rows: Vec<Vec<String>>, more: usize) -> String {
         if rows.is_empty() {
             return String::new();
         }
-        if self == Self::Markdown {
+        let gap = if self.is_markdown { "\n" } else { "" };
+        let more = if more > 0 { format!("{gap}and {more} more\n") } else { String::new() };
+        if self.is_markdown {
             let rows: String =
                 rows.iter().map(|row| format!("| {} |\n", row.join(" | "))).collect();
             let rule = "---|".repeat(headings.len());
-            return format!("| {} |\n|{rule}\n{rows}", headings.join(" | "));
+            return format!("| {} |\n|{rule}\n{rows}{more}", headings.join(" | "));
         }
         let mut table = Table::new(headings);
         rows.into_iter().for_each(|row| table.row(row));
-        table.text().lines().flat_map(|line| [line.trim_end(), "\n"]).collect()
+        table.text().lines().flat_map(|line| [line.trim_end(), "\n"]).chain([&*more]).collect()
     }
 
     /// Makes a user's string inert. In Markdown, only a code span also stops autolinks and mentions.
     /// Renderers disagree on backslashes there, so what would end the span or the cell is replaced.
     fn quote(self, text: &str) -> String {
         let text = printable_line(if text.is_empty() { "(none)" } else { text });
-        match self {
-            Self::Text => text,
-            Self::Markdown => format!("`{}`", text.replace('`', r"\u0060").replace('|', r"\u007c")),
+        if self.is_markdown {
+            format!("`{}`", text.replace('`', r"\u0060").replace('|', r"\u007c"))
+        } else {
+            text
         }
     }
+
+    /// Uses the report's zone, which is UTC if the server does not know the local one.
+    fn time(self, at: &str) -> String {
+        let at = model::Timestamp::parse(at).unwrap_or_default();
+        Zone::named(Some(&self.report.time_zone)).format(at, "%Y-%m-%d %H:%M")
+    }
+}
+
+/// One of the row's alerts, and the reason. A page that reached the pager needs neither.
+fn why(row: &PagedRow) -> Option<String> {
+    let is_paged = match &row.outcome {
+        Some(it) => matches!(it.outcome, PageOutcome::Paged | PageOutcome::ProbablyPaged),
+        None => matches!(row.got, Got::Pager | Got::NoFailureSeen),
+    };
+    let reason = row.outcome.as_ref().map_or(&row.why, |it| &it.reason);
+    let others = if row.firings > 1 { " and others" } else { "" };
+    let alert = row.examples.first().map(|it| format!("{}{others}: ", labels(&it.labels)));
+    (!is_paged).then(|| alert.unwrap_or_default() + reason)
 }
 
 /// Turns `backup_paged` into `Backup paged`.
@@ -245,66 +340,65 @@ fn outcome_label(name: &str) -> String {
     first.to_uppercase() + &rest.replace('_', " ")
 }
 
-/// Returns the part of the report that counts pages. Without named pagers, every notification is one.
-fn paging(report: &Value) -> &Value {
-    if report["paging"].is_object() { &report["paging"] } else { report }
-}
-
-fn totals(report: &Value) -> Vec<Vec<String>> {
-    let outcomes = PageOutcome::FINAL
-        .map(PageOutcome::name)
-        .into_iter()
-        .filter_map(|name| Some(figures(outcome_label(name), report["pageOutcomes"].get(name)?)));
-    let mut pages = Vec::from_iter(outcomes);
-    let name = if pages.is_empty() { "Pages" } else { "Recorded pages" };
-    pages.push(figures(name.to_owned(), &paging(report)["totals"]["pages"]));
-    if report["paging"].is_object() {
-        pages.push(figures("All notifications".to_owned(), &report["totals"]["pages"]));
-    }
-    let rows = TOTALS.into_iter().filter_map(|(field, name)| {
-        let pair = &report["totals"][field];
-        let values = [&pair["current"], &pair["previous"]].map(Value::as_u64);
-        let show: fn(u64) -> String =
-            if field.contains("Seconds") { seconds } else { |count: u64| count.to_string() };
-        let [current, previous] = values.map(|value| or_unknown(value.map(show)));
-        let applies = match field {
-            "late" | "undelivered" => !report["shouldHavePaged"].is_array(),
-            // A tocsin without Alertmanagers forwards nothing.
-            "notForwarded" => values != [None, None],
-            _ => pair.is_object(),
-        };
-        applies.then(|| vec![name.to_owned(), current, previous])
-    });
-    pages.into_iter().chain(rows).collect()
-}
-
-fn hours(report: &Value) -> Vec<Vec<String>> {
-    let pages = |pair: &Value| pair["current"].as_u64().unwrap_or_default();
-    let Some(most @ 1..) = list(&report["hours"]).map(pages).max() else { return Vec::new() };
-    let rows = list(&report["hours"]).enumerate().map(|(hour, pair)| {
-        let mut row = figures(format!("{hour:02}:00"), pair);
-        let width = pages(pair).saturating_mul(BAR_WIDTH).div_ceil(most.max(BAR_WIDTH));
-        row.push("█".repeat(width as usize));
-        row
-    });
-    rows.collect()
-}
-
-fn figures(name: String, pair: &Value) -> Vec<String> {
-    let show = |period: &str| or_unknown(pair[period].as_u64().map(|count| count.to_string()));
-    vec![name, show("current"), show("previous")]
-}
-
-fn or_unknown(value: Option<String>) -> String {
-    value.unwrap_or_else(|| "-".to_owned())
+fn counts(name: String, Pair { current, previous }: Pair) -> Figures {
+    (name, [current, previous].map(|count| count.map(|count| count.to_string())))
 }
 
 fn seconds(seconds: u64) -> String {
     format_duration(Duration::from_secs(seconds))
 }
 
-/// Uses the zone of the report's hours, which is UTC if the server does not know the local one.
-fn local_time(report: &Value, at: &Value) -> String {
-    let at = model::Timestamp::parse(text(at)).unwrap_or_default();
-    Zone::named(report["timeZone"].as_str()).format(at, "%Y-%m-%d %H:%M")
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    const MARKUP: &str = "<b>|`[x](http://a)\n# @all";
+
+    fn render(report: Value, is_markdown: bool) -> String {
+        Layout { report: &serde_json::from_value(report).unwrap(), is_markdown }.render()
+    }
+
+    #[test]
+    fn a_name_stays_text_in_the_notes_and_the_reasons() {
+        let row = json!({
+            "got": "no_one", "alertname": MARKUP, "why": MARKUP, "firings": 1,
+            "examples": [{ "labels": { "instance": MARKUP } }],
+        });
+        let report =
+            json!({ "notes": [format!("Muted: 1 ({MARKUP}).")], "shouldHavePaged": [row] });
+        let markdown = render(report.clone(), true);
+        assert_eq!(markdown.matches("<b>").count(), 4, "{markdown}");
+        for line in markdown.lines() {
+            assert!(line.split('`').step_by(2).all(|it| !it.contains(['<', '[', '@'])), "{line}");
+        }
+        assert!(!render(report, false).contains("\n#"));
+    }
+
+    #[test]
+    fn a_quiet_week_fits_one_screen() {
+        let pair = |count: u64| json!({ "current": count, "previous": null });
+        let names = ["KubePodCrashLooping", "NodeFilesystemAlmostOutOfSpace", "TargetDown"];
+        let paged = |name| {
+            json!({
+                "alertname": name, "firings": 1, "pageTone": "green", "pageOutcome": "paged",
+                "pageReason": "Alertmanager notified oncall (pagerduty).",
+            })
+        };
+        let named = |name| json!({ "name": name, "pages": pair(1) });
+        let report = json!({
+            "notes": ["The history begins at 2027-03-09 14:02 CET, so this period is incomplete and the previous one is unknown."],
+            "shouldHavePaged": names.map(paged),
+            "pageOutcomes": { "missed": pair(0), "paged": pair(3), "unknown": pair(0) },
+            "totals": { "pages": pair(20), "firings": pair(20), "flaps": pair(0) },
+            "paging": {
+                "totals": { "pages": pair(3) }, "hours": vec![pair(1); 24],
+                "receivers": [named("oncall")], "alerts": names.map(named),
+            },
+        });
+        let text = render(report, false);
+        assert!(text.lines().count() <= 24 && text.lines().all(|it| it.len() <= 100), "{text}");
+        assert!(text.contains("\nMissed  ") && !text.contains("Previous"), "{text}");
+    }
 }

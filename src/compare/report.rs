@@ -7,6 +7,7 @@ use tokio::time::Instant;
 
 use super::classify::Class;
 use super::trial::{self, Finding, Unrendered};
+use crate::explain::response::Explanation;
 use crate::explain::{ExplainError, Question, Sources, gather, render};
 use crate::history::{History, HistoryError, Zone};
 use crate::model::{Fingerprint, LabelSet, Timestamp, Unreceived};
@@ -112,13 +113,11 @@ fn explain(
             Question { fingerprint: Some(&fingerprint), at, receiver, ..Question::default() };
         match gather(sources, &question) {
             Ok(evidence) => {
-                let response = render(&evidence, zone);
-                let receivers = response["receivers"].as_array().into_iter().flatten();
-                let receivers: Vec<_> = receivers.filter_map(Value::as_str).collect();
-                if !receivers.contains(&finding.target.0) {
+                let Explanation { receivers, verdict, .. } = render(&evidence, zone);
+                if receivers.iter().all(|name| name != finding.target.0) {
                     return Ok(Some(format!("tocsin routes it to {}", receivers.join(", "))));
                 }
-                return Ok(response["verdict"]["text"].as_str().map(str::to_owned));
+                return Ok(Some(verdict.answer.summary.text));
             }
             Err(ExplainError::History(error)) => return Err(error),
             Err(ExplainError::UnknownReceiver(_) | ExplainError::Absent(_)) => {}

@@ -2,11 +2,12 @@
 //!
 //! Data flows in one direction. `evidence` collects what the engine, the history and the
 //! Alertmanagers know. `verdict` reduces that to a typed result, without I/O or sentences.
-//! `wording` renders the result once, as the JSON that the CLI and the web UI display.
+//! `wording` renders the result once, as the `response` that the CLI and the web UI display.
 
 mod evidence;
 mod mute;
 mod relabel_drops;
+pub(crate) mod response;
 mod verdict;
 mod wording;
 
@@ -15,7 +16,7 @@ pub(crate) use evidence::{
 };
 pub(crate) use mute::GroupMute;
 pub(crate) use relabel_drops::{RelabelDrop, RelabelDrops};
-pub(crate) use wording::{add_rule, gap_notes, host, render, render_absence};
+pub(crate) use wording::{gap_notes, host, render, render_absence};
 
 #[cfg(test)]
 mod tests;

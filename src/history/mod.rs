@@ -43,8 +43,8 @@ pub use query::transfer::ExportWriter;
 pub use query::upstream::UpstreamHistory;
 pub use rebuild::replay_journal;
 pub use records::{
-    DecisionRecord, ForwardRecord, NotificationOutcome, NotificationRecord, UpstreamRecord,
-    describe_attempts,
+    DecisionRecord, Escalation, ForwardRecord, NotificationOutcome, NotificationRecord,
+    UpstreamRecord, describe_attempts,
 };
 pub use rules::{Rule, Rules};
 #[cfg(feature = "internals")]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rusqlite::types::{FromSql, FromSqlError, FromSqlResult, ValueRef};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::format::notified::receiver_hash;
 use super::rules::Rule;
@@ -176,7 +176,7 @@ impl FromSql for NotificationOutcome {
 }
 
 /// The rule that made a notification an escalation.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Escalation {
     /// The receiver that was notified first.
     pub from: String,

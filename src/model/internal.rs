@@ -27,7 +27,7 @@ pub use super::json::{
     push_alerts, push_json, push_labels, push_text, write_json,
 };
 pub use super::labels::{
-    Iter as LabelIter, LabelSetBuilder, is_legacy_label_name, to_legacy_label_name,
+    Iter as LabelIter, LabelMap, LabelSetBuilder, is_legacy_label_name, to_legacy_label_name,
 };
 pub use super::log_entry::{
     IntegrationId, LogEntry, LogKey, NotifiedBy, ReceiverData, ReceiverValue,

@@ -23,6 +23,15 @@ use super::truncate_for_display;
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub struct LabelSet(Arc<str>);
 
+/// Labels as a field of a response.
+pub type LabelMap = BTreeMap<String, String>;
+
+impl From<&LabelSet> for LabelMap {
+    fn from(labels: &LabelSet) -> Self {
+        labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+    }
+}
+
 impl LabelSet {
     /// The value of `name`, or `None` when the set has no such label.
     #[must_use]

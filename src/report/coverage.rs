@@ -4,9 +4,8 @@ use std::cmp::Reverse;
 use std::ops::{Range, RangeInclusive};
 use std::time::Duration;
 
-use serde_json::{Value, json};
-
 use super::Request;
+use super::response::Pair;
 use crate::history::{Activity, ConfigHistory, Gap, Observed, Rules};
 use crate::model::Timestamp;
 
@@ -52,11 +51,11 @@ impl Periods {
         counts
     }
 
-    pub(super) fn json(&self, [current, previous]: Counts) -> Value {
-        json!({
-            "current": self.current.is_some().then_some(current),
-            "previous": self.previous.is_some().then_some(previous),
-        })
+    pub(super) fn pair(&self, [current, previous]: Counts) -> Pair {
+        Pair {
+            current: self.current.is_some().then_some(current),
+            previous: self.previous.is_some().then_some(previous),
+        }
     }
 }
 

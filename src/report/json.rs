@@ -1,12 +1,14 @@
-//! Counts a period's activity, and renders the counts as JSON.
+//! Counts a period's activity, and builds the response.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
-
 use super::coverage::{CURRENT, Counts, Periods, RecordedPeriod};
 use super::problems::{self, Problem};
+use super::response::{
+    self, Escalation, Example, FallbackPage, Flapping, MorePages, Named, PageLists, PageTotal,
+    PagedRow, Paging, Pair, Report, Unnotified,
+};
 use super::should_page::Paged;
 use super::{Request, unnotified};
 use crate::engine::Pagers;
@@ -14,7 +16,7 @@ use crate::history::{
     Activity, ActivityRecord, Outage, RecordedFiring, integration_name, one_per_page,
 };
 use crate::model::{
-    Got, HashedMap, LabelSet, PageOutcome, Timestamp, truncate_for_display, ui_url,
+    Got, HashedMap, LabelMap, PageOutcome, Timestamp, truncate_for_display, ui_url,
 };
 
 /// How many rows a list has, and how many a ranking of alerts.
@@ -29,7 +31,7 @@ pub(super) fn render(
     activity: &Activity,
     outages: &[Outage],
     coverage: RecordedPeriod,
-) -> Value {
+) -> Report {
     let RecordedPeriod { alerts, pages, forwarding, mut notes } = coverage;
     if let Some(receiver) = &request.scope.receiver {
         let receiver = truncate_for_display(receiver);
@@ -38,20 +40,23 @@ pub(super) fn render(
     if !request.scope.matchers.as_slice().is_empty() {
         notes.push(format!("Only the alerts that match {} count.", request.scope.matchers));
     }
-    let mut report = json!({
-        "since": request.since.to_rfc3339_millis(),
-        "until": request.until.to_rfc3339_millis(),
-        "previousSince": request.previous_since().to_rfc3339_millis(),
-        "timeZone": request.zone.name(),
-        "notes": notes,
-    });
     let sent = delivered(activity, &Pagers::All);
-    add_pages(&mut report, request, activity, &sent, &pages);
+    let all = count_pages(request, activity, &sent, &pages);
+    let mut report = Report {
+        since: request.since.to_rfc3339_millis(),
+        until: request.until.to_rfc3339_millis(),
+        previous_since: request.previous_since().to_rfc3339_millis(),
+        time_zone: request.zone.name().to_owned(),
+        notes,
+        pages: all.pages,
+        ..Report::default()
+    };
+    (report.totals.pages, report.more.pages) = (all.totals.pages, all.more);
     add_escalations(&mut report, &sent, &pages);
     add_fallback_pages(&mut report, activity, &sent, &pages);
     if request.pagers.regex().is_some() {
         let sent = delivered(activity, &request.pagers);
-        add_pages(&mut report["paging"], request, activity, &sent, &pages);
+        report.paging = Some(count_pages(request, activity, &sent, &pages));
     }
     if let Some(paging) = &request.scope.paging {
         let firings = activity.paged_firings(paging, request.until).filter_map(|firing| {
@@ -69,7 +74,7 @@ pub(super) fn render(
     add_firings(&mut report, activity, &alerts);
     add_acknowledgements(&mut report, activity, &alerts);
     let missed = forwarding.count(activity.not_forwarded.iter().map(|(_, at)| *at));
-    report["totals"]["notForwarded"] = forwarding.json(missed);
+    report.totals.not_forwarded = forwarding.pair(missed);
     report
 }
 
@@ -82,13 +87,12 @@ fn delivered<'a>(activity: &'a Activity, pagers: &Pagers) -> Vec<&'a ActivityRec
     one_per_page(sent, ActivityRecord::part)
 }
 
-fn add_pages(
-    report: &mut Value,
+fn count_pages(
     request: &Request,
     activity: &Activity,
     sent: &[&ActivityRecord],
     periods: &Periods,
-) {
+) -> Paging {
     let mut hours = [Counts::default(); 24];
     let (mut receivers, mut names) = (Tally::default(), Tally::default());
     let mut listed = Vec::<&str>::new();
@@ -102,14 +106,16 @@ fn add_pages(
         listed.dedup();
         listed.drain(..).for_each(|name| names.add(name, period));
     }
-    report["totals"]["pages"] = periods.json(receivers.total());
-    report["hours"] = json!(hours.map(|counts| periods.json(counts)));
-    let named = |(name, counts): (&str, Counts)| json!({ "name": truncate_for_display(name), "pages": periods.json(counts) });
-    add_list(report, "receivers", MAX_ROWS, receivers.ranked(), named);
-    add_list(report, "alerts", MAX_ALERTS, names.ranked(), named);
+    let totals = PageTotal { pages: periods.pair(receivers.total()) };
+    let named = |(name, counts)| Named { name: shown(name), pages: periods.pair(counts) };
+    let (receivers, more_receivers) = first(MAX_ROWS, receivers.ranked(), named);
+    let (alerts, more_alerts) = first(MAX_ALERTS, names.ranked(), named);
+    let hours = hours.map(|counts| periods.pair(counts)).into();
+    let more = MorePages { receivers: more_receivers, alerts: more_alerts };
+    Paging { totals, pages: PageLists { hours, receivers, alerts }, more }
 }
 
-fn add_escalations(report: &mut Value, sent: &[&ActivityRecord], periods: &Periods) {
+fn add_escalations(report: &mut Report, sent: &[&ActivityRecord], periods: &Periods) {
     let mut escalations = Tally::default();
     for record in sent.iter().filter(|record| !record.is_repeat && !record.is_resolve) {
         if let Some(rule) = &record.escalation
@@ -118,31 +124,30 @@ fn add_escalations(report: &mut Value, sent: &[&ActivityRecord], periods: &Perio
             escalations.add((&rule.from, &record.receiver, &rule.when), period);
         }
     }
-    report["totals"]["escalations"] = periods.json(escalations.total());
-    add_list(
-        report,
-        "escalations",
-        MAX_ROWS,
-        escalations.ranked(),
-        |((from, to, when), counts)| json!({ "from": from, "to": to, "when": when, "count": periods.json(counts) }),
-    );
+    report.totals.escalations = periods.pair(escalations.total());
+    (report.escalations, report.more.escalations) =
+        first(MAX_ROWS, escalations.ranked(), |((from, to, when), counts)| Escalation {
+            from: from.clone(),
+            to: to.to_string(),
+            when: when.clone(),
+            count: periods.pair(counts),
+        });
 }
 
-fn add_outcome_totals(report: &mut Value, all: &[Paged], periods: &Periods) {
-    for (field, got) in [("reachedNoOne", Got::NoOne), ("reachedBackup", Got::Backup)] {
-        let times = all.iter().filter(|paged| paged.got == got).map(|paged| paged.at);
-        report["totals"][field] = periods.json(periods.count(times));
-    }
-    for outcome in PageOutcome::FINAL {
-        let times = all.iter().filter(|paged| paged.outcome == outcome).map(|paged| paged.at);
-        report["pageOutcomes"][outcome.name()] = periods.json(periods.count(times));
-    }
+fn add_outcome_totals(report: &mut Report, all: &[Paged], periods: &Periods) {
+    let count = |is_wanted: &dyn Fn(&Paged) -> bool| {
+        periods.pair(periods.count(all.iter().filter(|it| is_wanted(it)).map(|it| it.at)))
+    };
+    report.totals.reached_no_one = Some(count(&|it| it.got == Got::NoOne));
+    report.totals.reached_backup = Some(count(&|it| it.got == Got::Backup));
+    let outcomes = PageOutcome::FINAL.map(|outcome| (outcome, count(&|it| it.outcome == outcome)));
+    report.page_outcomes = Some(outcomes.into());
 }
 
 /// Firings with the same name and result share a row. Those that the pager missed must also be of
 /// the same minute.
 fn add_should_have_paged(
-    report: &mut Value,
+    report: &mut Report,
     activity: &Activity,
     all: &[Paged],
     periods: &Periods,
@@ -163,48 +168,47 @@ fn add_should_have_paged(
         rows.entry(key).or_default().push(paged);
     }
     note_muted(report, muted);
-    let example = |paged: &&Paged| {
-        let labels =
-            activity.labels.get(&paged.firing.alert).map(LabelSet::shortened).unwrap_or_default();
-        json!({ "labels": labels, "startsAt": paged.firing.times.starts_at.to_rfc3339_millis() })
+    let example = |paged: &&Paged| Example {
+        labels: labels(activity, paged.firing.alert),
+        starts_at: paged.firing.times.starts_at.to_rfc3339_millis(),
     };
-    add_list(report, "shouldHavePaged", MAX_PAGED_ROWS, Vec::from_iter(rows), |(key, firings)| {
+    let time =
+        |paged: Option<&&Paged>| paged.map(|it| it.at.to_rfc3339_millis()).unwrap_or_default();
+    let (rows, more) = first(MAX_PAGED_ROWS, Vec::from_iter(rows), |(key, firings)| {
         let (_, got, _, name, worded, receivers) = key;
         let examples = firings.iter().take(if got == Got::Pager { 0 } else { MAX_EXAMPLES });
-        let mut row = json!({
-            "got": got,
-            "alertname": truncate_for_display(name),
-            "receivers": Vec::from_iter(receivers.iter().map(|name| truncate_for_display(name))),
-            "why": truncate_for_display(&worded.reason),
-            "firings": firings.len(),
-            "firstAt": firings.first().map(|paged| paged.at.to_rfc3339_millis()),
-            "lastAt": firings.last().map(|paged| paged.at.to_rfc3339_millis()),
-            "examples": Vec::from_iter(examples.map(example)),
-        });
-        worded.add_to(&mut row);
-        row
+        PagedRow {
+            got,
+            alertname: shown(name),
+            receivers: receivers.into_iter().map(shown).collect(),
+            why: shown(&worded.reason),
+            firings: firings.len(),
+            first_at: time(firings.first()),
+            last_at: time(firings.last()),
+            examples: examples.map(example).collect(),
+            outcome: Some(worded),
+        }
     });
+    (report.should_have_paged, report.more.should_have_paged) = (Some(rows), Some(more));
 }
 
 /// A wrong silence or time interval loses pages too, and only the reader can tell.
-fn note_muted(report: &mut Value, names: Tally<&str>) {
+fn note_muted(report: &mut Report, names: Tally<&str>) {
     let total = names.total()[CURRENT];
     let ranked = names.ranked();
     let named = ranked.iter().take(MAX_ALERTS).map(|(name, _)| truncate_for_display(name));
     let more = if ranked.len() > MAX_ALERTS { " and others" } else { "" };
     let names = Vec::from_iter(named).join(", ");
-    if total > 0
-        && let Some(notes) = report["notes"].as_array_mut()
-    {
-        notes.push(json!(format!(
+    if total > 0 {
+        report.notes.push(format!(
             "Firings that were silenced, inhibited or muted instead of paged, and are not counted \
              as missed: {total} ({names}{more})."
-        )));
+        ));
     }
 }
 
 fn add_fallback_pages(
-    report: &mut Value,
+    report: &mut Report,
     activity: &Activity,
     sent: &[&ActivityRecord],
     periods: &Periods,
@@ -217,57 +221,55 @@ fn add_fallback_pages(
         }
     }
     rows.sort_by_key(|(at, _)| Reverse(*at));
-    add_list(report, "fallbackPages", MAX_ROWS, rows, |(at, record)| {
-        json!({
-            "at": at.to_rfc3339_millis(),
-            "receiver": truncate_for_display(&record.receiver),
-            "alertname": truncate_for_display(first_name(activity, &record.firing)),
-            "alerts": record.firing.len(),
-        })
-    });
+    (report.fallback_pages, report.more.fallback_pages) =
+        first(MAX_ROWS, rows, |(at, record)| FallbackPage {
+            at: at.to_rfc3339_millis(),
+            receiver: shown(&record.receiver),
+            alertname: shown(first_name(activity, &record.firing)),
+            alerts: record.firing.len(),
+        });
 }
 
 /// An Alertmanager that has left service discovery never recovers, so its outage has no known end,
 /// and belongs only to the period in which it began.
-fn add_outages(report: &mut Value, request: &Request, outages: &[Outage]) {
+fn add_outages(report: &mut Report, request: &Request, outages: &[Outage]) {
     let is_ongoing = |outage: &Outage| {
         outage.until.is_none() && request.alertmanagers.iter().any(|url| **url == *outage.url)
     };
     let rows = outages.iter().rev().filter(|outage| {
         outage.until.is_some() || is_ongoing(outage) || outage.since >= request.since
     });
-    add_list(report, "outages", MAX_ROWS, rows.collect(), |outage| {
-        json!({
-            "alertmanager": ui_url(&outage.url),
-            "since": outage.since.to_rfc3339_millis(),
-            "until": outage.until.map(Timestamp::to_rfc3339_millis),
-            "ongoing": is_ongoing(outage),
-            "error": outage.error,
-        })
-    });
+    (report.outages, report.more.outages) =
+        first(MAX_ROWS, rows.collect(), |outage| response::Outage {
+            alertmanager: ui_url(&outage.url).to_owned(),
+            since: outage.since.to_rfc3339_millis(),
+            until: outage.until.map(Timestamp::to_rfc3339_millis),
+            ongoing: is_ongoing(outage),
+            error: outage.error.clone(),
+        });
 }
 
-fn add_problems(report: &mut Value, request: &Request, activity: &Activity, periods: &Periods) {
+fn add_problems(report: &mut Report, request: &Request, activity: &Activity, periods: &Periods) {
     let mut problems = problems::find(activity);
-    for (field, is_late) in [("late", true), ("undelivered", false)] {
+    [report.totals.late, report.totals.undelivered] = [true, false].map(|is_late| {
         let of_kind = problems.iter().filter(|problem| problem.delay.is_some() == is_late);
-        let counts = periods.count(of_kind.map(|problem| problem.record.at));
-        report["totals"][field] = periods.json(counts);
-    }
+        periods.pair(periods.count(of_kind.map(|problem| problem.record.at)))
+    });
     problems.retain(|problem| periods.of(problem.record.at) == Some(CURRENT));
     problems.reverse();
-    add_list(report, "problems", MAX_ROWS, problems, |one| problem(request, activity, &one));
+    (report.problems, report.more.problems) =
+        first(MAX_ROWS, problems, |one| problem(request, activity, &one));
     let has_other_failures = activity.notifications.iter().any(|record| {
         record.delivered_at.is_none()
             && record.trouble.as_ref().is_some_and(|trouble| trouble.new_alerts.is_empty())
             && periods.of(record.at) == Some(CURRENT)
     });
-    if has_other_failures && let Some(notes) = report["notes"].as_array_mut() {
-        notes.push(json!("Some repeats or resolves failed. See tocsin history --failed."));
+    if has_other_failures {
+        report.notes.push("Some repeats or resolves failed. See tocsin history --failed.".into());
     }
 }
 
-fn add_unnotified(report: &mut Value, activity: &Activity, periods: &Periods) {
+fn add_unnotified(report: &mut Report, activity: &Activity, periods: &Periods) {
     let mut rows: BTreeMap<_, (u64, Timestamp)> = BTreeMap::new();
     for (kind, at, alert) in unnotified::find(activity) {
         if periods.of(at) == Some(CURRENT) {
@@ -278,32 +280,35 @@ fn add_unnotified(report: &mut Value, activity: &Activity, periods: &Periods) {
     }
     let mut rows = Vec::from_iter(rows);
     rows.sort_by_key(|((kind, _), (firings, _))| (*kind, Reverse(*firings)));
-    add_list(report, "unnotified", MAX_ROWS, rows, |((kind, name), (firings, at))| {
-        let (name, at) = (truncate_for_display(name), at.to_rfc3339_millis());
-        json!({ "kind": kind, "alertname": name, "firings": firings, "lastAt": at })
-    });
+    (report.unnotified, report.more.unnotified) =
+        first(MAX_ROWS, rows, |((kind, name), (firings, at))| Unnotified {
+            kind: kind.to_owned(),
+            alertname: shown(name),
+            firings,
+            last_at: at.to_rfc3339_millis(),
+        });
 }
 
-fn problem(request: &Request, activity: &Activity, problem: &Problem<'_>) -> Value {
+fn problem(request: &Request, activity: &Activity, problem: &Problem<'_>) -> response::Problem {
     let Problem { record, alerts, delay, may_have_arrived, instead } = problem;
-    json!({
-        "kind": if delay.is_some() { "late" } else { "undelivered" },
-        "at": record.at.to_rfc3339_millis(),
-        "sender": if record.is_upstream() { "alertmanager" } else { "tocsin" },
-        "receiver": truncate_for_display(&record.receiver),
-        "integration": integration_name(&record.integration),
-        "pager": record.part().is_to(&request.pagers),
-        "alertname": truncate_for_display(first_name(activity, alerts)),
-        "alerts": alerts.len(),
-        "delaySeconds": delay.map(|delay| delay.as_secs()),
-        "error": record.trouble.as_ref().map(|trouble| truncate_for_display(&trouble.error)),
-        "truncated": record.trouble.as_ref().is_some_and(|trouble| !trouble.omitted.is_empty()),
-        "mayHaveArrived": may_have_arrived,
-        "pagedInstead": Vec::from_iter(instead.iter().map(|name| truncate_for_display(name))),
-    })
+    response::Problem {
+        kind: if delay.is_some() { "late" } else { "undelivered" }.to_owned(),
+        at: record.at.to_rfc3339_millis(),
+        sender: if record.is_upstream() { "alertmanager" } else { "tocsin" }.to_owned(),
+        receiver: shown(&record.receiver),
+        integration: integration_name(&record.integration).to_owned(),
+        pager: Some(record.part().is_to(&request.pagers)),
+        alertname: shown(first_name(activity, alerts)),
+        alerts: alerts.len(),
+        delay_seconds: delay.map(|delay| delay.as_secs()),
+        error: record.trouble.as_ref().map(|trouble| shown(&trouble.error)),
+        truncated: record.trouble.as_ref().is_some_and(|trouble| !trouble.omitted.is_empty()),
+        may_have_arrived: *may_have_arrived,
+        paged_instead: instead.iter().copied().map(shown).collect(),
+    }
 }
 
-fn add_firings(report: &mut Value, activity: &Activity, periods: &Periods) {
+fn add_firings(report: &mut Report, activity: &Activity, periods: &Periods) {
     let mut latest: HashedMap<&RecordedFiring> = HashedMap::default();
     let (mut firings, mut flaps) = (Counts::default(), Tally::default());
     for (alert, firing) in &activity.firings {
@@ -317,32 +322,41 @@ fn add_firings(report: &mut Value, activity: &Activity, periods: &Periods) {
             flaps.add(*alert, period);
         }
     }
-    report["totals"]["firings"] = periods.json(firings);
-    report["totals"]["flaps"] = periods.json(flaps.total());
-    add_list(report, "flapping", MAX_ALERTS, flaps.ranked(), |(alert, counts)| {
-        let labels = activity.labels.get(&alert).map(LabelSet::shortened).unwrap_or_default();
-        json!({ "labels": labels, "flaps": periods.json(counts) })
-    });
+    report.totals.firings = periods.pair(firings);
+    report.totals.flaps = periods.pair(flaps.total());
+    (report.flapping, report.more.flapping) =
+        first(MAX_ALERTS, flaps.ranked(), |(alert, counts)| Flapping {
+            labels: labels(activity, alert),
+            flaps: periods.pair(counts),
+        });
 }
 
 /// A period without acknowledgements is unknown, because older releases did not record them.
-fn add_acknowledgements(report: &mut Value, activity: &Activity, periods: &Periods) {
+fn add_acknowledgements(report: &mut Report, activity: &Activity, periods: &Periods) {
     let mut seconds = [Vec::new(), Vec::new()];
     for (_, began_at, at) in &activity.acknowledgements {
         if let Some(period) = periods.of(*at) {
             seconds[period].push(at.since(*began_at).as_secs());
         }
     }
-    for (period, mut seconds) in ["current", "previous"].into_iter().zip(seconds) {
-        seconds.sort_unstable();
-        let percentile = |rank: usize| {
-            (seconds.len() * rank).div_ceil(100).checked_sub(1).map(|index| seconds[index])
-        };
-        let totals = &mut report["totals"];
-        totals["acknowledged"][period] = json!((!seconds.is_empty()).then_some(seconds.len()));
-        totals["medianSecondsToAcknowledge"][period] = json!(percentile(50));
-        totals["p90SecondsToAcknowledge"][period] = json!(percentile(90));
-    }
+    seconds.iter_mut().for_each(|all| all.sort_unstable());
+    let pair = |figure: &dyn Fn(&[u64]) -> u64| {
+        let [current, previous] =
+            seconds.each_ref().map(|all| (!all.is_empty()).then(|| figure(all)));
+        Pair { current, previous }
+    };
+    let percentile = |rank: usize| pair(&|all| all[(all.len() * rank).div_ceil(100) - 1]);
+    report.totals.acknowledged = pair(&|all| all.len() as u64);
+    report.totals.median_seconds_to_acknowledge = percentile(50);
+    report.totals.p90_seconds_to_acknowledge = percentile(90);
+}
+
+fn shown(text: &str) -> String {
+    truncate_for_display(text).into_owned()
+}
+
+fn labels(activity: &Activity, alert: u64) -> LabelMap {
+    activity.labels.get(&alert).map(|labels| (&labels.shortened()).into()).unwrap_or_default()
 }
 
 fn alertname(activity: &Activity, alert: u64) -> &str {
@@ -353,16 +367,10 @@ fn first_name<'a>(activity: &'a Activity, alerts: &[u64]) -> &'a str {
     alerts.iter().map(|alert| alertname(activity, *alert)).min().unwrap_or_default()
 }
 
-/// Adds the first `limit` rows, and the number of the others.
-fn add_list<T>(
-    report: &mut Value,
-    field: &str,
-    limit: usize,
-    rows: Vec<T>,
-    render: impl Fn(T) -> Value,
-) {
-    report["more"][field] = json!(rows.len().saturating_sub(limit));
-    report[field] = rows.into_iter().take(limit).map(render).collect();
+/// Returns the first `limit` rows, and the number of the others.
+fn first<T, R>(limit: usize, rows: Vec<T>, render: impl Fn(T) -> R) -> (Vec<R>, usize) {
+    let more = rows.len().saturating_sub(limit);
+    (rows.into_iter().take(limit).map(render).collect(), more)
 }
 
 /// Counts by key.

@@ -1,19 +1,19 @@
 //! Totals a period of the history for an on-call review, beside the period before it.
 //!
 //! `coverage` decides which figures are known. `should_page`, `problems` and `unnotified` reduce
-//! the notifications, and `json` builds the response that the CLI and the web UI display.
+//! the notifications, and `json` builds the `response` that the CLI and the web UI display.
 
 mod coverage;
 mod json;
 mod problems;
+pub(crate) mod response;
 mod should_page;
 mod unnotified;
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use serde_json::Value;
-
+use self::response::Report;
 use crate::engine::Pagers;
 use crate::history::{History, HistoryError, Rules, Scope, Zone};
 use crate::model::Timestamp;
@@ -49,7 +49,7 @@ impl Request {
 }
 
 /// Builds the response of `GET /api/v1/report`. Blocks on I/O.
-pub(crate) fn report(history: &History, request: &Request) -> Result<Value, HistoryError> {
+pub(crate) fn report(history: &History, request: &Request) -> Result<Report, HistoryError> {
     history.flush();
     let gaps = history.gaps()?;
     let configs = history.configs(request.previous_since(), request.until, &request.rules)?;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::{HeaderMap, StatusCode, Uri};
+use serde_json::json;
 
 use super::error::{error_response, history_error, shutting_down};
 use super::params::{filter, has_peers, time};
@@ -74,7 +75,7 @@ pub(crate) async fn get(
     );
     run_blocking(|| evidence.add_upstream_silences(silences));
     evidence.add_upstream_statuses(statuses, &live);
-    json_with_etag(headers, render(&evidence, &zone).to_string())
+    json_with_etag(headers, json!(render(&evidence, &zone)).to_string())
 }
 
 /// Responds if there is no evidence. Prometheus is asked only about an alert that has not arrived.
@@ -98,7 +99,7 @@ async fn failure(
     {
         rule = Some(run_blocking(|| RuleEvidence::routed(daemon, &polled, matchers, clock::now())));
     }
-    let body = render_absence(&absence, rule.as_ref(), zone);
+    let body = json!(render_absence(&absence, rule.as_ref(), zone));
     response::json(StatusCode::NOT_FOUND, format!("{body}\n"))
 }
 

@@ -13,7 +13,8 @@ use crate::api::http::query::{Query, run_filter_query};
 use crate::api::http::response::Response;
 use crate::daemon::{Handle, clock};
 use crate::engine::{Plan, StatusView};
-use crate::explain::{add_rule, check_receiver, gap_notes};
+use crate::explain::response::Position;
+use crate::explain::{check_receiver, gap_notes};
 use crate::history::{AlertName, Gap, History, Search, SearchEntry, Zone};
 use crate::model::{LabelSet, MatcherMode, Timestamp};
 
@@ -158,7 +159,11 @@ pub(super) fn event(entry: &SearchEntry, with_labels: bool) -> Value {
         "warnings": entry.warnings,
         "unconfirmed": entry.unconfirmed,
     });
+    let Position { rule, file, line } = Position::of(&entry.rule);
     let optional = [
+        ("rule", json!(rule)),
+        ("file", json!(file)),
+        ("line", json!(line)),
         ("deliveredAt", json!(entry.delivered_at.map(Timestamp::to_rfc3339_millis))),
         ("durationMillis", json!(entry.duration_millis)),
         ("lastError", json!(entry.last_error)),
@@ -180,7 +185,6 @@ pub(super) fn event(entry: &SearchEntry, with_labels: bool) -> Value {
     if entry.are_matches_resolved {
         event["matchesResolved"] = json!(true);
     }
-    add_rule(&mut event, &entry.rule);
     event
 }
 

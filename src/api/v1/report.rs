@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use http::StatusCode;
+use serde_json::json;
 
 use super::error::{error_response, history_disabled, history_error, shutting_down};
 use super::params::{filter, has_peers, pagers, time};
@@ -64,10 +65,8 @@ pub(crate) async fn get(
         let mut report = report(&history, &request).map_err(|error| history_error(&error))?;
         // A receiver that has been removed may still have pages, so this is only a note.
         let unknown = receiver.and_then(|name| check_receiver(&live, &plans, name).err());
-        if let Some(notes) = report["notes"].as_array_mut() {
-            notes.extend(unknown.map(|error| error.to_string().into()));
-        }
-        Ok(report)
+        report.notes.extend(unknown.map(|error| error.to_string()));
+        Ok(json!(report))
     });
     match result.await {
         Ok(report) => response::json(StatusCode::OK, format!("{report}\n")),

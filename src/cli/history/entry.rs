@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::cli::explain::{list, text};
+use super::json::{list, text};
 use crate::history::describe_attempts;
 use crate::model::{Timestamp, ui_url};
 

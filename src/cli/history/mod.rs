@@ -2,6 +2,7 @@
 
 mod as_test;
 mod entry;
+pub(super) mod json;
 mod names;
 mod show;
 
@@ -15,10 +16,10 @@ use clap::{Args, Subcommand};
 use serde_json::Value;
 
 use self::entry::{is_announcement, short_result, shown_time};
+use self::json::{list, text};
 use self::names::names;
 use crate::cli::amtool::Table;
 use crate::cli::connection::Connection;
-use crate::cli::explain::{list, text};
 use crate::cli::selector::selector;
 use crate::cli::time::{Since, format_local, parse_since, parse_time, zone};
 use crate::history;

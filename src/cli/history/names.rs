@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::entry::clip;
-use crate::cli::explain::{list, text};
+use super::json::{list, text};
 
 /// The limits of the column. `tocsin history show` lists every alert.
 const MAX_NAMES: usize = 3;

@@ -5,12 +5,13 @@ use std::process::ExitCode;
 use anyhow::{Context as _, bail};
 use clap::Args;
 use serde::Deserialize as _;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::as_test::{RecordedAlert, RecordedEscalation, Scenario};
 use super::entry::{result, shown_time, time};
+use super::json::{list, text};
 use crate::cli::connection::Connection;
-use crate::cli::explain::{self, list, text};
+use crate::cli::explain;
 use crate::cli::time::format_local;
 use crate::engine::PlanDefinition;
 use crate::model::{LabelSet, printable, printable_line};
@@ -71,7 +72,7 @@ fn render(response: &Value, requested: &Value) -> String {
         vec![format!("{}  {receiver}{what}: {}", format_local(shown_time(entry)), result(entry))];
     lines.extend(alerts_of(response, requested).map(|(labels, is_firing)| {
         let state = if is_firing { "firing" } else { "resolved" };
-        format!("  {state:<8}  {}", explain::labels(&json!(labels)))
+        format!("  {state:<8}  {}", explain::labels(&(&labels).into()))
     }));
     lines.iter().map(|line| printable_line(line) + "\n").collect()
 }

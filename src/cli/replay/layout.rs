@@ -33,21 +33,26 @@ pub(super) struct Item {
 impl Report {
     pub(super) fn plain(&self) -> String {
         let mut lines: Vec<String> =
-            self.summary.iter().flat_map(|text| wrap("", "", text)).collect();
+            self.summary.iter().flat_map(|text| wrap("", "", text, MAX_COLUMNS)).collect();
         lines.extend([String::new(), self.scope.clone()]);
         let row = |[old, new]: [&dyn std::fmt::Display; 2], name: &str| {
             let counts = format!("{old:>9}{new:>9}  ");
-            wrap(&counts, &" ".repeat(counts.len()), name)
+            wrap(&counts, &" ".repeat(counts.len()), name, MAX_COLUMNS)
         };
         lines.extend(row([&self.count_headings[0], &self.count_headings[1]], "NOTIFICATIONS"));
         lines.extend(self.counts.iter().flat_map(|(name, [old, new])| row([old, new], name)));
         for item in &self.items {
             lines.push(String::new());
-            lines.extend(wrap(&format!("{:<1$}", item.kind, INDENT.len()), INDENT, &item.change));
+            lines.extend(wrap(
+                &format!("{:<1$}", item.kind, INDENT.len()),
+                INDENT,
+                &item.change,
+                MAX_COLUMNS,
+            ));
             for detail in
                 [&item.example, &item.position].into_iter().filter(|text| !text.is_empty())
             {
-                lines.extend(wrap(INDENT, INDENT, detail));
+                lines.extend(wrap(INDENT, INDENT, detail, MAX_COLUMNS));
             }
         }
         lines.join("\n") + "\n"
@@ -81,9 +86,9 @@ impl Report {
 
 /// Breaks `text` into lines, at spaces if possible. The first starts with `first`, the others with
 /// `rest`, which has the same width.
-fn wrap(first: &str, rest: &str, text: &str) -> Vec<String> {
+pub(in crate::cli) fn wrap(first: &str, rest: &str, text: &str, columns: usize) -> Vec<String> {
     let text = printable_line(text);
-    let width = MAX_COLUMNS - rest.len();
+    let width = columns - rest.len();
     let mut left = text.as_str();
     let mut lines = Vec::new();
     loop {

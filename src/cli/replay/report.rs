@@ -180,7 +180,7 @@ fn item(difference: &Difference<'_>, others: usize) -> Item {
     Item {
         kind: difference.kind.as_str().to_uppercase(),
         change: difference.text.clone(),
-        example: format!("{} at {at}{more}", explain::labels(&json!(difference.labels))),
+        example: format!("{} at {at}{more}", explain::labels(&difference.labels.into())),
         position: new.into_iter().chain(old).collect::<Vec<_>>().join(" "),
     }
 }

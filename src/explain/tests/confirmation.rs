@@ -13,8 +13,9 @@ use crate::engine::{
 use crate::explain::{Question, Sources, gather};
 use crate::history::{Search, UpstreamRecord};
 use crate::model::{
-    Accepted, Alert, Confirmation, ConfirmationState as State, ConfirmationSubject as Subject,
-    ForwardOutcome, IntegrationId, LabelSet, LogEntry, LogKey, NameValidation, NotifiedBy, Outcome,
+    Accepted, Alert, BackupCause, Confirmation, ConfirmationState as State,
+    ConfirmationSubject as Subject, FiringFacts, ForwardOutcome, IntegrationId, LabelSet, LogEntry,
+    LogKey, NameValidation, NotifiedBy, Outcome, PageEvidence, PageStage, PagerFacts, Silence,
     Timestamp, UpstreamMute, UpstreamNotification,
 };
 
@@ -552,4 +553,47 @@ fn a_resend_after_a_downtime_is_not_a_delay() {
     }
     let events = tocsin.explain("Disk")["events"].to_string();
     assert!(events.contains("Accepted again") && !events.contains("after tocsin rec"), "{events}");
+}
+
+fn facts_at_oncall(stage: PageStage, evidence: PageEvidence) -> FiringFacts {
+    let pager = Subject::Integration(integration("oncall"));
+    let at =
+        PagerFacts { stage, evidence, ..PagerFacts::new(pager, Duration::ZERO, Duration::ZERO) };
+    FiringFacts { pagers: vec![at], ..FiringFacts::default() }
+}
+
+#[test]
+fn the_backups_page_says_that_the_pager_probably_got_the_alert() {
+    let facts = facts_at_oncall(PageStage::Flushed, PageEvidence::Success);
+    assert_eq!(
+        facts.reason_on_page(&BackupCause::Outage { since: None }),
+        "Alertmanager is down or unreachable. oncall (pagerduty) probably got it"
+    );
+}
+
+#[test]
+fn a_silenced_outcome_adds_only_the_author_and_the_comment() {
+    let (mut tocsin, alert) = sidecar();
+    let mute = UpstreamMute::Silence("3f2c".into());
+    set(&mut tocsin, &alert, "oncall", State::Muted(mute.clone()));
+    let mut evidence = tocsin.evidence("Disk");
+    evidence.facts = Some(facts_at_oncall(PageStage::Muted(mute), PageEvidence::NotSent).into());
+    let (created_by, comment) = ("ana".to_owned(), "disk swap".to_owned());
+    let silence = Silence { id: "3f2c".into(), created_by, comment, ..Silence::default() };
+    evidence.silences.push(silence.into());
+    let details = &rendered(&evidence)["verdict"]["details"];
+    assert_eq!(*details, json!(["ana created the silence: disk swap."]));
+}
+
+#[test]
+fn the_facts_decide_whether_an_overdue_alert_may_have_arrived() {
+    let (mut tocsin, alert) = sidecar();
+    let changed = vec![Confirmation { by_counters: true, ..of("oncall", overdue()) }];
+    tocsin.note(Report::Confirmations { alert, changed });
+    let mut evidence = tocsin.evidence("Disk");
+    for (is_certain, exit_code) in [(true, 1), (false, 3)] {
+        let stage = PageStage::Overdue { is_certain, has_failures: true };
+        evidence.facts = Some(facts_at_oncall(stage, PageEvidence::NotSent).into());
+        assert_verdict(&rendered(&evidence), "overdue", exit_code, "oncall");
+    }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::config::AlertmanagerFile;
@@ -321,7 +321,7 @@ impl Instance {
         match gather(&self.sources(), question) {
             Ok(evidence) => rendered(&evidence),
             Err(ExplainError::Absent(absence)) => {
-                render_absence(&absence, None, &Zone::named(None))
+                json!(render_absence(&absence, None, &Zone::named(None)))
             }
             Err(error) => panic!("{error}"),
         }
@@ -360,7 +360,7 @@ pub(super) fn timeline(response: &Value) -> Vec<String> {
 }
 
 pub(super) fn rendered(evidence: &AlertEvidence) -> Value {
-    let response = render(evidence, &Zone::named(None));
+    let response = json!(render(evidence, &Zone::named(None)));
     let verdict = &response["verdict"];
     let parts = std::iter::once(&verdict["summary"]).chain(verdict["details"].as_array().unwrap());
     let parts: Vec<&str> = parts.map(|part| part.as_str().unwrap()).collect();

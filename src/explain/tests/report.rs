@@ -38,7 +38,7 @@ pub(super) fn report_with(
         has_peers: false,
     };
     change(&mut request);
-    crate::report::report(&sources.history.unwrap(), &request).unwrap()
+    json!(crate::report::report(&sources.history.unwrap(), &request).unwrap())
 }
 
 fn report(tocsin: &Instance, since: u64) -> Value {

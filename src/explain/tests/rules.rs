@@ -23,7 +23,7 @@ fn text(alert: &str, polled: &PolledRules) -> String {
     };
     let rule = RuleEvidence::new(polled, &question.matchers, at(300));
     let response = render_absence(&absence, Some(&rule), &Zone::named(None));
-    response["verdict"]["text"].as_str().unwrap().to_owned()
+    response.verdict.summary.text
 }
 
 fn disk(severity: &str) -> Rule {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::engine::{DecisionReason, Disagreement, RouteOptions};
 use crate::explain::evidence::{AlertEvidence, Held, Mute, MuteKind};
@@ -330,7 +330,7 @@ pub(crate) enum RuleKind {
 }
 
 /// The verdict in a word.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Kind {
     Notified,
@@ -354,6 +354,8 @@ pub(crate) enum Kind {
     Resolved,
     Dropped,
     Rejected,
+    #[default]
+    #[serde(other)]
     Unknown,
 }
 

@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
-
 use super::text::{seconds, sentence, verdict_text};
 use crate::explain::evidence::{Absence, NotRecorded, RuleEvidence, RuleStatus};
+use crate::explain::response::{Answer, NoAlert, Summary};
 use crate::explain::verdict::Kind;
 use crate::history::{Dropped, Gap, RecordedFiring, Zone};
 use crate::model::{format_duration, format_label_set};
@@ -15,7 +14,11 @@ const MAX_RULE_AGE: Duration = Duration::from_secs(10);
 const SENT_DIRECTLY: &str = "Prometheus may have sent it to an Alertmanager directly.";
 
 /// `rule` is `None` unless Prometheus was asked about it.
-pub(crate) fn render_absence(absence: &Absence, rule: Option<&RuleEvidence>, zone: &Zone) -> Value {
+pub(crate) fn render_absence(
+    absence: &Absence,
+    rule: Option<&RuleEvidence>,
+    zone: &Zone,
+) -> NoAlert {
     let (kind, answer, is_known) = match absence {
         Absence::Dropped { dropped: Dropped { status: None, .. }, .. } => {
             (Kind::Dropped, Kind::Dropped, true)
@@ -25,15 +28,14 @@ pub(crate) fn render_absence(absence: &Absence, rule: Option<&RuleEvidence>, zon
         }
         _ => (Kind::Unknown, Kind::Unknown, false),
     };
-    let mut verdict = verdict_text(kind, None, &sentences(absence, rule, zone));
-    verdict["answer"] = json!(answer);
-    verdict["notified"] = json!(false);
-    verdict["known"] = json!(is_known);
+    let summary = verdict_text(kind, None, &sentences(absence, rule, zone));
     let similar = match absence {
-        Absence::NotRecorded(missing) => &missing.similar[..],
-        _ => &[],
+        Absence::NotRecorded(missing) => missing.similar.clone(),
+        _ => Vec::new(),
     };
-    json!({ "error": verdict["text"], "similar": similar, "verdict": verdict })
+    let error = summary.text.clone();
+    let verdict = Answer { summary: Summary { known: is_known, ..summary }, answer };
+    NoAlert { error, similar, verdict }
 }
 
 fn sentences(absence: &Absence, rule: Option<&RuleEvidence>, zone: &Zone) -> Vec<String> {

@@ -2,15 +2,17 @@
 
 use std::cmp::Reverse;
 
-use serde_json::{Value, json};
-
 use super::absence::dropped_sentence;
 use super::caveats::warning;
 use super::sentences::Sentences;
-use super::text::{add_rule, gap_notes, list, outcome_text, route_name, seconds, verdict_text};
+use super::text::{gap_notes, list, outcome_text, route_name, seconds, verdict_text};
 use super::{period, timeline, upstream_events};
 use crate::explain::evidence::{
     AlertEvidence, MatchedRoute, Mismatch, Mode, MuteKind, Unmatched, distinct,
+};
+use crate::explain::response::{
+    self, AlertmanagerRoute, Answer, DecidingRule, Explanation, Match, Position, Route, Summary,
+    UnmatchedRule,
 };
 use crate::explain::verdict::{Cause, Caveat, Doubt, Impact, Kind, RuleKind, Verdict, decide};
 use crate::history::{Gap, NotificationRecord, Rule, Zone};
@@ -22,137 +24,133 @@ use crate::model::{
 const MAX_MATCHES: usize = 100;
 
 /// Decides the verdict and renders it with the evidence.
-pub(crate) fn render(evidence: &AlertEvidence, zone: &Zone) -> Value {
+pub(crate) fn render(evidence: &AlertEvidence, zone: &Zone) -> Explanation {
     let verdict = decide(evidence);
     let matches = evidence.others.iter().take(MAX_MATCHES).map(|other| {
-        let mut json = json!({
-            "fingerprint": Fingerprint::of(&other.labels),
-            "labels": other.labels,
-            "startsAt": other.starts_at.to_rfc3339_millis(),
-            "firing": other.is_firing(),
-        });
-        let mut all = evidence.other_evidence.iter();
-        if let Some(evidence) = all.find(|evidence| *evidence.labels() == other.labels) {
-            json["verdict"] = summary(evidence, &decide(evidence), zone);
+        let found = evidence.other_evidence.iter().find(|it| *it.labels() == other.labels);
+        Match {
+            fingerprint: Fingerprint::of(&other.labels).to_string(),
+            labels: (&other.labels).into(),
+            starts_at: other.starts_at.to_rfc3339_millis(),
+            firing: other.is_firing(),
+            verdict: found.map(|evidence| summary(evidence, &decide(evidence), zone)),
         }
-        json
     });
-    let mut response = json!({
-        "alert": {
-            "fingerprint": Fingerprint::of(evidence.labels()),
-            "state": state(evidence),
-            "stranded": evidence.is_stranded(),
-            "labels": evidence.labels(),
-            "annotations": evidence.content.annotations,
-            "startsAt": evidence.starts_at().to_rfc3339_millis(),
-            "generatorURL": evidence.content.generator_url,
+    let routing = &evidence.config.routing;
+    let steps = distinct(routing.routes.iter().flat_map(|route| &route.path));
+    let integration = |one| upstream_events::integration_state(one, evidence.facts.as_deref());
+    Explanation {
+        alert: response::Alert {
+            fingerprint: Fingerprint::of(evidence.labels()).to_string(),
+            state: state(evidence).to_owned(),
+            stranded: evidence.is_stranded(),
+            labels: evidence.labels().into(),
+            annotations: (&evidence.content.annotations).into(),
+            starts_at: evidence.starts_at().to_rfc3339_millis(),
+            generator_url: String::from(&*evidence.content.generator_url),
         },
-        "verdict": verdict_json(evidence, &verdict, zone),
-        "receivers": evidence.config.routing.receivers(),
-        "route": distinct(evidence.config.routing.routes.iter().flat_map(|route| &route.path)),
-        "routes": evidence.routes().iter().map(|found| route(evidence, found)).collect::<Vec<_>>(),
-        "next": timeline::next(evidence),
-        "events": timeline::events(evidence, zone),
-        "firings": period::firings(evidence),
-        "others": evidence.others.len(),
-        "matches": matches.collect::<Vec<_>>(),
-        "notes": notes(evidence, &verdict, zone),
-    });
-    let states = &evidence.confirmations.states;
-    if !states.is_empty() {
-        response["confirmations"] = states
-            .iter()
-            .map(|one| upstream_events::to_json(one, evidence.facts.as_deref()))
-            .collect();
+        verdict: whole_verdict(evidence, &verdict, zone),
+        receivers: routing.receivers().iter().map(ToString::to_string).collect(),
+        route: steps.into_iter().cloned().collect(),
+        routes: evidence.routes().iter().map(|found| route(evidence, found)).collect(),
+        next: timeline::next(evidence),
+        events: timeline::events(evidence, zone),
+        firings: period::firings(evidence),
+        others: evidence.others.len(),
+        matches: matches.collect(),
+        notes: notes(evidence, &verdict, zone),
+        confirmations: evidence.confirmations.states.iter().map(integration).collect(),
+        alertmanager_routes: alertmanager_routes(evidence),
+        unmatched: (evidence.unmatched.as_ref())
+            .map(|all| all.iter().map(|rule| unmatched(rule, evidence.labels())).collect()),
     }
-    let routes = alertmanager_routes(evidence);
-    if !routes.is_empty() {
-        response["alertmanagerRoutes"] = routes.into();
-    }
-    if let Some(all) = &evidence.unmatched {
-        response["unmatched"] = all.iter().map(|rule| unmatched(rule, evidence.labels())).collect();
-    }
-    response
+}
+
+fn step_names(path: &[String]) -> Vec<String> {
+    path.iter().map(|step| route_name(step).to_owned()).collect()
 }
 
 /// Returns the routes that the logs bear out. In an outage the logs show none, and the copy of the
 /// configuration decides while the alert fires.
-fn alertmanager_routes(evidence: &AlertEvidence) -> Vec<Value> {
-    let render = |path: &[String], receiver: &str| {
-        let path: Vec<_> = path.iter().map(|step| route_name(step)).collect();
-        json!({ "path": path, "receiver": receiver })
+fn alertmanager_routes(evidence: &AlertEvidence) -> Vec<AlertmanagerRoute> {
+    let render = |path: &[String], receiver: &str| AlertmanagerRoute {
+        path: step_names(path),
+        receiver: receiver.to_owned(),
     };
     let logged = evidence.confirmations.routes().map(|route| render(&route.path, &route.receiver));
-    let logged: Vec<Value> = logged.collect();
+    let logged = Vec::from_iter(logged);
     if !logged.is_empty() || evidence.current.is_none() {
         return logged;
     }
     evidence.following.routes.iter().map(|(path, receiver)| render(path, receiver)).collect()
 }
 
-fn summary(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Value {
+fn summary(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Summary {
     let sentences = Sentences { evidence, verdict, zone };
     // An outcome is that of the whole firing, so it does not answer a question about one receiver.
-    let mut json = match evidence.facts.as_ref().filter(|_| evidence.receiver.is_none()) {
+    let text = match evidence.facts.as_ref().filter(|_| evidence.receiver.is_none()) {
         Some(facts) => {
             let judgment = facts.judge();
-            outcome_text(verdict, &judgment.worded(), &sentences.beside_outcome(judgment.reason))
+            outcome_text(verdict, judgment.worded(), sentences.beside_outcome(judgment.reason))
         }
         None => verdict_text(verdict.kind(), Some(verdict), &sentences.parts()),
     };
-    json["notified"] = json!(verdict.is_notified());
-    json["known"] = json!(verdict.doubt.is_none());
-    json
+    Summary { notified: verdict.is_notified(), known: verdict.doubt.is_none(), ..text }
 }
 
-fn verdict_json(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Value {
+fn whole_verdict(
+    evidence: &AlertEvidence,
+    verdict: &Verdict<'_>,
+    zone: &Zone,
+) -> response::Verdict {
     let failures = verdict.failures.iter().map(|failure| {
         let error = if failure.impact == Impact::Truncated { "truncated" } else { failure.error };
-        json!({ "receiver": failure.receiver, "integration": failure.integration, "error": error })
+        let [receiver, integration, error] =
+            [failure.receiver, failure.integration, error].map(String::from);
+        response::Failure { receiver, integration, error }
     });
     let warnings = verdict.caveats.iter().filter_map(|caveat| match caveat {
         Caveat::Warning(record, text) => Some(warning(record, text)),
         _ => None,
     });
-    let mut json = summary(evidence, verdict, zone);
-    json["answer"] = json!(verdict.answer());
-    json["partial"] = json!(verdict.is_partial());
-    json["pages"] = json!(period::pages(evidence).max(verdict.is_notified().into()));
-    json["timedOut"] = json!(
-        matches!(verdict.cause, Cause::ExpiredDuringDowntime(_))
-            || verdict.caveats.iter().any(|caveat| matches!(caveat, Caveat::TimedOut(_)))
-    );
-    json["failures"] = failures.collect();
-    json["warnings"] = warnings.collect();
+    let mut whole = response::Verdict {
+        answer: Answer { summary: summary(evidence, verdict, zone), answer: verdict.answer() },
+        partial: verdict.is_partial(),
+        pages: period::pages(evidence).max(verdict.is_notified().into()),
+        timed_out: matches!(verdict.cause, Cause::ExpiredDuringDowntime(_))
+            || verdict.caveats.iter().any(|caveat| matches!(caveat, Caveat::TimedOut(_))),
+        failures: failures.collect(),
+        warnings: warnings.collect(),
+        ..response::Verdict::default()
+    };
     if let Some((kind, rule)) = &verdict.rule {
-        add_rule(&mut json, rule);
-        json["decidedBy"] = json!(decided_by(*kind, rule));
+        whole.rule.decided_by = Some(decided_by(*kind, rule));
+        whole.rule.position = Position::of(rule);
     }
     if let Cause::Delivered(delivery) | Cause::Withheld(delivery) = &verdict.cause {
-        let mut rules: Vec<Value> =
-            delivery.firsts.iter().filter_map(|first| rule_of(first)).collect();
+        let mut rules = Vec::from_iter(delivery.firsts.iter().filter_map(|first| rule_of(first)));
         rules.dedup();
-        json["rules"] = json!(rules);
-        json["fallback"] = json!(delivery.first.is_some_and(|first| first.fallback));
+        whole.rules = Some(rules);
+        whole.fallback = Some(delivery.first.is_some_and(|first| first.fallback));
     }
     if let Cause::Muted(mute) = &verdict.cause {
-        json["until"] = json!(mute.until.map(Timestamp::to_rfc3339_millis));
-        if let Some(id) = &mute.silence {
-            json["silence"] = json!(id);
-        }
+        whole.until = Some(mute.until.map(Timestamp::to_rfc3339_millis));
+        whole.silence.clone_from(&mute.silence);
     }
-    json
+    whole
 }
 
 /// Describes the route or the escalation that led to a notification, if it is known.
-fn rule_of(record: &NotificationRecord) -> Option<Value> {
+fn rule_of(record: &NotificationRecord) -> Option<DecidingRule> {
     let (name, file, line) = match &record.escalation {
         Some(rule) => (format!("escalation from {}", rule.from), &rule.file, rule.line),
         None => (decided_by(RuleKind::Route, &record.rule), &record.rule.file, record.rule.line),
     };
-    (line > 0).then(
-        || json!({ "receiver": record.receiver, "decidedBy": name, "file": file, "line": line }),
-    )
+    (line > 0).then(|| DecidingRule {
+        receiver: Some(record.receiver.clone()),
+        decided_by: Some(name),
+        position: Position { rule: None, file: Some(file.clone()), line: Some(line) },
+    })
 }
 
 fn decided_by(kind: RuleKind, Rule { text, .. }: &Rule) -> String {
@@ -167,31 +165,35 @@ fn decided_by(kind: RuleKind, Rule { text, .. }: &Rule) -> String {
     }
 }
 
-fn state(evidence: &AlertEvidence) -> Value {
+fn state(evidence: &AlertEvidence) -> &'static str {
     if evidence.ended().is_some() {
-        return json!("resolved");
+        return "resolved";
     }
     // Of a past mute, only a silence has a known end.
     let mute = evidence.last_mute().filter(|mute| {
         evidence.current.is_some() || mute.until.is_some_and(|until| until > evidence.at)
     });
-    mute.map_or_else(|| json!("firing"), |mute| json!(Kind::from(mute.kind)))
+    match mute.map(|mute| mute.kind) {
+        Some(MuteKind::Silence) => "silenced",
+        Some(MuteKind::Inhibition) => "inhibited",
+        Some(MuteKind::TimeInterval) => "muted",
+        None => "firing",
+    }
 }
 
-fn route(evidence: &AlertEvidence, route: &MatchedRoute) -> Value {
-    let mut json = json!({
-        "path": route.path.iter().map(|step| route_name(step)).collect::<Vec<_>>(),
-        "receiver": route.options.receiver,
-        "fallback": evidence.config.routing.mode == Mode::Fallback,
-        "groupWait": format_duration(route.options.group_wait),
-        "groupInterval": format_duration(route.options.group_interval),
-        "repeatInterval": format_duration(route.options.repeat_interval),
-    });
-    add_rule(&mut json, &route.rule);
-    json
+fn route(evidence: &AlertEvidence, route: &MatchedRoute) -> Route {
+    Route {
+        path: step_names(&route.path),
+        receiver: route.options.receiver.to_string(),
+        fallback: evidence.config.routing.mode == Mode::Fallback,
+        group_wait: format_duration(route.options.group_wait),
+        group_interval: format_duration(route.options.group_interval),
+        repeat_interval: format_duration(route.options.repeat_interval),
+        position: Position::of(&route.rule),
+    }
 }
 
-fn unmatched(unmatched: &Unmatched, labels: &LabelSet) -> Value {
+fn unmatched(unmatched: &Unmatched, labels: &LabelSet) -> UnmatchedRule {
     let why = match &unmatched.why {
         Mismatch::Matcher(matcher) => match labels.get(matcher.name()) {
             Some(value) => format!("{matcher} does not match {}", quote(format!("{value:.100}"))),
@@ -209,9 +211,7 @@ fn unmatched(unmatched: &Unmatched, labels: &LabelSet) -> Value {
         }
     };
     let kind = if unmatched.is_route { "route" } else { "inhibition" };
-    let mut json = json!({ "kind": kind, "why": why });
-    add_rule(&mut json, &unmatched.rule);
-    json
+    UnmatchedRule { kind: kind.to_owned(), why, position: Position::of(&unmatched.rule) }
 }
 
 /// Returns what the timeline lacks, and what has changed since. Unlike the verdict, this depends on

@@ -3,13 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
-
 use super::reasons;
 use super::sentences::Sentences;
 use super::text::{Event, event, host, list, seconds, sentence};
 use super::upstream_events::why_sent;
 use crate::explain::evidence::{AlertEvidence, NearMiss};
+use crate::explain::response::Firing;
 use crate::explain::verdict::Cause;
 use crate::history::{Outage, Page, RecordedFiring, Zone, one_per_page};
 use crate::model::{Timestamp, quote, truncate_for_display};
@@ -29,32 +28,32 @@ pub(super) fn pages(evidence: &AlertEvidence) -> usize {
 }
 
 /// Renders the firings, the earlier ones with their outcomes and pages.
-pub(super) fn firings(evidence: &AlertEvidence) -> Vec<Value> {
+pub(super) fn firings(evidence: &AlertEvidence) -> Vec<Firing> {
     let all = Vec::from_iter(evidence.past.firings.iter().enumerate());
     let firings = all.chunk_by(|(_, later), (_, earlier)| later.resumes(earlier));
     let render = |parts: &[(usize, &RecordedFiring)]| {
         let ((position, newest), (_, oldest)) = (parts.first()?, parts.last()?);
-        let to = newest.resolved_at.map(Timestamp::to_rfc3339_millis);
-        let mut json = json!({ "from": oldest.starts_at.to_rfc3339_millis(), "to": to });
-        json["timedOut"] = json!(newest.timed_out);
-        if let Some(facts) = evidence.past.facts.get(&newest.starts_at)
-            && *position > 0
-            && evidence.receiver.is_none()
-        {
-            facts.judge().worded().add_to(&mut json);
-        }
+        let facts = evidence.past.facts.get(&newest.starts_at);
+        let facts = facts.filter(|_| *position > 0 && evidence.receiver.is_none());
+        let firing = Firing {
+            from: oldest.starts_at.to_rfc3339_millis(),
+            to: newest.resolved_at.map(Timestamp::to_rfc3339_millis),
+            timed_out: newest.timed_out,
+            outcome: facts.map(|facts| facts.judge().worded()),
+            ..Firing::default()
+        };
         let mut pages = Vec::new();
         for (index, _) in parts {
-            let Some(known) = evidence.earlier_pages(*index) else { return Some(json) };
+            let Some(known) = evidence.earlier_pages(*index) else { return Some(firing) };
             pages.extend(known);
         }
         let counts = counts(&pages);
-        json["pages"] = json!(counts.values().max().unwrap_or(&0));
-        if let Some(first) = pages.last() {
-            json["receivers"] = json!(Vec::from_iter(counts.keys()));
-            json["firstPageAt"] = json!(first.at.to_rfc3339_millis());
-        }
-        Some(json)
+        Some(Firing {
+            pages: Some(counts.values().copied().max().unwrap_or_default()),
+            receivers: counts.into_keys().map(String::from).collect(),
+            first_page_at: pages.last().map(|first| first.at.to_rfc3339_millis()),
+            ..firing
+        })
     };
     firings.filter_map(render).collect()
 }

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
-
+use crate::explain::response::{self, Summary};
 use crate::explain::verdict::{Cause, Kind, Verdict};
 use crate::history::{Gap, Rule, Zone};
 use crate::model::{Progress, Timestamp, WordedOutcome, format_duration};
@@ -52,9 +51,9 @@ fn label(kind: Kind, verdict: Option<&Verdict<'_>>) -> &'static str {
     }
 }
 
-/// Returns the JSON fields of a verdict that consists of these statements. The summary ends at
+/// Returns a verdict that consists of these statements. The summary ends at
 /// the last sentence that fits, or else at a colon or a word.
-pub(super) fn verdict_text(kind: Kind, verdict: Option<&Verdict<'_>>, parts: &[String]) -> Value {
+pub(super) fn verdict_text(kind: Kind, verdict: Option<&Verdict<'_>>, parts: &[String]) -> Summary {
     let text = parts.join(" ");
     let ends = || text.match_indices(' ').map(|(at, _)| at).chain([text.len()]);
     let last_with = |suffix: &str| {
@@ -63,27 +62,25 @@ pub(super) fn verdict_text(kind: Kind, verdict: Option<&Verdict<'_>>, parts: &[S
     let fits = ends().count() <= MAX_SUMMARY_WORDS;
     let end = if fits { None } else { [".", ":", ""].into_iter().find_map(last_with) };
     let mut skipped = end.unwrap_or(text.len());
-    let summary = &text[..skipped];
+    let summary = text[..skipped].to_owned();
     let details = parts.iter().filter_map(|part| {
         let rest = part.get(skipped..).map(str::trim_start).filter(|rest| !rest.is_empty());
         skipped = skipped.saturating_sub(part.len() + 1);
         rest
     });
-    let details: Vec<&str> = details.collect();
-    json!({ "kind": kind, "label": label(kind, verdict), "text": text, "summary": summary, "details": details })
+    let (details, label) = (details.map(String::from).collect(), label(kind, verdict).to_owned());
+    Summary { kind, label, text, summary, details, ..Summary::default() }
 }
 
 /// Likewise for a firing with an outcome, whose reason is the summary.
 pub(super) fn outcome_text(
     verdict: &Verdict<'_>,
-    outcome: &WordedOutcome,
-    details: &[String],
-) -> Value {
-    let parts = [std::slice::from_ref(&outcome.reason), details].concat();
-    let mut json = verdict_text(verdict.kind(), Some(verdict), &parts);
-    (json["summary"], json["details"]) = (json!(outcome.reason), json!(details));
-    outcome.add_to(&mut json);
-    json
+    outcome: WordedOutcome,
+    details: Vec<String>,
+) -> Summary {
+    let parts = [std::slice::from_ref(&outcome.reason), &details].concat();
+    let whole = verdict_text(verdict.kind(), Some(verdict), &parts);
+    Summary { summary: outcome.reason.clone(), details, outcome: Some(outcome), ..whole }
 }
 
 /// Capitalizes a phrase, unless it starts with the program's name.
@@ -111,21 +108,11 @@ pub(crate) fn gap_notes<'a>(gaps: impl Iterator<Item = &'a Gap>, zone: &Zone) ->
 }
 
 /// An item of the timeline, with its time.
-pub(super) type Event = (Timestamp, Value);
+pub(super) type Event = (Timestamp, response::Event);
 
 pub(super) fn event(at: Timestamp, kind: &str, text: &str, detail: &str) -> Event {
-    (at, json!({ "at": at.to_rfc3339_millis(), "kind": kind, "text": text, "detail": detail }))
-}
-
-/// Adds the known parts of a rule to a JSON object.
-pub(crate) fn add_rule(object: &mut Value, rule: &Rule) {
-    if !rule.text.is_empty() {
-        object["rule"] = json!(rule.text);
-    }
-    if rule.line > 0 {
-        object["file"] = json!(rule.file);
-        object["line"] = json!(rule.line);
-    }
+    let [kind, text, detail] = [kind, text, detail].map(String::from);
+    (at, response::Event { at: at.to_rfc3339_millis(), kind, text, detail, ..Default::default() })
 }
 
 /// Names one step of a route path, given its [`Rule::text`].

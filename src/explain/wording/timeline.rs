@@ -4,12 +4,11 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use serde_json::{Value, json};
-
-use super::text::{Event, add_rule, capitalize, event, host, list, seconds};
+use super::text::{Event, capitalize, event, host, list, seconds};
 use super::{period, reasons, upstream_events};
 use crate::engine::NotifyStatus;
 use crate::explain::evidence::{AlertEvidence, Mode, Routing};
+use crate::explain::response::{self, Next, Position};
 use crate::history::{
     AlertContent, ForwardRecord, NotificationOutcome, NotificationRecord, Origin, RecordedFiring,
     Zone, describe_attempts,
@@ -25,7 +24,7 @@ const MAX_SEPARATE_TARGETS: usize = 5;
 const MIN_FORWARD_DELAY: Duration = Duration::from_secs(5);
 
 /// Returns the events, newest first.
-pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Value> {
+pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<response::Event> {
     let mut events = notifications(evidence, zone);
     events.extend(evidence.past.forwards.iter().map(|record| forwarded(evidence, record)));
     let upstream = evidence.alertmanagers.silences.iter().map(|(_, silence)| silence);
@@ -42,7 +41,7 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Value> {
 }
 
 /// Returns what will happen if nothing changes, in order.
-pub(super) fn next(evidence: &AlertEvidence) -> Vec<Value> {
+pub(super) fn next(evidence: &AlertEvidence) -> Vec<Next> {
     let is_shadow = evidence.config.routing.mode == Mode::Shadow;
     let current = evidence.current.as_ref().filter(|current| current.mute.is_none() && !is_shadow);
     let Some(current) = current else { return Vec::new() };
@@ -97,7 +96,7 @@ pub(super) fn next(evidence: &AlertEvidence) -> Vec<Value> {
     }));
     next.sort();
     next.dedup();
-    next.iter().map(|(at, text)| json!({ "at": at.to_rfc3339_millis(), "text": text })).collect()
+    next.into_iter().map(|(at, text)| Next { at: at.to_rfc3339_millis(), text }).collect()
 }
 
 /// Returns when the alert ended, arrived and started.
@@ -149,7 +148,7 @@ fn silence_events(evidence: &AlertEvidence, silence: &Silence) -> Vec<Event> {
     ];
     let mut events: Vec<Event> = events.into_iter().flatten().collect();
     if !silence.is_acknowledgement() {
-        events.iter_mut().for_each(|(_, event)| event["silence"] = json!(&*silence.id));
+        events.iter_mut().for_each(|(_, event)| event.silence = Some(silence.id.to_string()));
     }
     events
 }
@@ -318,26 +317,20 @@ fn notification(
     let why = reasons::sent(evidence, record).filter(|_| record.outcome.is_completed());
     let (at, mut event) =
         event(record.at, kind, &text, &detail(evidence, record, why.as_deref(), repeats, zone));
-    if let Some(why) = why {
-        event["why"] = json!(why);
-    }
+    event.why = why;
     match record.outcome {
-        NotificationOutcome::Silenced => event["silence"] = json!(record.cause),
-        NotificationOutcome::Inhibited => event["alert"] = json!(record.cause),
+        NotificationOutcome::Silenced => event.silence = Some(record.cause.clone()),
+        NotificationOutcome::Inhibited => event.alert = Some(record.cause.clone()),
         NotificationOutcome::Muted => {}
         _ => {
-            event["integration"] = json!(record.integration);
-            event["attempts"] = json!(record.attempts);
-            event["warnings"] = json!(record.warnings);
+            event.integration = Some(record.integration.clone());
+            event.attempts = Some(record.attempts);
+            event.warnings = Some(record.warnings.clone());
         }
     }
-    if shared_by.is_none() {
-        event["receiver"] = json!(record.receiver);
-    }
-    if let Some(escalation) = &record.escalation {
-        event["escalation"] = json!(escalation);
-    }
-    add_rule(&mut event, &record.rule);
+    event.receiver = shared_by.is_none().then(|| record.receiver.clone());
+    event.escalation.clone_from(&record.escalation);
+    event.position = Position::of(&record.rule);
     (at, event)
 }
 
@@ -413,6 +406,6 @@ fn forwarded(evidence: &AlertEvidence, record: &ForwardRecord) -> Event {
         }
     };
     let (at, mut event) = event(record.at, kind, &text, detail.trim());
-    add_rule(&mut event, &record.rule);
+    event.position = Position::of(&record.rule);
     (at, event)
 }

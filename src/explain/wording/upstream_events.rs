@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use serde_json::{Value, json};
-
 use super::confirmation::muted;
 use super::text::{Event, capitalize, event, host};
 use crate::explain::evidence::{AlertEvidence, receiver_of};
+use crate::explain::response::IntegrationState;
 use crate::history::Zone;
 use crate::model::{
     Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, FiringFacts,
@@ -96,7 +95,7 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
         Some((event, &one.url))
     });
     let with_url = |((at, mut event), url): (Event, &Arc<str>)| {
-        event["alertmanager"] = json!(url);
+        event.alertmanager = Some(url.to_string());
         (at, event)
     };
     sent.chain(states).map(with_url).collect()
@@ -124,38 +123,35 @@ fn state_name(state: &State) -> &'static str {
     }
 }
 
-/// Returns an item of the JSON field `confirmations`.
-pub(super) fn to_json(confirmation: &Confirmation, facts: Option<&FiringFacts>) -> Value {
-    let Confirmation { url, subject, state, requests_failed, .. } = confirmation;
-    let mut json = json!({ "alertmanager": url, "state": state_name(state) });
-    if *requests_failed {
-        json["requestsFailed"] = json!(true);
-    }
-    if confirmation.may_have_arrived(facts) {
-        json["uncertain"] = json!(true);
-    }
-    if let Some(receiver) = receiver_of(subject) {
-        json["receiver"] = json!(receiver);
-    }
-    if let Subject::Integration(id) = subject {
-        json["integration"] = json!(id.short_name());
-    }
-    match state {
+/// Returns an item of the field `confirmations`.
+pub(super) fn integration_state(
+    one: &Confirmation,
+    facts: Option<&FiringFacts>,
+) -> IntegrationState {
+    let mut item = IntegrationState {
+        alertmanager: one.url.to_string(),
+        state: state_name(&one.state).to_owned(),
+        requests_failed: one.requests_failed.then_some(true),
+        uncertain: one.may_have_arrived(facts).then_some(true),
+        receiver: receiver_of(&one.subject).map(String::from),
+        integration: one.subject.integration().map(IntegrationId::short_name),
+        ..IntegrationState::default()
+    };
+    let known = |at: &Timestamp| (!at.is_zero()).then(|| at.to_rfc3339_millis());
+    match &one.state {
         State::Waiting { accepted_at, deadline }
         | State::Overdue { accepted_at, deadline }
         | State::Misrouted { accepted_at, deadline }
         | State::NoFailureSeen { accepted_at, deadline }
         | State::Excluded { accepted_at, deadline } => {
-            json["acceptedAt"] =
-                json!((!accepted_at.is_zero()).then(|| accepted_at.to_rfc3339_millis()));
-            json["deadline"] = json!((!deadline.is_zero()).then(|| deadline.to_rfc3339_millis()));
+            (item.accepted_at, item.deadline) = (Some(known(accepted_at)), Some(known(deadline)));
         }
-        State::Confirmed { at } => json["notifiedAt"] = json!(at.to_rfc3339_millis()),
+        State::Confirmed { at } => item.notified_at = Some(at.to_rfc3339_millis()),
         State::Muted(
             UpstreamMute::Silence(by) | UpstreamMute::Inhibition(by) | UpstreamMute::Time(by),
-        ) => json["mutedBy"] = json!(by.as_str()),
-        State::Unknown(reason) => json["reason"] = json!(reason),
+        ) => item.muted_by = Some(by.to_string()),
+        State::Unknown(reason) => item.reason = Some(reason.to_string()),
         State::NoIntegrations => {}
     }
-    json
+    item
 }

@@ -2,18 +2,19 @@
 //!
 //! Chat has no facts, and neither has a tocsin without outcomes. The plain state stands in for them.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::facts::{FiringFacts, Hold, PageEvidence, PageStage};
 use super::judge::{Judgment, PageOutcome, PageReason};
 use crate::model::confirmation::{Confirmation, ConfirmationState as State};
 
 /// The report's field `got`. The most serious comes first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Got {
     NoOne,
     Backup,
+    #[default]
     Unknown,
     NoFailureSeen,
     Pager,

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::Serialize;
-use serde_json::Value;
+use serde::{Deserialize, Serialize};
 
 use super::facts::{
     AtBackup, BackupCause, FiringFacts, FiringPhase, Hold, LostEvidence, Obstacle, PageEvidence,
@@ -15,7 +14,7 @@ use crate::model::duration::format_duration;
 use crate::model::time::Timestamp;
 
 /// A judgment as the JSON API has it. The most alarming sorts first.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct WordedOutcome {
     #[serde(rename = "pageTone")]
     pub tone: Tone,
@@ -23,17 +22,6 @@ pub struct WordedOutcome {
     pub outcome: PageOutcome,
     #[serde(rename = "pageReason")]
     pub reason: String,
-}
-
-impl WordedOutcome {
-    /// Adds its fields to a JSON object.
-    pub fn add_to(&self, object: &mut Value) {
-        if let (Value::Object(object), Ok(Value::Object(fields))) =
-            (object, serde_json::to_value(self))
-        {
-            object.extend(fields);
-        }
-    }
 }
 
 impl PageOutcome {

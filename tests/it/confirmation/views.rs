@@ -61,8 +61,9 @@ async fn a_sidecar_shows_whom_the_alertmanager_has_and_has_not_notified() {
     tocsin.wait_for_log(&["had not notified broken", "so tocsin paged oncall."]).await;
     let report = tocsin.printed(&["report"]).await;
     let row = |name: &str| report.lines().find(|line| line.starts_with(name)).expect(name);
-    assert!(row("Broken").contains("Backup paged  Alertmanager had not"), "{report}");
-    assert!(row("Delivered").ends_with("Alertmanager notified works (webhook)."), "{report}");
+    assert!(row("Broken").ends_with("Backup paged"), "{report}");
+    assert!(row("  Broken{").contains("}: Alertmanager had not"), "{report}");
+    assert!(row("Delivered").ends_with(" Paged"), "{report}");
 
     // The fallback may yet page for an alert that it leaves to the Alertmanager.
     let covered = tocsin.json("/api/v1/acknowledgements?filter=alertname=Delivered").await;

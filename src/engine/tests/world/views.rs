@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::World;
@@ -94,7 +94,7 @@ impl Views {
         };
         let matchers = Matchers::from(vec![matcher(&format!("name={name}")).compile().unwrap()]);
         let evidence = gather(&sources, &Question { matchers, at, ..Question::default() }).unwrap();
-        render(&evidence, &Zone::named(None))
+        json!(render(&evidence, &Zone::named(None)))
     }
 
     /// `GET /api/v1/{route}?{query}`
@@ -118,7 +118,7 @@ impl Views {
             alertmanagers: Vec::new(),
             has_peers: false,
         };
-        report(&self.history, &request).unwrap()
+        json!(report(&self.history, &request).unwrap())
     }
 }
 
