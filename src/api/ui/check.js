@@ -43,7 +43,9 @@ export function pagingBanner(groups, check) {
   const failing = failingSentence(groups, check?.protected === true);
   const gap = isUnprotected && check.summary !== check.lapse && html`<b>Not protected.</b> ${check.summary.replace(/\.?$/, '.')}`;
   const backup = check && !isShadow && backupSentence(check);
-  if (check?.lapse) return banner(html`<b>${check.lapse}</b> ${gap} ${backup}`, true);
+  // The lapse already states an outage.
+  const isOutage = check?.links.filter(link => link.status === 'failed').every(link => link.id === 'alertmanagers');
+  if (check?.lapse) return banner(html`<b>${check.lapse}</b> ${gap && (isOutage ? html`<b>Not protected.</b>` : gap)} ${backup}`, true);
   // Otherwise `failing` already names the backup.
   const needsBackup = gap || groups.problems.every(one => one.alertmanager || one.discovery);
   if (failing || gap) return banner(html`${failing} ${check && pagerSentence(check)} ${gap} ${needsBackup && backup}`, isUnprotected);

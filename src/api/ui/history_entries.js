@@ -134,7 +134,7 @@ function entryRow(entry, params, sorted) {
     <li class=${outcome}>
       <a data-row href=${linkTo('history', params, { alert, time })} aria-current=${isCurrent ? 'true' : null}>
         <time datetime=${at}>${clock(at)}</time>
-        ${icon(outcome.replace('alertmanager_', '').replace(/overdue|excluded|misrouted/, 'failed').replace('probably_paged', 'resolved'))}
+        ${icon(outcome.replace('alertmanager_', '').replace(/missed|overdue|excluded|misrouted/, 'failed').replace('probably_paged', 'resolved'))}
         <span class="what">
           <span class=${isMixed ? 'mixed' : null}>${alertNames(entry)}${!isMixed && labels}</span>
           <span class="faint">${isMixed && labels}<bdi>${leadingSummary(entry)}</bdi></span>
