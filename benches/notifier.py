@@ -1,0 +1,217 @@
+#!/usr/bin/env python3
+"""Compare tocsin with Prometheus's own notifier: notifier.py TOCSIN DIRECTORY.
+
+Each case runs at two sites at once. Prometheus sends to three clustered Alertmanagers,
+at one site directly, and at the other only through tocsin. It takes about 15m, and leaves
+each site's logs and messages in DIRECTORY.
+Needs root, and TOCSIN_PEERS=$(tests/peers.sh).
+"""
+
+import asyncio
+import sys
+from collections.abc import Awaitable, Callable
+from contextlib import ExitStack, suppress
+from pathlib import Path
+from signal import SIGHUP
+
+from counter_proxy import copy
+from deployment import Deployment, minutes, next_start, peer, timed_rule
+from processes import Response, free_address, listen_at, read_request
+
+# Each has its start and its end. Half last 45s, and half 3m.
+FIRINGS = {f"f{n}": (n * 10, n * 10 + (180 if n % 2 else 45)) for n in range(28)}
+FAULT_AT, END = 60, 780
+STANDING = "".join(f'standing{{n="{n}"}} 1\n' for n in range(1000))
+ALERTMANAGER = """
+route:
+  receiver: pager
+  group_by: [alertname]
+  group_wait: 10s
+  group_interval: 1m
+  routes: [{receiver: none, matchers: [alertname=Standing]}]
+receivers: [{name: none}, {name: pager, webhook_configs: [{url: 'http://URL/pager'}]}]
+"""
+
+
+class Site(Deployment):
+    def __init__(self, stack: ExitStack, directory: Path, began: int, program: str):
+        super().__init__(stack, directory, began, program, has_log=True)
+        self.apis = {number: free_address() for number in range(3)}
+        self.peers = {number: free_address() for number in range(3)}
+        # The first Alertmanager is behind a proxy, which delays each request.
+        self.proxy, self.delay = free_address(), 0.0
+        self.targets = [self.proxy, self.apis[1], self.apis[2]]
+        self.notifier = "tocsin" if program else "prometheus"
+
+    async def respond(self, path: str, content: bytes) -> Response:
+        if path == "/metrics":
+            return 200, "Content-Type: text/plain; version=0.0.4\r\n", STANDING
+        return await super().respond(path, content)
+
+    async def relay(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
+        with suppress(OSError, EOFError, asyncio.CancelledError):
+            responses, upstream = await asyncio.open_connection(
+                *self.apis[0].split(":")
+            )
+            copying = asyncio.create_task(copy(responses, writer))
+            self.stack.callback(copying.cancel)
+            while True:
+                head, body = await read_request(reader)
+                if head.startswith(b"POST") or self.delay > END:
+                    await asyncio.sleep(self.delay)
+                upstream.write(head + body)
+        writer.close()
+
+    def write_configs(self, timeout: str = "10s") -> None:
+        found = {"file_sd_configs": [{"files": ["targets.json"]}], "timeout": timeout}
+        tocsin = {"static_configs": [{"targets": [self.tocsin_api]}]}
+        job = {"job_name": "a", "static_configs": [{"targets": [self.receivers]}]}
+        prometheus = {
+            "global": {"scrape_interval": "15s", "evaluation_interval": "15s"},
+            "rule_files": ["rules.yml"],
+            "scrape_configs": [job],
+            "alerting": {"alertmanagers": [tocsin if self.program else found]},
+        }
+        self.write("prometheus.yml", prometheus)
+        self.write("forward.yml", {"alerting": {"alertmanagers": [found]}})
+
+    async def start_alertmanager(self, number: int) -> None:
+        await self.launch(
+            f"alertmanager{number}",
+            self.apis[number],
+            *peer("prometheus-alertmanager", "0.33"),
+            "--config.file=alertmanager.yml",
+            f"--storage.path=alertmanager{number}",
+            f"--cluster.listen-address={self.peers[number]}",
+            *(f"--cluster.peer={it}" for n, it in self.peers.items() if n != number),
+        )
+
+    async def start_tocsin(self) -> None:
+        flags = ["--config.file=forward.yml", "--storage.path=data"]
+        await self.launch("tocsin", self.tocsin_api, self.program, *flags)
+
+    async def set_up(self) -> None:
+        rules = [
+            timed_rule(name, self.began + start, self.began + end)
+            for name, (start, end) in FIRINGS.items()
+        ]
+        rules.append({"alert": "Standing", "expr": "standing"})
+        self.write("rules.yml", {"groups": [{"name": "benchmark", "rules": rules}]})
+        self.write("targets.json", [{"targets": self.targets}])
+        self.write_configs()
+        config = ALERTMANAGER.replace("URL", self.receivers)
+        (self.directory / "alertmanager.yml").write_text(config)
+        self.stack.callback((await listen_at(self.receivers, self.respond)).close)
+        host, port = self.proxy.split(":")
+        self.stack.callback((await asyncio.start_server(self.relay, host, port)).close)
+        await asyncio.gather(*map(self.start_alertmanager, range(3)))
+        if self.program:
+            await self.start_tocsin()
+        await self.start_prometheus()
+
+    def result(self) -> list[str]:
+        """The lost pages, the lost resolves, the extra messages and the worst delay."""
+        pages, unresolved, extra = self.first_pages("pager"), 0, 0
+        for name in pages:
+            states = [
+                bool(it.firing) for it in self.messages if f'"{name}"' in it.group
+            ]
+            unresolved += states[-1]
+            extra += len(states) - len(set(states))
+        delay = max((at - FIRINGS[name][0] for name, at in pages.items()), default=0)
+        return [
+            *map(str, [len(FIRINGS) - len(pages), unresolved, extra]),
+            minutes(delay),
+        ]
+
+
+async def healthy(_: Site) -> None:
+    pass
+
+
+async def one_is_slow(site: Site) -> None:
+    site.delay = 5
+
+
+async def one_is_dead(site: Site) -> None:
+    site.processes["alertmanager1"].kill()
+
+
+async def one_never_responds(site: Site) -> None:
+    site.delay = END + 1
+
+
+async def all_are_killed(site: Site) -> None:
+    for number in range(3):
+        site.processes[f"alertmanager{number}"].kill()
+    await asyncio.sleep(180)
+    await asyncio.gather(*map(site.start_alertmanager, range(3)))
+
+
+async def discovery_flaps(site: Site) -> None:
+    for _ in range(8):
+        site.write("targets.json", [])
+        await asyncio.sleep(10)
+        site.write("targets.json", [{"targets": site.targets}])
+        await asyncio.sleep(17)
+
+
+async def entry_changes(site: Site) -> None:
+    for number in range(24):
+        site.write_configs(f"{11 + number}s")
+        site.processes[site.notifier].send_signal(SIGHUP)
+        await asyncio.sleep(9)
+
+
+async def notifier_is_killed(site: Site) -> None:
+    for _ in range(3):
+        site.processes[site.notifier].kill()
+        await asyncio.sleep(20)
+        await (site.start_tocsin() if site.program else site.start_prometheus())
+        await asyncio.sleep(50)
+
+
+FAULTS: list[Callable[[Site], Awaitable[None]]] = [
+    healthy,
+    one_is_slow,
+    one_is_dead,
+    one_never_responds,
+    all_are_killed,
+    discovery_flaps,
+    entry_changes,
+    notifier_is_killed,
+]
+CASES = {fault.__name__: fault for fault in FAULTS}
+
+
+async def measure(site: Site, case: str) -> list[str]:
+    await site.set_up()
+    await site.sleep_until(FAULT_AT)
+    await CASES[case](site)
+    await site.sleep_until(END)
+    return site.result()
+
+
+async def compare(stack: ExitStack, directory: Path, began: int, case: str) -> str:
+    programs = {"prometheus": "", "tocsin": str(Path(sys.argv[1]).resolve())}
+    sites = [Site(stack, directory / side, began, it) for side, it in programs.items()]
+    results = await asyncio.gather(*(measure(site, case) for site in sites))
+    return " | ".join(
+        [case, *(" / ".join(pair) for pair in zip(*results, strict=True))]
+    )
+
+
+async def main() -> None:
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    root, began = Path(sys.argv[2]).resolve(), next_start() + 30
+    with ExitStack() as stack:
+        rows = [compare(stack, root / case, began, case) for case in CASES]
+        print("Prometheus / tocsin | pages lost | resolves lost | extra | worst delay")
+        print(*await asyncio.gather(*rows), sep="\n")
+
+
+if __name__ == "__main__":
+    asyncio.run(main())
