@@ -31,8 +31,8 @@ impl Engine {
         self.ledger.backlog(now, to, refill, self.delivery.grace, limit, &self.alerts)
     }
 
-    /// Decides what a restarted Alertmanager gets from tocsin. The pushes that tocsin skips or holds
-    /// back are excused, or the fallback would page for them.
+    /// Decides what a restarted Alertmanager gets from tocsin. The pushes that tocsin skips are
+    /// excused, or the fallback would page for them.
     fn refill(
         &mut self,
         now: Timestamp,
@@ -51,9 +51,8 @@ impl Engine {
         let (grace, coverage) = (self.delivery.grace, self.delivery.coverage.as_ref());
         let has_ended =
             |stored: &StoredAlert| coverage.is_some_and(|it| it.evidence.has_ended(stored));
-        let (mut excused, recorded) = self.ledger.skip_direct_resends(to, &self.alerts);
+        let (excused, recorded) = self.ledger.skip_direct_resends(to, &self.alerts);
         self.ledger.refill(now, to, refill, grace, &self.alerts, has_ended);
-        excused.extend(self.ledger.hold_firings(now, to, grace.started_at, &self.alerts));
         self.track_accepted(now, destination, &excused);
         self.report_forwarded(now, destination, &recorded);
         self.revision += u64::from(!recorded.is_empty());

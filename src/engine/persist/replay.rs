@@ -93,6 +93,7 @@ impl Engine {
                 }
                 self.ledger.remove_from_rejected(&destination, &recorded, &self.alerts);
                 self.ledger.start_timeouts(now, &destination, &recorded, &self.alerts);
+                self.ledger.replay_skips(&destination, &accepted, &self.alerts);
                 self.track_accepted(now, &destination, &accepted);
                 self.note_accepted(now, &recorded);
                 self.report_forwarded(now, &destination, &recorded);

@@ -15,7 +15,8 @@ use serde_json::json;
 
 use self::operations::{
     block_tocsin, change_backup, delete_rule_and_volume, kill_prometheus, move_to_another_cluster,
-    restart_both, restart_with_an_inhibitor, roll_everything, suspend_tocsin,
+    reboot_with_an_inhibitor, remove_a_rule_in_an_outage, restart_both,
+    restart_with_a_foreign_inhibitor, roll_everything, suspend_tocsin,
 };
 use self::setup::{Setup, Timers};
 use self::traffic::Twin;
@@ -73,10 +74,21 @@ async fn restarts_moves_and_upgrades_change_no_page() {
 
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn a_restart_pages_for_no_inhibited_alert() {
+async fn a_reboot_pages_for_no_inhibited_alert() {
     // The grace keeps the missed firing valid, however long the restarts take.
     let setup = Setup { traffic: &[], has_grace: true, compares_delays: false, ..Setup::USUAL };
-    assert_harmless(setup, restart_with_an_inhibitor).await;
+    assert_harmless(setup, reboot_with_an_inhibitor).await;
+}
+
+#[tokio::test]
+#[ignore = "long"]
+async fn long_a_restart_pages_for_no_missed_firing() {
+    let setup = Setup { timers: Timers::SLOW, traffic: &[], ..Setup::USUAL };
+    let found = tokio::join!(
+        differences(setup, remove_a_rule_in_an_outage),
+        differences(setup, restart_with_a_foreign_inhibitor),
+    );
+    assert!(found == Default::default(), "{found:#?}");
 }
 
 #[tokio::test]

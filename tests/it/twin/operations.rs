@@ -1,7 +1,11 @@
 //! What happens to both twins. Each operation returns once the pager has all that it causes.
 
+use serde_json::json;
+
 use super::traffic::{Twin, start_alertmanager};
-use crate::harness::{DEADLINE, Proxy, ProxyMode, eventually, eventually_within, wait_for_check};
+use crate::harness::{
+    DEADLINE, Proxy, ProxyMode, ago, eventually, eventually_within, wait_for_check,
+};
 
 async fn wait_until_accepted(twin: &Twin, name: &str) {
     eventually_within(DEADLINE + twin.setup.timers.minute * 2, name, || async {
@@ -25,33 +29,66 @@ pub(super) async fn restart_both(twin: &mut Twin) {
     wait_until_accepted(twin, "Page").await;
 }
 
-/// An inhibited alert begins while the only Alertmanager is down.
+/// Stops the only Alertmanager, and returns once Prometheus has failed to send it a new alert.
+async fn miss_a_firing(twin: &mut Twin, name: &'static str) {
+    twin.site.alertmanagers[0].stop().await;
+    twin.set_problem(name, true);
+    if let Some(tocsin) = twin.tocsin() {
+        eventually("the missed firing", || async {
+            tocsin.get("/api/v2/alerts").await.filter(|it| it.contains(&format!("\"{name}\"")))
+        })
+        .await;
+    }
+}
+
+/// An inhibited alert begins while the only Alertmanager is down, and then the host reboots.
 ///
-/// Prometheus alone pages for it too, if it happens to resend it before its inhibitor. So
-/// Prometheus restarts as well, and gets the rule back only after it has resent the inhibitor.
-pub(super) async fn restart_with_an_inhibitor(twin: &mut Twin) {
+/// Prometheus alone pages for it too, if it happens to resend it before its inhibitor. So it gets
+/// the rule back only after it has resent the inhibitor.
+pub(super) async fn reboot_with_an_inhibitor(twin: &mut Twin) {
     let rules = twin.rules_yml(&[("Page", 0), ("Inhibited", 0)]);
     twin.site.prometheus.set_rules(&rules).await;
     twin.fire("Page").await;
     twin.wait_minutes(1.0).await;
-    twin.site.alertmanagers[0].stop().await;
-    twin.set_problem("Inhibited", true);
-    if let Some(tocsin) = twin.tocsin() {
-        eventually("the missed firing", || async {
-            tocsin.get("/api/v2/alerts").await.filter(|alerts| alerts.contains("\"Inhibited\""))
-        })
-        .await;
-    }
+    miss_a_firing(twin, "Inhibited").await;
     twin.site.prometheus.kill().await;
+    if let Some(tocsin) = twin.tocsin() {
+        tocsin.stop().await;
+    }
     twin.site.prometheus.write_rules(&twin.rules_yml(&[("Page", 0)]));
     twin.site.alertmanagers[0].start_again().await;
+    if let Some(tocsin) = twin.tocsin() {
+        tocsin.start().await;
+    }
     twin.wait_minutes(1.0).await;
     twin.site.prometheus.start_again().await;
     wait_until_accepted(twin, "Page").await;
-    if twin.has_tocsin {
-        wait_until_accepted(twin, "Inhibited").await;
-    }
     twin.site.prometheus.set_rules(&rules).await;
+    wait_until_accepted(twin, "Inhibited").await;
+    twin.wait_minutes(1.0).await;
+}
+
+/// A rule is added and removed while the only Alertmanager is down.
+pub(super) async fn remove_a_rule_in_an_outage(twin: &mut Twin) {
+    twin.site.prometheus.set_rules(&twin.rules_yml(&[("Removed", 0)])).await;
+    miss_a_firing(twin, "Removed").await;
+    twin.site.prometheus.set_rules(&twin.rules_yml(&[])).await;
+    twin.site.alertmanagers[0].start_again().await;
+    twin.wait_minutes(3.0).await;
+}
+
+/// An alert begins while the only Alertmanager is down. Another Prometheus resends its inhibitor
+/// before this one resends the alert.
+pub(super) async fn restart_with_a_foreign_inhibitor(twin: &mut Twin) {
+    twin.site.prometheus.set_rules(&twin.rules_yml(&[("Inhibited", 0)])).await;
+    miss_a_firing(twin, "Inhibited").await;
+    twin.site.prometheus.kill().await;
+    twin.site.alertmanagers[0].start_again().await;
+    twin.wait_minutes(1.0).await;
+    let inhibitor = json!([{ "labels": { "alertname": "Page" }, "endsAt": ago(-3600) }]);
+    assert_eq!(twin.site.alertmanagers[0].api().push(&inhibitor).await, Ok(200));
+    twin.expect("Page", "+").await;
+    twin.site.prometheus.start_again().await;
     wait_until_accepted(twin, "Inhibited").await;
     twin.wait_minutes(1.0).await;
 }

@@ -226,14 +226,6 @@ impl FallbackState {
         self.add_unaccepted(id, deadline);
     }
 
-    /// Gives an unaccepted push at least until `deadline`, unless its alert is already stranded.
-    pub(super) fn postpone(&mut self, id: AlertId, deadline: Timestamp) {
-        if !self.is_stranded(id) && self.unaccepted_push(id).is_some_and(|at| at < deadline) {
-            self.remove_unaccepted(id);
-            self.add_unaccepted(id, deadline);
-        }
-    }
-
     pub(super) fn remove_unaccepted(&mut self, id: AlertId) {
         if let Some(deadline) = self.unaccepted.remove(&id) {
             self.deadlines.remove(&(deadline, id));

@@ -11,11 +11,7 @@ use super::stranding::Stranding;
 use crate::engine::engine::Engine;
 use crate::engine::store::alerts::{AlertSlot, PutResult};
 use crate::engine::store::direct_path::DirectPath;
-use crate::engine::store::ledger::held_firings::MAX_FIRING_HOLD;
 use crate::model::{AlertId, Change, Destination, ForwardOutcome, Outcome, Timestamp};
-
-/// How long a firing that was held back has to reach its Alertmanager.
-const TIME_TO_SEND: Duration = Duration::from_secs(10);
 
 impl Engine {
     /// Starts, updates or stops the fallback after the delivery configuration or the list of
@@ -100,7 +96,7 @@ impl Engine {
     }
 
     /// An Alertmanager has accepted the latest push of these alerts, or tocsin has kept it from a
-    /// restarted one. An alert that is still pending there is only held back, so it gets more time.
+    /// restarted one.
     pub(in crate::engine) fn track_accepted(
         &mut self,
         now: Timestamp,
@@ -114,19 +110,12 @@ impl Engine {
         let mut uncovered = Vec::new();
         for &id in ids {
             let Some(slot) = self.alerts.slot_of_id(id) else { continue };
-            let is_held = self.ledger.destinations()[index].is_pending(slot);
-            if !is_held {
-                self.ledger.set_accepted(index, slot);
-            }
+            self.ledger.set_accepted(index, slot);
             if self.bystanders(slot).contains(&by.set) {
                 continue;
             }
             let Some(coverage) = &mut self.delivery.coverage else { return };
-            if is_held {
-                coverage.postpone(id, now + MAX_FIRING_HOLD + TIME_TO_SEND);
-            } else {
-                coverage.remove_unaccepted(id);
-            }
+            coverage.remove_unaccepted(id);
             if coverage.is_stranded(id) || coverage.spared.get(id).is_some() {
                 uncovered.push(slot);
             }

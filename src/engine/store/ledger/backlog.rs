@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::held_firings::GROUPING_DELAY;
 use super::recipient::Recipient;
-use super::state::{CHANGE_ACCEPTED, FIRING_HELD, LOST_IN_RESTART, PENDING, STATE_UNSENT};
+use super::state::{
+    CHANGE_ACCEPTED, FIRING_PENDING, LOST_IN_RESTART, PENDING, SKIPPED, STATE_UNSENT,
+};
 use super::{Ledger, RecordedOutcome};
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::restart_grace::{GRACE_PERIOD, RestartGrace};
@@ -19,6 +20,12 @@ const RESOLVE_RESEND_WINDOW: Duration = Duration::from_mins(15);
 /// The longest that resolves are held back from a restarted Alertmanager.
 const MAX_HOLD: Duration = Duration::from_mins(15);
 const HOLD_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The time between an alert and those that must follow it. Alertmanager processes alerts
+/// concurrently and flushes an old alert's group at once, so an alert can overtake one that arrived
+/// just before it.
+const GROUPING_DELAY: Duration = Duration::from_millis(300);
+/// A direct alert that is valid for no longer than this is about to be resent.
+const MAX_SKIPPED_VALIDITY: Duration = Duration::from_mins(10);
 
 /// The order in which alerts get a place in a queue that cannot hold all.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -36,6 +43,11 @@ fn is_from_script(stored: &StoredAlert, is_restored: bool) -> bool {
     is_final && stored.alert.generator_url.is_empty() && !stored.alert.timeout
 }
 
+/// Returns true if an unaccepted firing with these flags can wait for its next push.
+fn may_skip(flags: u8, stored: &StoredAlert) -> bool {
+    flags & PENDING == FIRING_PENDING && stored.validity() <= MAX_SKIPPED_VALIDITY
+}
+
 impl Ledger {
     /// Returns true if the alert's latest state must be sent to a destination.
     fn is_due(
@@ -47,8 +59,8 @@ impl Ledger {
         now: Timestamp,
     ) -> bool {
         let state = &self.destinations[index];
-        if state.flags(slot) & (PENDING | STATE_UNSENT) == 0 || state.flags(slot) & FIRING_HELD != 0
-        {
+        let flags = state.flags(slot);
+        if flags & STATE_UNSENT == 0 && (flags & PENDING == 0 || flags & SKIPPED != 0) {
             return false;
         }
         let alert = &stored.alert;
@@ -120,16 +132,18 @@ impl Ledger {
             };
             has_lost_firing |= marks & LOST_IN_RESTART != 0;
             let state = &mut self.destinations[index];
-            state.set_flags(slot, state.flags(slot) & !(LOST_IN_RESTART | FIRING_HELD) | marks);
+            state.set_flags(slot, state.flags(slot) & !LOST_IN_RESTART | marks);
         }
         self.destinations[index].resolves_held_until = has_lost_firing.then_some(now + MAX_HOLD);
     }
 
-    /// Stops retrying the direct firing alerts that an Alertmanager of the entry has accepted before.
-    /// Returns those alerts, and the pending changes that this has ended.
+    /// Stops retrying the direct firing alerts that the rule engine is about to resend, or that an
+    /// Alertmanager of the entry has accepted before. Returns those that the fallback may count as
+    /// accepted, and the pending changes that this has ended.
     ///
     /// Prometheus may have restarted or lost the rule since their last push. At a restarted
-    /// Alertmanager, tocsin's copy would then page again, or time out and close the incident.
+    /// Alertmanager, tocsin's copy would then page, or time out and close the incident. It could also
+    /// overtake its inhibitor.
     pub(in crate::engine) fn skip_direct_resends(
         &mut self,
         to: Recipient<'_>,
@@ -138,21 +152,45 @@ impl Ledger {
         let (mut skipped, mut recorded) = (Vec::new(), Vec::new());
         let Some(index) = self.index_of(to.destination) else { return (skipped, recorded) };
         let set = self.destinations[index].destination.set;
-        for (slot, stored) in alerts.slots() {
-            if !to.is_direct_firing(stored) || self.acceptances(set, slot) == 0 {
-                continue;
-            }
+        for (slot, stored) in alerts.slots().filter(|(_, stored)| to.is_direct_firing(stored)) {
+            let is_accepted = self.acceptances(set, slot) > 0;
             let state = &mut self.destinations[index];
-            state.set_flags(slot, state.flags(slot) & !STATE_UNSENT);
-            let (id, change, outcome) = (stored.id, Change::Firing, Outcome::Superseded);
-            if state.record_outcome(slot, change, outcome) {
-                recorded.push(RecordedOutcome { id, change, outcome });
+            let flags = state.flags(slot);
+            if is_accepted {
+                state.set_flags(slot, flags & !STATE_UNSENT);
+                let (id, change, outcome) = (stored.id, Change::Firing, Outcome::Superseded);
+                if state.record_outcome(slot, change, outcome) {
+                    recorded.push(RecordedOutcome { id, change, outcome });
+                }
+                skipped.push(id);
+            } else if may_skip(flags, stored) && stored.alert.updated_at < to.works_since {
+                state.set_flags(slot, flags & !STATE_UNSENT | SKIPPED);
+                // Only once, or an Alertmanager in a crash loop would keep the backup from paging.
+                if flags & SKIPPED == 0 {
+                    skipped.push(stored.id);
+                }
             }
-            skipped.push(id);
         }
         skipped.sort_unstable();
         recorded.sort_unstable_by_key(|ended| ended.id);
         (skipped, recorded)
+    }
+
+    /// Replays [`Self::skip_direct_resends`]. Of the alerts that count as `accepted`, those that are
+    /// still pending were skipped.
+    pub(in crate::engine) fn replay_skips(
+        &mut self,
+        destination: &Destination,
+        accepted: &[AlertId],
+        alerts: &Alerts,
+    ) {
+        let Some(index) = self.index_of(destination) else { return };
+        let state = &mut self.destinations[index];
+        for slot in accepted.iter().filter_map(|id| alerts.slot_of_id(*id)) {
+            if alerts.at(slot).is_some_and(|stored| may_skip(state.flags(slot), stored)) {
+                state.set_flags(slot, state.flags(slot) | SKIPPED);
+            }
+        }
     }
 
     /// Ends the hold on resolves once every lost firing alert has been accepted or rejected, or has
@@ -173,7 +211,6 @@ impl Ledger {
                 || grace.is_restored(&stored.alert, now) && grace.is_firing(&stored.alert, now);
             state.flags(slot) & LOST_IN_RESTART != 0
                 && (may_be_resent()
-                    || state.flags(slot) & FIRING_HELD != 0
                     || to.is_direct_firing(stored)
                     || (stored.is_firing_at(now) && !stored.alert.timeout)
                     || self.is_due(index, to.works_since, slot, stored, now))
@@ -198,7 +235,6 @@ impl Ledger {
         let Some(index) = self.index_of(to.destination) else { return PendingAlerts::default() };
         // A hold usually ends with the refill, so the first check comes early.
         let interval = if refill == Refill::Nothing { HOLD_CHECK_INTERVAL } else { GROUPING_DELAY };
-        self.release_firings(now, index, to, alerts);
         let held_for = self.check_hold(now, index, to, grace, alerts);
         let ask_again = held_for.map(|held_for| held_for.min(interval));
         let mut due: Vec<(AlertSlot, &StoredAlert)> = (alerts.slots())

@@ -28,20 +28,19 @@
 
 mod backlog;
 mod discovery;
-pub(crate) mod held_firings;
 pub(crate) mod recipient;
 mod rejected;
 mod single_pushes;
 pub(crate) mod state;
 mod unnoticed;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use self::state::{
-    DestinationState, FIRING_ACCEPTED, FIRING_PENDING, FirstHold, LOST_IN_RESTART, PENDING,
-    PUSH_UNACCEPTED, RESOLVED_PENDING, STATE_UNSENT,
+    DestinationState, FIRING_ACCEPTED, FIRING_PENDING, LOST_IN_RESTART, PENDING, PUSH_UNACCEPTED,
+    RESOLVED_PENDING, STATE_UNSENT,
 };
 use self::unnoticed::Unnoticed;
 use super::alerts::{AlertSlot, Alerts, StoredAlert};
@@ -68,8 +67,6 @@ pub struct Ledger {
     gone: Balance,
     rejected: VecDeque<RejectedAlert>,
     unnoticed: Option<Unnoticed>,
-    /// By entry and alert. Not durable.
-    first_holds: BTreeMap<([u8; 16], AlertId), FirstHold>,
 }
 
 impl Ledger {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::engine::store::alerts::AlertSlot;
-use crate::model::{AlertId, Balance, Change, Destination, Outcome, Sequence, Timestamp};
+use crate::model::{AlertId, Balance, Change, Destination, Outcome, Timestamp};
 
 /// The alert's firing is pending.
 pub(crate) const FIRING_PENDING: u8 = 1;
@@ -20,11 +20,10 @@ pub(super) const STATE_UNSENT: u8 = 16;
 pub(super) const LOST_IN_RESTART: u8 = 32;
 /// The latest push was not accepted by anything that notifies. Only the fallback sets it.
 pub(super) const PUSH_UNACCEPTED: u8 = 64;
-/// The pending firing waits for the other alerts that are `LOST_IN_RESTART`. Not durable.
-pub(super) const FIRING_HELD: u8 = 128;
+/// The Alertmanager restarted before any had accepted the firing, and gets it with the next push.
+pub(super) const SKIPPED: u8 = 128;
 /// The flags that survive a restart.
-pub(crate) const DURABLE: u8 =
-    FIRING_PENDING | RESOLVED_PENDING | CHANGE_ACCEPTED | FIRING_ACCEPTED | PUSH_UNACCEPTED;
+pub(crate) const DURABLE: u8 = !(STATE_UNSENT | LOST_IN_RESTART);
 pub(super) const PENDING: u8 = FIRING_PENDING | RESOLVED_PENDING;
 
 /// One destination's part of the ledger.
@@ -42,15 +41,6 @@ pub(crate) struct DestinationState {
     pub(super) turn: AlertId,
     /// Set while resolves wait for the alerts that are `LOST_IN_RESTART`. Not durable.
     pub(super) resolves_held_until: Option<Timestamp>,
-    /// Set while an alert is `FIRING_HELD`. Not durable.
-    pub(super) firings_held_until: Option<Timestamp>,
-}
-
-/// When a firing was first held back from an entry. Further restarts do not extend its wait.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct FirstHold {
-    pub(super) firing: Sequence,
-    pub(super) at: Timestamp,
 }
 
 impl DestinationState {
@@ -63,7 +53,6 @@ impl DestinationState {
             seen_at: Timestamp::ZERO,
             turn: AlertId(0),
             resolves_held_until: None,
-            firings_held_until: None,
         }
     }
 
@@ -80,9 +69,11 @@ impl DestinationState {
         self.flags(slot) & CHANGE_ACCEPTED != 0
     }
 
-    /// Returns true if it has accepted a firing alert's latest push, even if that was a resend.
+    /// Returns true if it has accepted a firing alert's latest push, even if that was a resend. A
+    /// skipped one counts too.
     pub(crate) fn has_latest_push(&self, slot: AlertSlot) -> bool {
-        self.flags(slot) & (FIRING_ACCEPTED | PUSH_UNACCEPTED) == FIRING_ACCEPTED
+        let flags = self.flags(slot);
+        flags & (FIRING_ACCEPTED | SKIPPED) != 0 && flags & PUSH_UNACCEPTED == 0
     }
 
     pub(crate) fn is_pending(&self, slot: AlertSlot) -> bool {

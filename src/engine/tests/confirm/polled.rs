@@ -2,7 +2,7 @@
 
 use super::failing_pagers::{Setup, config, site};
 use crate::engine::tests::sim::Answer;
-use crate::engine::tests::world::{Link, MINUTE, NOTHING, World, transcript};
+use crate::engine::tests::world::{Link, MINUTE, NOTHING, Views, World, transcript};
 
 fn polled() -> World {
     let mut world = site(Setup::Counters, &config("slack"), Answer::Ok);
@@ -37,4 +37,49 @@ fn an_hourly_rule_that_fires_during_a_restart_pages_after_it() {
     world.run(3);
     assert_eq!(pager(&mut world).len(), 1);
     assert_eq!(world.pages(), NOTHING);
+}
+
+#[test]
+fn a_restart_of_100_seconds_pages_no_backup_but_a_longer_one_does() {
+    for (outage, pages) in [(100, vec![]), (200, vec!["2:00 a"])] {
+        let mut world = polled();
+        world.kill_alertmanagers();
+        world.fire("a");
+        world.wait(outage);
+        world.restart_alertmanagers();
+        world.run(10);
+        assert_eq!(pager(&mut world).len(), 1);
+        assert_eq!(world.pages(), pages);
+    }
+}
+
+#[test]
+fn a_page_arrives_after_a_restart_while_prometheus_is_blocked() {
+    let mut world = polled();
+    world.kill_alertmanagers();
+    world.fire("a");
+    world.wait(30);
+    world.restart_alertmanagers();
+    world.alertmanagers[0].broken.insert(Link::Direct);
+    world.run(10);
+    assert_eq!(pager(&mut world), ["1:30 a"]);
+    assert_eq!(world.pages(), NOTHING);
+}
+
+#[test]
+fn a_rule_that_is_removed_during_a_restart_pages_no_one_and_is_missed() {
+    let mut world = polled();
+    let mut views = Views::attach(&mut world);
+    world.run(1);
+    world.kill_alertmanagers();
+    world.fire("a");
+    world.wait(45);
+    world.firing.clear();
+    world.restart_alertmanagers();
+    world.run(20);
+    assert_eq!(pager(&mut world), NOTHING);
+    assert_eq!(world.pages(), NOTHING);
+    let explained = views.explain(&mut world, "a", None);
+    assert_eq!(explained["verdict"]["pageOutcome"], "missed", "{explained}");
+    assert!(!explained.to_string().contains("Sent to"), "{explained}");
 }

@@ -104,7 +104,7 @@ fn a_restarted_alertmanager_gets_only_what_prometheus_does_not_send_to_it() {
 }
 
 #[test]
-fn a_missed_resend_is_skipped_and_pages_no_one_but_a_missed_firing_is_retried() {
+fn missed_pushes_of_prometheus_are_skipped_and_page_no_one() {
     let mut world = beside_prometheus(1);
     push(&mut world, BOTH);
     world.run_to_second(60);
@@ -113,93 +113,48 @@ fn a_missed_resend_is_skipped_and_pages_no_one_but_a_missed_firing_is_retried() 
     world.run_to_second(90);
     restart(&mut world, 0);
     world.run_to_second(600);
-    assert_eq!(received(&world, 0), ["script", "new"]);
+    assert_eq!(received(&world, 0), ["script"]);
     assert_eq!(world.sidecar.take_sent(), []);
 }
 
 #[test]
-fn a_missed_firing_follows_the_resends_and_precedes_the_resolves() {
+fn a_missed_firing_comes_with_its_next_push_and_precedes_the_resolves() {
     for mut world in [beside_prometheus(1), beside_vmalert()] {
         push(&mut world, &["ended"]);
         let mut world = miss_a_firing(world);
         push(&mut world, &["-ended"]);
         restart(&mut world, 0);
-        push(&mut world, &["new", "later"]);
-        world.run_to_second(160);
-        push(&mut world, &["rule"]);
-        assert_eq!(received(&world, 0), ["later", "rule"]);
-        world.run_to_second(190);
-        assert_eq!(received(&world, 0), ["later", "rule", "new", "-ended"]);
+        push(&mut world, &["rule", "later"]);
+        world.run_to_second(240);
+        world.kill_sidecar();
+        assert_eq!(received(&world, 0), ["rule", "later"]);
+        push(&mut world, &["rule", "new", "later"]);
+        world.run_to_second(250);
+        assert_eq!(received(&world, 0)[2..], ["rule", "new", "later", "-ended"]);
         assert_eq!(world.sidecar.take_sent(), []);
     }
 }
 
 #[test]
-fn missed_firings_do_not_wait_for_each_other() {
+fn the_push_that_reveals_a_restart_is_forwarded() {
     let mut world = beside_prometheus(1);
-    world.kill_alertmanagers();
-    push(&mut world, &["rule", "new"]);
-    restart(&mut world, 0);
-    assert_eq!(received(&world, 0), ["rule", "new"]);
-}
-
-#[test]
-fn a_missed_firing_waits_2_minutes_however_often_alertmanager_restarts() {
-    let mut world = miss_a_firing(beside_prometheus(1));
-    for second in [120, 160, 200] {
-        restart(&mut world, 0);
-        push(&mut world, &["new"]);
-        world.run_to_second(second);
-        assert_eq!(received(&world, 0), NOTHING);
-    }
-    world.run_to_second(215);
+    world.run_to_second(30);
+    let now = world.now();
+    world.alertmanagers[0].restart(now);
+    push(&mut world, &["new"]);
     assert_eq!(received(&world, 0), ["new"]);
-    world.run_to_second(600);
-    assert_eq!(world.sidecar.take_sent(), []);
 }
 
 #[test]
-fn a_held_firing_pages_the_backup_if_alertmanager_never_accepts_it() {
+fn a_skipped_firing_pages_the_backup_if_alertmanager_never_accepts_it() {
     let mut world = miss_a_firing(beside_prometheus(1));
     for second in [150, 200, 260] {
         restart(&mut world, 0);
         world.kill_alertmanagers();
+        push(&mut world, &["new"]);
         world.run_to_second(second);
     }
-    assert_eq!(world.sidecar.take_sent(), [sent(220, &["new"])]);
-}
-
-#[test]
-fn a_held_firing_stays_stranded_and_is_sent_before_it_times_out() {
-    let mut world = miss_a_firing(beside_prometheus(1));
-    world.run_to_second(180);
-    restart(&mut world, 0);
-    world.run_to_second(200);
-    assert_eq!(received(&world, 0), NOTHING);
-    assert_eq!(world.sidecar.engine.delivery().coverage.as_ref().unwrap().stranded().len(), 1);
-    world.run_to_second(215);
-    assert_eq!(received(&world, 0), ["new"]);
-}
-
-#[test]
-fn a_restart_of_tocsin_ends_the_wait_of_a_missed_firing() {
-    let mut world = miss_a_firing(beside_prometheus(1));
-    restart(&mut world, 0);
-    assert_eq!(received(&world, 0), NOTHING);
-    world.kill_sidecar();
-    assert_eq!(received(&world, 0), ["new"]);
-}
-
-#[test]
-fn the_resolve_of_a_held_firing_takes_its_place() {
-    let mut world = miss_a_firing(beside_prometheus(1));
-    restart(&mut world, 0);
-    push(&mut world, &["-new"]);
-    world.run_to_second(250);
-    push(&mut world, &["rule"]);
-    world.run_to_second(270);
-    assert_eq!(received(&world, 0), ["rule", "-new"]);
-    assert_eq!(world.sidecar.take_sent(), []);
+    assert_eq!(world.sidecar.take_sent(), [sent(210, &["new"])]);
 }
 
 #[test]
