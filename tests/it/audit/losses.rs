@@ -83,7 +83,8 @@ async fn only_a_dead_mans_switch_that_certainly_inhibits_is_named() {
         ("site=eu", "target_matchers: [site=eu]".to_owned(), "✓ No problems"),
     ] {
         let mut setup = Setup::new("nobody", &[CRITICAL], &["Idle severity=critical"]);
-        setup.config += &format!("inhibit_rules: [{{source_matchers: [{source}], {rest}}}]");
+        let rules = format!("inhibit_rules: [{{source_matchers: [{source}], {rest}}}]");
+        setup.config.push_str(&rules);
         for text in [DISK_FULL, "Watchdog", "Outage severity=info"] {
             setup.fire(text);
         }

@@ -35,7 +35,7 @@ async fn downtime_causes_no_extra_notifications() {
     let yaml = format!(
         "global: {{evaluation_interval: 2s}}\nrule_files: [rules.yml]\nalerting:\n  alertmanagers:\n    - timeout: 500ms\n      \
          static_configs:\n        - targets: {targets:?}\n    - static_configs:\n        - targets: ['{}']\n",
-        alertmanager.address().to_string()
+        alertmanager.address()
     );
     let prometheus = Prometheus::start("3.", &yaml, &rules(i64::from(u32::MAX))).await;
     for hook in hooks.iter().chain([&control]) {

@@ -415,7 +415,7 @@ impl AnswerChecker {
             let row =
                 own.find(|it| it["labels"]["name"] == firing.name && firing.next_at.is_none());
             let shown = row.map(|it| &it["outcomes"][0]["pageOutcome"]);
-            if shown.map_or(firing.ended_at.is_none(), |it| it != expected.0) {
+            if shown.map_or_else(|| firing.ended_at.is_none(), |it| it != expected.0) {
                 return Err(self.describe(world, index, "the web UI differs"));
             }
             let at = firing.next_at.map(|at| START + secs(at - 1));
