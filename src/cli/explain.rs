@@ -120,7 +120,7 @@ fn facts(response: &Explanation, at: Option<Timestamp>, verbose: bool) -> Vec<St
     facts.extend(about.map(|text| ("about", text)));
     facts.extend(at.map(|at| ("as of", format_local(&at.to_string()))));
     let rules = verdict.rules.as_deref().filter(|rules| rules.len() > 1);
-    for rule in rules.unwrap_or(std::slice::from_ref(&verdict.rule)) {
+    for rule in rules.unwrap_or_else(|| std::slice::from_ref(&verdict.rule)) {
         let Position { file, line, .. } = &rule.position;
         // A route has its own line.
         if let Some(name) = &rule.decided_by

@@ -91,7 +91,7 @@ enum Command {
     ///
     /// Everything runs in one process on loopback. A simulated day takes five minutes and repeats
     /// until Ctrl-C, and the demo deletes its files afterwards. If standard input is not a
-    /// terminal, it exits 0 once the fallback has paged, or 1 after two minutes.
+    /// terminal, it exits 0 once the backup has been paged, or 1 after two minutes.
     Demo(demo::Demo),
     Audit(audit::Audit),
     Check(check::Check),

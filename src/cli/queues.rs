@@ -107,7 +107,7 @@ fn notice(queues: &daemon::Queues) -> Option<String> {
         } else {
             "An entry of alerting.alertmanagers has no discovered Alertmanager"
         };
-        Some(format!("{problem}. {waiting} alert changes are pending."))
+        Some(format!("{problem}. Pending alert changes: {waiting}."))
     } else {
         None
     }
@@ -215,9 +215,6 @@ mod tests {
              dropped by alert_relabel_configs[1]: {a=\"b\"} (4 times, last at then)\n"
         );
         assert!(render(&json!({ "forwards": false })).contains("tocsin notifies receivers itself"));
-        assert_eq!(
-            render(&json!({})),
-            "No Alertmanager discovered. 0 alert changes are pending.\n"
-        );
+        assert_eq!(render(&json!({})), "No Alertmanager discovered. Pending alert changes: 0.\n");
     }
 }
