@@ -24,6 +24,7 @@ use crate::seeds;
 
 const TICK: Duration = Duration::from_secs(5);
 const RESOLVE_TIMEOUT: Duration = Duration::from_mins(5);
+const PROBE_INTERVAL: Duration = Duration::from_secs(30);
 /// The name of the alert that is repeated without `endsAt`.
 const REPEATED: &str = "repeated";
 
@@ -132,6 +133,7 @@ struct Run {
     /// How tocsin is down, and the start and end of each of its downtimes.
     down: Option<Downtime>,
     downtimes: Vec<(Timestamp, Timestamp)>,
+    alertmanager_stops: Vec<Timestamp>,
     /// When the last downtime of any program may end.
     recovered_at: Timestamp,
     upstreams: Vec<Arc<Mutex<Upstream>>>,
@@ -170,6 +172,7 @@ impl Run {
             daemon,
             down: None,
             downtimes: Vec::new(),
+            alertmanager_stops: Vec::new(),
             recovered_at: START,
             upstreams,
             observed: Arc::new(Mutex::new(observed)),
@@ -254,7 +257,7 @@ impl Run {
             }
             7..9 => {
                 let index = random.usize(..self.upstreams.len());
-                self.upstreams[index].lock().unwrap().go_down(Downtime::Stop, until);
+                self.stop_alertmanager(index, until);
                 format!("am{index} is down until {:?}", until.since(START))
             }
             9 => {
@@ -262,9 +265,7 @@ impl Run {
                 format!("tocsin: {how:?} until {:?}", until.since(START))
             }
             kind => {
-                for upstream in &self.upstreams {
-                    upstream.lock().unwrap().go_down(Downtime::Stop, until);
-                }
+                (0..self.upstreams.len()).for_each(|index| self.stop_alertmanager(index, until));
                 if kind == 11 {
                     self.stop_tocsin(how, until);
                 }
@@ -273,6 +274,11 @@ impl Run {
             }
         };
         self.steps.push(format!("{:?} {step}", self.now.since(START)));
+    }
+
+    fn stop_alertmanager(&mut self, index: usize, until: Timestamp) {
+        self.upstreams[index].lock().unwrap().go_down(Downtime::Stop, until);
+        self.alertmanager_stops.push(self.now);
     }
 
     fn stop_tocsin(&mut self, how: Downtime, until: Timestamp) {
@@ -355,7 +361,7 @@ impl Run {
                 errors.push(format!("{name} paged no one"));
             }
             let reopened = notified.windows(2).find(|pair| !pair[0].1 && pair[1].1);
-            if reopened.is_some_and(|pair| !(alert.timeout && self.was_down_before(pair[0].0))) {
+            if reopened.is_some_and(|pair| !(alert.timeout && self.was_unobserved(pair[0].0))) {
                 errors.push(format!("{name} was reopened"));
             }
             lasting.push((name, !is_resolved && !alert.timeout));
@@ -375,12 +381,15 @@ impl Run {
     }
 
     /// Returns true if tocsin may have missed that an alert timed out at the Alertmanager, which
-    /// notified that at `resolved_at`. tocsin then cannot tell a delivered alert from a lost one.
-    fn was_down_before(&self, resolved_at: Timestamp) -> bool {
+    /// notified that at `resolved_at`: a program was down then, or stopped before the next probe.
+    /// tocsin cannot tell such an alert from a lost one.
+    fn was_unobserved(&self, resolved_at: Timestamp) -> bool {
+        let next_probe = resolved_at..=resolved_at + PROBE_INTERVAL + TICK;
         let overlaps = |(from, to): &(Timestamp, Timestamp)| {
-            *from <= resolved_at + TICK && *to + TICK >= resolved_at
+            from <= next_probe.end() && *to + TICK >= resolved_at
         };
         self.downtimes.iter().any(overlaps)
+            || self.alertmanager_stops.iter().any(|at| next_probe.contains(at))
     }
 
     /// When an alert was notified, and whether as firing.
