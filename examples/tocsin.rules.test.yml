@@ -85,7 +85,7 @@ tests:
           - exp_labels: { job: tocsin, instance: a, severity: critical }
             exp_annotations:
               summary: "Neither an Alertmanager nor tocsin a has delivered a page"
-              description: "4 firing alerts are stranded, and at least one has reached no one. Run `tocsin check` to see why."
+              description: "4 firing alerts need the backup, and at least one has reached no one. Run `tocsin check` to see why."
               runbook: docs/runbooks.md#tocsinalertsstranded
       - eval_time: 10m
         alertname: TocsinAlertsOverdue

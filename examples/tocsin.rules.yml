@@ -135,7 +135,7 @@ groups:
           severity: critical
         annotations:
           summary: "Neither an Alertmanager nor tocsin {{ $labels.instance }} has delivered a page"
-          description: "{{ $value }} firing alerts are stranded, and at least one has reached no one. Run `tocsin check` to see why."
+          description: "{{ $value }} firing alerts need the backup, and at least one has reached no one. Run `tocsin check` to see why."
           runbook: docs/runbooks.md#tocsinalertsstranded
 
       - alert: TocsinAlertsOverdue

@@ -24,7 +24,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 const DRILL_TIMEOUT: Duration = Duration::from_secs(35);
 /// Each rule can have hundreds of other receivers, and decoded JSON takes much memory.
 const RULES_PER_REQUEST: usize = 50;
-const NO_FALLBACK: &str = "tocsin has no fallback, so this command exits 1. In a script, use `tocsin check --forwarding`.";
+const NO_BACKUP: &str =
+    "tocsin has no backup, so this command exits 1. In a script, use `tocsin check --forwarding`.";
 
 /// Check that a page would arrive, and show what to change if not.
 ///
@@ -225,7 +226,7 @@ fn render(verdict: &Verdict, is_forwarding_only: bool) -> String {
         links.filter(|it| !is_forwarding_only || it.id == "alertmanagers").flat_map(link_lines),
     );
     if verdict.only_forwards() && !is_forwarding_only {
-        lines.extend([String::new(), NO_FALLBACK.to_owned()]);
+        lines.extend([String::new(), NO_BACKUP.to_owned()]);
     }
     lines.iter().map(|line| printable_line(line) + "\n").collect()
 }

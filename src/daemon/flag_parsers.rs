@@ -171,7 +171,7 @@ pub(super) fn parse_trigger(text: &str) -> Result<Matchers, String> {
     let matchers = parse_one_selector(text)?;
     if matchers.iter().all(|matcher| matcher.matches_value("")) {
         return Err(format!(
-            "it matches alerts without any of its labels, so the fallback might never end; \
+            "it matches alerts without any of its labels, so the backup might stay active; \
              {SELECTOR_HINT}"
         ));
     }

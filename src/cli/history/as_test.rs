@@ -80,7 +80,7 @@ impl Scenario<'_> {
         let differs = (!is_reproduced).then(|| {
             format!(
                 "# These alerts alone do not reproduce the notification that was recorded at {}. It also\n\
-                 # depended on other alerts, a failed request, the fallback, a reload or a restart.\n",
+                 # depended on other alerts, a failed request, the backup, a reload or a restart.\n",
                 format_duration(self.at.since(self.start()))
             )
         });

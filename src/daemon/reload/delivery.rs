@@ -196,8 +196,8 @@ fn is_needed(config: &Config, receiver: &str) -> bool {
 }
 
 /// Startup and `check-config` say this if there are both Alertmanagers and escalation rules.
-pub(crate) const ESCALATION_IN_FALLBACK: &str = "With --delivery.local=fallback, escalation rules apply only to stranded alerts. They do nothing \
-     while an Alertmanager is healthy";
+pub(crate) const ESCALATION_IN_FALLBACK: &str = "With --delivery.local=fallback, escalation rules apply only to alerts that need \
+     the backup. They do nothing while an Alertmanager is healthy";
 
 /// The longest backoff between retries to a failing Alertmanager.
 const MIN_FALLBACK_AFTER: Duration = Duration::from_secs(5);

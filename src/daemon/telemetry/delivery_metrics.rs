@@ -141,14 +141,11 @@ impl DeliveryMetrics {
                 "alertmanager_dispatcher_aggregation_groups",
                 "Aggregation groups that currently exist.",
             )?,
-            stranded: instruments.gauge(
-                "tocsin_fallback_stranded_alerts",
-                "Firing alerts that no Alertmanager has accepted, which tocsin notifies by \
-                 fallback.",
-            )?,
+            stranded: instruments
+                .gauge("tocsin_fallback_stranded_alerts", "Firing alerts that need the backup.")?,
             unreached: instruments.gauges(
                 "tocsin_fallback_unreached_alerts",
-                "Stranded alerts that page, and that the fallback has not delivered either.",
+                "Alerts that need the backup, and have not reached it either.",
                 &[],
             )?,
             outcomes: instruments.counters(

@@ -103,7 +103,7 @@ pub(crate) fn log_fallback_page(page: &Notification) {
         trigger,
         reason = alert.annotations.get(Notification::FALLBACK_REASON),
         status = alert.annotations.get(Notification::FALLBACK_STATUS),
-        "Sending a fallback {kind}"
+        "Sending a {kind} to the backup"
     );
 }
 
@@ -142,7 +142,7 @@ pub(crate) fn log_fallback_silence(silence: &Silence, now: Timestamp) {
         created_by = &*truncate_for_display(&silence.created_by),
         matchers = &*truncate_for_display(&matchers_of(silence)),
         ends_at = %silence.ends_at.to_rfc3339_millis(),
-        "{kind} {change} at the fallback"
+        "{kind} {change} for the backup"
     );
 }
 

@@ -229,14 +229,14 @@ impl ForwardingView {
     /// The state of the fallback for `/-/ready?verbose`; `None` unless tocsin is one.
     pub(crate) fn fallback(&self, is_active: bool) -> Option<String> {
         let name = self.plan.as_ref()?.options().fallback_name.as_ref()?;
-        let cause = if self.is_fallback_forced { " by --delivery.fallback-on" } else { "" };
+        let cause = if self.is_fallback_forced { " (--delivery.fallback-on)" } else { "" };
         Some(match self.stranded {
             0 if is_active => {
-                format!("active as {name}: all Alertmanagers are down; no alert is stranded")
+                format!("active as {name}: all Alertmanagers are down; no alert needs the backup")
             }
-            0 => "idle: no alert is stranded".to_owned(),
-            1 => format!("active as {name}: 1 alert is stranded{cause}"),
-            count => format!("active as {name}: {count} alerts are stranded{cause}"),
+            0 => "idle: no alert needs the backup".to_owned(),
+            1 => format!("active as {name}: 1 alert needs the backup{cause}"),
+            count => format!("active as {name}: {count} alerts need the backup{cause}"),
         })
     }
 

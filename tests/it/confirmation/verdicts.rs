@@ -91,7 +91,7 @@ async fn only_the_selected_integrations_can_be_overdue_and_none_without_the_flag
     receivers.wait_for_fallback(&["+Broken"]).await;
     wait_for_read_after(&tocsin, Duration::from_secs(2)).await;
     wait_for_readiness(&tocsin, &["1 confirmed, 0 waiting, 0 muted, 1 overdue"]).await;
-    wait_for_readiness(&tocsin, &["1 alert is stranded"]).await;
+    wait_for_readiness(&tocsin, &["1 alert needs the backup"]).await;
     wait_for_readiness(&tocsin, &["a page is overdue for 1 of the firing alerts"]).await;
     assert_eq!(receivers.notified("/fallback"), ["+Broken"]);
 

@@ -29,7 +29,7 @@ async fn the_default_name_belongs_to_the_data_directory() {
 async fn invalid_values_are_rejected_with_the_flag_and_a_hint() {
     const NAME_HINT: &str = "expected a name of 1 to 128 bytes without control characters";
     const SELECTOR_HINT: &str = "write AlertName, label=value or 'AlertName{label=\"value\"}'";
-    const TOO_WIDE: &str = "the fallback might never end";
+    const TOO_WIDE: &str = "the backup might stay active";
     let (pager, dead) = (Pager::start().await, free_addr().to_string());
     for (flag, value, hint) in [
         ("--delivery.fallback-name", "", NAME_HINT),

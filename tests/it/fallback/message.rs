@@ -69,7 +69,7 @@ async fn the_log_and_the_history_have_the_pages_reason_and_the_resolve_says_what
     let command = format!("tocsin ack --tocsin.url=http://{} ShopDown", tocsin.address());
     assert!(page.contains("Firing since Jan 1 00:00 UTC.") && page.contains(&command), "{page}");
     let reason = format!("reason=\"{DOWN}\"");
-    tocsin.wait_for_log(&["Sending a fallback page", "alert=ShopDown", &reason]).await;
+    tocsin.wait_for_log(&["Sending a page to the backup", "alert=ShopDown", &reason]).await;
     eventually("the reason in the history", || async {
         (tocsin.json("/api/v1/history").await["events"][0]["fallbackReason"] == DOWN).then_some(())
     })

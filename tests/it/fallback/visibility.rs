@@ -42,7 +42,7 @@ async fn every_view_shows_the_start_and_the_end_of_a_fallback() {
         .await;
     let idle = |log: [usize; 2]| {
         json!({
-            "gauge": 0.0, "ready": "idle: no alert is stranded", "groups": null,
+            "gauge": 0.0, "ready": "idle: no alert needs the backup", "groups": null,
             "explain": false, "explain command": false, "log": log,
         })
     };
@@ -57,11 +57,11 @@ async fn every_view_shows_the_start_and_the_end_of_a_fallback() {
     wait_for_views(&tocsin, &idle([0, 0])).await;
 
     alertmanager.set_reply(Reply::Status(503));
-    wait_for_views(&tocsin, &active(1, "1 alert is stranded")).await;
+    wait_for_views(&tocsin, &active(1, "1 alert needs the backup")).await;
     fire(&tocsin, &["B", "C"]).await;
-    wait_for_views(&tocsin, &active(3, "3 alerts are stranded")).await;
+    wait_for_views(&tocsin, &active(3, "3 alerts need the backup")).await;
     resolve(&tocsin, &["C"]).await;
-    wait_for_views(&tocsin, &active(2, "2 alerts are stranded")).await;
+    wait_for_views(&tocsin, &active(2, "2 alerts need the backup")).await;
 
     // A push younger than the limit is covered as soon as the Alertmanager is back. It could reach
     // the limit before its retry, which would start a second fallback.

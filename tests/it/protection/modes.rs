@@ -56,7 +56,7 @@ async fn a_forwarder_looks_healthy_while_forwarding_works() {
         tocsin.stop().await;
         tocsin.set_flags(&[flag]);
         tocsin.start().await;
-        wait_for_check(&tocsin, 1, &["NOT PROTECTED  Mode: a sidecar without a fallback"]).await;
+        wait_for_check(&tocsin, 1, &["NOT PROTECTED  Mode: a sidecar without a backup"]).await;
     }
 
     alertmanager.set_reply(Reply::Status(503));

@@ -18,7 +18,7 @@ pub(super) fn mode(prepared: &PreparedDelivery) -> Vec<Finding> {
         vec![Finding::failed("a shadow sends no notifications", fix)]
     } else if prepared.plan.is_none() {
         let fix = "Pass a fallback.yml with a backup in --config.file.";
-        vec![Finding::failed("a sidecar without a fallback pages no one", fix)]
+        vec![Finding::failed("a sidecar without a backup pages no one", fix)]
     } else {
         Vec::new()
     }
