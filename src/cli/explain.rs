@@ -22,7 +22,7 @@ const MAX_FIRINGS: usize = 10;
 /// Explain whether an alert was notified, and why.
 ///
 /// Exit codes: 0 notified; 1 not notified; 2 error; 3 unknown, for example because the
-/// Alertmanagers decide.
+/// Alertmanagers decide. Chat counts as notified, so MISSED can exit 0, 1 or 3.
 #[derive(Debug, Args)]
 pub(super) struct Explain {
     #[command(flatten)]

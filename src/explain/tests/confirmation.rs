@@ -13,10 +13,10 @@ use crate::engine::{
 use crate::explain::{Question, Sources, gather};
 use crate::history::{Search, UpstreamRecord};
 use crate::model::{
-    Accepted, Alert, BackupCause, Confirmation, ConfirmationState as State,
+    Accepted, Alert, AtBackup, BackupCause, Confirmation, ConfirmationState as State,
     ConfirmationSubject as Subject, FiringFacts, ForwardOutcome, IntegrationId, LabelSet, LogEntry,
-    LogKey, NameValidation, NotifiedBy, Outcome, PageEvidence, PageStage, PagerFacts, Silence,
-    Timestamp, UpstreamMute, UpstreamNotification,
+    LogKey, NameValidation, NotifiedBy, Obstacle, Outcome, PageEvidence, PageStage, PagerFacts,
+    Silence, Timestamp, UpstreamMute, UpstreamNotification,
 };
 
 fn integration(receiver: &str) -> IntegrationId {
@@ -595,5 +595,27 @@ fn the_facts_decide_whether_an_overdue_alert_may_have_arrived() {
         let stage = PageStage::Overdue { is_certain, has_failures: true };
         evidence.facts = Some(facts_at_oncall(stage, PageEvidence::NotSent).into());
         assert_verdict(&rendered(&evidence), "overdue", exit_code, "oncall");
+    }
+}
+
+#[test]
+fn a_question_about_a_pager_gets_the_outcome_there() {
+    let stage = PageStage::Overdue { is_certain: true, has_failures: false };
+    let mut facts = facts_at_oncall(stage, PageEvidence::NotSent);
+    facts.pagers[0].obstacle = Some(Obstacle::Deadline);
+    let (pager, evidence) = (Subject::Integration(integration("db")), PageEvidence::Logged);
+    facts.pagers.push(PagerFacts { pager, evidence, ..facts.pagers[0].clone() });
+    let paged = AtBackup::Paged(vec!["sms".into()], BackupCause::NotAccepted);
+    let mut evidence = sidecar().0.evidence("Disk");
+    for (backup, expected) in [
+        (AtBackup::Absent, json!(["missed", "paged", null, null])),
+        (paged, json!(["backup_paged", "paged", "backup_paged", null])),
+    ] {
+        evidence.facts = Some(FiringFacts { backup, ..facts.clone() }.into());
+        let outcomes = ["oncall", "db", "sms", "chat"].map(|name| {
+            evidence.receiver = Some(name.to_owned());
+            rendered(&evidence)["verdict"]["pageOutcome"].take()
+        });
+        assert_eq!(json!(outcomes), expected);
     }
 }

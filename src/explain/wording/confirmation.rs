@@ -1,6 +1,5 @@
 //! Words the state at each of the Alertmanagers' integrations: for a shadow, for a tocsin that
-//! notifies beside them, and for a question about one receiver. Where a pager has facts, they give
-//! the sentence.
+//! notifies beside them, and for a question about a receiver that is no pager.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -78,31 +77,21 @@ impl Sentences<'_> {
     }
 
     fn states(&self, is_wanted: fn(&State) -> bool) -> Vec<String> {
-        let facts = self.evidence.facts.as_deref();
-        let (mut sentences, mut plain) = (Vec::new(), Vec::new());
-        for &one in self.verdict.unconfirmed.iter().filter(|one| is_wanted(&one.state)) {
-            if let Some(words) = one.progress(facts).and_then(|_| facts?.words_at(&one.subject)) {
-                sentences.push(words);
-                continue;
-            }
-            let (url, by_counters) = (Arc::default(), one.may_have_arrived(facts));
-            let alike = Confirmation { url, subject: Subject::Alert, by_counters, ..one.clone() };
-            plain.push(((alike, self.resolve(&one.subject)), one.subject.to_string()));
-        }
-        for ((one, resolve), names) in grouped(plain.into_iter()) {
-            sentences.push(self.state(&one, resolve, &list(&names)));
-        }
-        limited(sentences)
+        let wanted = self.verdict.unconfirmed.iter().filter(|one| is_wanted(&one.state));
+        let states = wanted.map(|&one| {
+            let alike =
+                Confirmation { url: Arc::default(), subject: Subject::Alert, ..one.clone() };
+            ((alike, self.resolve(&one.subject)), one.subject.to_string())
+        });
+        let sentence = |((one, resolve), to): (_, Vec<_>)| self.state(&one, resolve, &list(&to));
+        limited(grouped(states).into_iter().map(sentence).collect())
     }
 
     /// Names the integration types whose requests fail, by the Alertmanagers' metrics. Those count
     /// by type, and not by receiver.
     pub(super) fn failed_requests(&self) -> String {
         let failed = self.verdict.unconfirmed.iter().filter(|one| one.requests_failed);
-        let kinds = distinct(failed.filter_map(|one| match &one.subject {
-            Subject::Integration(id) => Some(&*id.kind),
-            _ => None,
-        }));
+        let kinds = distinct(failed.filter_map(|one| Some(&*one.subject.integration()?.kind)));
         if kinds.is_empty() {
             return String::new();
         }

@@ -17,7 +17,7 @@ use crate::explain::response::{
 use crate::explain::verdict::{Cause, Caveat, Doubt, Impact, Kind, RuleKind, Verdict, decide};
 use crate::history::{Gap, NotificationRecord, Rule, Zone};
 use crate::model::{
-    Fingerprint, LabelSet, Timestamp, format_duration, quote, truncate_for_display,
+    Fingerprint, FiringFacts, LabelSet, Timestamp, format_duration, quote, truncate_for_display,
 };
 
 /// How many other matching alerts are listed.
@@ -85,10 +85,15 @@ fn alertmanager_routes(evidence: &AlertEvidence) -> Vec<AlertmanagerRoute> {
     evidence.following.routes.iter().map(|(path, receiver)| render(path, receiver)).collect()
 }
 
+/// `None` if the answer is no outcome, as for chat.
+fn facts_in_question(evidence: &AlertEvidence) -> Option<FiringFacts> {
+    let facts = evidence.facts.as_deref()?;
+    evidence.receiver.as_ref().map_or_else(|| Some(facts.clone()), |name| facts.at_receiver(name))
+}
+
 fn summary(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Summary {
     let sentences = Sentences { evidence, verdict, zone };
-    // An outcome is that of the whole firing, so it does not answer a question about one receiver.
-    let text = match evidence.facts.as_ref().filter(|_| evidence.receiver.is_none()) {
+    let text = match facts_in_question(evidence) {
         Some(facts) => {
             let judgment = facts.judge();
             outcome_text(verdict, judgment.worded(), sentences.beside_outcome(judgment.reason))

@@ -93,8 +93,7 @@ impl Sentences<'_> {
         }
         parts.extend(caveats.iter().map(|caveat| self.caveat(caveat)));
         parts.extend([self.missing_resolves(), self.failed_requests(), self.deadlines()]);
-        let outcome = self.evidence.facts.as_ref().map(|facts| facts.judge().words());
-        parts.extend(outcome.filter(|words| !parts.contains(words)));
+        parts.extend(self.evidence.facts.as_ref().map(|facts| facts.judge().words()));
         parts.extend([self.before_interruption(), self.period()]);
         parts.retain(|part| !part.is_empty());
         parts

@@ -147,6 +147,23 @@ impl FiringFacts {
         first.unwrap_or_else(|| judgment(self.by_route(), None))
     }
 
+    /// The part that concerns one receiver. `None` unless that is a pager, or a backup that was paged.
+    #[must_use]
+    pub fn at_receiver(&self, name: &str) -> Option<Self> {
+        use PageOutcome::{NoPageDue, Paged, ProbablyPaged};
+        let mut part = self.clone();
+        if matches!(&self.backup, AtBackup::Paged(to, _) if to.iter().any(|it| **it == *name)) {
+            return Some(part);
+        }
+        part.pagers.retain(|at| at.pager.integration().is_some_and(|id| *id.receiver == *name));
+        // The backup may stand in for another receiver.
+        let mut outcomes = part.pagers.iter().map(|at| self.at_pager(at).outcome());
+        if outcomes.all(|it| matches!(it, Paged | ProbablyPaged | NoPageDue)) {
+            part.backup = AtBackup::Idle;
+        }
+        (!part.pagers.is_empty()).then_some(part)
+    }
+
     fn by_route(&self) -> PageReason<'_> {
         match &self.route {
             PageRoute::Pending if self.phase != FiringPhase::Read => PageReason::NotRead,
@@ -210,7 +227,7 @@ impl FiringFacts {
         }
     }
 
-    pub(super) fn with_backup<'a>(&'a self, reason: PageReason<'a>) -> PageReason<'a> {
+    fn with_backup<'a>(&'a self, reason: PageReason<'a>) -> PageReason<'a> {
         use PageOutcome::{Missed, NoPageDue, Paged, ProbablyPaged, Unknown, Waiting};
         match (&self.backup, reason.outcome()) {
             (AtBackup::Paged(to, cause), _) => PageReason::BackupPaged(to, cause),

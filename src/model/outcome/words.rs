@@ -76,14 +76,6 @@ impl BackupCause {
 }
 
 impl FiringFacts {
-    /// The reason at one pager, for a question about its receiver.
-    #[must_use]
-    pub fn words_at(&self, pager: &ConfirmationSubject) -> Option<String> {
-        let at = self.at(pager)?;
-        let reason = self.with_backup(self.at_pager(at));
-        Some(Judgment { reason, pager: Some(at), facts: self }.sentences())
-    }
-
     /// The annotation `fallback_reason` of the backup's page.
     #[must_use]
     pub fn reason_on_page(&self, cause: &BackupCause) -> String {
