@@ -147,10 +147,7 @@ fn facts(response: &Explanation, at: Option<Timestamp>, verbose: bool) -> Vec<St
     for next in &response.next {
         facts.push(("next", format!("{}  {}", format_local(&next.at), next.text)));
     }
-    // The verdict may include a note, with another first letter.
-    let text = &verdict.answer.summary.text;
-    let notes = response.notes.iter().filter(|note| !text.contains(note.get(1..).unwrap_or(note)));
-    facts.extend(notes.map(|note| ("note", note.clone())));
+    facts.extend(response.notes.iter().map(|note| ("note", note.clone())));
     facts.iter().map(|(name, value)| format!("  {name:<11}{value}")).collect()
 }
 

@@ -112,10 +112,11 @@ function pagerSentence({ pagers }) {
  * What is wrong with tocsin's own receivers, unless the summary has that, and what to do.
  * @param {Check} check
  */
-function backupSentence({ links, summary }) {
+function backupSentence({ links }) {
   const finding = links.find(link => link.id === 'receivers' && link.status !== 'ok')?.findings[0];
   if (!finding) return null;
-  return summary.includes(finding.message) ? finding.fix : `${finding.message}. ${finding.fix}`;
+  const broken = links.find(link => link.status === 'failed') ?? links.find(link => link.status === 'unknown');
+  return broken?.id === 'receivers' ? finding.fix : `${finding.message}. ${finding.fix}`;
 }
 
 /** @param {Check} check */

@@ -46,7 +46,9 @@ fn only_a_gap_that_lost_events_of_the_firing_makes_it_unknown() {
         let tocsin = after_a_short_firing();
         let [since, end] = [since, end].map(|second| at(second).unix_millis());
         edit_history(&tocsin, &format!("INSERT INTO gaps VALUES ({since}, {end}, '{cause}', 0)"));
-        assert_verdict(&tocsin.explain("Disk"), kind, exit_code, text);
+        let response = tocsin.explain("Disk");
+        assert_verdict(&response, kind, exit_code, text);
+        assert_eq!(response["notes"], serde_json::json!([]), "the verdict has the gap");
     }
 }
 

@@ -228,6 +228,12 @@ fn notes(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Vec<St
         Gap::Downtime(since, until) => Some(Reverse(until.since(*since))),
         _ => None,
     });
+    // The verdict states its caveats, and its doubt unless an outcome replaces that.
+    let doubt = verdict.doubt.as_ref().filter(|_| facts_in_question(evidence).is_none());
+    gaps.retain(|gap| {
+        !matches!(doubt, Some(Doubt::Gap(said)) if said == gap)
+            && !verdict.caveats.iter().any(|it| matches!(it, Caveat::Downtime(said) if said == gap))
+    });
     let mut notes = gap_notes(gaps.into_iter(), zone);
     let is_silenced = matches!(verdict.kind(), Kind::Silenced);
     let near_misses = evidence.near_misses.iter().filter(|_| !is_silenced);
@@ -267,7 +273,7 @@ fn notes(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Vec<St
             "The escalation rule at {file}:{line} is disabled, because there is no receiver {to}."
         )
     }));
-    let is_said = matches!(verdict.doubt, Some(Doubt::ConfigNotRecorded));
+    let is_said = matches!(doubt, Some(Doubt::ConfigNotRecorded));
     if !evidence.config.is_recorded && !is_said && !evidence.config.routing.routes.is_empty() {
         notes.push("The routes of that time were not recorded.".to_owned());
     }
