@@ -23,8 +23,9 @@ pub struct Page {
     pub sender: Sender,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Sender {
+    #[default]
     Tocsin,
     Peer,
     Alertmanager,

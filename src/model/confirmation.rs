@@ -175,6 +175,17 @@ pub enum UpstreamMute {
     Time(SmolStr),
 }
 
+impl UpstreamMute {
+    /// The muted alert's state in JSON.
+    pub(crate) const fn state_name(&self) -> &'static str {
+        match self {
+            Self::Silence(_) => "silenced",
+            Self::Inhibition(_) => "inhibited",
+            Self::Time(_) => "muted",
+        }
+    }
+}
+
 /// A notification that an Alertmanager's log shows.
 #[derive(Debug, Clone, PartialEq)]
 pub struct UpstreamNotification {

@@ -70,7 +70,7 @@ pub(super) fn render(
     }
     add_problems(&mut report, request, activity, &pages);
     add_outages(&mut report, request, outages);
-    add_unnotified(&mut report, activity, &pages);
+    add_unnotified(&mut report, request, activity, &pages);
     add_firings(&mut report, activity, &alerts);
     add_acknowledgements(&mut report, activity, &alerts);
     let missed = forwarding.count(activity.not_forwarded.iter().map(|(_, at)| *at));
@@ -269,9 +269,9 @@ fn add_problems(report: &mut Report, request: &Request, activity: &Activity, per
     }
 }
 
-fn add_unnotified(report: &mut Report, activity: &Activity, periods: &Periods) {
+fn add_unnotified(report: &mut Report, request: &Request, activity: &Activity, periods: &Periods) {
     let mut rows: BTreeMap<_, (u64, Timestamp)> = BTreeMap::new();
-    for (kind, at, alert) in unnotified::find(activity) {
+    for (kind, at, alert) in unnotified::find(activity, request.scope.receiver.as_deref()) {
         if periods.of(at) == Some(CURRENT) {
             let (firings, last) = rows.entry((kind, alertname(activity, alert))).or_insert((0, at));
             *firings += 1;

@@ -1,28 +1,29 @@
 //! Finds the firings that reached no one without ever becoming overdue: those that ended
-//! unconfirmed, and those that must page and stayed muted or discarded.
+//! unconfirmed, and those that must page and stayed muted or discarded. A pager's firing is judged
+//! by its facts.
 
 use std::collections::{BTreeMap, HashMap};
 
 use crate::history::{Activity, NotificationOutcome as Outcome};
-use crate::model::Timestamp;
+use crate::model::{PageRoute, Timestamp};
 
 /// The last outcome at each receiver, and its time.
 type Receivers = BTreeMap<Option<u32>, (Outcome, Timestamp)>;
 
 /// Returns the kind in the JSON API, the time and the alert of each such firing.
-pub(super) fn find(activity: &Activity) -> Vec<(&'static str, Timestamp, u64)> {
+pub(super) fn find(
+    activity: &Activity,
+    receiver: Option<&str>,
+) -> Vec<(&'static str, Timestamp, u64)> {
     if activity.observed.is_empty() {
         return Vec::new();
     }
-    // Whether each firing has ended, by alert and arrival.
-    let has_ended: BTreeMap<(u64, Timestamp), bool> = (activity.firings.iter())
-        .map(|(alert, firing)| ((*alert, firing.accepted_at), firing.resolved_at.is_some()))
+    let by_arrival: BTreeMap<_, _> = (activity.firings.iter())
+        .map(|(alert, times)| ((*alert, times.accepted_at), times))
         .collect();
-    let mut firings: HashMap<(u64, bool, Timestamp), Receivers> = HashMap::new();
+    let mut firings: HashMap<(u64, Timestamp), Receivers> = HashMap::new();
     let firing_at = |alert: u64, at: Timestamp| {
-        let mut earlier = has_ended.range((alert, Timestamp::ZERO)..=(alert, at));
-        let ((_, arrived_at), has_ended) = earlier.next_back()?;
-        Some((alert, *has_ended, *arrived_at))
+        by_arrival.range((alert, Timestamp::ZERO)..=(alert, at)).next_back().map(|(key, _)| *key)
     };
     for one in &activity.observed {
         let Some(firing) = firing_at(one.alert, one.at) else { continue };
@@ -41,31 +42,48 @@ pub(super) fn find(activity: &Activity) -> Vec<(&'static str, Timestamp, u64)> {
             firings.remove(&firing);
         }
     }
-    let found = firings.into_iter().filter_map(|((alert, has_ended, _), receivers)| {
-        // Another receiver may be the pager.
-        let must_page = activity.must_page.contains(&alert);
-        let is_unpaged = must_page
-            && !receivers.values().any(|(last, _)| is_notified(*last) || last.is_overdue());
-        let kinds = receivers.into_values().filter_map(|(outcome, at)| {
-            let kind = match outcome {
-                Outcome::UpstreamSilenced if must_page => "silenced",
-                Outcome::UpstreamInhibited if is_unpaged => "inhibited",
-                Outcome::UpstreamMuted if is_unpaged => "muted",
-                Outcome::UpstreamNoIntegrations if is_unpaged => "discarded",
-                Outcome::UpstreamWaiting
-                | Outcome::UpstreamUnknown
-                | Outcome::UpstreamNoFailureSeen
-                    if has_ended =>
-                {
-                    "unconfirmed"
-                }
-                _ => return None,
-            };
-            Some((kind, at, alert))
-        });
-        kinds.min()
+    let found = firings.into_iter().filter_map(|(key @ (alert, _), receivers)| {
+        let (times, must_page) = (by_arrival.get(&key)?, activity.must_page.contains(&alert));
+        let has_ended = times.resolved_at.is_some();
+        let last_at = receivers.values().map(|(_, at)| *at).max()?;
+        let facts = activity.facts.of(alert, times.starts_at);
+        let facts = facts.filter(|it| it.route == PageRoute::Pagers);
+        let (kind, at) = match facts.and_then(|it| it.at_receiver(receiver)) {
+            Some(facts) => (facts.unnotified_kind(must_page, has_ended)?, last_at),
+            None => by_states(receivers, must_page, has_ended)?,
+        };
+        Some((kind, at, alert))
     });
     found.collect()
+}
+
+/// For a firing that reaches no pager, or is from a release without facts.
+fn by_states(
+    receivers: Receivers,
+    must_page: bool,
+    has_ended: bool,
+) -> Option<(&'static str, Timestamp)> {
+    // Another receiver may be the pager.
+    let is_unpaged =
+        must_page && !receivers.values().any(|(last, _)| is_notified(*last) || last.is_overdue());
+    let kinds = receivers.into_values().filter_map(|(outcome, at)| {
+        let kind = match outcome {
+            Outcome::UpstreamSilenced if must_page => "silenced",
+            Outcome::UpstreamInhibited if is_unpaged => "inhibited",
+            Outcome::UpstreamMuted if is_unpaged => "muted",
+            Outcome::UpstreamNoIntegrations if is_unpaged => "discarded",
+            Outcome::UpstreamWaiting
+            | Outcome::UpstreamUnknown
+            | Outcome::UpstreamNoFailureSeen
+                if has_ended =>
+            {
+                "unconfirmed"
+            }
+            _ => return None,
+        };
+        Some((kind, at))
+    });
+    kinds.min()
 }
 
 /// A resolve normally follows a page that the log has overwritten.

@@ -8,8 +8,11 @@ use super::confirmation::{forward, notify, overdue, set, waiting};
 use super::fallback::fallback;
 use super::instance::{Instance, Reply, at};
 use super::report::{log, matchers, report_with};
+use super::timeline::end_at_failing_pager;
 use crate::engine::{DecisionReason, FiringDecision, Report};
-use crate::model::{ConfirmationState as State, UpstreamMute, hash_labels};
+use crate::model::{
+    ConfirmationState as State, PageEvidence, PageStage, UpstreamMute, hash_labels,
+};
 
 /// No configuration of an Alertmanager is known, so every alert may page.
 fn report(tocsin: &Instance) -> Value {
@@ -152,4 +155,31 @@ fn a_firing_that_a_copied_rule_muted_was_not_due() {
     assert_eq!(rows(&tocsin), [""; 0]);
     let notes = report(&tocsin)["notes"].to_string();
     assert!(notes.contains("are not counted as missed: 1 (Disk)."), "{notes}");
+}
+
+#[test]
+fn the_older_lists_follow_the_facts_of_a_pagers_firing() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    for (name, state) in [("Short", waiting()), ("Paged", waiting()), ("Long", overdue())] {
+        let alert = forward(&mut tocsin, name);
+        set(&mut tocsin, &alert, "oncall", state);
+    }
+    for (second, name) in [(60, "Short"), (60, "Paged"), (500, "Long")] {
+        tocsin.run_until(at(second));
+        tocsin.resolve(name, 0);
+    }
+    end_at_failing_pager(&mut tocsin, &["Short"], PageStage::Flushed, PageEvidence::NotSent);
+    let stage = PageStage::Overdue { is_certain: true, has_failures: true };
+    end_at_failing_pager(&mut tocsin, &["Long"], stage, PageEvidence::NotSent);
+    end_at_failing_pager(&mut tocsin, &["Paged"], PageStage::Flushed, PageEvidence::Logged);
+    let names = |report: Value| {
+        json!(["problems", "unnotified"].map(|list| {
+            Vec::from_iter(report[list].as_array().unwrap().iter().map(|row| &row["alertname"]))
+        }))
+    };
+    let of = |name: &str| report_with(&tocsin, 0, |it| it.scope.receiver = Some(name.into()));
+    for report in [report(&tocsin), of("oncall")] {
+        assert_eq!(names(report), json!([["Long", "Short"], ["Short"]]));
+    }
+    assert_eq!(names(of("chat")), json!([[], []]));
 }

@@ -144,10 +144,15 @@ fn a_page_is_missed_once_although_its_reason_changes() {
 }
 
 /// Records that the firings have ended, and that requests to their pager had failed.
-fn end_at_failing_pager(tocsin: &mut Instance, alerts: &[&str], evidence: PageEvidence) {
+pub(super) fn end_at_failing_pager(
+    tocsin: &mut Instance,
+    alerts: &[&str],
+    stage: PageStage,
+    evidence: PageEvidence,
+) {
     let pager = ConfirmationSubject::Integration(pagerduty(0));
     let pager = PagerFacts {
-        stage: PageStage::Flushed,
+        stage,
         evidence,
         obstacle: Some(Obstacle::FailedRequests),
         ..PagerFacts::new(pager, Duration::ZERO, Duration::ZERO)
@@ -183,7 +188,7 @@ fn the_strip_and_the_history_follow_the_last_facts_of_a_firing() {
         (PageEvidence::Success, 0, "probably_paged Disk 2", ""),
         (PageEvidence::Logged, 0, "", ""),
     ] {
-        end_at_failing_pager(&mut tocsin, &alerts, evidence);
+        end_at_failing_pager(&mut tocsin, &alerts, PageStage::Flushed, evidence);
         assert_eq!(strip(&tocsin, &alerts).missed, [0, crosses, 0, 0, 0, 0], "{evidence:?}");
         assert_eq!([false, true].map(|only| listed(&tocsin, only, "oncall")), [all, failed]);
         assert_eq!(listed(&tocsin, false, "chat"), "");

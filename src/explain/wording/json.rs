@@ -87,8 +87,7 @@ fn alertmanager_routes(evidence: &AlertEvidence) -> Vec<AlertmanagerRoute> {
 
 /// `None` if the answer is no outcome, as for chat.
 fn facts_in_question(evidence: &AlertEvidence) -> Option<FiringFacts> {
-    let facts = evidence.facts.as_deref()?;
-    evidence.receiver.as_ref().map_or_else(|| Some(facts.clone()), |name| facts.at_receiver(name))
+    evidence.facts.as_ref()?.at_receiver(evidence.receiver.as_deref())
 }
 
 fn summary(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Summary {

@@ -79,7 +79,7 @@ pub struct Activity {
     pub must_page: HashSet<u64>,
     /// The alerts that may have had to page. Without recorded facts, [`Scope::paging`] decides that.
     pub may_page: HashSet<u64>,
-    pub(super) facts: LastFacts,
+    pub(crate) facts: LastFacts,
     /// The alerts that tocsin found silenced or under a copied mute at a flush, each with its time.
     pub muted: Vec<(u64, Timestamp)>,
     /// The alerts that fired while their incident at tocsin's receiver was still open, likewise.
@@ -88,11 +88,11 @@ pub struct Activity {
     bytes: usize,
 }
 
-/// A notification that was delivered with firing alerts, failed, or is overdue at an Alertmanager.
+/// A notification that was delivered with firing alerts, failed, or that an Alertmanager missed.
 /// Receiver tests and announcements of acknowledgements are left out.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct ActivityRecord {
-    /// The flush, the time of a log entry, or the deadline that an Alertmanager missed.
+    /// The flush, the time of a log entry, a missed deadline, or the end of a missed firing.
     pub at: Timestamp,
     pub delivered_at: Option<Timestamp>,
     pub sender: Sender,
@@ -271,6 +271,9 @@ impl Activity {
         self.observed.reverse();
         self.observed.sort_by_key(|one| one.at);
         self.notifications.reverse();
+        let missed = self.missed_pages(scope.receiver.as_deref());
+        bytes += missed.iter().map(ActivityRecord::bytes).sum::<usize>();
+        self.notifications.extend(missed);
         self.notifications.sort_by_key(|record| record.at);
         error.map_or(Ok(bytes <= limit), Err)
     }
@@ -299,7 +302,7 @@ impl Activity {
         let (mut texts, mut names) = (ContentReader::new(connection), HashSet::new());
         let transient =
             spans.len() * (FIRING_BYTES.0 - FIRING_BYTES.1) + size_of_val(&forwarded[..]);
-        if scope.paging.is_some() {
+        if scope.paging.is_some() || scope.receiver.is_some() {
             let firings = spans.iter().map(|span| (span.alert, span.times.starts_at));
             let first = spans.iter().map(|span| millis(span.times.began())).min();
             self.facts =

@@ -1,12 +1,13 @@
 //! The firings of a period that may have had to page, each with its facts.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-use super::activity::{Activity, ActivityRecord};
+use super::activity::{Activity, ActivityRecord, Trouble};
 use super::older_facts::FiringRows;
 use crate::engine::Paging;
 use crate::history::format::upstream::subject_of;
+use crate::history::pages::Sender;
 use crate::history::types::RecordedFiring;
 use crate::model::{FiringFacts, HashedMap, PageEvidence, Timestamp};
 
@@ -31,6 +32,32 @@ impl Activity {
         let pager = subject_of(&record.receiver, &record.integration);
         let at = self.facts.of(alert, starts_at).and_then(|facts| facts.at(&pager));
         record.is_upstream() && at.is_some_and(|at| at.evidence == PageEvidence::NotSent)
+    }
+
+    /// Returns the pages that ended firings have missed. One that ended before its deadline has no
+    /// row that shows this. Firings share a page if they ended together.
+    pub(super) fn missed_pages(&self, receiver: Option<&str>) -> Vec<ActivityRecord> {
+        let mut pages = BTreeMap::<_, Vec<u64>>::new();
+        for (alert, times) in &self.firings {
+            let facts = self.facts.of(*alert, times.starts_at);
+            let Some((facts, end)) = facts.zip(times.resolved_at) else { continue };
+            for id in facts.missed_at().filter(|id| receiver.is_none_or(|it| *id.receiver == *it)) {
+                pages.entry((end.max(times.accepted_at), id, facts)).or_default().push(*alert);
+            }
+        }
+        let records = pages.into_iter().map(|((at, id, facts), new_alerts)| {
+            let (error, omitted) = (facts.judge().words(), Vec::new());
+            let trouble = Trouble { new_alerts, error, may_have_arrived: false, omitted };
+            ActivityRecord {
+                at,
+                sender: Sender::Alertmanager,
+                receiver: (&*id.receiver).into(),
+                integration: id.short_name().into(),
+                trouble: Some(Box::new(trouble)),
+                ..ActivityRecord::default()
+            }
+        });
+        records.collect()
     }
 
     /// `paging` stands in only for the routes of firings without recorded facts.

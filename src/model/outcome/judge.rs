@@ -147,11 +147,13 @@ impl FiringFacts {
         first.unwrap_or_else(|| judgment(self.by_route(), None))
     }
 
-    /// The part that concerns one receiver. `None` unless that is a pager, or a backup that was paged.
+    /// The part that concerns a receiver, or everything without a name. `None` unless the receiver
+    /// is a pager, or a backup that was paged.
     #[must_use]
-    pub fn at_receiver(&self, name: &str) -> Option<Self> {
+    pub fn at_receiver(&self, name: Option<&str>) -> Option<Self> {
         use PageOutcome::{NoPageDue, Paged, ProbablyPaged};
         let mut part = self.clone();
+        let Some(name) = name else { return Some(part) };
         if matches!(&self.backup, AtBackup::Paged(to, _) if to.iter().any(|it| **it == *name)) {
             return Some(part);
         }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::facts::{FiringFacts, Hold, PageEvidence, PageStage};
 use super::judge::{Judgment, PageOutcome, PageReason};
 use crate::model::confirmation::{Confirmation, ConfirmationState as State};
+use crate::model::log_entry::IntegrationId;
 
 /// The report's field `got`. The most serious comes first.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -62,6 +63,28 @@ impl Judgment<'_> {
 }
 
 impl FiringFacts {
+    /// The pagers at which the report's `problems` list a Missed firing.
+    pub fn missed_at(&self) -> impl Iterator<Item = &IntegrationId> {
+        let is_missed = self.judge().outcome() == PageOutcome::Missed;
+        (self.pagers.iter())
+            .filter(move |at| is_missed && self.at_pager(at).outcome() == PageOutcome::Missed)
+            .filter_map(|at| at.pager.integration())
+    }
+
+    /// The `kind` in the report's `unnotified`, which leaves out the firings that became overdue.
+    /// The last recorded facts can be older than the end of the firing.
+    #[must_use]
+    pub fn unnotified_kind(&self, must_page: bool, has_ended: bool) -> Option<&'static str> {
+        let judgment = self.judge();
+        match (judgment.outcome(), &judgment.pager?.stage) {
+            (PageOutcome::Paged | PageOutcome::BackupPaged, _) | (_, PageStage::Overdue { .. }) => {
+                None
+            }
+            (_, PageStage::Muted(by)) => must_page.then_some(by.state_name()),
+            _ => has_ended.then_some("unconfirmed"),
+        }
+    }
+
     /// Whether a strip counts the firing in `missed`. A backup's page that only repeats the pagers'
     /// does not count.
     #[must_use]
