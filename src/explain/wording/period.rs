@@ -33,8 +33,8 @@ pub(super) fn firings(evidence: &AlertEvidence) -> Vec<Firing> {
     let firings = all.chunk_by(|(_, later), (_, earlier)| later.resumes(earlier));
     let render = |parts: &[(usize, &RecordedFiring)]| {
         let ((position, newest), (_, oldest)) = (parts.first()?, parts.last()?);
-        let facts = evidence.past.facts.get(&newest.starts_at);
-        let facts = facts.filter(|_| *position > 0 && evidence.receiver.is_none());
+        let facts = evidence.past.facts.get(&newest.starts_at).filter(|_| *position > 0);
+        let facts = facts.and_then(|facts| facts.at_receiver(evidence.receiver.as_deref()));
         let firing = Firing {
             from: oldest.starts_at.to_rfc3339_millis(),
             to: newest.resolved_at.map(Timestamp::to_rfc3339_millis),
