@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::bail;
 use clap::Args;
 use http::StatusCode;
 use serde::Serialize;
@@ -172,12 +172,8 @@ impl Check {
         &self,
         (status, body): (StatusCode, Value),
     ) -> anyhow::Result<T> {
-        let url = self.connection.display_url();
-        if !status.is_success() {
-            let error = body["error"].as_str().or_else(|| body.as_str()).unwrap_or_default();
-            bail!("{url} returned {status}: {error}");
-        }
-        T::deserialize(body).with_context(|| format!("{url} is not a tocsin of this version"))
+        self.connection.check_status(status, &body)?;
+        self.connection.decode(body)
     }
 }
 

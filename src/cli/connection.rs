@@ -77,8 +77,8 @@ impl Connection {
     /// Fails with the error in a response of `/api/v1`, unless its status is 200.
     pub(super) fn check_status(&self, status: StatusCode, body: &Value) -> anyhow::Result<()> {
         if status != StatusCode::OK {
-            let error = printable_line(body["error"].as_str().unwrap_or_default());
-            bail!("{} returned {status}: {error}", self.display_url());
+            let error = body["error"].as_str().or_else(|| body.as_str()).unwrap_or_default();
+            bail!("{} returned {status}: {}", self.display_url(), printable_line(error));
         }
         Ok(())
     }
@@ -135,9 +135,7 @@ impl Connection {
             let mut response = client.stream(request).await.with_context(|| self.no_response())?;
             if response.status() != StatusCode::OK {
                 let response = response.read_to_end().await.with_context(|| self.no_response())?;
-                let error =
-                    self.read(&response, path)?["error"].as_str().unwrap_or_default().to_owned();
-                bail!("{} returned {}: {error}", self.display_url(), response.status);
+                return self.check_status(response.status, &self.read(&response, path)?);
             }
             loop {
                 let next = tokio::time::timeout(self.timeout, response.chunk());

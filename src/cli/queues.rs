@@ -2,9 +2,7 @@
 
 use std::process::ExitCode;
 
-use anyhow::{Context as _, bail};
 use clap::Args;
-use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::connection::Connection;
@@ -46,16 +44,11 @@ impl Queues {
 }
 
 fn get_json(connection: &Connection) -> anyhow::Result<Value> {
-    let (status, response) = connection.get("/api/v1/queues", &[])?;
-    if !status.is_success() {
-        bail!("{} returned {status}", connection.display_url());
-    }
-    Ok(response["data"].clone())
+    Ok(connection.get_ok("/api/v1/queues", &[])?["data"].clone())
 }
 
 pub(super) fn get(connection: &Connection) -> anyhow::Result<QueuesData> {
-    QueuesData::deserialize(get_json(connection)?)
-        .with_context(|| format!("{} is not a tocsin of this version", connection.display_url()))
+    connection.decode(get_json(connection)?)
 }
 
 fn render(QueuesData { queues, relabel_drops }: &QueuesData) -> String {
@@ -181,6 +174,8 @@ fn confirmation_lines(confirmation: &ConfirmationView) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use serde::Deserialize as _;
+
     use super::*;
 
     /// Each response lacks fields, as an older server's does.

@@ -2,7 +2,6 @@
 
 use std::process::ExitCode;
 
-use anyhow::bail;
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use serde_json::json;
@@ -71,9 +70,7 @@ fn retry(wanted: &Selection) -> anyhow::Result<ExitCode> {
     let filter = if matchers.is_empty() { String::new() } else { matchers.to_string() };
     let (status, response) =
         wanted.connection.post("/api/v1/rejected/retry", &[("filter", filter)], &())?;
-    if !status.is_success() {
-        bail!("{} returned {status}: {}", wanted.connection.display_url(), response["error"]);
-    }
+    wanted.connection.check_status(status, &response)?;
     let over = match response["over"].as_u64().unwrap_or_default() {
         0 => String::new(),
         over => format!(" Skipped {over} that no longer fire or whose Alertmanager is gone."),
