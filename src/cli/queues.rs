@@ -10,18 +10,6 @@ use crate::api::v1::operations::QueuesData;
 use crate::daemon::{self, AlertmanagerView, ConfirmationView};
 use crate::model::{printable, printable_line};
 
-/// The states of confirmation, in the order in which they are printed.
-const STATES: [&str; 8] = [
-    "confirmed",
-    "waiting",
-    "muted",
-    "overdue",
-    "unknown",
-    "excluded",
-    "misrouted",
-    "no_failure_seen",
-];
-
 #[derive(Debug, Args)]
 pub(super) struct Queues {
     #[command(flatten)]
@@ -164,12 +152,9 @@ fn confirmation_lines(confirmation: &ConfirmationView) -> Vec<String> {
     if confirmation.read_at.is_none() {
         return vec!["Confirmation: no notification log has been read yet".to_owned()];
     }
-    let counts = Vec::from_iter(STATES.into_iter().filter_map(|state| {
-        Some(format!("{} {}", confirmation.alerts.get(state)?, state.replace('_', " ")))
-    }));
     let reasons =
         confirmation.unknown_reasons.iter().map(|reason| format!("  unknown    {reason}"));
-    std::iter::once(format!("Confirmation: {}", counts.join(", "))).chain(reasons).collect()
+    std::iter::once(format!("Confirmation: {}", confirmation.counts())).chain(reasons).collect()
 }
 
 #[cfg(test)]

@@ -126,6 +126,18 @@ pub(crate) struct ClusterMembers {
     pub(crate) members: Vec<String>,
 }
 
+/// The states of confirmation, in the order in which they are printed.
+const STATES: [&str; 8] = [
+    "confirmed",
+    "waiting",
+    "muted",
+    "overdue",
+    "unknown",
+    "excluded",
+    "misrouted",
+    "no_failure_seen",
+];
+
 /// The result of confirmation's last round.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -136,6 +148,17 @@ pub(crate) struct ConfirmationView {
     pub(crate) logs: Vec<LogView>,
     /// Why alerts are unknown although a log is readable.
     pub(crate) unknown_reasons: Vec<String>,
+}
+
+impl ConfirmationView {
+    /// Formats `1 confirmed, 0 waiting, …`.
+    pub(crate) fn counts(&self) -> String {
+        let counts = STATES.into_iter().filter_map(|state| {
+            let name = if state == "no_failure_seen" { "probably notified" } else { state };
+            Some(format!("{} {name}", self.alerts.get(state)?))
+        });
+        Vec::from_iter(counts).join(", ")
+    }
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]

@@ -116,10 +116,7 @@ impl Summary {
         if self.read_at.is_none() {
             return vec!["no notification log has been read yet".to_owned()];
         }
-        let counts = self
-            .by_state()
-            .map(|(state, count)| format!("{count} {}", state.replace('_', " ")))
-            .join(", ");
+        let counts = self.view().counts();
         let unreadable = self.logs.iter().filter_map(|(url, reason)| {
             let reason = reason.as_ref()?;
             Some(if self.health.by_counters.contains_key(url) {
