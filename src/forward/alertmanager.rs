@@ -358,8 +358,9 @@ impl Alertmanager {
     }
 
     /// Records the start time of a process that has kept running while tocsin restarted.
-    pub(super) fn resumed(&mut self, at: Timestamp, now: Timestamp) {
+    pub(super) fn resumed(&mut self, at: Timestamp, now: Timestamp, refill: Refill) {
         self.mark_healthy(now);
+        self.refill = refill;
         self.started_at = Some(at);
         self.has_new_process = false;
     }
@@ -370,8 +371,7 @@ impl Alertmanager {
     /// may be stale. A fallback needs them accepted, or it would page for them.
     pub(super) fn restarted(&mut self, at: Timestamp, now: Timestamp, has_fallback: bool) {
         self.awaits_push = self.is_idle && self.started_at.is_some() && !has_fallback;
-        self.refill = if self.awaits_push { Refill::Scripts } else { Refill::All };
-        self.resumed(at, now);
+        self.resumed(at, now, if self.awaits_push { Refill::Scripts } else { Refill::All });
     }
 
     /// Whether resolves wait until a restarted process has the firing alerts again.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::config::ConfigHash;
-use crate::model::Timestamp;
+use crate::model::{Refill, Timestamp};
 
 /// Beyond this many targets, the oldest that are not discovered are forgotten.
 const MAX_TARGETS: usize = 1000;
@@ -16,7 +16,7 @@ const MAX_TARGETS: usize = 1000;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownTargets(Vec<Target>);
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Target {
     url: Arc<str>,
@@ -26,6 +26,9 @@ struct Target {
     /// The start time of the last process that was sent all firing alerts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     refilled_start: Option<String>,
+    /// The start time of a later process, while resolves wait for its firing alerts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    refilling_start: Option<String>,
 }
 
 impl KnownTargets {
@@ -44,7 +47,7 @@ impl KnownTargets {
                 Some(known) => known.entry.clone_from(&entry),
                 None => {
                     let (url, entry) = (Arc::clone(url), entry.clone());
-                    self.0.push(Target { url, entry, expects_api, refilled_start: None });
+                    self.0.push(Target { url, entry, expects_api, ..Target::default() });
                 }
             }
         }
@@ -57,15 +60,26 @@ impl KnownTargets {
         }
     }
 
-    /// Whether the target's process that started at this time has all firing alerts.
-    pub(super) fn is_refilled(&self, url: &str, started_at: Timestamp) -> bool {
+    /// What the target's process that started at this time still needs.
+    pub(super) fn refill(&self, url: &str, started_at: Timestamp) -> Refill {
         let start = Some(started_at.to_rfc3339_millis());
-        self.0.iter().any(|target| *target.url == *url && target.refilled_start == start)
+        match self.0.iter().find(|target| *target.url == *url) {
+            Some(target) if target.refilled_start == start => Refill::Nothing,
+            Some(target) if target.refilling_start == start => Refill::Interrupted,
+            _ => Refill::All,
+        }
+    }
+
+    pub(super) fn set_refilling(&mut self, url: &str, started_at: Timestamp) {
+        if let Some(target) = self.0.iter_mut().find(|target| *target.url == *url) {
+            target.refilling_start = Some(started_at.to_rfc3339_millis());
+        }
     }
 
     pub(super) fn set_refilled(&mut self, url: &str, started_at: Timestamp) {
         if let Some(target) = self.0.iter_mut().find(|target| *target.url == *url) {
             target.refilled_start = Some(started_at.to_rfc3339_millis());
+            target.refilling_start = None;
         }
     }
 

@@ -246,6 +246,9 @@ pub enum Refill {
     /// The others. This follows [`Self::Scripts`] at the next push.
     RuleEngines,
     All,
+    /// Likewise, but tocsin's own restart has interrupted the refill. The Alertmanager still has
+    /// what it accepted meanwhile.
+    Interrupted,
 }
 
 impl Refill {

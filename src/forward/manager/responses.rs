@@ -13,7 +13,7 @@ use super::state::{SendResult, State, TaskResult};
 use crate::config::ConfigHash;
 use crate::forward::alertmanager::{Batch, LastResponse, RejectedAlert};
 use crate::forward::post::PostVerdict;
-use crate::model::{AlertId, Destination, ForwardOutcome, Outcome, Timestamp};
+use crate::model::{AlertId, Destination, ForwardOutcome, Outcome, Refill, Timestamp};
 
 impl Manager {
     /// Applies the result of a finished task to its Alertmanager.
@@ -32,11 +32,12 @@ impl Manager {
                 if let Some(alertmanager) = state.find(&destination) {
                     alertmanager.in_flight = None;
                     alertmanager.fill_backlog(&backlog, now, instant);
-                    // Only now, so that a crash during the hold begins it again.
-                    if let Some(at) = alertmanager.started_at
-                        && !alertmanager.holds_resolves()
-                    {
+                    let Some(at) = alertmanager.started_at else { return };
+                    // A crash during the hold must begin it again.
+                    if !alertmanager.holds_resolves() {
                         state.update_known(|known| known.set_refilled(&destination.url, at));
+                    } else if refill.is_restart() {
+                        state.update_known(|known| known.set_refilling(&destination.url, at));
                     }
                 }
             }
@@ -76,10 +77,11 @@ impl Manager {
             self.0.metrics.remove(&destination.url);
         }
         // The first status of a target also counts as a restart.
-        if matches!(sent, SendResult::Restarted(_)) {
+        let mut refill = Refill::Nothing;
+        if let SendResult::Restarted(at) = sent {
             state.update_known(|known| known.set_served_api(&destination.url));
+            refill = state.known.borrow().refill(&destination.url, at);
         }
-        let is_refilled = matches!(sent, SendResult::Restarted(at) if state.known.borrow().is_refilled(&destination.url, at));
         let jitter = state.random.f64();
         let Some(alertmanager) = state.find(&destination) else { return };
         let sent_at = alertmanager.in_flight.take().map_or(now, |it| now - (instant - it.since));
@@ -89,8 +91,8 @@ impl Manager {
             SendResult::Nothing => return alertmanager.skip(&batch.ids),
             SendResult::Outdated => return alertmanager.put_back(batch.ids, now, instant),
             SendResult::Connected => alertmanager.mark_healthy(now),
-            SendResult::Restarted(at) if is_refilled => {
-                alertmanager.resumed(at, now);
+            SendResult::Restarted(at) if !refill.is_restart() => {
+                alertmanager.resumed(at, now, refill);
                 alertmanager.put_back(batch.ids, now, instant);
             }
             SendResult::Restarted(at) => alertmanager.restarted(at, now, self.has_fallback()),

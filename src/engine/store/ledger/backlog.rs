@@ -113,7 +113,9 @@ impl Ledger {
                 is_from_script(stored, is_restored) || state.single_pushes.contains_key(&slot);
             let resend = if is_script || refill != Refill::Scripts { STATE_UNSENT } else { 0 };
             let marks = match stored.phase {
-                _ if is_script && !refill.is_restart() => state.flags(slot) & LOST_IN_RESTART,
+                _ if is_script && refill == Refill::RuleEngines => {
+                    state.flags(slot) & LOST_IN_RESTART
+                }
                 // Sending it would reopen an incident that another rule engine has resolved.
                 _ if has_ended(stored) => 0,
                 _ if to.is_direct_firing(stored) => LOST_IN_RESTART,

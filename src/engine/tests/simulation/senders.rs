@@ -362,7 +362,8 @@ impl Run {
             }
             let reopened = notified.windows(2).find(|pair| !pair[0].1 && pair[1].1);
             if reopened.is_some_and(|pair| !(alert.timeout && self.was_unobserved(pair[0].0))) {
-                errors.push(format!("{name} was reopened"));
+                let times = notified.iter().map(|(at, fires)| (at.since(START), fires));
+                errors.push(format!("{name} was reopened: {:?}", Vec::from_iter(times)));
             }
             lasting.push((name, !is_resolved && !alert.timeout));
         }
@@ -430,7 +431,8 @@ fn simulate(seeds: impl Iterator<Item = u64>) {
 
 #[test]
 fn no_accepted_alert_is_lost() {
-    simulate(seeds::up_to(48));
+    // In seed 1777, tocsin restarts while it holds resolves.
+    simulate(seeds::up_to(48).chain([1777]));
 }
 
 #[test]
