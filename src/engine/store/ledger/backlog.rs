@@ -19,6 +19,10 @@ use crate::model::{
 const RESOLVE_RESEND_WINDOW: Duration = Duration::from_mins(15);
 /// The longest that resolves are held back from a restarted Alertmanager.
 const MAX_HOLD: Duration = Duration::from_mins(15);
+/// A hold that runs out ends this much sooner. The refill starts the Alertmanager's flushes, and 15m is
+/// a multiple of the usual `group_interval`. A replica that flushed just before a resolve would reopen
+/// the incident that a peer closes while it waits for its turn.
+const FLUSH_MARGIN: Duration = Duration::from_secs(10);
 const HOLD_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The time between an alert and those that must follow it. Alertmanager processes alerts
 /// concurrently and flushes an old alert's group at once, so an alert can overtake one that arrived
@@ -136,7 +140,8 @@ impl Ledger {
             let state = &mut self.destinations[index];
             state.set_flags(slot, state.flags(slot) & !LOST_IN_RESTART | marks);
         }
-        self.destinations[index].resolves_held_until = has_lost_firing.then_some(now + MAX_HOLD);
+        self.destinations[index].resolves_held_until =
+            has_lost_firing.then_some(now + MAX_HOLD - FLUSH_MARGIN);
     }
 
     /// Stops retrying the direct firing alerts that the rule engine is about to resend, or that an
@@ -209,8 +214,10 @@ impl Ledger {
         let state = &self.destinations[index];
         let until = state.resolves_held_until?;
         let is_waiting = alerts.slots().any(|(slot, stored)| {
-            let may_be_resent =
-                || grace.is_restored(&stored.alert, now) && grace.is_firing(&stored.alert, now);
+            let may_be_resent = || {
+                grace.is_restored(&stored.alert, now + FLUSH_MARGIN)
+                    && grace.is_firing(&stored.alert, now)
+            };
             state.flags(slot) & LOST_IN_RESTART != 0
                 && (may_be_resent()
                     || to.is_direct_firing(stored)
