@@ -74,7 +74,7 @@ impl DirectWatch {
                 unreached.insert(Arc::clone(url), proof.delivered_at(url));
             }
         }
-        let sender = observed.sender().map(Box::from);
+        let sender = observed.expected_sender();
         DirectPath { sender, is_ready: observed.ready.is_ok(), listed, unreached }
     }
 

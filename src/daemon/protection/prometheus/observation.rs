@@ -11,7 +11,7 @@ use super::client::ReadError;
 use super::own_alert::{HOST, Raised};
 use super::pushes::Push;
 use super::rules::Rule;
-use super::server::Server;
+use super::server::{Server, sender_with_suffix};
 use super::settings::Settings;
 use super::targets::{OwnTarget, Targets, origin};
 use crate::engine::SilentRuleEngine;
@@ -191,6 +191,15 @@ impl Observation {
         match self.state.pushed_as.as_deref() {
             Some(sender) if self.state.is_sender_certain && !sender.is_empty() => Some(sender),
             _ => None,
+        }
+    }
+
+    /// The same, or until its first push the name that its flags imply. That push may be the one
+    /// that a restarting Alertmanager misses.
+    pub(super) fn expected_sender(&self) -> Option<Box<str>> {
+        match self.sender() {
+            Some(sender) => Some(sender.into()),
+            None => sender_with_suffix(self.state.origin_suffix.as_deref()?),
         }
     }
 

@@ -53,6 +53,15 @@ fn sender_suffix(external_url: &str, listen_addresses: &str, host: Option<&str>)
     }
 }
 
+/// The only name that Prometheus can have with this suffix. `None` if its host is unknown.
+pub(super) fn sender_with_suffix(suffix: &str) -> Option<Box<str>> {
+    if suffix.is_empty() || suffix.starts_with(':') {
+        return None;
+    }
+    let scheme = if suffix.starts_with("//") { "http:" } else { "" };
+    Some(format!("{scheme}{suffix}").into())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -67,6 +76,18 @@ mod tests {
             ("/", None, "/"),
         ] {
             assert_eq!(sender_suffix(external_url, "[::1]:9090,:9091", host), expected);
+        }
+    }
+
+    #[test]
+    fn a_port_alone_names_no_sender() {
+        for (suffix, expected) in [
+            ("//a:9090", Some("http://a:9090")),
+            ("https://example.com", Some("https://example.com")),
+            (":9090", None),
+            ("", None),
+        ] {
+            assert_eq!(sender_with_suffix(suffix).as_deref(), expected);
         }
     }
 }
