@@ -111,7 +111,7 @@ fn a_request_without_a_response_may_have_arrived() {
     tocsin.run_until(at(35));
     tocsin.replies.clear();
     tocsin.run_until(at(100));
-    assert_verdict(&tocsin.explain_at("Disk", 34), "unknown", 3, "webhook[0] got no response");
+    assert_verdict(&tocsin.explain_at("Disk", 34), "unknown", 3, "webhook[0] may have arrived");
     assert_verdict(&tocsin.explain("Disk"), "notified", 0, "may have been a duplicate");
 }
 

@@ -26,7 +26,7 @@ impl Sentences<'_> {
                 format!("Before a reload changed the routing: {}", failure(one))
             }
             Caveat::PossibleDuplicate(record) => format!(
-                "An earlier request to {} got no response, so this may have been a duplicate.",
+                "An earlier request to {} may have arrived, so this may have been a duplicate.",
                 name(record.target())
             ),
             Caveat::Warning(record, text) => warning(record, text),

@@ -553,7 +553,7 @@ pub(super) fn failure(failure: &Failure<'_>) -> String {
     let is_unconfirmed = failure.record.is_some_and(|record| record.unconfirmed);
     sentence(&match failure.impact {
         Impact::Missed if is_unconfirmed => {
-            format!("The notification to {name} got no response{attempts}: {error}")
+            format!("The notification to {name} may have arrived{attempts}: {error}")
         }
         Impact::Missed if failure.is_rate_limited => {
             format!("{name} is rate limited{attempts}, and tocsin will retry: {error}")
