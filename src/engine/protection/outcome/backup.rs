@@ -10,9 +10,10 @@ use crate::engine::dispatch::member::GroupMember;
 use crate::engine::engine::Engine;
 use crate::engine::protection::fallback::evidence::Mark;
 use crate::engine::protection::pagers::mutes::{CopiedMute, muting_interval};
+use crate::engine::protection::pagers::timers::RouteTimers;
 use crate::model::{
-    Alert, AlertId, AtBackup, FiringFacts, Hold, PageEvidence, PageOutcome, PageReason, PageRoute,
-    PageStage, Timestamp, UpstreamMute,
+    Alert, AlertId, AtBackup, FiringFacts, FiringPhase, Hold, PageEvidence, PageOutcome,
+    PageReason, PageRoute, PageStage, Timestamp, UpstreamMute,
 };
 
 type Member<'a> = (&'a AggregationGroup, &'a GroupMember);
@@ -66,7 +67,8 @@ impl Engine {
         }
         let is_unwatched = coverage.spared.all().contains_key(&id)
             || self.acceptances.are_all_failing(&self.ledger)
-            || facts.pagers.iter().any(|at| at.stage == PageStage::NotAccepted);
+            || facts.pagers.iter().any(|at| at.stage == PageStage::NotAccepted)
+            || (facts.phase == FiringPhase::Ended && self.is_unaccepted(id));
         if is_unwatched && let Some(hold) = self.copied_mute(now, id) {
             return AtBackup::Held(hold);
         }
@@ -85,6 +87,12 @@ impl Engine {
             return AtBackup::Idle;
         }
         self.backup_due_at(id, facts).map_or(AtBackup::Idle, AtBackup::Expected)
+    }
+
+    /// Returns true if no Alertmanager has accepted the alert's latest firing.
+    fn is_unaccepted(&self, id: AlertId) -> bool {
+        let latest = self.delivery.outcomes.as_ref().and_then(|open| open.of(id).next_back());
+        latest.is_some_and(|(_, firing)| firing.span.accepted_at.is_none())
     }
 
     /// Only a flush that began by the time that it `ended_at` can still page.
@@ -157,10 +165,24 @@ impl Engine {
         if mark == Some(Mark::Muted) || (coverage.is_confirmed(id) && !is_spared) {
             return None;
         }
+        // A running Alertmanager gets a skipped alert with its next push.
+        if !(is_spared
+            || coverage.is_undecided(id)
+            || self.acceptances.are_all_failing(&self.ledger))
+        {
+            return None;
+        }
         let waits = facts.pagers.iter().filter(|_| self.followed.is_some()).map(|at| at.group_wait);
         let alert = &self.alerts.get_by_id(id)?.alert;
-        let waited_at = alert.starts_at.min(alert.updated_at) + waits.min().unwrap_or_default();
-        Some(coverage.stranded_at(id)?.max(waited_at))
+        let group_wait = waits.min().unwrap_or_default();
+        let waited_at = alert.starts_at.min(alert.updated_at) + group_wait;
+        let stranded_at = coverage.stranded_at(id)?;
+        if stranded_at >= waited_at {
+            return Some(stranded_at);
+        }
+        // A shorter wait is left to the backup's group, which may have waited already.
+        let own = RouteTimers::own(self.delivery.plan.as_ref()?, &alert.labels)?;
+        (group_wait > own.group_wait).then_some(waited_at)
     }
 
     fn silence(&self, now: Timestamp, id: AlertId) -> Option<Hold> {

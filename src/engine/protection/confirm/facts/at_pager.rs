@@ -7,9 +7,10 @@ use crate::engine::protection::confirm::tracked::Tracked;
 use crate::engine::protection::failing::health::IntegrationHealth;
 use crate::engine::protection::fallback::evidence::Mark;
 use crate::engine::protection::outcome::open::OpenFiring;
+use crate::engine::protection::pagers::paging::Paging;
 use crate::model::{
     AlertId, AtBackup, Confirmation, ConfirmationState, ConfirmationSubject, FiringFacts,
-    FiringPhase, LostEvidence, Obstacle, PageEvidence, PageStage, PagerFacts, Timestamp,
+    FiringPhase, LabelSet, LostEvidence, Obstacle, PageEvidence, PageStage, PagerFacts, Timestamp,
     UpstreamMute,
 };
 
@@ -25,7 +26,9 @@ pub(super) struct PagerRead<'a> {
     state: Option<&'a Confirmation>,
     health: Option<&'a IntegrationHealth>,
     /// What mutes its routes to the pager, by the copied configuration.
-    pub(super) time_mute: Option<Arc<str>>,
+    time_mute: Option<Arc<str>>,
+    /// Whether such a mute has ended so recently that `state` may still show it.
+    is_time_mute_over: bool,
     now: Timestamp,
 }
 
@@ -48,11 +51,37 @@ impl<'a> PagerRead<'a> {
             let state = states.and_then(|it| it.states.iter().find(|it| it.subject == *pager));
             let health = read.entry.health.of(pager.integration());
             let now = read.round.began_at;
-            Self { read, firing, next_at, tracked, mark, state, health, time_mute: None, now }
+            Self {
+                read,
+                firing,
+                next_at,
+                tracked,
+                mark,
+                state,
+                health,
+                time_mute: None,
+                is_time_mute_over: false,
+                now,
+            }
         });
         all.max_by_key(|it| {
             (it.tracked.map(Tracked::is_overdue), it.is_logged(), it.health.is_some())
         })
+    }
+
+    /// Applies the copied time intervals. Alertmanager lists a group's time mute as of its last flush,
+    /// and is asked again only after a deadline.
+    pub(super) fn apply_time_intervals(
+        &mut self,
+        paging: &Paging,
+        labels: &LabelSet,
+        at: &PagerFacts,
+    ) {
+        self.time_mute = paging.time_mute(labels, &at.pager, self.until());
+        let deadline = at.group_wait + at.group_interval + self.read.round.fallback_after;
+        let listed_as_of = self.until() - at.group_interval - deadline;
+        self.is_time_mute_over =
+            self.time_mute.is_none() && paging.time_mute(labels, &at.pager, listed_as_of).is_some();
     }
 
     /// `earlier` is the alert's previous firing, while that is open. Returns false if an ended firing
@@ -142,7 +171,9 @@ impl<'a> PagerRead<'a> {
             return overdue;
         }
         match (self.state.map(|it| &it.state), &at.stage) {
-            (Some(ConfirmationState::Muted(by)), _) | (None, PageStage::Muted(by)) => {
+            (Some(ConfirmationState::Muted(by)), _) | (None, PageStage::Muted(by))
+                if !(self.is_time_mute_over && matches!(by, UpstreamMute::Time(_))) =>
+            {
                 PageStage::Muted(by.clone())
             }
             (None, last @ PageStage::Overdue { .. }) => last.clone(),
@@ -167,14 +198,14 @@ impl<'a> PagerRead<'a> {
 
     /// The stage of an alert that waits while something fails.
     fn failing(&self, at: &PagerFacts) -> Option<PageStage> {
-        let tracked = self.tracked?;
+        let tracked = self.tracked.filter(|_| !matches!(at.stage, PageStage::Muted(_)))?;
         let has_failed =
             at.obstacle == Some(Obstacle::FailedRequests) && at.evidence != PageEvidence::Success;
         let deadline = match self.state?.state {
             ConfirmationState::Waiting { deadline, .. }
                 if tracked.has_failing_pager() || at.pager == ConfirmationSubject::Pager =>
             {
-                Some(deadline)
+                Some(deadline).filter(|deadline| *deadline >= self.now)
             }
             // The deadline shortens if the pager turns out to be failing.
             ConfirmationState::Waiting { .. } if has_failed => None,
@@ -276,7 +307,12 @@ impl<'a> PagerRead<'a> {
             && let Some(earlier) = earlier.find(|it| it.pager == at.pager)
             && earlier.evidence != PageEvidence::Logged
         {
-            at.evidence = earlier.evidence;
+            at.evidence = match earlier.evidence {
+                PageEvidence::Lost(LostEvidence::LockedOut) => {
+                    PageEvidence::Lost(LostEvidence::NotWatched)
+                }
+                evidence => evidence,
+            };
         }
         let (Some(health), Some(from)) = (self.health, self.counted_from(at, before)) else {
             return;

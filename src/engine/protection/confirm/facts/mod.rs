@@ -73,8 +73,7 @@ impl FactReader {
                         continue;
                     };
                     if old.span.accepted_at.is_some() && at.evidence != PageEvidence::Logged {
-                        let until = old.span.ended_at.unwrap_or(clock.began_at);
-                        read.time_mute = paging.time_mute(labels, &at.pager, until);
+                        read.apply_time_intervals(paging, labels, at);
                     }
                     is_read &= read.update(at, earlier.as_ref());
                     if let PageStage::Muted(UpstreamMute::Inhibition(source)) = &mut at.stage

@@ -268,15 +268,11 @@ impl AnswerChecker {
             let is_in_old_log = last
                 .as_ref()
                 .is_some_and(|it| it.at_pager(world).last().is_some_and(|(_, fires)| *fires));
-            let mut next = Firing { name, began_at, is_in_old_log, ..Firing::default() };
             if let Some(last) = last {
-                let ended_at = *last.ended_at.get_or_insert(began_at);
+                last.ended_at.get_or_insert(began_at);
                 last.next_at = Some(began_at);
-                // A page that the lockout hid from the counters may still be open for this firing.
-                next.was_locked_out =
-                    last.was_locked_out && !self.has_log && began_at < ended_at + GROUP_INTERVAL;
             }
-            self.firings.push(next);
+            self.firings.push(Firing { name, began_at, is_in_old_log, ..Firing::default() });
             last = self.firings.last_mut();
         }
         let firing = last.unwrap();
