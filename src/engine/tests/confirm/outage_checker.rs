@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::engine::alert_hash;
 use crate::engine::tests::sim::{START, Sent, secs};
 use crate::engine::tests::world::{
-    Alertmanager, DEADLINE, FALLBACK_AFTER, Link, MINUTE, STEP, World, labels_of,
+    Alertmanager, DEADLINE, FALLBACK_AFTER, Link, MINUTE, PROMETHEUS, STEP, World, labels_of,
 };
 use crate::model::Timestamp;
 
@@ -110,6 +110,21 @@ fn fires_upstream_since(world: &World, name: &str, at: Timestamp) -> bool {
     stored.any(|stored| stored.alert.starts_at <= at)
 }
 
+/// Returns true if tocsin has just sent it a firing that Prometheus pushed before its startup.
+fn got_stale_copy(world: &World, alertmanager: &Alertmanager) -> bool {
+    let now = world.now();
+    let Some(started_at) = alertmanager.started_at else { return false };
+    let since = started_at.max(now - secs(STEP));
+    let recent = alertmanager.accepted.iter().rev().take_while(|(at, ..)| *at > since);
+    recent.flat_map(|(.., alerts)| alerts).any(|alert| {
+        let has_grace = alert.name() != "Watchdog";
+        let grace = if has_grace { world.flags.timeout_grace } else { Duration::ZERO };
+        alert.sender() == Some(PROMETHEUS)
+            && !alert.is_resolved_at(now)
+            && alert.ends_at < started_at + secs(VALIDITY) + grace
+    })
+}
+
 impl OutageChecker {
     /// Call after every step.
     pub(super) fn check(
@@ -130,6 +145,9 @@ impl OutageChecker {
         if reachable != self.reachable {
             self.reachable = reachable;
             self.changed_at = now;
+        }
+        if world.alertmanagers.iter().any(|it| got_stale_copy(world, it)) {
+            return Err(format!("a push from before a restart was sent at {}s", world.elapsed()));
         }
         for name in names {
             let mut watched = self.alerts.remove(name).unwrap_or_default();

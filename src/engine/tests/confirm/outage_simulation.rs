@@ -11,7 +11,7 @@ use super::outage_checker::OutageChecker;
 use super::outages::{unread, with_routes};
 use crate::engine::tests::sim::{Answer, START, secs};
 use crate::engine::tests::simulation::long_seeds;
-use crate::engine::tests::world::{Alertmanager, CUT, MINUTE, STEP, World};
+use crate::engine::tests::world::{Alertmanager, CUT, Link, MINUTE, STEP, World};
 use crate::engine::{DeliveryEvent, Event, RouteDefinition};
 use crate::model::{Alert, Timestamp};
 use crate::seeds;
@@ -93,7 +93,8 @@ impl Run {
         let is_cut = !self.world.alertmanagers[0].broken.is_empty();
         if self.every(if is_cut { 12 } else { 70 }) {
             for alertmanager in &mut self.world.alertmanagers {
-                alertmanager.broken = if is_cut { [].into() } else { CUT.into() };
+                let links = CUT.into_iter().chain([Link::Direct]);
+                alertmanager.broken = if is_cut { [].into() } else { links.collect() };
             }
         }
         let all_die = self.every(70);
@@ -150,11 +151,14 @@ impl Run {
     }
 }
 
-fn simulate(seeds: impl Iterator<Item = u64> + Clone) {
+fn simulate(is_polled: bool, seeds: impl Iterator<Item = u64> + Clone) {
     let mut counts = BTreeMap::<&str, usize>::new();
     let mut failures = Vec::new();
     for seed in seeds.clone() {
         let mut run = Run::new(seed);
+        if is_polled {
+            run.world.poll_prometheus();
+        }
         if let Err(error) = run.play(None) {
             failures.push(format!("seed {seed}: {error}"));
         }
@@ -172,13 +176,24 @@ fn the_fallback_pages_for_what_a_healthy_alertmanager_would_and_for_nothing_else
     // In seeds 120 and 404, a target returns just before its source. In 5630, the Alertmanagers miss
     // the second of two long pauses. In 8185, one first accepts a paged alert after tocsin's restart.
     // In 6146, a peer returns with a log from before a resolve. In 9607, an inhibition is momentary.
-    simulate(seeds::up_to(20).chain([120, 404, 5630, 6146, 8185, 9607]));
+    simulate(false, seeds::up_to(20).chain([120, 404, 5630, 6146, 8185, 9607]));
 }
 
 #[test]
 #[ignore = "long"]
 fn long_outages() {
-    simulate(long_seeds());
+    simulate(false, long_seeds());
+}
+
+#[test]
+fn leaving_resends_to_a_polled_prometheus_loses_no_page() {
+    simulate(true, seeds::up_to(8));
+}
+
+#[test]
+#[ignore = "long"]
+fn long_polled_outages() {
+    simulate(true, long_seeds());
 }
 
 fn simulate_answers(seeds: impl Iterator<Item = u64>) {

@@ -154,6 +154,7 @@ impl World {
         alertmanager.restart(now);
         alertmanager.broken.clear();
         alertmanager.destination.url = url.into();
+        self.poll();
         self.discover(&self.destinations());
     }
 

@@ -73,7 +73,7 @@ impl World {
         }
     }
 
-    fn poll(&mut self) {
+    pub(super) fn poll(&mut self) {
         let Some(mut polls) = self.prometheus.polls.take() else { return };
         let counters = &mut self.prometheus.counters;
         let urls = self.alertmanagers.iter().map(|it| it.destination.url.to_string());
