@@ -180,7 +180,7 @@ async fn resolves_follow_when_the_restored_firing_alert_is_rejected_or_resolves(
 #[tokio::test(start_paused = true)]
 async fn resolves_follow_when_the_restored_firing_alerts_time_out() {
     let (rig, received) = both_restart_with_a_pending_resolve().await;
-    tokio::time::sleep(Duration::from_secs(899)).await;
+    tokio::time::sleep(Duration::from_secs(889)).await;
     assert_eq!(rig.network.names("am").len(), received);
     tokio::time::sleep(Duration::from_secs(3)).await;
     assert_eq!(rig.network.names("am").split_off(received), ["b"]);

@@ -54,7 +54,7 @@ async fn resolves_wait_no_longer_than_the_restored_alerts_fire() {
     tokio::time::sleep(Duration::from_secs(600)).await;
     rig.network.restart("am");
     rig.push(rig.resolved(["b".to_owned()]));
-    tokio::time::sleep(Duration::from_secs(299)).await;
+    tokio::time::sleep(Duration::from_secs(289)).await;
     assert_eq!(rig.network.names("am").len(), 2);
     tokio::time::sleep(Duration::from_secs(3)).await;
     assert_eq!(rig.network.names("am").split_off(2), ["b"]);
