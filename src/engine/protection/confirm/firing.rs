@@ -26,6 +26,7 @@ use crate::engine::protection::fallback::evidence::{AtPager, Mark};
 use crate::engine::routing::plan::Plan;
 use crate::model::{
     Confirmation, ConfirmationState, ConfirmationSubject, IntegrationId, LabelSet, Timestamp,
+    UpstreamMute,
 };
 
 /// An alert's latest firing that the Alertmanagers have accepted. Every change from resolved or
@@ -266,10 +267,17 @@ impl ForwardedFiring {
         let role = role(&subject, &self.forwarded.alert.labels, stage.pagers);
         let deadline_kind =
             |it: &Tracked, listed: &Unmuted| self.deadline_kind(it, role, listed, stage);
-        let answer = tracked.is_asking.then(|| Answer {
-            survey: self.survey(&subject, stage),
-            resolved_for: self.resolved_for(),
-            deadline_kind: &deadline_kind,
+        let answer = tracked.is_asking.then(|| {
+            let survey = self.survey(&subject, stage);
+            let receiver = subject.integration().map(|id| &*id.receiver);
+            let is_mute_stale = matches!(survey, Survey::Muted(_, UpstreamMute::Time(_)))
+                && stage.copied.mute(&self.labels, receiver, stage.round.began_at).is_none();
+            Answer {
+                survey,
+                is_mute_stale,
+                resolved_for: self.resolved_for(),
+                deadline_kind: &deadline_kind,
+            }
         });
         let (state, url) = tracked.advance(role, &self.forwarded, answer, &stage.round);
         self.was_paged |=

@@ -53,6 +53,8 @@ pub(super) struct Tracked {
 /// What the Alertmanagers listed in a round that asked about the alert.
 pub(super) struct Answer<'a> {
     pub(super) survey: Survey,
+    /// Whether it shows a time interval that has ended, as it does until the group's next flush.
+    pub(super) is_mute_stale: bool,
     /// How long the alert had paused before this firing.
     pub(super) resolved_for: Duration,
     /// Picks the deadline of an unmuted alert, which depends on when its mute ended.
@@ -307,12 +309,13 @@ impl Tracked {
         forwarded: &ForwardedAlert,
         round: &Round<'_>,
     ) -> Outcome {
-        let Answer { survey, resolved_for, deadline_kind } = answer;
+        let Answer { survey, is_mute_stale, resolved_for, deadline_kind } = answer;
         let length = deadline::length(&self.expected, round);
         match survey {
             Survey::Muted(url, cause) => {
                 // The log would show a silence's end, and the page that follows any mute.
-                let wait = if round.by_counters { round.fallback_after / 8 * 3 } else { length };
+                let asks_soon = round.by_counters || is_mute_stale;
+                let wait = if asks_soon { round.fallback_after / 8 * 3 } else { length };
                 self.set_muted(
                     Mute { url, cause, recheck_at: round.began_at + wait },
                     round.began_at,

@@ -176,7 +176,8 @@ fn the_fallback_pages_for_what_a_healthy_alertmanager_would_and_for_nothing_else
     // In seeds 120 and 404, a target returns just before its source. In 5630, the Alertmanagers miss
     // the second of two long pauses. In 8185, one first accepts a paged alert after tocsin's restart.
     // In 6146, a peer returns with a log from before a resolve. In 9607, an inhibition is momentary.
-    simulate(false, seeds::up_to(20).chain([120, 404, 5630, 6146, 8185, 9607]));
+    // In 708, Alertmanager still lists a time interval that has ended.
+    simulate(false, seeds::up_to(20).chain([120, 404, 708, 5630, 6146, 8185, 9607]));
 }
 
 #[test]
