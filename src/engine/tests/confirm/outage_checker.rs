@@ -56,6 +56,9 @@ struct Watched {
     read_resolve_at: Option<Timestamp>,
     /// Whether a source would have inhibited it in the last step in which it did not fire.
     had_source: bool,
+    /// Whether, at the last read, it had timed out without evidence that it has ended. Its rule may
+    /// only be waiting for `for`, so that is no pause.
+    is_interrupted: bool,
     was_demanded: bool,
     /// Whether the fallback's last message says that it fires.
     is_open: bool,
@@ -108,6 +111,13 @@ fn fires_upstream_since(world: &World, name: &str, at: Timestamp) -> bool {
     let mut stored =
         world.alertmanagers.iter().filter_map(|it| it.sim.engine.alerts().get(&labels));
     stored.any(|stored| stored.alert.starts_at <= at)
+}
+
+fn has_unconfirmed_timeout(world: &World, name: &str) -> bool {
+    let engine = &world.sidecar.engine;
+    let timeouts = &engine.delivery().coverage.as_ref().unwrap().timeouts;
+    let stored = engine.alerts().get(&labels_of(name));
+    stored.is_some_and(|it| timeouts.is_unconfirmed(it.id, &it.alert, world.now()))
 }
 
 /// Returns true if tocsin has just sent it a firing that Prometheus pushed before its startup.
@@ -274,6 +284,9 @@ fn watch(watched: &mut Watched, world: &World, model: &Alertmanager, name: &str)
     let stored = engine.alerts().get(&labels).filter(|stored| stored.is_firing_at(now));
     let Some(stored) = stored else {
         watched.is_firing = false;
+        if world.read_at == now {
+            watched.is_interrupted = has_unconfirmed_timeout(world, name);
+        }
         watched.had_source = !engine.delivery().status(&labels, now).inhibited_by.is_empty();
         watched.confirmed_at = None;
         watched.excused_until = watched.excused_until.max(now);
@@ -285,6 +298,9 @@ fn watch(watched: &mut Watched, world: &World, model: &Alertmanager, name: &str)
         watched.excused_until = watched.excused_until.max(now);
         watched.confirmed_at = None;
         watched.was_demanded = false;
+        if std::mem::take(&mut watched.is_interrupted) {
+            watched.fired_until = watched.fired_at;
+        }
         watched.pause = watched.fired_at.since(watched.fired_until);
         if now.since(watched.fired_until) > secs(DEADLINE + FALLBACK_AFTER) {
             watched.renewed_at = watched.fired_until;

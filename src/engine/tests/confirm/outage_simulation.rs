@@ -188,7 +188,8 @@ fn long_outages() {
 
 #[test]
 fn leaving_resends_to_a_polled_prometheus_loses_no_page() {
-    simulate(true, seeds::up_to(8));
+    // In seed 844, an alert times out while Prometheus restarts, and returns to its open incident.
+    simulate(true, seeds::up_to(8).chain([844]));
 }
 
 #[test]
