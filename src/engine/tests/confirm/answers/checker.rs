@@ -15,6 +15,7 @@ use crate::model::{Fingerprint, FiringFacts, LostEvidence, PageReason, Timestamp
 
 const GROUP_WAIT: u64 = 30;
 const GROUP_INTERVAL: u64 = 5 * MINUTE;
+const CHECK_INTERVAL: u64 = 3 * STEP;
 /// The views lag behind the world by up to two reads.
 const LAG: u64 = 2 * MINUTE + STEP;
 
@@ -63,6 +64,8 @@ struct Firing {
     was_locked_out: bool,
     /// The time that its last reason gave for the backup.
     backup_at: Option<u64>,
+    /// Whether that reason was an outage.
+    was_unaccepted: bool,
     false_since: Option<u64>,
     /// The outcome once it had ended and been read.
     settled: Option<PageOutcome>,
@@ -154,6 +157,15 @@ impl Firing {
         mentions(world.alertmanagers.iter().flat_map(|it| &it.sim.sent), self.name)
     }
 
+    /// Returns true if the backup was paged since the last check, and before the time that it showed.
+    fn was_paged_early(&self, world: &World) -> bool {
+        let mut pages = mentions(world.sidecar.sent.iter(), self.name);
+        pages.retain(|(at, _)| at + CHECK_INTERVAL >= world.elapsed());
+        // Only an Alertmanager that has returned can make the alert overdue.
+        let has_outage_ended = self.was_unaccepted && world.is_overdue(self.name);
+        !has_outage_ended && self.sent_at(&pages).is_some_and(|at| self.backup_at > Some(at + STEP))
+    }
+
     fn was_rejected(&self, world: &World) -> bool {
         let failed = mentions(failed_requests(world), self.name);
         self.was_due_in(&failed)
@@ -206,7 +218,7 @@ impl AnswerChecker {
             unsettled.for_each(|it| it.was_locked_out = true);
         }
         for index in 0..self.firings.len() {
-            if now.is_multiple_of(3 * STEP)
+            if now.is_multiple_of(CHECK_INTERVAL)
                 && self.firings[index].ended_at.is_none_or(|at| now < at + 20 * MINUTE)
             {
                 self.check_firing(world, index)
@@ -305,10 +317,8 @@ impl AnswerChecker {
             }
             _ => None,
         };
-        let paged_at = firing.sent_at(&mentions(world.sidecar.sent.iter(), firing.name));
-        if paged_at.is_some_and(|at| firing.backup_at > Some(at + STEP))
-            || backup_at.is_some_and(|at| at + LAG < now)
-        {
+        let is_unaccepted = matches!(judgment.reason, PageReason::NotAccepted { .. });
+        if firing.was_paged_early(world) || backup_at.is_some_and(|at| at + LAG < now) {
             return Err("the time that it gave for the backup did not hold");
         }
         let is_calm = !self.has_failed && self.disturbed_at.is_none();
@@ -321,7 +331,7 @@ impl AnswerChecker {
         }
         let truth = self.check_truth(world, firing, outcome);
         let firing = &mut self.firings[index];
-        firing.backup_at = backup_at;
+        (firing.backup_at, firing.was_unaccepted) = (backup_at, is_unaccepted);
         let is_read = |at: u64| at.max(self.disturbed_at.unwrap_or(0)) + LAG <= now;
         if firing.ended_at.is_some_and(is_read) {
             firing.settled = Some(outcome);
