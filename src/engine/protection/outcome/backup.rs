@@ -72,10 +72,7 @@ impl Engine {
         if is_unwatched && let Some(hold) = self.copied_mute(now, id) {
             return AtBackup::Held(hold);
         }
-        let lockout = match self.alerts.get_by_id(id) {
-            Some(stored) if is_unwatched => Some(self.lockout(id, stored.alert.starts_at, facts)),
-            _ => None,
-        };
+        let lockout = if is_unwatched { self.current_lockout(id, facts) } else { None };
         if lockout == Some(Lockout::Shown) {
             return AtBackup::LockedOut;
         }
@@ -135,11 +132,20 @@ impl Engine {
             AtBackup::Held(Hold::Acknowledged)
         } else if !members.is_empty() && members.iter().all(|it| self.is_left_out(*it, now)) {
             AtBackup::Held(Hold::Fallback)
-        } else if members.iter().any(|(group, _)| has_error(group)) {
-            AtBackup::Failed(cause)
-        } else {
+        } else if !members.iter().any(|(group, _)| has_error(group)) {
             AtBackup::Due(cause)
+        } else if self.acceptances.are_all_failing(&self.ledger)
+            && self.current_lockout(id, facts) == Some(Lockout::Shown)
+        {
+            // Alertmanager may have paged meanwhile.
+            AtBackup::LockedOut
+        } else {
+            AtBackup::Failed(cause)
         }
+    }
+
+    fn current_lockout(&self, id: AlertId, facts: &FiringFacts) -> Option<Lockout> {
+        Some(self.lockout(id, self.alerts.get_by_id(id)?.alert.starts_at, facts))
     }
 
     fn is_left_out(&self, (group, member): Member<'_>, now: Timestamp) -> bool {

@@ -107,7 +107,8 @@ fn the_outcomes_are_true_beside_broken_receivers() {
 #[test]
 fn the_outcomes_are_true_across_outages_lockouts_and_restarts() {
     // In seed 338, an alert fires again during a lockout. In 1502, one is muted throughout a lockout.
-    simulate(Faults::Programs, seeds::up_to(12).chain([338, 1502]));
+    // In 417, the backup fails, and the pager recovers during a lockout.
+    simulate(Faults::Programs, seeds::up_to(12).chain([28, 338, 417, 1502]));
 }
 
 #[test]
