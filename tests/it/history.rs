@@ -211,7 +211,7 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
         "expected the alert's endsAt, not the time of the query: {end}"
     );
     assert!(
-        resolved["events"].to_string().contains("The rule engine stopped resending it"),
+        resolved["events"].to_string().contains("Its sender did not resend it"),
         "{resolved:#}"
     );
     let response = explain(&tocsin, "Silenced").await;

@@ -224,7 +224,7 @@ fn of_alert(
             has_failed_peers: sources.has_failed_peers,
         },
         config: configurations(sources, labels, &configs, current.is_some()),
-        alertmanagers: alertmanagers(sources, question),
+        alertmanagers: alertmanagers(sources, question, labels),
         confirmations: Confirmations::recorded(&past)
             .with_routes(&sources.alertmanager_plans, labels),
         following: Following::of(sources.paging.as_deref(), labels),
@@ -258,7 +258,9 @@ fn predates_history(past: &AlertHistory, began: Timestamp, first: Option<Timesta
     first.is_some_and(|first| began + START_TOLERANCE < first && Some(first) <= arrived)
 }
 
-fn alertmanagers(sources: &Sources, question: &Question<'_>) -> Alertmanagers {
+fn alertmanagers(sources: &Sources, question: &Question<'_>, labels: &LabelSet) -> Alertmanagers {
+    let late = sources.live.late_single_pushes.iter();
+    let kept = late.filter(|(alert, _)| question.at.is_none() && alert.labels == *labels);
     let errors = question.at.is_none().then(|| sources.forwarding_errors.clone());
     Alertmanagers {
         discovered: sources.live.alertmanagers.clone(),
@@ -268,6 +270,7 @@ fn alertmanagers(sources: &Sources, question: &Question<'_>) -> Alertmanagers {
         holding_resolves: question
             .at
             .map_or_else(|| sources.live.holding_resolves.clone(), |_| Vec::new()),
+        kept_for: kept.map(|(_, url)| Arc::clone(url)).collect(),
         ..Alertmanagers::default()
     }
 }

@@ -108,6 +108,8 @@ pub(crate) struct Alertmanagers {
     pub(crate) errors: HashMap<String, String>,
     /// Those that have restarted, and whose resolves are held back.
     pub(crate) holding_resolves: Vec<Arc<str>>,
+    /// Those for which the alert is retried past its timeout. An entry without any has an empty URL.
+    pub(crate) kept_for: Vec<Arc<str>>,
     /// Their outages during the firing, oldest first.
     pub(crate) outages: Vec<Outage>,
     /// Their silences that match the alert during the firing, each with the push URL.

@@ -538,7 +538,7 @@ fn a_downtime_is_blamed_on_neither_the_rule_engine_nor_its_clock() {
     assert_verdict(&blip, "unknown", 3, "The alert ended while tocsin was down");
     assert!(!blip.to_string().contains("clock"), "{blip:#}");
     let disk = tocsin.explain("Disk");
-    assert!(!disk["events"].to_string().contains("stopped resending"), "{disk:#}");
+    assert!(!disk["events"].to_string().contains("did not resend"), "{disk:#}");
 }
 
 #[test]

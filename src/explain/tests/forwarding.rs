@@ -14,8 +14,8 @@ use crate::explain::Question;
 use crate::explain::evidence::Mode;
 use crate::history::Search;
 use crate::model::{
-    Accepted, Alert, AlertStatus, ForwardOutcome, MatchType, NameValidation, Outcome, Silence,
-    SilenceMatcher, Suppression, Timestamp,
+    Accepted, Alert, AlertStatus, ForwardOutcome, LabelSet, MatchType, NameValidation, Outcome,
+    Silence, SilenceMatcher, Suppression, Timestamp,
 };
 
 fn sidecar(hosts: &[&str]) -> Instance {
@@ -59,6 +59,33 @@ fn an_unreachable_alertmanager_may_have_the_alert_from_prometheus() {
     tocsin.resolve("Disk", 0);
     assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "unless Prometheus sent");
     assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "from tocsin: connection refused.");
+}
+
+#[test]
+fn a_single_push_is_pending_past_its_timeout() {
+    for is_restarted in [false, true] {
+        let mut tocsin = sidecar(&["down"]);
+        let alert = Alert {
+            labels: labels("Export"),
+            annotations: LabelSet::default(),
+            starts_at: at(0),
+            ends_at: at(300),
+            updated_at: at(0),
+            generator_url: "".into(),
+            timeout: true,
+        };
+        let state = tocsin.handle(Event::Alerts { alerts: vec![alert], path: None }).remove(0);
+        if is_restarted {
+            tocsin.restart(Duration::from_secs(10));
+        }
+        tocsin.run_until(at(400));
+        let answer = tocsin.explain("Export");
+        assert_verdict(&answer, "unknown", 3, "down has not accepted the alert from tocsin");
+        assert_verdict(&answer, "unknown", 3, "keeps retrying");
+        assert!(!answer["next"].to_string().contains("Drop"), "{answer:#}");
+        report(&mut tocsin, "down", &state, Outcome::Delivered);
+        assert!(!tocsin.explain("Export").to_string().contains("keeps retrying"));
+    }
 }
 
 #[test]

@@ -239,15 +239,20 @@ pub(super) fn upstream_mute(
 
 /// Returns why no Alertmanager has accepted the alert.
 fn not_forwarded(evidence: &AlertEvidence) -> Option<Cause<'_>> {
-    // An alert whose `endsAt` has passed is not forwarded.
+    // An alert whose `endsAt` has passed is not forwarded, unless it is a single push.
     let current = evidence.current.as_ref().filter(|current| current.restored_until.is_none());
     let are_missing = evidence.alertmanagers.are_missing;
-    if let Some(current) = current.filter(|current| !current.pending_at.is_empty() && !are_missing)
-    {
-        let urls: Vec<&str> = current.pending_at.iter().map(|url| &**url).collect();
+    let kept_for = &evidence.alertmanagers.kept_for;
+    let pending_at = current.map_or(kept_for, |current| &current.pending_at);
+    let urls = Vec::from_iter(pending_at.iter().map(|url| &**url).filter(|url| !url.is_empty()));
+    if !urls.is_empty() && !are_missing {
         let error = urls.iter().find_map(|url| evidence.alertmanagers.errors.get(*url));
-        let is_spared = current.spared.is_some() || evidence.held_back_by().is_some();
-        let fallback = current.receivers(|status| *status == NotifyStatus::Forwarded && !is_spared);
+        let fallback = match current {
+            Some(current) if current.spared.is_none() && evidence.held_back_by().is_none() => {
+                current.receivers(|status| *status == NotifyStatus::Forwarded)
+            }
+            _ => Vec::new(),
+        };
         return Some(Cause::NotAccepted { urls, error: error.map(String::as_str), fallback });
     }
     if let Some(record) = evidence.forwarded(Outcome::Rejected).next() {
@@ -256,7 +261,7 @@ fn not_forwarded(evidence: &AlertEvidence) -> Option<Cause<'_>> {
     if let Some((url, error)) = evidence.current.as_ref().and_then(|now| now.rejection.as_ref()) {
         return Some(Cause::RejectedUpstream { url, error });
     }
-    if are_missing && current.is_some() {
+    if are_missing && (current.is_some() || !kept_for.is_empty()) {
         return Some(Cause::NoAlertmanager);
     }
     let dropped = evidence.forwarded(Outcome::Suppressed(Suppression::Relabel)).next()?;

@@ -27,6 +27,9 @@ pub(super) fn caveats<'a>(evidence: &'a AlertEvidence, cause: &Cause<'a>) -> Vec
     // During downtime, the rule engine may well have resent it.
     let timed_out = timed_out.filter(|_| !matches!(cause, Cause::ExpiredDuringDowntime(_)));
     let mut caveats = Vec::from_iter(timed_out.map(Caveat::TimedOut));
+    if !evidence.alertmanagers.kept_for.is_empty() {
+        caveats.push(Caveat::SinglePush);
+    }
     caveats.extend(evidence.disagreement.as_ref().map(Caveat::Disagreement));
     let in_grace = evidence.current.as_ref().filter(|current| current.is_in_grace);
     caveats.extend(in_grace.map(|current| Caveat::InGrace {

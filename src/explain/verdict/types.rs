@@ -236,7 +236,9 @@ pub(crate) enum Impact {
 /// A fact that does not change the result, but that the reader needs.
 #[derive(Debug)]
 pub(crate) enum Caveat<'a> {
-    /// The rule engine stopped resending the alert.
+    /// It was pushed once without `endsAt`, and is retried past its timeout.
+    SinglePush,
+    /// The alert was not resent.
     TimedOut(Timestamp),
     /// The alert expired during downtime, and counts as firing until this time.
     Restored(Timestamp),

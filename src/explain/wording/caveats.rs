@@ -13,10 +13,15 @@ impl Sentences<'_> {
     pub(super) fn caveat(&self, caveat: &Caveat<'_>) -> String {
         match caveat {
             Caveat::TimedOut(at) => format!(
-                "The alert timed out at {} because the rule engine stopped resending it, so the \
+                "The alert timed out at {} because its sender did not resend it, so the \
                  problem may persist.",
                 self.zone.date_time(*at)
             ),
+            Caveat::SinglePush => {
+                "tocsin keeps retrying the alert past its timeout, because it was \
+                                   pushed once without endsAt."
+                    .to_owned()
+            }
             Caveat::UnsentResolve(receivers, why) => self.unsent_resolve(receivers, why),
             Caveat::ForwardPending { urls, error, is_resolve } => {
                 not_accepted(urls, if *is_resolve { "resolve" } else { "alert" }, *error)

@@ -45,7 +45,9 @@ pub(super) fn next(evidence: &AlertEvidence) -> Vec<Next> {
     let is_shadow = evidence.config.routing.mode == Mode::Shadow;
     let current = evidence.current.as_ref().filter(|current| current.mute.is_none() && !is_shadow);
     let Some(current) = current else { return Vec::new() };
-    let expiry = if current
+    let expiry = if current.statuses.is_empty() {
+        "Time out in tocsin, unless its sender resends it"
+    } else if current
         .statuses
         .iter()
         .all(|found| matches!(found.status, NotifyStatus::Pending { .. }))
@@ -168,7 +170,7 @@ fn end(evidence: &AlertEvidence, firing: &RecordedFiring, at: Timestamp) -> Even
     if firing.timed_out && evidence.missing.was_down_at(at) {
         event(at, "resolved", "Timed out", "tocsin was down, and so received no resend")
     } else if firing.timed_out {
-        event(at, "resolved", "Timed out", "The rule engine stopped resending it")
+        event(at, "resolved", "Timed out", "Its sender did not resend it")
     } else if firing.received_at[1].is_zero() {
         event(
             at,

@@ -5,17 +5,35 @@
 //! kept until one of them was seen running at the end of that timeout, because a restart before
 //! then may have lost its page.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::state::{CHANGE_ACCEPTED, FIRING_PENDING};
 use super::{Ledger, RecordedOutcome};
 use crate::engine::store::alerts::{AlertSlot, Alerts};
-use crate::model::{Destination, Outcome, Timestamp};
+use crate::model::{Alert, Destination, Outcome, Timestamp};
 
 impl Ledger {
     /// Returns true if the alert is kept for any destination.
     pub(in crate::engine) fn keeps(&self, slot: AlertSlot) -> bool {
         self.destinations.iter().any(|state| state.single_pushes.contains_key(&slot))
+    }
+
+    /// The kept alerts that have timed out in tocsin, each with a push URL for which it is pending.
+    pub(in crate::engine) fn late_single_pushes(
+        &self,
+        alerts: &Alerts,
+        now: Timestamp,
+    ) -> Vec<(Arc<Alert>, Arc<str>)> {
+        let mut late = Vec::new();
+        for state in &self.destinations {
+            for &slot in state.single_pushes.keys().filter(|slot| state.is_pending(**slot)) {
+                if let Some(stored) = alerts.at(slot).filter(|it| it.alert.is_resolved_at(now)) {
+                    late.push((Arc::clone(&stored.alert), Arc::clone(&state.destination.url)));
+                }
+            }
+        }
+        late
     }
 
     /// The alert was pushed again, or leaves the store.
