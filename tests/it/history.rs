@@ -298,6 +298,8 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
         "{newest}"
     );
     assert!(tocsin.printed(&["history", "--until=-1h"]).await.ends_with("No notifications.\n"));
+    let none = tocsin.printed(&["history", "--failed", "--until=-1h"]).await;
+    assert!(none.ends_with("No missed page or failed notification is recorded.\n"), "{none}");
 
     follow(&tocsin).await;
     let then = jiff::Timestamp::now().to_string();

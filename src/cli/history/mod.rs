@@ -123,7 +123,7 @@ impl History {
             .then(|| self.fetch(&query, Since::Ago(FOLLOW_WINDOW), MAX_FOLLOW_EVENTS))
             .transpose()?;
         let response = self.fetch(&query, self.since, self.limit)?;
-        let shown = if self.json { format!("{response}\n") } else { render(&response) };
+        let shown = if self.json { format!("{response}\n") } else { render(&response, self.failed) };
         print!("{}", printable(&shown));
         print_notes(&response);
         if let Some(before) = before {
@@ -242,7 +242,7 @@ fn print_notes(response: &Value) {
     }
 }
 
-fn render(response: &Value) -> String {
+fn render(response: &Value, only_failed: bool) -> String {
     let mut table =
         Table::new(&["ID", &format!("Time ({})", zone()), "To", "Alerts", "Why", "Result"]);
     for event in events(response) {
@@ -258,6 +258,7 @@ fn render(response: &Value) -> String {
     let counts: Vec<String> = counts.collect();
     let counts = match text(&response["notifies"]) {
         _ if !counts.is_empty() => counts.join(", "),
+        _ if only_failed => "No missed page or failed notification is recorded".to_owned(),
         _ if response["confirms"] == true => {
             "No notifications from tocsin, and none in the Alertmanagers' logs".to_owned()
         }
@@ -297,7 +298,7 @@ mod tests {
     fn the_total_does_not_call_an_unconfirmed_notification_failed() {
         let total = |unconfirmed: bool| {
             let event = json!({ "outcome": "failed", "unconfirmed": unconfirmed });
-            let text = render(&json!({ "events": [event], "counts": { "failed": 1 } }));
+            let text = render(&json!({ "events": [event], "counts": { "failed": 1 } }), false);
             text.lines().last().unwrap().to_owned()
         };
         assert_eq!([total(false), total(true)], ["1 failed.", "1 failed or without a response."]);
