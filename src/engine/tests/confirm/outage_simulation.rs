@@ -215,9 +215,9 @@ fn simulate_answers(seeds: impl Iterator<Item = u64>) {
 #[test]
 fn the_answers_are_true() {
     // In seed 801, tocsin restarts just before a rejection. In 1079, a firing resumes long after its timeout.
-    // In 1360, an outage ends just before its time for the backup. Seeds 7 and 9 have mutes and outages
-    // that overlap.
-    simulate_answers(seeds::up_to(4).chain([7, 9, 801, 1079, 1360]));
+    // In 1360, an outage ends just before its time for the backup. In 60, an alert joins a group that has
+    // waited already. The pager fails during a time interval in 7, and just after one in 86.
+    simulate_answers(seeds::up_to(4).chain([7, 60, 86, 801, 1079, 1360]));
 }
 
 #[test]

@@ -107,8 +107,9 @@ fn the_outcomes_are_true_beside_broken_receivers() {
 #[test]
 fn the_outcomes_are_true_across_outages_lockouts_and_restarts() {
     // In seed 338, an alert fires again during a lockout. In 1502, one is muted throughout a lockout.
-    // In 417, the backup fails, and the pager recovers during a lockout.
-    simulate(Faults::Programs, seeds::up_to(12).chain([28, 338, 417, 1502]));
+    // In 417, the backup fails, and the pager recovers during a lockout. In 28, a short firing is
+    // muted in an outage. In 29, one follows a lockout.
+    simulate(Faults::Programs, seeds::up_to(12).chain([28, 29, 338, 417, 1502]));
 }
 
 #[test]
