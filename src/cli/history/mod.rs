@@ -123,7 +123,8 @@ impl History {
             .then(|| self.fetch(&query, Since::Ago(FOLLOW_WINDOW), MAX_FOLLOW_EVENTS))
             .transpose()?;
         let response = self.fetch(&query, self.since, self.limit)?;
-        let shown = if self.json { format!("{response}\n") } else { render(&response, self.failed) };
+        let shown =
+            if self.json { format!("{response}\n") } else { render(&response, self.failed) };
         print!("{}", printable(&shown));
         print_notes(&response);
         if let Some(before) = before {
