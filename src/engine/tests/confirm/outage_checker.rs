@@ -113,11 +113,12 @@ fn fires_upstream_since(world: &World, name: &str, at: Timestamp) -> bool {
     stored.any(|stored| stored.alert.starts_at <= at)
 }
 
-fn has_unconfirmed_timeout(world: &World, name: &str) -> bool {
+/// `None` once the alert has left the store, after which tocsin collects no evidence.
+fn has_unconfirmed_timeout(world: &World, name: &str) -> Option<bool> {
     let engine = &world.sidecar.engine;
     let timeouts = &engine.delivery().coverage.as_ref().unwrap().timeouts;
     let stored = engine.alerts().get(&labels_of(name));
-    stored.is_some_and(|it| timeouts.is_unconfirmed(it.id, &it.alert, world.now()))
+    stored.map(|it| timeouts.is_unconfirmed(it.id, &it.alert, world.now()))
 }
 
 /// Returns true if tocsin has just sent it a firing that Prometheus pushed before its startup.
@@ -284,8 +285,10 @@ fn watch(watched: &mut Watched, world: &World, model: &Alertmanager, name: &str)
     let stored = engine.alerts().get(&labels).filter(|stored| stored.is_firing_at(now));
     let Some(stored) = stored else {
         watched.is_firing = false;
-        if world.read_at == now {
-            watched.is_interrupted = has_unconfirmed_timeout(world, name);
+        if world.read_at == now
+            && let Some(is_unconfirmed) = has_unconfirmed_timeout(world, name)
+        {
+            watched.is_interrupted = is_unconfirmed;
         }
         watched.had_source = !engine.delivery().status(&labels, now).inhibited_by.is_empty();
         watched.confirmed_at = None;

@@ -189,7 +189,8 @@ fn long_outages() {
 #[test]
 fn leaving_resends_to_a_polled_prometheus_loses_no_page() {
     // In seed 844, an alert times out while Prometheus restarts, and returns to its open incident.
-    simulate(true, seeds::up_to(8).chain([844]));
+    // In 9984, it leaves the store in between.
+    simulate(true, seeds::up_to(8).chain([844, 9984]));
 }
 
 #[test]
