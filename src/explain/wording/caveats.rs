@@ -17,11 +17,10 @@ impl Sentences<'_> {
                  problem may persist.",
                 self.zone.date_time(*at)
             ),
-            Caveat::SinglePush => {
-                "tocsin keeps retrying the alert past its timeout, because it was \
-                                   pushed once without endsAt."
-                    .to_owned()
-            }
+            Caveat::SinglePush => String::from(
+                "tocsin keeps retrying the alert past its timeout, because it was pushed once \
+                 without endsAt.",
+            ),
             Caveat::UnsentResolve(receivers, why) => self.unsent_resolve(receivers, why),
             Caveat::ForwardPending { urls, error, is_resolve } => {
                 not_accepted(urls, if *is_resolve { "resolve" } else { "alert" }, *error)
