@@ -1,6 +1,7 @@
 //! The data directory of every release loads without data loss. `tests/fixtures/releases/write.py`
 //! has the scenarios that wrote them.
 
+mod events;
 mod history;
 mod main_mode;
 mod unreadable;
@@ -16,8 +17,10 @@ use crate::harness::{
 };
 use crate::seeds;
 
-const RELEASES: [&str; 8] =
-    ["e485d82", "dd421ce", "fa136ed", "06d56cfd", "f5d07dc7", "e8846880", "f1255104", "0b48b744"];
+const RELEASES: [&str; 9] = [
+    "e485d82", "dd421ce", "fa136ed", "06d56cfd", "f5d07dc7", "e8846880", "f1255104", "0b48b744",
+    "ca7bdf7d",
+];
 
 /// Where the receiver listened, since 0.4.0.
 const RECEIVER: &str = "127.0.0.1:9099";
@@ -45,16 +48,18 @@ impl Fixture {
         let endings: &[&str] = if seeds::is_sample() { &["killed"] } else { &["clean", "killed"] };
         let endings =
             move |release| endings.iter().map(move |&ending| Self { release, scenario, ending });
-        let first = match scenario {
-            "escalation" => 2,
-            "confirm" => 3,
-            "main" | "silent" => 4,
-            "pagers" => 5,
-            "failing" | "counters" => 6,
-            "held" | "once" => 7,
-            _ => 0,
+        let releases: &[&str] = match scenario {
+            "escalation" => &RELEASES[2..],
+            "confirm" => &RELEASES[3..],
+            "main" | "silent" => &RELEASES[4..],
+            "pagers" => &RELEASES[5..],
+            "failing" | "counters" => &RELEASES[6..],
+            "held" => &RELEASES[7..8],
+            "once" => &RELEASES[7..],
+            "events" | "backup" => &RELEASES[8..],
+            _ => &RELEASES,
         };
-        RELEASES.into_iter().skip(first).flat_map(endings).inspect(|it| println!("{it:?}"))
+        releases.iter().copied().flat_map(endings).inspect(|it| println!("{it:?}"))
     }
 
     /// These have no escalation rules and no silence to hand over, and their fallback used the

@@ -52,6 +52,8 @@ async fn every_row_is_kept_and_every_notification_is_named() {
         "counters",
         "held",
         "once",
+        "events",
+        "backup",
     ];
     let fixtures = scenarios.into_iter().flat_map(Fixture::all);
     let (mut named, mut versions) = (0, Vec::new());

@@ -20,15 +20,15 @@ use tocsin::model::{
 use super::unreadable::set_aside;
 use super::{ACKNOWLEDGED, FIRING, Fixture, UNACKNOWLEDGED, sorted};
 
-const MINUTE: Duration = Duration::from_mins(1);
+pub(super) const MINUTE: Duration = Duration::from_mins(1);
 /// Longer than a restored alert waits to be resent.
-const SETTLED: Duration = Duration::from_mins(17);
+pub(super) const SETTLED: Duration = Duration::from_mins(17);
 
 fn labels(name: &str) -> LabelSet {
     [("alertname", name)].into_iter().collect()
 }
 
-fn recovered(fixture: Fixture) -> Engine {
+pub(super) fn recovered(fixture: Fixture) -> Engine {
     let directory = tempfile::tempdir().expect("a directory");
     let storage = fixture.unpack(directory.path());
     let recovered =
@@ -40,14 +40,14 @@ fn recovered(fixture: Fixture) -> Engine {
 }
 
 /// A running engine. Its receivers accept everything.
-struct Running {
-    engine: Engine,
-    now: Timestamp,
+pub(super) struct Running {
+    pub(super) engine: Engine,
+    pub(super) now: Timestamp,
     responses: Scheduled,
     records: Vec<Vec<u8>>,
     sent: Vec<String>,
     /// With true if it accepts requests.
-    alertmanager: Option<(Destination, bool)>,
+    pub(super) alertmanager: Option<(Destination, bool)>,
 }
 
 impl Running {
@@ -56,7 +56,7 @@ impl Running {
         Self { engine, now, responses, records, sent, alertmanager: None }
     }
 
-    fn start(engine: Engine) -> Self {
+    pub(super) fn start(engine: Engine) -> Self {
         let stopped_at = engine.ran_until();
         let mut running = Self::new(engine, stopped_at + MINUTE);
         running.handle(Event::Delivery(DeliveryEvent::Started {
@@ -101,7 +101,7 @@ impl Running {
 
     /// Lets time pass, and returns the notifications sent. Those under a fallback key end in its
     /// label.
-    fn run_for(&mut self, duration: Duration) -> Vec<String> {
+    pub(super) fn run_for(&mut self, duration: Duration) -> Vec<String> {
         let end = self.now + duration;
         while self.now < end {
             self.run_until(self.now + Duration::from_secs(1));
@@ -138,7 +138,7 @@ impl VirtualRun for Running {
     }
 }
 
-fn firing(engine: &Engine) -> Vec<&str> {
+pub(super) fn firing(engine: &Engine) -> Vec<&str> {
     let firing =
         engine.alerts().iter().filter(|stored| !stored.alert.is_resolved_at(engine.ran_until()));
     sorted(firing.map(|stored| stored.alert.name()))
@@ -431,17 +431,5 @@ fn an_old_set_aside_journal_restores_only_what_cannot_have_been_forgotten() {
         merge(&mut running, fixture);
         assert!(running.engine.alerts().is_empty());
         assert_eq!(silences(&running.engine), [""; 0]);
-    }
-}
-
-#[test]
-fn alerts_without_an_end_stay_pending_until_they_time_out() {
-    for fixture in Fixture::all("once") {
-        let mut running = Running::start(recovered(fixture));
-        assert_eq!(firing(&running.engine), ["First", "Second"]);
-        running.run_for(3 * MINUTE);
-        assert_eq!(running.engine.ledger().balance().pending, 2);
-        running.run_for(3 * MINUTE);
-        assert_eq!(running.engine.ledger().balance().count(Outcome::Unnoticed), 2);
     }
 }
