@@ -2,7 +2,8 @@
 //!
 //! The current state always wins. It also forgets things (resolved alerts, expired silences), so an
 //! item that it lacks is restored only if the current state cannot have known and forgotten a newer
-//! version of it.
+//! version of it. The exception is a firing that no Alertmanager has accepted, because a late page
+//! is better than a lost one.
 
 use std::time::Duration;
 
@@ -36,6 +37,10 @@ impl Engine {
         }
         let limits = self.limits.clone();
         let is_safe = |(slot, stored): &(AlertSlot, &StoredAlert)| match stored.phase {
+            Change::Firing if old.ledger.is_pending(*slot) && !old.ledger.is_accepted(*slot) => {
+                let is_recent = now.since(stored.alert.updated_at) < limits.end_expiry;
+                is_recent && (stored.alert.timeout || stored.is_firing_at(now))
+            }
             Change::Firing => stored.is_firing_at(now) && ran_since < limits.resolved_retention,
             Change::Resolved => {
                 let is_pending = old.ledger.is_pending(*slot)

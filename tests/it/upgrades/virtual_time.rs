@@ -417,14 +417,13 @@ fn a_set_aside_journal_does_not_override_newer_state() {
 }
 
 #[test]
-fn an_old_set_aside_journal_restores_only_what_cannot_have_been_forgotten() {
+fn an_old_set_aside_journal_restores_only_what_is_pending_or_cannot_have_been_forgotten() {
     for fixture in Fixture::all("always") {
         let mut running = empty_after(fixture, Duration::from_hours(1));
         merge(&mut running, fixture);
-        assert_eq!(
-            Vec::from_iter(running.engine.alerts().iter().map(|stored| stored.alert.name())),
-            ["Resolving"]
-        );
+        let mut names = Vec::from_iter(running.engine.alerts().iter().map(|it| it.alert.name()));
+        names.sort_unstable();
+        assert_eq!(names, ["Resolving", "Unforwarded", "Unnotified"]);
         assert_eq!(silences(&running.engine), fixture.silences());
 
         let mut running = empty_after(fixture, Duration::from_hours(121));
