@@ -28,6 +28,7 @@ use super::reload::delivery::{DeliverySwitch, PreparedDelivery};
 use super::reload::reloader::Reloader;
 use super::reload::wiring::Wiring;
 use super::storage::maintenance::Maintenance;
+use super::storage::permissions::log_denied_journal;
 use super::storage::recovery::{self, Recovered};
 use super::storage::set_aside::{mark_recovered, merge_set_aside};
 use super::storage::state_files::SharedState;
@@ -394,7 +395,10 @@ async fn recover(
         if !merged.is_empty() {
             recovered.journal.want_snapshot();
         }
-        let files = with_disk_timeout(STATE_FILE_TIMEOUT, move || SharedState::read(&storage))?;
+        let files = with_disk_timeout(STATE_FILE_TIMEOUT, move || {
+            log_denied_journal(&storage);
+            SharedState::read(&storage)
+        })?;
         anyhow::Ok((recovered, files.unwrap_or_default(), merged))
     });
     recovered.await?

@@ -2,7 +2,9 @@
 
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
-use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::{
+    DirBuilderExt as _, FileExt as _, MetadataExt as _, OpenOptionsExt as _, fchown,
+};
 use std::path::{Path, PathBuf};
 use std::sync::{Once, mpsc};
 use std::thread;
@@ -14,6 +16,7 @@ use super::Error;
 
 /// A set-aside directory is named with this prefix and a number.
 pub(super) const SET_ASIDE_PREFIX: &str = "set-aside-";
+pub(super) const LOCK_NAME: &str = "lock";
 
 /// A segment is extended with this many zeros at a time. That pays off only for small commits.
 const PREALLOCATE_BYTES: usize = 256 << 10;
@@ -74,6 +77,11 @@ fn is_unsupported(err: &io::Error) -> bool {
         Errno::from_io_error(err),
         Some(Errno::INVAL | Errno::OPNOTSUPP | Errno::NOSYS | Errno::NOLCK | Errno::BADF)
     )
+}
+
+/// Returns true if an operation failed for lack of permission.
+pub fn is_denied<T>(result: &io::Result<T>) -> bool {
+    result.as_ref().is_err_and(|err| err.kind() == io::ErrorKind::PermissionDenied)
 }
 
 /// A directory entry.
@@ -183,7 +191,7 @@ impl Disk {
 
     fn lock_with(&self, options: &OpenOptions) -> Result<Lock, Error> {
         static WARNED: Once = Once::new();
-        let path = self.directory.join("lock");
+        let path = self.directory.join(LOCK_NAME);
         let failed = |source| Error::Directory { location: path.display().to_string(), source };
         let file = options.open(&path).map_err(failed)?;
         match file.try_lock() {
@@ -281,6 +289,12 @@ impl Files for Disk {
     fn create(&self, name: &str) -> io::Result<Box<dyn Output>> {
         let path = self.directory.join(name);
         let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+        // After a run under sudo, the service's user must be able to read the journal.
+        if rustix::process::geteuid().is_root() {
+            let directory = fs::metadata(&self.directory)?;
+            // Ignore errors: root in a container may lack the capability.
+            drop(fchown(&file, Some(directory.uid()), Some(directory.gid())));
+        }
         Ok(Box::new(NewFile { file, end: 0, zeros_end: 0 }))
     }
 

@@ -17,7 +17,8 @@
 //! - Corruption loses only the affected records and never prevents startup. Neither does an
 //!   unwritable directory or a hung disk: whatever is readable is recovered, and the journal
 //!   becomes durable once the disk works.
-//! - A wholly unreadable journal, such as one from a newer version, is set aside and never deleted.
+//! - An unreadable journal, such as a newer version's or another user's, is set aside and never
+//!   deleted.
 //! - The queue ([`Options::buffer_bytes`]), disk usage ([`Options::retention_bytes`],
 //!   [`Options::retention_age`]) and commit time are bounded.
 //! - The journal does not fill its volume, as long as two snapshots fit on it; see [`Usage`].
@@ -93,10 +94,10 @@ mod tests;
 
 pub use epoch::Epoch;
 pub use error::Error;
-pub use files::{Disk, Files, create_directory, sync_directory, with_disk_timeout};
+pub use files::{Disk, Files, create_directory, is_denied, sync_directory, with_disk_timeout};
 pub use handle::Journal;
 pub use options::Options;
-pub use quarantine::{SetAside, unreadable_files};
+pub use quarantine::{SetAside, denied_path, unreadable_files};
 #[cfg(test)]
 pub use recovery::Recovered;
 pub use recovery::Recovery;

@@ -1,10 +1,11 @@
 //! Quarantines an unreadable journal, so that an empty one can start. The files are kept, because
 //! another release may be able to read them.
 
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::files::{Disk, Files, SET_ASIDE_PREFIX};
+use super::files::{Disk, Files, LOCK_NAME, SET_ASIDE_PREFIX, is_denied};
 use super::frame::FileKind;
 use super::retention::DAMAGED_SUFFIX;
 
@@ -49,6 +50,18 @@ pub fn unreadable_files(storage: &Path) -> Vec<PathBuf> {
         list(&Disk::in_storage(storage).directory, |name| name.ends_with(DAMAGED_SUFFIX));
     files.extend(SetAside::unrecovered(storage).iter().flat_map(|aside| list(&aside.0, |_| true)));
     files
+}
+
+/// A path under `--storage.path` whose permissions keep tocsin from reading a journal.
+#[must_use]
+pub fn denied_path(storage: &Path) -> Option<PathBuf> {
+    let directory = Disk::in_storage(storage).directory;
+    let mut paths = vec![storage.to_owned(), directory.join(LOCK_NAME), directory];
+    for aside in SetAside::unrecovered(storage) {
+        paths.extend(list(&aside.0, |_| true));
+    }
+    // Below a closed directory, even a missing file is denied.
+    paths.into_iter().find(|path| path.exists() && is_denied(&File::open(path)))
 }
 
 /// A directory that cannot be listed counts as empty, because the journal reports that error

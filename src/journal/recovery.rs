@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::files::{Entry, Files, Lock, with_disk_timeout};
+use super::files::{Entry, Files, Lock, is_denied, with_disk_timeout};
 use super::frame::{FileHeader, FileKind, FrameKind, VERSION};
 use super::quarantine::set_aside;
 use super::reader::{Reader, Step};
@@ -104,7 +104,7 @@ impl Journal {
         }
         recovery.segments.sort_unstable();
         recovery.snapshots.sort_unstable();
-        match recovery.find_newer_format() {
+        match recovery.find_newer_format().or_else(|| recovery.find_denied()) {
             Some(reason) => recovery.set_aside_all(&reason),
             None => recovery.choose_snapshot(),
         }
@@ -265,6 +265,21 @@ impl Recovery {
                 "{file} was written by a newer version, in format {version}; this version reads format {VERSION}"
             ))
         })
+    }
+
+    /// Returns a message if tocsin may not read a file of the latest state. That file is intact, so
+    /// the journal must stay whole for a startup that may read it.
+    fn find_denied(&self) -> Option<String> {
+        let snapshot = self.snapshots.last().copied();
+        let mut needed = Vec::from_iter(snapshot.map(|position| FileKind::Snapshot.name(position)));
+        for &first in &self.segments {
+            if Some(first) > snapshot {
+                needed.push(FileKind::Log.name(first));
+            }
+        }
+
+        let denied = needed.iter().find(|name| is_denied(&self.files.open(name)))?;
+        Some(format!("no permission to read {denied}"))
     }
 
     /// Selects the newest fully valid snapshot, and the segments after it.

@@ -1,12 +1,12 @@
 //! The name in the group label `tocsin="fallback:NAME"`.
 
 use std::fs;
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Read as _};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::state_files::private_file;
+use super::state_files::replace_file;
 use crate::daemon::Options;
 use crate::journal::{create_directory, with_disk_timeout};
 use crate::net::host_name;
@@ -87,9 +87,7 @@ fn read(path: &Path) -> Option<Arc<str>> {
 
 fn write(path: &Path, name: Arc<str>) -> io::Result<Arc<str>> {
     path.parent().map(create_directory).transpose()?;
-    let mut file = private_file(path)?;
-    writeln!(file, "{name}")?;
-    file.sync_all()?;
+    replace_file(path, format!("{name}\n").as_bytes())?;
     Ok(name)
 }
 

@@ -4,6 +4,7 @@ pub(super) mod fallback_name;
 pub(super) mod json_file;
 pub(super) mod known_targets;
 pub(super) mod maintenance;
+pub(super) mod permissions;
 pub(super) mod recovery;
 pub(super) mod set_aside;
 pub(super) mod state_files;

@@ -18,8 +18,9 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use tokio::time::Instant;
 
+use super::permissions::chown_advice;
 use crate::engine::{DeliveryEvent, LocalDelivery};
-use crate::journal::sync_directory;
+use crate::journal::{is_denied, sync_directory};
 use crate::model::statepb::{self, StateError};
 use crate::model::{LogEntry, LogKey, NotifiedBy, Silence, Timestamp};
 
@@ -189,6 +190,12 @@ fn write(path: &Path, entries: impl Iterator<Item = Bytes>) -> io::Result<Writte
 
 /// Replaces a file atomically and durably: write, sync, rename, sync the directory.
 pub(super) fn replace_file(path: &Path, data: &[u8]) -> io::Result<()> {
+    // The new data lacks whatever tocsin could not read from the old file.
+    if path.is_file() && is_denied(&fs::File::open(path)) {
+        let message = format!("no permission to read it, so it is kept. {}", chown_advice(path));
+        return Err(io::Error::new(ErrorKind::PermissionDenied, message));
+    }
+
     let partial = path.with_added_extension(format!("{:016x}", fastrand::u64(..)));
     let written = private_file(&partial).and_then(|mut file| {
         inherit_access(&file, path);
@@ -228,7 +235,7 @@ fn inherit_access(file: &fs::File, path: &Path) {
 
 /// Creates a file that only the owner can read. Silences and the log reveal who does what and who
 /// is paged.
-pub(super) fn private_file(path: &Path) -> io::Result<fs::File> {
+fn private_file(path: &Path) -> io::Result<fs::File> {
     fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)
 }
 

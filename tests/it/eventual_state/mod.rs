@@ -9,6 +9,7 @@ mod chains;
 mod full_store;
 mod lost_responses;
 mod outages;
+mod ownership;
 mod read_only;
 mod rejections;
 mod reloads;

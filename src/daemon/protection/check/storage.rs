@@ -7,7 +7,8 @@ use rustix::io::Errno;
 
 use super::verdict::Finding;
 use crate::daemon::Handle;
-use crate::journal::Status;
+use crate::daemon::storage::permissions::chown_advice;
+use crate::journal::{SetAside, Status, denied_path};
 
 const SLOW_DISK: &str = "A crash can lose the latest alerts. Reduce the disk's load, or move \
                          --storage.path to a faster one.";
@@ -25,14 +26,27 @@ pub(super) fn findings(daemon: &Handle, directory: &Path) -> Vec<Finding> {
     if let Some(error) = daemon.history().and_then(|history| history.health().error) {
         findings.push(Finding::warning(format!("the history is not recording: {error}"), ""));
     }
-    if let Some(files) = daemon.unreadable.borrow().describe() {
-        findings.push(Finding::warning(format!("unreadable files: {files}"), ""));
-    }
+    let unreadable = daemon.unreadable.borrow().describe();
+    findings.extend(unreadable.map(|files| unreadable_files(&files, directory)));
     findings
+}
+
+fn unreadable_files(files: &str, directory: &Path) -> Finding {
+    if let Some(path) = denied_path(directory) {
+        let message = format!("no permission to read the alerts in {}", path.display());
+        return Finding::failed(message, &chown_advice(directory));
+    }
+    let fix = "If you have corrected their owner, restart tocsin to recover them.";
+    let has_set_aside = !SetAside::unrecovered(directory).is_empty();
+    Finding::warning(format!("unreadable files: {files}"), if has_set_aside { fix } else { "" })
 }
 
 /// Asks the file system why the journal cannot be written.
 fn advice(directory: &Path) -> String {
+    if denied_path(directory).is_some() {
+        return chown_advice(directory);
+    }
+
     let directory = std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned());
     // tocsin creates what is missing, so the nearest directory that exists decides.
     for path in directory.join("journal").ancestors() {
