@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use anyhow::Context as _;
 use prometheus::Registry;
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinHandle;
@@ -20,6 +21,7 @@ use super::expected_alerts::monitor::{Monitor, States};
 use super::expected_alerts::state_file;
 use super::handle::Handle;
 use super::host::allocator::release_freed_memory;
+use super::host::systemd;
 use super::protection::alertmanagers::logs::ConfirmTask;
 use super::protection::check::CheckTask;
 use super::protection::prometheus::{PrometheusTask, Pushes, is_implied};
@@ -99,6 +101,7 @@ impl Daemon {
             options.log_silences,
             parts.commands,
         );
+        start_watchdog(handle.engine.clone())?;
         let mut background = Vec::from_iter(position_task);
         if let Some(peer) = &handle.cluster {
             background
@@ -371,6 +374,14 @@ fn start_engine(
     };
     task::start(deps, commands);
     position_task
+}
+
+/// Lets systemd restart tocsin if the engine task stops responding. That task never waits for the
+/// disk or the network.
+fn start_watchdog(engine: EngineHandle) -> anyhow::Result<()> {
+    let runtime = tokio::runtime::Handle::current();
+    systemd::start_watchdog(move || runtime.block_on(engine.read(|_| ())).is_some())
+        .context("cannot start the watchdog's thread")
 }
 
 /// Loads the last run's state: the engine, the contents of `silences` and `nflog`, and the

@@ -280,6 +280,36 @@ async fn systemd_is_notified_of_startup_reload_and_shutdown() {
 }
 
 #[tokio::test]
+async fn the_watchdog_is_pinged_repeatedly() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("notify");
+    let socket = UnixDatagram::bind(&path).expect("a socket");
+    let mut tocsin = TocsinBuilder::new(NO_ALERTMANAGERS)
+        .environment("NOTIFY_SOCKET", path.to_str().expect("a path"))
+        .environment("WATCHDOG_USEC", "1000000")
+        .build();
+    tocsin.spawn();
+    while received(&socket).await.trim() != "READY=1" {}
+    for _ in 0..3 {
+        assert_eq!(received(&socket).await.trim(), "WATCHDOG=1");
+    }
+}
+
+#[tokio::test]
+async fn only_journald_gets_the_priority_of_each_line() {
+    for (stream, info, warning) in [("tocsin.log", "<6>time=", "<4>time="), (".", "time=", "time=")]
+    {
+        let script = format!(r#"JOURNAL_STREAM=$(stat -c %d:%i {stream}) exec "$@""#);
+        let builder = TocsinBuilder::new(NO_ALERTMANAGERS);
+        let tocsin = builder.launched_by(&["sh", "-c", &script, "sh"]).start().await;
+        for (level, start) in [("level=INFO", info), ("level=WARN", warning)] {
+            let line = tocsin.wait_for_log(&[level]).await;
+            assert!(line.starts_with(start), "{line}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn socket_activation_serves_clients_that_are_already_waiting() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a loopback port");
     let mut tocsin: Tocsin = TocsinBuilder::new(NO_ALERTMANAGERS)

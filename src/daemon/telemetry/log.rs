@@ -7,7 +7,7 @@ use std::{fmt, io, thread};
 
 use tracing::field::{Field, Visit};
 use tracing::level_filters::LevelFilter;
-use tracing::{Event, Subscriber};
+use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::FmtContext;
 use tracing_subscriber::fmt::format::{FormatEvent, FormatFields, Writer};
@@ -17,6 +17,7 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 
 use super::log_queue::{self, QueueWriter};
 use crate::daemon::clock;
+use crate::daemon::host::systemd;
 use crate::model::printable;
 
 /// `--log.format`
@@ -74,6 +75,7 @@ impl FromStr for LogLevel {
 /// The thread that writes the log cannot be started.
 pub fn start(level: LogLevel, format: LogFormat) -> io::Result<()> {
     let filter = Targets::new().with_target("tocsin", level.0).with_default(LevelFilter::ERROR);
+    let format = EventFormat { format, has_priority: systemd::logs_to_journald() };
     let layer = tracing_subscriber::fmt::layer().with_writer(|| QueueWriter).event_format(format);
     if tracing_subscriber::registry().with(filter).with(layer).try_init().is_err() {
         return Ok(());
@@ -93,7 +95,22 @@ pub fn start(level: LogLevel, format: LogFormat) -> io::Result<()> {
     Ok(())
 }
 
-impl<S, N> FormatEvent<S, N> for LogFormat
+struct EventFormat {
+    format: LogFormat,
+    /// Whether a line starts with its syslog priority, which journald removes and filters by.
+    has_priority: bool,
+}
+
+fn syslog_priority(level: Level) -> u8 {
+    match level {
+        Level::ERROR => 3,
+        Level::WARN => 4,
+        Level::INFO => 6,
+        _ => 7,
+    }
+}
+
+impl<S, N> FormatEvent<S, N> for EventFormat
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
     N: for<'a> FormatFields<'a> + 'static,
@@ -108,13 +125,16 @@ where
         event.record(&mut fields);
         let metadata = event.metadata();
         let file = metadata.file().and_then(|path| path.rsplit('/').next()).unwrap_or("unknown");
-        let mut line = LineWriter::new(*self);
+        let mut line = LineWriter::new(self.format);
         line.field("time", &clock::now().to_rfc3339_millis());
         line.field("level", metadata.level().as_str());
         line.field("source", &format!("{file}:{}", metadata.line().unwrap_or_default()));
         line.field("msg", &fields.message);
         for (name, value) in &fields.others {
             line.field(name, value);
+        }
+        if self.has_priority {
+            write!(writer, "<{}>", syslog_priority(*metadata.level()))?;
         }
         writeln!(writer, "{}", printable(&line.finish()))
     }
