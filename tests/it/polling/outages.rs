@@ -4,7 +4,9 @@ use super::{
     DISK_FULL, IDLE, NOISY, RESEND_DELAY, SILENT_AFTER, assert_never_silent, config, entries,
     entry, new_site, poll, rules, silent_alert, start, start_prometheus, wait_for_resend,
 };
-use crate::harness::{Proxy, ProxyMode, Site, pages, prove, shell, wait_for_check, wait_for_pages};
+use crate::harness::{
+    Proxy, ProxyMode, Site, eventually, pages, prove, shell, wait_for_check, wait_for_pages,
+};
 use crate::protection::heartbeat::Switch;
 
 const FIRED: &[&str] = &["+RuleEngineSilent"];
@@ -162,4 +164,29 @@ async fn the_incident_of_a_removed_rule_ends_without_another_push() {
     wait_for_pages(&site.sink, "/fallback", &["+DiskFull"]).await;
     site.prometheus.set_rules(&rules(&[IDLE])).await;
     wait_for_pages(&site.sink, "/fallback", &["+DiskFull", "-DiskFull"]).await;
+}
+
+/// The rule still fires for another disk, so only the pushes show that the first alert has ended.
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn an_incident_ends_after_prometheus_returns_under_another_name() {
+    let mut site = start(&[IDLE], &["--delivery.fallback-after=2s"]).await;
+    wait_for_check(&site.tocsin, 1, &["✓ Alertmanagers"]).await;
+    site.alertmanagers[0].kill().await;
+    site.prometheus.set_rules(&rules(&[DISK_FULL])).await;
+    wait_for_pages(&site.sink, "/fallback", &["+DiskFull"]).await;
+
+    site.prometheus.kill().await;
+    let config = config(&entries(&site), "");
+    let rules = rules(&[&DISK_FULL.replace("critical", "critical, disk: other")]);
+    let flags = [RESEND_DELAY, "--web.external-url=http://recreated:9090"];
+    site.prometheus.launch("3.", &config, &rules, &flags).await;
+
+    eventually("the first alert is resolved", || async {
+        let bodies = site.sink.bodies();
+        let mut alerts = bodies.iter().filter_map(|body| body["alerts"].as_array()).flatten();
+        let labels = serde_json::json!({ "alertname": "DiskFull", "severity": "critical" });
+        alerts.any(|alert| alert["status"] == "resolved" && alert["labels"] == labels).then_some(())
+    })
+    .await;
 }

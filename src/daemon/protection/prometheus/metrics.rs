@@ -30,7 +30,7 @@ pub(crate) struct Metrics {
 /// Prometheus's counters for one of its Alertmanagers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Notifications {
-    /// Includes the alerts of requests that failed.
+    /// Older versions of Prometheus include the alerts of requests that failed.
     pub(crate) sent: u64,
     pub(crate) errors: u64,
 }

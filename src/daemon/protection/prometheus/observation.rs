@@ -19,6 +19,7 @@ use crate::model::Timestamp;
 use crate::net::Redirect;
 
 const UNREAD: &str = "Prometheus has not been ready yet";
+const MAX_FORMER_SENDERS: usize = 16;
 
 /// `prometheus.json` in the data directory. This is a stored format.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +43,8 @@ pub(super) struct State {
     pub(super) origin_suffix: Option<String>,
     /// The sender of its last push.
     pub(super) pushed_as: Option<String>,
+    /// The names under which it pushed before its host name or external URL changed, latest first.
+    pub(super) former_senders: Vec<String>,
     /// The URL under which it listed tocsin at that push.
     pub(super) pushed_to: Option<String>,
     /// Whether that sender has pushed an alert of one of its rules. Until then it may be another
@@ -143,6 +146,7 @@ impl Observation {
             state.has_listed_tocsin = false;
             state.origin_suffix = None;
             state.pushed_as = None;
+            state.former_senders.clear();
             state.is_sender_certain = false;
             state.stalled_at = None;
         }
@@ -205,6 +209,7 @@ impl Observation {
 
     /// Finds its last push among those that match its suffix, latest first.
     pub(super) fn record_pushes(&mut self, pushes: &[Push]) {
+        self.record_rename();
         let rules = self.rules.as_deref().unwrap_or_default();
         let state = &mut self.state;
         let is_own = |push: &&Push| {
@@ -227,6 +232,20 @@ impl Observation {
             state.pushed_as = Some(push.sender.clone());
             self.last_push_at = Some(push.at);
         }
+    }
+
+    /// Remembers its name once it reports another, as in a recreated container. A push under a new
+    /// name would not prove that, because it may be another replica's.
+    fn record_rename(&mut self) {
+        let sender = self.sender().map(str::to_owned);
+        let State { former_senders, origin_suffix: Some(suffix), .. } = &mut self.state else {
+            return;
+        };
+        if let Some(sender) = sender.filter(|sender| !former_senders.contains(sender)) {
+            former_senders.insert(0, sender);
+        }
+        former_senders.retain(|name| !name.ends_with(suffix.as_str()));
+        former_senders.truncate(MAX_FORMER_SENDERS);
     }
 
     /// Why its list, or the rules of a server without one, cannot be read.

@@ -148,8 +148,7 @@ async fn resend_due_at(daemon: &Handle, observed: &Observation) -> Option<Timest
 
 /// A restored alert may have been resolved while tocsin was down, so it does not count.
 async fn own_timed_out(daemon: &Handle, observed: &Observation) -> Vec<TimedOut> {
-    let Some(sender) = observed.sender() else { return Vec::new() };
-    let mut timed_out = TimedOut::of(&daemon.engine, sender).await;
+    let mut timed_out = TimedOut::of(&daemon.engine, observed).await;
     timed_out.retain(|it| it.alert.updated_at >= daemon.started);
     timed_out
 }

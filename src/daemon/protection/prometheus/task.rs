@@ -262,8 +262,7 @@ impl PrometheusTask {
         if !has_read_rules {
             return;
         }
-        let Some(sender) = observed.sender() else { return };
-        let timed_out = TimedOut::of(&daemon.engine, sender).await;
+        let timed_out = TimedOut::of(&daemon.engine, observed).await;
         let may_be_renamed =
             observed.relabels_per_entry() || !daemon.rules.borrow().relabel.is_empty();
         let ended = self.timeouts.confirm(&timed_out, rules, may_be_renamed, Instant::now());

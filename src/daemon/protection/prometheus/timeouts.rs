@@ -2,7 +2,7 @@
 //!
 //! The fallback keeps the incident of a timed-out alert open until there is evidence that the alert
 //! has ended. The engine takes pushes without the alert as evidence, but an idle Prometheus sends
-//! none.
+//! none, and the engine does not know that a renamed Prometheus is the same rule engine.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::observation::Observation;
 use super::rules::{Rule, RuleHealth, RuleState};
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::model::{Alert, AlertId, Change, Timestamp};
@@ -24,22 +25,33 @@ pub(super) struct TimedOut {
     pub(super) alert: Arc<Alert>,
     /// Its `endsAt` without `--alerts.timeout-grace`.
     pub(super) valid_until: Timestamp,
+    /// Whether Prometheus keeps pushing under a new name, without this alert.
+    is_left_out: bool,
 }
 
 impl TimedOut {
-    /// The stored ones of this sender.
-    pub(super) async fn of(engine: &EngineHandle, sender: &str) -> Vec<Self> {
-        let sender = sender.to_owned();
+    /// The stored ones of the polled Prometheus, under its present and former names.
+    pub(super) async fn of(engine: &EngineHandle, observed: &Observation) -> Vec<Self> {
+        let Some(present) = observed.sender().map(str::to_owned) else { return Vec::new() };
+        let former = observed.state.former_senders.clone();
+        let pushed_at = observed.last_push_at;
         let read = engine.read(move |state| {
             let mut all = Vec::new();
             for stored in state.engine.alerts().iter() {
                 let valid_until = stored.valid_until();
-                if stored.phase == Change::Firing
-                    && valid_until <= state.now
-                    && stored.alert.sender() == Some(sender.as_str())
-                {
-                    all.push(Self { id: stored.id, alert: Arc::clone(&stored.alert), valid_until });
+                if stored.phase != Change::Firing || valid_until > state.now {
+                    continue;
                 }
+                let Some(sender) = stored.alert.sender() else { continue };
+                if sender != present && former.iter().all(|name| name != sender) {
+                    continue;
+                }
+
+                let validity = valid_until.since(stored.alert.updated_at);
+                let is_pushing = pushed_at.is_some_and(|at| state.now.since(at) < validity);
+                let is_left_out = sender != present && is_pushing;
+                let alert = Arc::clone(&stored.alert);
+                all.push(Self { id: stored.id, alert, valid_until, is_left_out });
             }
             all
         });
@@ -51,7 +63,7 @@ impl TimedOut {
     }
 }
 
-/// The timed-out alerts that no rule could produce, by their ID and their last push.
+/// The timed-out alerts that seem to have ended, by their ID and their last push.
 #[derive(Debug, Default)]
 pub(super) struct QuietTimeouts(BTreeMap<(AlertId, Timestamp), Quiet>);
 
@@ -77,9 +89,10 @@ impl QuietTimeouts {
         now: Instant,
     ) -> Vec<AlertId> {
         let before = std::mem::take(&mut self.0);
-        let Some(active) = active_names(rules, may_be_renamed) else { return Vec::new() };
+        let active = active_names(rules, may_be_renamed);
+        let is_inactive = |name: &str| active.as_ref().is_some_and(|names| !names.contains(name));
         let mut ended = Vec::new();
-        for alert in timed_out.iter().filter(|it| !active.contains(it.alert.name())) {
+        for alert in timed_out.iter().filter(|it| it.is_left_out || is_inactive(it.alert.name())) {
             let key = (alert.id, alert.alert.updated_at);
             let mut quiet = before.get(&key).copied().unwrap_or(Quiet::Since(now));
             if let Quiet::Since(since) = quiet
@@ -131,7 +144,7 @@ mod tests {
             generator_url: "".into(),
             timeout: false,
         });
-        let timed_out = [TimedOut { id: AlertId(1), alert, valid_until }];
+        let timed_out = [TimedOut { id: AlertId(1), alert, valid_until, is_left_out: false }];
         let pending = RuleState::Pending { since: None };
         let mut timeouts = QuietTimeouts::default();
         let mut now = Instant::now();
