@@ -41,7 +41,8 @@ async fn a_failed_reload_is_a_warning_about_the_configuration() {
     tocsin.set_config("route: {receiver: missing}\n");
     assert_eq!(tocsin.reload().await.0, 500);
     let lines = ["! Configuration  the last reload failed", "✓ Storage        durable\n"];
-    wait_for_check(&tocsin, 0, &lines).await;
+    let printed = wait_for_check(&tocsin, 0, &lines).await;
+    assert!(printed.contains("prometheus.yml:1:") && printed.contains("missing"), "{printed}");
 }
 
 #[tokio::test]

@@ -29,9 +29,10 @@ pub(super) fn configuration(daemon: &Handle, options: &Options) -> Vec<Finding> 
     for mistake in flags::mistakes(options) {
         findings.push(Finding::failed(mistake, "Correct the flag, and restart tocsin."));
     }
-    if daemon.has_failed_reload() {
+    if let Some(error) = &daemon.reloader.status().last_error {
         let message = "the last reload failed, so tocsin would not start with the present files";
-        findings.push(Finding::warning(message, "Run `tocsin check-config`."));
+        let errors = error.to_string().replace('\n', "; ");
+        findings.push(Finding::warning(message, &format!("Correct this error: {errors}")));
     }
     if let Some(warning) = daemon.fallback_name_warning() {
         findings.push(Finding::warning(warning, ""));
