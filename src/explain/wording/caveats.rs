@@ -54,8 +54,8 @@ impl Sentences<'_> {
                 format!("{by} acknowledged the alert{effect}. The acknowledgement ends at {until}.")
             }
             Caveat::Restored(until) => format!(
-                "The alert expired while tocsin was down and has not been resent. It counts as \
-                 firing until {}.",
+                "The alert has expired, and has not been resent since tocsin was down. It counts \
+                 as firing until {}.",
                 self.zone.time(*until)
             ),
             Caveat::InGrace { pushed_at, until } => format!(
