@@ -1,5 +1,7 @@
 # docker build -f packaging/Dockerfile -t tocsin .
-# docker run -v ./prometheus.yml:/etc/tocsin/prometheus.yml:ro -v tocsin:/data -p 127.0.0.1:9095:9095 tocsin
+# docker run -v ./config:/etc/tocsin:ro -v tocsin:/data -p 127.0.0.1:9095:9095 tocsin
+#
+# ./config holds prometheus.yml. Mount the directory, because a mounted file misses each edit that replaces it.
 #
 # To replace prom/alertmanager:
 # docker build -f packaging/Dockerfile --target alertmanager -t tocsin-alertmanager .
@@ -12,6 +14,8 @@ RUN apt-get -qq install -y python3 valgrind
 RUN rustup component add llvm-tools
 WORKDIR /src
 COPY . .
+# Releases pass `on`, which compiles twice for profile-guided optimization.
+ARG TOCSIN_PGO=off
 RUN packaging/build.sh
 RUN packaging/third_party.py
 RUN mkdir -p target/data target/links target/notices

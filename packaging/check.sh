@@ -145,7 +145,10 @@ installed() {
   systemd-analyze verify --man=no /usr/lib/systemd/system/tocsin.{service,socket}
   tocsin check-config /etc/tocsin/prometheus.yml
   tocsin demo --write /tmp/demo >/dev/null
+  rm -f /tmp/demo/{fallback,tocsin}.yml
   cp -r /tmp/demo/. /etc/tocsin
+  [ "$(stat -c %a:%U /etc/tocsin/fallback.yml)" = 600:tocsin ]
+  echo '# edited' >>/etc/tocsin/fallback.yml
   sed -i 's|^ARGS="|&--config.file=/etc/tocsin/alertmanager.yml --delivery.local=always --log.level=error |' \
     /etc/default/tocsin
   start
@@ -159,8 +162,8 @@ installed() {
   stop
 
   # The recipe that the environment file offers.
-  cp examples/compose/tocsin/fallback.yml /etc/tocsin
-  sed -i '/^ARGS=/d; s/^#ARGS=/ARGS=/' /etc/default/tocsin
+  grep -q '# edited' /etc/tocsin/fallback.yml
+  sed -i '/^#ARGS=/,$s/^#//' /etc/default/tocsin
   start
   { tocsin check --wait=2s --tocsin.url="http://$listen" || true; } | grep '^NOT PROTECTED  Prometheus'
   stop
@@ -173,7 +176,7 @@ installed() {
   [ -n "$(ls /var/lib/tocsin)" ]
   if [ "$1" = deb ]; then
     dpkg -P tocsin
-    [ ! -e /var/lib/tocsin ] && [ ! -e /etc/tocsin/prometheus.yml ]
+    for path in /var/lib/tocsin /etc/tocsin/{prometheus,fallback}.yml; do [ ! -e "$path" ]; done
     ! getent passwd tocsin
   fi
 }

@@ -7,8 +7,8 @@ version=$(packaging/version.sh)
 architecture=$(dpkg --print-architecture)
 tag=$version-$architecture
 
-docker build --file=packaging/Dockerfile --target=sidecar --tag="tocsin:$tag" .
-docker build --file=packaging/Dockerfile --target=alertmanager --tag="tocsin-alertmanager:$tag" .
+docker build --file=packaging/Dockerfile --build-arg=TOCSIN_PGO=on --target=sidecar --tag="tocsin:$tag" .
+docker build --file=packaging/Dockerfile --build-arg=TOCSIN_PGO=on --target=alertmanager --tag="tocsin-alertmanager:$tag" .
 docker run --rm "tocsin:$tag" --version
 docker run --rm "tocsin-alertmanager:$tag" --version
 mkdir -p target/artifacts

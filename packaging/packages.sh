@@ -28,6 +28,10 @@ put 644 packaging/tocsin.service usr/lib/systemd/system/tocsin.service
 put 644 packaging/tocsin.socket usr/lib/systemd/system/tocsin.socket
 put 644 packaging/default etc/default/tocsin
 put 644 packaging/prometheus.yml etc/tocsin/prometheus.yml
+put 755 packaging/setup.sh usr/share/tocsin/setup.sh
+for template in examples/compose/tocsin/*; do
+  put 644 "$template" "usr/share/tocsin/templates/$(basename "$template")"
+done
 put 644 "$work/manual/tocsin.bash" usr/share/bash-completion/completions/tocsin
 put 644 "$work/manual/tocsin.fish" usr/share/fish/vendor_completions.d/tocsin.fish
 put 644 LICENSE usr/share/doc/tocsin/copyright

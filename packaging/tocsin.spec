@@ -28,6 +28,7 @@ getent passwd tocsin >/dev/null ||
   useradd --system --gid tocsin --home-dir /var/lib/tocsin --no-create-home --shell /sbin/nologin tocsin
 
 %post
+/usr/share/tocsin/setup.sh /usr/share/tocsin/templates
 [ ! -d /run/systemd/system ] || systemctl daemon-reload
 
 %preun

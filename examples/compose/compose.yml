@@ -1,14 +1,15 @@
 # Prometheus and Alertmanager, protected by tocsin. docs/deploying.md explains each step.
 #
-# Build the image in the repository's root. Then put your own keys and URLs in alertmanager/ and tocsin/, and run the rest here:
+# Put your own keys and URLs in alertmanager/ and tocsin/, and run these commands here. The first `up` compiles tocsin.
 #
-#   docker build -f packaging/Dockerfile -t tocsin .
+#   chmod 700 .
 #   docker compose up -d
 #   docker compose exec tocsin /usr/bin/tocsin check --wait=2m
 
 services:
   prometheus:
     image: prom/prometheus:v3.14.0
+    hostname: prometheus
     restart: unless-stopped
     command:
       - --config.file=/etc/prometheus/prometheus.yml
@@ -33,6 +34,10 @@ services:
   tocsin:
     image: tocsin
     pull_policy: never
+    build:
+      context: ../.. # the path of tocsin's checkout
+      dockerfile: packaging/Dockerfile
+    hostname: tocsin
     restart: unless-stopped
     stop_grace_period: 30s
     networks: [default] # the same as your Prometheus service
@@ -44,6 +49,9 @@ services:
       - --heartbeat.url-file=/etc/tocsin/heartbeat.url
       - --storage.path=/data
       - --web.listen-address=:9095 # other containers cannot reach the default, 127.0.0.1
+      - --web.external-url=http://localhost:9095
+    healthcheck: # passes while tocsin responds, even if Alertmanager is down
+      test: [CMD, /usr/bin/tocsin, queues]
     ports: ["127.0.0.1:9095:9095"]
     volumes:
       - ./tocsin:/etc/tocsin:ro

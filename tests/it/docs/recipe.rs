@@ -21,18 +21,23 @@ fn the_short_help_and_getting_started_have_the_flags_of_the_readme() {
     let recipe = flags_in(steps);
     assert_eq!(flags_in(&read("docs/backup/README.md")), recipe);
     assert_eq!(flags_in(&read("src/cli/help.rs").replace(r"\\", r"\")), recipe);
-    let installed = recipe.replace("=fallback.yml", "=/etc/tocsin/fallback.yml");
-    assert!(read("packaging/default").contains(&format!("ARGS=\"{installed}\"")));
+    for flag in recipe.replace("=fallback.yml", "=/etc/tocsin/fallback.yml").split(' ') {
+        assert!(read("packaging/default").contains(flag), "packaging/default lacks {flag}");
+    }
 }
 
 #[test]
 fn every_example_has_the_flags_of_the_permanent_recipe() {
     let page = Page::read("docs/deploying.md");
     let default = page.blocks.iter().find(|block| block.text.starts_with("# /etc/default/tocsin"));
-    let words = default.expect("the systemd recipe").text.split(['"', ' ', '\n']);
-    // Each platform has its own address for Prometheus.
+    let recipe = &default.expect("the systemd recipe").text;
+    let commented: Vec<_> = recipe.lines().skip(1).map(|line| format!("#{line}")).collect();
+    assert!(read("packaging/default").contains(&commented.join("\n")), "{commented:?}");
+
+    // Each platform has its own addresses.
+    let words = recipe.split(['"', ' ', '\n']);
     let flags: Vec<_> =
-        words.filter(|word| word.starts_with("--") && !word.starts_with("--prometheus.")).collect();
+        words.filter(|word| word.starts_with("--") && !word.contains("url=")).collect();
     assert!(flags.contains(&"--delivery.pagers=pagerduty"), "{flags:?}");
     for file in [
         "compose/compose.yml",

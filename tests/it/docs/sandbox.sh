@@ -33,7 +33,7 @@ install_binary "$ALERTMANAGER" /usr/bin/$unit
 mkdir -p /usr/share/prometheus
 cp -r "$package/usr/share/prometheus/." /usr/share/prometheus
 COMPOSE=$(command -v docker-compose || true)
-export COMPOSE SHORT_TIMERS='--delivery.confirm-interval=1s --delivery.fallback-after=5s --prometheus.poll-interval=2s'
+SHORT_TIMERS='--delivery.confirm-interval=1s --delivery.fallback-after=5s --prometheus.poll-interval=2s'
 export HOME=$work PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 unset {http,https,all}_proxy {HTTP,HTTPS,ALL}_PROXY
 
@@ -42,7 +42,7 @@ ip link set lo up
 ip address add 10.0.0.1/24 dev lo
 ip route add default dev lo src 10.0.0.1
 rm -f /etc/hosts
-printf '%s\n' "127.0.0.1 localhost $HOSTNAME" '10.0.1.10 alertmanager-0' '10.0.1.11 alertmanager-1' \
+printf '%s\n' "127.0.0.1 localhost prometheus $HOSTNAME" '10.0.1.10 alertmanager-0' '10.0.1.11 alertmanager-1' \
   '10.0.0.20 hooks.example.org heartbeat.example.org' >/etc/hosts
 
 # Repeats a command until it succeeds, for up to a minute.
@@ -97,32 +97,58 @@ tocsin() {
   retry grep -q 'Server is ready' "$work/tocsin.log"
 }
 
-sudo() { "$@"; }
-
-# Runs the installed unit's command as its user and on its TCP socket. systemd's own parser reads /etc/default/tocsin.
-start_tocsin_service() {
-  local arguments start address
-  install -D /etc/default/tocsin "$work/.config/environment.d/tocsin.conf"
-  arguments=$(XDG_CONFIG_HOME=$work/.config /usr/lib/systemd/user-environment-generators/30-systemd-environment-d-generator |
-    sed -n 's/^ARGS="\(.*\)"$/\1/p')
-  read -ra start < <(sed -n "s|^ExecStart=||; s|\$ARGS|$arguments $SHORT_TIMERS|p" /etc/systemd/system/tocsin.service)
-  address=$(sed -n 's/^ListenStream=\([0-9]\)/\1/p' /etc/systemd/system/tocsin.socket)
-  install -d -o tocsin "/var/lib/$(sed -n 's/^StateDirectory=//p' /etc/systemd/system/tocsin.service)"
-  setpriv --reuid=tocsin --regid=tocsin --init-groups systemd-socket-activate --listen="$address" "${start[@]}" 2>>"$work/service.log" &
-  service_pid=$!
-  retry shows "$address/-/ready" OK
+sudo() {
+  "$@" || return
+  # A script cannot call this file's systemctl.
+  [ "$1" != packaging/install.sh ] || start_tocsin_service
 }
 
-# Stands in for the Docker engine, with a copy of the Compose example.
+# Prints the values of a key in tocsin's installed units.
+unit_value() { sed -n "s/^$1=//p" /usr/lib/systemd/system/tocsin.{service,socket}; }
+
+# Runs the installed unit's command as its user and on its sockets. systemd's own parser reads /etc/default/tocsin.
+start_tocsin_service() {
+  local arguments start addresses
+  install -D /etc/default/tocsin "$work/.config/environment.d/tocsin.conf"
+  arguments=$(XDG_CONFIG_HOME=$work/.config /usr/lib/systemd/user-environment-generators/30-systemd-environment-d-generator |
+    sed -n 's/^ARGS=//p' | tr -d '"')
+  [[ $arguments != *--delivery.pagers* ]] || arguments+=" $SHORT_TIMERS"
+  read -ra start < <(unit_value ExecStart | sed "s|\$ARGS|$arguments|")
+  mapfile -t addresses < <(unit_value ListenStream)
+
+  [ -z "$tocsin_pid" ] || stop "$tocsin_pid"
+  systemd-socket-activate "${addresses[@]/#/--listen=}" setpriv --reuid=tocsin --regid=tocsin --init-groups "${start[@]}" 2>>"$work/service.log" &
+  tocsin_pid=$!
+  retry shows "${addresses[1]}/-/ready" OK
+  chgrp "$(unit_value SocketGroup)" "${addresses[0]}"
+  chmod "$(unit_value SocketMode)" "${addresses[0]}"
+}
+
+# Prints a part of the service tocsin in the Compose example, as Compose resolves it. $1 is a Python expression.
+compose_value() {
+  "$COMPOSE" --file="$ROOT/examples/compose/compose.yml" config --format=json |
+    python3 -c "import json, sys; service = json.load(sys.stdin)['services']['tocsin']; print($1)"
+}
+
+# Runs the Compose service's flags and files in a plain process. tests/deployment has a real Docker engine.
 docker() {
-  [ "$1" != build ] || return 0 # packaging/check.sh tests the image
-  [ "$1" = compose ]
-  (cd "$work/compose" && python3 "$ROOT/tests/it/docs/compose.py" "${@:2}")
+  local flags
+  case $* in
+    'compose up -d')
+      read -ra flags <<<"$(compose_value "*service['command']") ${SHORT_TIMERS#* }"
+      flags=("${flags[@]/=\/etc\//=}")
+      tocsin "${flags[@]/=\/data/=data}"
+      ;;
+    'compose exec prometheus kill -HUP 1') kill -HUP "$prometheus_pid" ;;
+    'compose exec tocsin '*) "${@:4}" ;;
+    *) return 1 ;;
+  esac
 }
 
 # Stands in for systemd. For Alertmanager, it runs the last ExecStart of Debian's unit and its drop-ins as an unprivileged user.
 systemctl() {
   [[ $1 != @(daemon-reload|enable) ]] || return 0
+  [ "$*" != "reload prometheus" ] || { kill -HUP "$prometheus_pid"; return; }
   [ "$*" != "restart tocsin" ] || { start_tocsin_service; return; }
   [ "$*" = "restart $unit" ]
   [ -z "$service_pid" ] || stop "$service_pid"
@@ -272,41 +298,50 @@ after_readme() {
   retry grep -q ExportFailed "$work/webhook.log"
 }
 
-# A host with the binary and the Prometheus of the first guide, and the Compose example with short timers.
-before_permanent() {
-  with_tocsin_listed
-  mkdir -p .cargo/bin
+# A checkout, and the binary from `cargo install`.
+with_checkout() {
+  mkdir -p .cargo/bin /run/systemd/system
   ln -s "$TOCSIN" .cargo/bin/tocsin
-  ln -s "$ROOT/packaging" packaging
-
-  cp -r "$ROOT/examples/compose" compose
-  chmod -R a+rX compose
-  sed -i 's/15s/1s/; s/for: 1m/for: 1s/' compose/prometheus/*.yml
-  sed -i 's|^route:|global: {pagerduty_url: "http://hooks.example.org/revoked"}\n&\n  group_wait: 0s\n  group_interval: 1s|' \
-    compose/alertmanager/alertmanager.yml
-  sed -i 's/^route: {/&group_wait: 0s, /' compose/tocsin/fallback.yml
+  ln -s "$ROOT"/{packaging,examples} .
+  ln -s /usr/bin/true /usr/local/bin/systemctl
 }
 
-# Alertmanager's key is revoked in both setups, and then the one in Compose stops.
+before_permanent() {
+  before_getting_started
+  with_checkout
+  mkdir monitoring
+}
+
 after_permanent() {
-  systemd-analyze verify /etc/systemd/system/tocsin.{service,socket}
-  [ "$(stat -c %a:%G /etc/tocsin/heartbeat.url)" = 640:tocsin ]
   # Each tocsin has sent one test page.
   [ "$(grep -c '^{[^{]*"status":"firing".*TocsinTestNotification' "$work/webhook.log")" = 2 ]
+  [ -f "$(compose_value "'{context}/{dockerfile}'.format(**service['build'])")" ]
+  sh -c "$(compose_value "*service['healthcheck']['test'][1:]")"
+
+  # An upgrade keeps the user's files.
+  cd "$work" || return
   sed -i 's/^route: {/&group_wait: 0s, /' /etc/tocsin/fallback.yml
+  sha256sum /etc/tocsin/* /etc/default/tocsin >edited
+  sudo packaging/install.sh .cargo/bin/tocsin
+  sha256sum --check edited
+  systemd-analyze verify /usr/lib/systemd/system/tocsin.{service,socket}
+
+  local as_job=(setpriv --reuid=www-data --regid=www-data --init-groups)
+  "${as_job[@]}" sh -c "$(sed -n 's/.* www-data //p' /etc/cron.d/export)"
+  "${as_job[@]}" test ! -r /etc/tocsin/fallback.yml
+  retry shows alertmanager-0:9093/api/v2/alerts ExportFailed
+
+  # Alertmanager's key is revoked.
   sed -i 's/vector(0) > 1/vector(1)/' /etc/prometheus/rules.yml
-  kill -HUP "$service_pid" "$prometheus_pid"
-  docker compose exec tocsin /usr/bin/tocsin alert add Revoked severity=critical --alertmanager.url=http://localhost:9095
+  kill -HUP "$prometheus_pid"
   retry paged DiskFull 'on-call (pagerduty)'
-  retry paged Revoked 'oncall (pagerduty)'
-  retry grep -q 'heartbeat from 10.0.0' "$work/webhook.log"
-  retry grep -q 'heartbeat from 10.0.2' "$work/webhook.log"
-  docker compose stop alertmanager
-  retry paged TargetDown ''
+  retry grep -q 'heartbeat from' "$work/webhook.log"
 }
 
 before_deployment() {
   before_getting_started
+  with_checkout
+  packaging/install.sh .cargo/bin/tocsin
   save /etc/prometheus/alertmanager.password secret
 }
 
