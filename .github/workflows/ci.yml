@@ -1,4 +1,5 @@
-# Runs .ci/run, .ci/run --release, and the demo on macOS. On a version tag, also builds and publishes a release. See docs/dev/releasing.md.
+# Runs .ci/run, .ci/run --release, and the demo on macOS. On a version tag, also builds and publishes a release. Started by hand,
+# it builds the same files, and publishes only for a tag. See docs/dev/releasing.md.
 name: CI
 
 on:
@@ -6,6 +7,7 @@ on:
     branches: [main]
     tags: ["v*"]
   pull_request:
+  workflow_dispatch:
   schedule:
     - cron: "17 3 * * 0"
 
@@ -22,39 +24,26 @@ defaults:
 
 jobs:
   test:
+    uses: ./.github/workflows/run.yml
+
+  release-tests:
     strategy:
       fail-fast: false
       matrix:
-        arguments: ["", --release variants, --release advisories packaging performance fuzzing macos, --release long]
-        # The soaks take hours, so they run only for tags and on the schedule.
-        soaks: ["${{ github.ref_type == 'tag' || github.event_name == 'schedule' }}"]
-        exclude:
-          - {arguments: --release long, soaks: false}
-    runs-on: ubuntu-24.04
-    container:
-      image: rust:1.95-bookworm
-      # The tests create mount and network namespaces.
-      options: --privileged --init
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 20
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
-      - uses: actions/cache@v4
-        with:
-          key: cargo-1.95-${{ strategy.job-index }}-${{ hashFiles('Cargo.lock', 'Cargo.toml') }}
-          restore-keys: cargo-1.95-${{ strategy.job-index }}-
-          path: |
-            /usr/local/cargo/registry
-            target/debug
-      # The checkout belongs to the runner's user, and .ci/lint runs git as root.
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run ${{ matrix.arguments }}
+        parts: [variants, packaging performance fuzzing macos advisories]
+    uses: ./.github/workflows/run.yml
+    with:
+      arguments: --release ${{ matrix.parts }}
+
+  slow-tests:
+    if: github.ref_type == 'tag' || github.event_name == 'schedule'
+    strategy:
+      fail-fast: false
+      matrix:
+        parts: [long]
+    uses: ./.github/workflows/run.yml
+    with:
+      arguments: --release ${{ matrix.parts }}
 
   macos:
     runs-on: macos-15
@@ -66,25 +55,29 @@ jobs:
       - run: cargo +1.95 run --locked -- demo </dev/null
 
   packages:
-    if: github.ref_type == 'tag'
+    if: github.ref_type == 'tag' || github.event_name == 'workflow_dispatch'
     strategy:
+      fail-fast: false
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
     container:
       image: rust:1.95-bookworm
-      options: --privileged --init
+      options: --privileged --init --shm-size=1g
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - run: packaging/version.sh "$GITHUB_REF_NAME"
+      - if: github.ref_type == 'tag'
+        run: packaging/version.sh "$GITHUB_REF_NAME"
       - run: apt-get -qq update && apt-get -qq install -y --no-install-recommends dnsmasq-base iproute2 python3 rpm systemd valgrind
       - run: rustup component add llvm-tools
       - run: packaging/build.sh
       - run: packaging/release.sh
       - name: Install, upgrade and remove the packages
         run: packaging/packages.sh 2 && packaging/check.sh
+        env:
+          TOCSIN_PGO: "off" # for the Dockerfile's build, which the check repeats
       - uses: actions/upload-artifact@v4
         with:
           name: release-packages-${{ matrix.runner }}
@@ -92,8 +85,9 @@ jobs:
           if-no-files-found: error
 
   images:
-    if: github.ref_type == 'tag'
+    if: github.ref_type == 'tag' || github.event_name == 'workflow_dispatch'
     strategy:
+      fail-fast: false
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
@@ -101,7 +95,8 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - run: packaging/version.sh "$GITHUB_REF_NAME"
+      - if: github.ref_type == 'tag'
+        run: packaging/version.sh "$GITHUB_REF_NAME"
       - run: packaging/images.sh
       - uses: actions/upload-artifact@v4
         with:
@@ -110,7 +105,9 @@ jobs:
           if-no-files-found: error
 
   publish:
-    needs: [test, macos, packages, images]
+    if: github.ref_type == 'tag'
+    # The release is a draft, so the owner can weigh the other jobs' results.
+    needs: [test, packages, images]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
