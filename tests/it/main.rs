@@ -64,6 +64,7 @@ mod reload;
 mod replay;
 mod report;
 mod reverse_proxy;
+mod scripts;
 #[path = "../../src/seeds.rs"]
 mod seeds;
 mod services;

@@ -7,7 +7,7 @@ use clap::Args;
 use crate::cli::amtool::{Amtool, equalities, pairs};
 use crate::cli::selector::selector_in;
 use crate::cli::time::parse_api_time;
-use crate::client::{ApiTime, PostableAlert};
+use crate::client::{ApiTime, PostableAlert, Timestamp};
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Add {
@@ -20,10 +20,10 @@ pub(in crate::cli) struct Add {
     #[arg(long = "generator-url", value_name = "URL", default_value = "")]
     generator_url: String,
     /// Start time: 03:12, -2h or 2026-12-17T03:12:00Z. Default: --end if given, or else now.
-    #[arg(long, value_name = "TIME", value_parser = parse_api_time, allow_hyphen_values = true)]
+    #[arg(long, value_name = "TIME", value_parser = parse_alert_time, allow_hyphen_values = true)]
     start: Option<ApiTime>,
     /// End time, written like --start. Default: after the server's resolve_timeout.
-    #[arg(long, value_name = "TIME", value_parser = parse_api_time, allow_hyphen_values = true)]
+    #[arg(long, value_name = "TIME", value_parser = parse_alert_time, allow_hyphen_values = true)]
     end: Option<ApiTime>,
     /// Annotation to add. Repeatable.
     #[arg(long = "annotation", value_name = "NAME=VALUE")]
@@ -45,4 +45,9 @@ impl Add {
             Ok(ExitCode::SUCCESS)
         })
     }
+}
+
+/// An empty value, as from an unset shell variable, becomes the zero time, which means not given.
+fn parse_alert_time(text: &str) -> Result<ApiTime, String> {
+    if text.is_empty() { Ok(ApiTime::utc(Timestamp::ZERO)) } else { parse_api_time(text) }
 }

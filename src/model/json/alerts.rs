@@ -5,14 +5,14 @@ use std::fmt;
 use std::sync::Arc;
 
 use serde::Deserialize;
-use serde::de::{Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::de::{Deserializer, Error as _, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
+use super::fast_path;
 use super::generator_url::is_valid_url;
 use super::object::{Fields, Name, read_object, set_unless_null, skip};
 use super::posted::{MAX_ALERTS, MAX_FIELD_BYTES, PostedAlert};
 use super::request::{Pairs, RequestError, Text, decode};
-use super::{ApiTime, fast_path};
-use crate::model::{LabelSet, quote};
+use crate::model::{LabelSet, TimeError, Timestamp, quote};
 
 /// Decodes a push. As in Alertmanager, one malformed alert rejects the whole request.
 pub fn decode_alerts(body: &[u8]) -> Result<Vec<PostedAlert>, RequestError> {
@@ -96,13 +96,32 @@ struct Element {
     has_labels: bool,
 }
 
+/// `startsAt` or `endsAt`. The zero time means that it was not given.
+struct AlertTime(Timestamp);
+
+impl AlertTime {
+    fn parse(text: &str) -> Result<Self, TimeError> {
+        // An unset shell variable must not end the alert in 1970.
+        if text.is_empty() {
+            return Ok(Self(Timestamp::ZERO));
+        }
+        Timestamp::parse(text).map(Self)
+    }
+}
+
+impl<'de> Deserialize<'de> for AlertTime {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Self::parse(&Text::deserialize(deserializer)?.0).map_err(D::Error::custom)
+    }
+}
+
 /// The JSON fields of an alert.
 #[derive(Default)]
 struct AlertFields<'a> {
     labels: Option<Pairs<'a>>,
     annotations: Option<Pairs<'a>>,
-    starts_at: Option<ApiTime>,
-    ends_at: Option<ApiTime>,
+    starts_at: Option<AlertTime>,
+    ends_at: Option<AlertTime>,
     generator_url: Option<Text<'a>>,
 }
 
@@ -134,8 +153,8 @@ impl<'de> Deserialize<'de> for Element {
         let alert = PostedAlert {
             labels,
             annotations: LabelSet::from_pairs(&mut annotations),
-            starts_at: fields.starts_at.map(|time| time.at).filter(|time| !time.is_zero()),
-            ends_at: fields.ends_at.map(|time| time.at).filter(|time| !time.is_zero()),
+            starts_at: fields.starts_at.map(|time| time.0).filter(|time| !time.is_zero()),
+            ends_at: fields.ends_at.map(|time| time.0).filter(|time| !time.is_zero()),
             generator_url: Arc::from(&*fields.generator_url.unwrap_or_default().0),
         };
         Ok(Self { alert, has_labels })

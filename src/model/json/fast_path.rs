@@ -167,7 +167,7 @@ impl<'a> Reader<'a> {
     }
 
     fn time(&mut self) -> Option<Timestamp> {
-        Timestamp::parse(self.unescaped()?).ok()
+        Timestamp::parse(self.unescaped().filter(|text| !text.is_empty())?).ok()
     }
 
     fn url(&mut self, urls: &mut Urls<'a>) -> Option<Arc<str>> {
