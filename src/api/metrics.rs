@@ -43,21 +43,26 @@ struct AlertmanagerMetrics {
     durations: HistogramVec,
     sizes: HistogramVec,
     received: IntCounterVec,
-    invalid: IntCounter,
+    invalid: IntCounterVec,
 }
 
 impl AlertmanagerMetrics {
     fn new(registry: &Registry) -> Result<Self, prometheus::Error> {
-        let received = Opts::new(
+        let received = Instruments(registry).counters(
             "alertmanager_alerts_received_total",
             "Alerts pushed to the API, by status. Includes invalid alerts.",
-        );
-        let received = IntCounterVec::new(received.const_label("version", "v2"), &["status"])?;
+            &["status", "version"],
+        )?;
         for status in ["firing", "resolved"] {
-            received.with_label_values(&[status]);
+            received.with_label_values(&[status, "v2"]);
         }
-        let invalid =
-            Opts::new("alertmanager_alerts_invalid_total", "Pushed alerts that failed validation.");
+        let invalid = Instruments(registry).counters(
+            "alertmanager_alerts_invalid_total",
+            "Pushed alerts that failed validation.",
+            &["version"],
+        )?;
+        invalid.with_label_values(&["v2"]);
+
         Ok(Self {
             durations: Instruments(registry).histograms(
                 "alertmanager_http_request_duration_seconds",
@@ -71,11 +76,8 @@ impl AlertmanagerMetrics {
                 &["handler", "method"],
                 &exponential_buckets(100.0, 10.0, 7)?,
             )?,
-            received: register(registry, received)?,
-            invalid: register(
-                registry,
-                IntCounter::with_opts(invalid.const_label("version", "v2"))?,
-            )?,
+            received,
+            invalid,
         })
     }
 }
@@ -134,13 +136,13 @@ impl ApiMetrics {
         })
     }
 
-    pub(super) fn count_received(&self, firing: u64, resolved: u64, invalid: u64) {
-        for received in [&self.received, &self.alertmanager.received] {
-            received.with_label_values(&["firing"]).inc_by(firing);
-            received.with_label_values(&["resolved"]).inc_by(resolved);
+    pub(super) fn count_received(&self, version: &str, firing: u64, resolved: u64, invalid: u64) {
+        for (status, count) in [("firing", firing), ("resolved", resolved)] {
+            self.received.with_label_values(&[status]).inc_by(count);
+            self.alertmanager.received.with_label_values(&[status, version]).inc_by(count);
         }
         self.invalid.inc_by(invalid);
-        self.alertmanager.invalid.inc_by(invalid);
+        self.alertmanager.invalid.with_label_values(&[version]).inc_by(invalid);
     }
 
     /// Records a handled request. `size` is the response size in bytes, if it is to be recorded.

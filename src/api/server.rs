@@ -34,6 +34,7 @@ use super::ui_files::UiFiles;
 use super::v1::alert_table::AlertTableCache;
 use super::v1::{self, operations};
 use super::v2::intake::Intake;
+use super::v2::push_api::PushApi;
 use super::v2::{alerts, groups, openapi, receivers, silences, status};
 use crate::blocking::run_blocking;
 use crate::daemon::Handle;
@@ -97,7 +98,8 @@ impl Api {
         let below = strip_route_prefix(&self.config.route_prefix, &path);
         let found = below.map_or(Err(NoRoute::NotFound), |below| route(&method, below));
         let in_api_v2 = below.is_some_and(|below| below.starts_with("/api/v2/"));
-        if in_api_v2 && cors::is_preflight(&method, request.headers()) {
+        let has_cors = in_api_v2 || matches!(below, Some("/api/v1/alerts" | "/api/v1/alerts/"));
+        if has_cors && cors::is_preflight(&method, request.headers()) {
             return self.config.origins.preflight(request.headers());
         }
         let origin = request.headers().get(ORIGIN).cloned();
@@ -137,8 +139,10 @@ impl Api {
             ),
             Err(NoRoute::NotFound) => response::text(StatusCode::NOT_FOUND, "404 page not found\n"),
         };
-        if in_api_v2 {
+        if has_cors {
             response = self.config.origins.allow(response::no_store(response), origin.as_ref());
+        }
+        if in_api_v2 {
             response.headers_mut().insert(HeaderName::from_static(TOCSIN_ID), self.id.clone());
             let sender = forwarding_path.rsplit(',').next().filter(|id| !id.is_empty());
             if let Some(path) = sender.and_then(|sender| self.config.daemon.notifying_path(sender))
@@ -292,14 +296,9 @@ impl Api {
             Route::GetSilence => silences::get(daemon, silence_id(uri.path())).await,
             Route::DeleteSilence => silences::delete(daemon, silence_id(uri.path())).await,
             Route::OpenApi => openapi::document(&self.config.route_prefix),
-            Route::PostAlerts => intake.post(daemon, limits, metrics, request).await,
-            Route::RemovedV1 => {
-                let path = push_path(&self.config.route_prefix);
-                let reason = format!("API v1 was removed; push to {path} (api_version: v2)");
-                let rejection = (StatusCode::GONE, reason.as_str());
-                intake.record_misdirected(daemon, limits, metrics, request, rejection).await;
-                operations::removed_v1()
-            }
+            Route::PostAlerts => intake.post(PushApi::V2, daemon, limits, metrics, request).await,
+            Route::PostAlertsV1 => intake.post(PushApi::V1, daemon, limits, metrics, request).await,
+            Route::RemovedV1 => operations::removed_v1(),
         }
     }
 }

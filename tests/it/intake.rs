@@ -133,7 +133,7 @@ async fn a_real_alertmanager_gives_the_expected_responses() {
 #[tokio::test]
 async fn the_removed_v1_api_points_to_v2() {
     let tocsin = TocsinBuilder::forwarding_to(&[]).start().await;
-    let response = tocsin.raw_request(&request("POST /api/v1/alerts", JSON, "[]")).await;
+    let response = tocsin.raw_request(&request("GET /api/v1/alerts", "", "")).await;
     let (status, body) =
         (response.split(' ').nth(1), response.split("\r\n\r\n").nth(1).expect("a body"));
     assert_eq!(status, Some("410"));

@@ -175,6 +175,8 @@ test('every operation responds as described', async () => {
   await callEverything(main);
   await call(main, '/check/drill', { receiver: 'broken' });
   await call(shadow, '/check/drill', { status: 400 });
+  await call(main, '/alerts', { body: [alert('Notified')] });
+  await call(main, '/alerts', { body: [{}], status: 400 });
   await main.stop();
   await until(sidecar, '/groups', '"unreadable"');
   for (const tocsin of [shadow, sidecar]) await callEverything(tocsin);

@@ -64,7 +64,9 @@ pub enum Route {
     GetAlerts,
     /// `POST /api/v2/alerts`
     PostAlerts,
-    /// Alertmanager's API v1, which was removed in 0.27
+    /// `POST /api/v1/alerts`
+    PostAlertsV1,
+    /// The rest of Alertmanager's API v1, which was removed in 0.27
     RemovedV1,
     /// `GET /api/v2/alerts/groups`
     Groups,
@@ -132,6 +134,7 @@ impl Route {
             Self::OpenApiV1 => "/api/v1/openapi.json",
             Self::Status => "/api/v2/status",
             Self::GetAlerts | Self::PostAlerts => "/api/v2/alerts",
+            Self::PostAlertsV1 => "/api/v1/alerts",
             Self::RemovedV1 => "/api/v1",
             Self::Groups => "/api/v2/alerts/groups",
             Self::Receivers => "/api/v2/receivers",
@@ -184,6 +187,7 @@ pub fn route(method: &Method, path: &str) -> Result<Route, NoRoute> {
         "/api/v1/preview/config" => Err(NoRoute::Method("POST")),
         "/api/v1/routes" => read(Route::Routes),
         "/api/v1/openapi.json" => read(Route::OpenApiV1),
+        "/api/v1/alerts" | "/api/v1/alerts/" if *method == Method::POST => Ok(Route::PostAlertsV1),
         "/api/v1/alerts" | "/api/v1/status" | "/api/v1/receivers" | "/api/v1/silences" => {
             Ok(Route::RemovedV1)
         }
@@ -282,7 +286,8 @@ mod tests {
             (Method::PUT, "/api/v2/alerts", Err(NoRoute::Method("GET,POST"))),
             (Method::GET, "/-/reload", Err(NoRoute::Method("POST,PUT"))),
             (Method::POST, "/metrics", Err(NoRoute::Method("GET"))),
-            (Method::POST, "/api/v1/alerts", Ok(Route::RemovedV1)),
+            (Method::POST, "/api/v1/alerts", Ok(Route::PostAlertsV1)),
+            (Method::PUT, "/api/v1/alerts", Ok(Route::RemovedV1)),
             (Method::DELETE, "/api/v2/silence/8d6c0b2e", Ok(Route::DeleteSilence)),
             (Method::POST, "/api/v2/silence/8d6c0b2e", Err(NoRoute::Method("DELETE,GET"))),
             (Method::GET, "/api/v2/silence/", Err(NoRoute::NotFound)),

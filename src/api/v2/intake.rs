@@ -1,4 +1,4 @@
-//! `POST /api/v2/alerts`.
+//! `POST /api/v2/alerts` and `POST /api/v1/alerts`.
 //!
 //! Decodes and validates alerts as Alertmanager does, applies external labels and global
 //! relabelling as Prometheus does, and responds once the daemon reports them durable. If some
@@ -7,15 +7,15 @@
 
 use std::sync::Arc;
 
-use http::header::{RETRY_AFTER, USER_AGENT};
+use http::header::USER_AGENT;
 use http::{Request, StatusCode};
 use tokio::sync::watch;
 
+use super::push_api::PushApi;
 use super::rejections::{Rejection, RejectionLog};
 use crate::api::http::body::IncomingBody;
 use crate::api::http::request_body::BodyLimits;
 use crate::api::http::response::{self, Response};
-use crate::api::http::route::is_push;
 use crate::api::metrics::ApiMetrics;
 use crate::blocking::run_sized;
 use crate::daemon::{Handle, IntakeRules, PushOutcome, clock};
@@ -23,7 +23,8 @@ use crate::explain::RelabelDrops;
 use crate::forward::{leads_through, tocsin_path};
 use crate::history::PushOrigin;
 use crate::model::{
-    Alert, LabelSet, MatcherMode, RequestError, Timestamp, decode_alerts, format_label_set,
+    Alert, LabelSet, MatcherMode, RequestError, Timestamp, decode_alerts, decode_alerts_v1,
+    format_label_set,
 };
 use crate::net::Peer;
 
@@ -60,6 +61,7 @@ impl Intake {
 
     pub(crate) async fn post(
         &self,
+        api: PushApi,
         daemon: &Handle,
         limits: &BodyLimits,
         metrics: &ApiMetrics,
@@ -74,7 +76,9 @@ impl Intake {
                 Rejection::of_request(status, reason, body),
             );
         };
-        if let Some(rejection) = response::check_content_type(request.headers()) {
+        // API v1 ignores `Content-Type` and `Accept`.
+        let is_v2 = api == PushApi::V2;
+        if is_v2 && let Some(rejection) = response::check_content_type(request.headers()) {
             reject(rejection.status(), "the Content-Type is not application/json", &[]);
             return rejection;
         }
@@ -86,23 +90,23 @@ impl Intake {
             Ok(body) => body,
             Err(error) => {
                 reject(error.status(), &error.to_string(), &[]);
-                return response::json_string(error.status(), &error.to_string());
+                return api.error(error.status(), &error.to_string());
             }
         };
         // go-openapi checks `Accept` only if the request has no body.
-        if let Some(rejection) = not_acceptable.filter(|_| body.as_ref().is_empty()) {
+        if let Some(rejection) = not_acceptable.filter(|_| is_v2 && body.as_ref().is_empty()) {
             return rejection;
         }
         if looped {
-            return reject_loop(metrics, &path);
+            return reject_loop(api, metrics, &path);
         }
         let now = clock::now();
         let rules = Arc::clone(&self.rules.borrow());
-        let decode = || accept(body.as_ref(), push, &rules, now, metrics, &self.drops);
+        let decode = || accept(api, body.as_ref(), push, &rules, now, metrics, &self.drops);
         let batch = match run_sized(body.as_ref().len(), decode) {
             Ok(batch) => batch,
             Err(error) => {
-                let response = response::undecodable(&error);
+                let response = api.undecodable(&error);
                 reject(response.status(), &error.message, body.as_ref());
                 return response;
             }
@@ -119,10 +123,10 @@ impl Intake {
         }
         let errors: Vec<String> = batch.invalid.iter().map(|(_, error)| error.clone()).collect();
         self.rejections.record(daemon, metrics, &client, Rejection::of_alerts(batch.invalid));
-        push_response(pushed, &errors)
+        api.response(pushed, &errors)
     }
 
-    /// Records a push to a path that accepts none. Ignores any other request.
+    /// Records a push to a path that accepts none.
     pub(crate) async fn record_misdirected(
         &self,
         daemon: &Handle,
@@ -131,9 +135,6 @@ impl Intake {
         request: Request<impl IncomingBody>,
         (status, reason): (StatusCode, &str),
     ) {
-        if !is_push(request.method(), request.uri().path()) {
-            return;
-        }
         let client = sender(&request);
         let body = limits.read(request).await.ok();
         let body = body.as_ref().map(AsRef::as_ref).unwrap_or_default();
@@ -142,7 +143,7 @@ impl Intake {
     }
 }
 
-fn reject_loop(metrics: &ApiMetrics, path: &str) -> Response {
+fn reject_loop(api: PushApi, metrics: &ApiMetrics, path: &str) -> Response {
     if metrics.looped.get() == 0 {
         tracing::info!(
             component = "intake",
@@ -153,7 +154,7 @@ fn reject_loop(metrics: &ApiMetrics, path: &str) -> Response {
     }
     metrics.looped.inc();
     let message = "forwarding loop: these alerts already passed through this tocsin";
-    response::json_string(StatusCode::LOOP_DETECTED, message)
+    api.error(StatusCode::LOOP_DETECTED, message)
 }
 
 /// Describes the client, as in `Prometheus/3.5.3 at 127.0.0.1`.
@@ -183,6 +184,7 @@ struct Batch {
 
 /// Decodes, validates and relabels a body.
 fn accept(
+    api: PushApi,
     body: &[u8],
     push: PushOrigin,
     rules: &IntakeRules,
@@ -190,7 +192,10 @@ fn accept(
     metrics: &ApiMetrics,
     drops: &RelabelDrops,
 ) -> Result<Batch, RequestError> {
-    let posted = decode_alerts(body)?;
+    let posted = match api {
+        PushApi::V1 => decode_alerts_v1(body)?,
+        PushApi::V2 => decode_alerts(body)?,
+    };
     let alerts = Vec::with_capacity(posted.len());
     let mut batch = Batch { push, alerts, dropped: Vec::new(), invalid: Vec::new() };
     let mut firing = 0;
@@ -228,32 +233,6 @@ fn accept(
             }
         }
     }
-    metrics.count_received(firing, resolved, batch.invalid.len() as u64);
+    metrics.count_received(api.name(), firing, resolved, batch.invalid.len() as u64);
     Ok(batch)
-}
-
-/// The response to a push. `invalid` has the error of each alert that failed validation.
-pub fn push_response(pushed: PushOutcome, invalid: &[String]) -> Response {
-    let retry_later = |message: &str, seconds: &'static str| {
-        let response = response::json_string(StatusCode::SERVICE_UNAVAILABLE, message);
-        response::with_header(response, RETRY_AFTER, seconds)
-    };
-    match pushed {
-        PushOutcome::Full(rejected) => retry_later(
-            &format!("the alert store is full: {rejected} new alerts were rejected"),
-            "60",
-        ),
-        PushOutcome::Stopping => {
-            retry_later("tocsin is shutting down: no alerts were accepted", "1")
-        }
-        PushOutcome::Stale => retry_later(
-            "tocsin was suspended, so these alerts may be stale and were not accepted; resend \
-             their current state",
-            "1",
-        ),
-        PushOutcome::Accepted if invalid.is_empty() => response::empty(StatusCode::OK),
-        PushOutcome::Accepted => {
-            response::json_string(StatusCode::BAD_REQUEST, &invalid.join("\n"))
-        }
-    }
 }

@@ -6,6 +6,7 @@ pub mod groups;
 pub mod intake;
 mod listed_alert;
 pub mod openapi;
+pub mod push_api;
 pub mod receivers;
 mod rejections;
 pub mod silences;

@@ -2,10 +2,13 @@
 
 use std::borrow::Cow;
 use std::fmt;
+use std::marker::PhantomData;
 use std::sync::Arc;
 
 use serde::Deserialize;
-use serde::de::{Deserializer, Error as _, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::de::{
+    DeserializeOwned, Deserializer, Error as _, IgnoredAny, MapAccess, SeqAccess, Visitor,
+};
 
 use super::fast_path;
 use super::generator_url::is_valid_url;
@@ -21,26 +24,33 @@ pub fn decode_alerts(body: &[u8]) -> Result<Vec<PostedAlert>, RequestError> {
 
 /// The general decoder, for any JSON that the fast path does not handle.
 fn decode_general(body: &[u8]) -> Result<Vec<PostedAlert>, RequestError> {
-    let posted: PostedAlerts = decode("alerts", body)?.unwrap_or_default();
+    decode_list::<Element>(body)
+}
+
+/// Decodes a list of alerts. `E` is an alert in the format of one API version.
+pub(super) fn decode_list<E: DeserializeOwned + Into<Element>>(
+    body: &[u8],
+) -> Result<Vec<PostedAlert>, RequestError> {
+    let Some(posted) = decode::<PostedAlerts<E>>("alerts", body)? else { return Ok(Vec::new()) };
     posted.error.map_or(Ok(posted.alerts), Err)
 }
 
 /// The alerts up to the first malformed one. The rest are skipped without allocating.
-#[derive(Default)]
-struct PostedAlerts {
+struct PostedAlerts<E> {
     alerts: Vec<PostedAlert>,
     error: Option<RequestError>,
+    format: PhantomData<E>,
 }
 
-impl PostedAlerts {
-    fn push(&mut self, element: Option<Element>) -> Result<(), RequestError> {
+impl<E: Into<Element>> PostedAlerts<E> {
+    fn push(&mut self, element: Option<E>) -> Result<(), RequestError> {
         let number = self.alerts.len();
         if number == MAX_ALERTS {
             let message = format!("more than {MAX_ALERTS} alerts in one request");
             return Err(RequestError { status: 413, code: 413, message });
         }
         let Element { mut alert, has_labels } =
-            element.ok_or_else(|| RequestError::required(&number.to_string()))?;
+            element.ok_or_else(|| RequestError::required(&number.to_string()))?.into();
         match self.alerts.last() {
             // Alerts of one rule have the same URL, so share the allocation.
             Some(last) if last.generator_url == alert.generator_url => {
@@ -61,11 +71,11 @@ impl PostedAlerts {
     }
 }
 
-impl<'de> Deserialize<'de> for PostedAlerts {
+impl<'de, E: Deserialize<'de> + Into<Element>> Deserialize<'de> for PostedAlerts<E> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct AlertsVisitor;
-        impl<'de> Visitor<'de> for AlertsVisitor {
-            type Value = PostedAlerts;
+        struct AlertsVisitor<E>(PhantomData<E>);
+        impl<'de, E: Deserialize<'de> + Into<Element>> Visitor<'de> for AlertsVisitor<E> {
+            type Value = PostedAlerts<E>;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("a sequence")
@@ -74,8 +84,9 @@ impl<'de> Deserialize<'de> for PostedAlerts {
             fn visit_seq<A: SeqAccess<'de>>(
                 self,
                 mut elements: A,
-            ) -> Result<PostedAlerts, A::Error> {
-                let mut posted = PostedAlerts::default();
+            ) -> Result<Self::Value, A::Error> {
+                let mut posted =
+                    PostedAlerts::<E> { alerts: Vec::new(), error: None, format: PhantomData };
                 while posted.error.is_none()
                     && let Some(element) = elements.next_element()?
                 {
@@ -86,21 +97,21 @@ impl<'de> Deserialize<'de> for PostedAlerts {
                 Ok(posted)
             }
         }
-        deserializer.deserialize_seq(AlertsVisitor)
+        deserializer.deserialize_seq(AlertsVisitor(PhantomData))
     }
 }
 
-struct Element {
+pub(super) struct Element {
     alert: PostedAlert,
     /// Whether the `labels` field is present, even if empty.
     has_labels: bool,
 }
 
 /// `startsAt` or `endsAt`. The zero time means that it was not given.
-struct AlertTime(Timestamp);
+pub(super) struct AlertTime(Timestamp);
 
 impl AlertTime {
-    fn parse(text: &str) -> Result<Self, TimeError> {
+    pub(super) fn parse(text: &str) -> Result<Self, TimeError> {
         // An unset shell variable must not end the alert in 1970.
         if text.is_empty() {
             return Ok(Self(Timestamp::ZERO));
@@ -117,12 +128,12 @@ impl<'de> Deserialize<'de> for AlertTime {
 
 /// The JSON fields of an alert.
 #[derive(Default)]
-struct AlertFields<'a> {
-    labels: Option<Pairs<'a>>,
-    annotations: Option<Pairs<'a>>,
-    starts_at: Option<AlertTime>,
-    ends_at: Option<AlertTime>,
-    generator_url: Option<Text<'a>>,
+pub(super) struct AlertFields<'a> {
+    pub(super) labels: Option<Pairs<'a>>,
+    pub(super) annotations: Option<Pairs<'a>>,
+    pub(super) starts_at: Option<AlertTime>,
+    pub(super) ends_at: Option<AlertTime>,
+    pub(super) generator_url: Option<Text<'a>>,
 }
 
 impl<'de> Fields<'de> for AlertFields<'de> {
@@ -140,7 +151,12 @@ impl<'de> Fields<'de> for AlertFields<'de> {
 
 impl<'de> Deserialize<'de> for Element {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let fields: AlertFields<'de> = read_object(deserializer)?;
+        read_object(deserializer).map(Self::new)
+    }
+}
+
+impl Element {
+    pub(super) fn new(fields: AlertFields<'_>) -> Self {
         let has_labels = fields.labels.is_some();
         let mut pairs = fields.labels.unwrap_or_default().0;
         let mut labels = LabelSet::from_pairs(&mut pairs);
@@ -157,7 +173,7 @@ impl<'de> Deserialize<'de> for Element {
             ends_at: fields.ends_at.map(|time| time.0).filter(|time| !time.is_zero()),
             generator_url: Arc::from(&*fields.generator_url.unwrap_or_default().0),
         };
-        Ok(Self { alert, has_labels })
+        Self { alert, has_labels }
     }
 }
 

@@ -1,5 +1,7 @@
 //! Validates generator URLs.
 
+use std::net::Ipv6Addr;
+
 /// Returns true if `text` is empty, `*`, an absolute path, or has a scheme.
 ///
 /// Everything that Alertmanager accepts has one of these forms. The rest is not checked, because
@@ -13,6 +15,49 @@ pub(super) fn is_valid_url(text: &str) -> bool {
             && url.bytes().find(|byte| !is_part(byte)) == Some(b':')
     };
     matches!(text.as_bytes(), [] | [b'*'] | [b'/', ..]) || has_scheme()
+}
+
+/// Returns true if API v2 of every Alertmanager accepts `text`. In doubt it returns false, because
+/// a dropped link costs less than a rejected alert.
+pub(super) fn is_forwardable_url(text: &str) -> bool {
+    let has_control = text.bytes().any(|byte| byte.is_ascii_control());
+    if !is_valid_url(text) || text.starts_with(' ') || has_control {
+        return false;
+    }
+
+    // Alertmanager does not decode the query.
+    let before_query = text.split('?').next().unwrap_or_default();
+    let fragment = text.split_once('#').unwrap_or_default().1;
+    if has_broken_escape(before_query) || has_broken_escape(fragment) {
+        return false;
+    }
+
+    match before_query.split_once("://") {
+        Some((_scheme, rest)) => is_authority(rest.split('/').next().unwrap_or_default()),
+        None => true,
+    }
+}
+
+fn has_broken_escape(text: &str) -> bool {
+    let hex_digits = |rest: &str| rest.bytes().take_while(u8::is_ascii_hexdigit).count();
+    text.split('%').skip(1).any(|rest| hex_digits(rest) < 2)
+}
+
+/// Checks `user:password@host:port`, of which every part is optional.
+fn is_authority(text: &str) -> bool {
+    let (login, address) = text.rsplit_once('@').unwrap_or(("", text));
+    if !login.is_ascii() || login.contains(|letter: char| " \"#<>[\\]^`{|}".contains(letter)) {
+        return false;
+    }
+
+    let host = match address.rsplit_once(':') {
+        Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => host,
+        _ => address,
+    };
+    match host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        Some(ip) => ip.parse::<Ipv6Addr>().is_ok(),
+        None => !host.contains(|letter: char| " #%:[\\]^`{|}".contains(letter)),
+    }
 }
 
 #[cfg(test)]

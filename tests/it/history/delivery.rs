@@ -82,7 +82,7 @@ async fn a_rejected_push_is_logged_counted_and_explained() {
             "start time must be before",
         ),
         (2, "BadUrl", alert("BadUrl", "generatorURL", json!("no url")), 422, "generatorURL"),
-        (1, "Old", firing("Old"), 410, "API v1 was removed"),
+        (3, "Lost", firing("Lost"), 404, "push to /api/v2/alerts"),
     ] {
         for _ in 0..2 {
             let push = tocsin.request(reqwest::Method::POST, &format!("/api/v{version}/alerts"));

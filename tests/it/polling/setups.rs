@@ -48,14 +48,14 @@ async fn dropequal_as_prometheus_2_prints_it_is_understood() {
 
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn an_entry_with_api_v1_is_read_through_v2_and_is_named_for_tocsin() {
+async fn an_entry_with_api_v1_is_read_through_v2_and_reaches_tocsin() {
     let mut site = Site::new().await;
     site.add_alertmanager(Release::Oldest, &paging(&site.sink, "/alertmanager"), &[]).await;
     let v1 = |address: String| entry(&address, "api_version: v1");
     let entries = [v1(site.alertmanagers[0].address()), v1(site.tocsin.address())];
-    start_prometheus(&mut site, "2.", &config(&entries, ""), &[IDLE]).await;
+    start_prometheus(&mut site, "2.", &config(&entries, ""), &[IDLE, NOISY]).await;
     poll(&mut site, &[]).await;
-    let lines = ["✗ Prometheus", "api_version: v1", "✓ Alertmanagers", "✓ Confirmation"];
+    let lines = ["✓ Prometheus", "last pushed", "✓ Alertmanagers", "✓ Confirmation"];
     wait_for_check(&site.tocsin, 1, &lines).await;
 }
 

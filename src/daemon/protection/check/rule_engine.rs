@@ -102,14 +102,6 @@ fn polled(observed: &Observation, address: Option<SocketAddr>, now: Timestamp) -
     if observed.lists_tocsin() == Some(false) {
         return not_listed(observed, address);
     }
-    if let Some(target) = &target
-        && target.is_api_v1
-    {
-        return Finding::failed(
-            format!("it sends alerts to {} with api_version: v1", target.address),
-            "Give tocsin an entry in alerting.alertmanagers without api_version, and reload Prometheus.",
-        );
-    }
     let fix = if observed.list == List::Unsupported { NO_LIST } else { CANNOT_REACH };
     if let Some(expected) = &observed.expected_push
         && observed.last_push_at < expected.due_since

@@ -81,8 +81,6 @@ pub(crate) struct OwnTarget<'a> {
     pub(crate) is_reachable: bool,
     /// If so, it is this tocsin only for a Prometheus on the same host.
     pub(crate) is_loopback: bool,
-    /// tocsin rejects pushes to API v1.
-    pub(crate) is_api_v1: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -169,9 +167,8 @@ impl Targets {
             address: address(url),
             is_reachable: target.is_reachable,
             is_loopback: is_loopback(url),
-            is_api_v1: url.ends_with(API_V1),
         });
-        own.max_by_key(|target| (!target.is_api_v1, target.is_reachable, !target.is_loopback))
+        own.max_by_key(|target| (target.is_reachable, !target.is_loopback))
     }
 
     /// The address of a target with this port that has never responded.

@@ -9,7 +9,8 @@ use http::{Method, StatusCode};
 use tocsin::api::http::response::{self, Response};
 use tocsin::api::http::route::{Route, route};
 use tocsin::api::v1::operations;
-use tocsin::api::v2::{alerts, groups, intake, receivers, silences};
+use tocsin::api::v2::push_api::PushApi;
+use tocsin::api::v2::{alerts, groups, receivers, silences};
 use tocsin::config::AlertmanagerFile;
 use tocsin::daemon::{Options, PushOutcome, load_templates};
 use tocsin::engine::{Cluster, DeliveryEvent, Engine, Event, Plan, PlanDefinition};
@@ -169,7 +170,7 @@ impl Instance {
             }
         }
         let rejected = self.engine.handle(now, Event::Alerts { alerts, path: None }).rejected;
-        intake::push_response(
+        PushApi::V2.response(
             if rejected > 0 { PushOutcome::Full(rejected) } else { PushOutcome::Accepted },
             &invalid,
         )

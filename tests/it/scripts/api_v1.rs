@@ -1,0 +1,172 @@
+//! `POST /api/v1/alerts`.
+
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::ROUTING;
+use crate::harness::{Alertmanager, Api, Release, TocsinBuilder, eventually, firing};
+
+const PATH: &str = "/api/v1/alerts";
+/// What `curl -d` sends.
+const FORM: (&str, &str) = ("content-type", "application/x-www-form-urlencoded");
+
+/// One body per line. Each `$` becomes a label with the line's number.
+const DECODABLE: &str = r#"[]
+null
+[{"labels":{$}}] trailing
+[{"LABELS":{$,"empty":"","null":null},"annotations":null,"generatorURL":null,"endsAt":null}]
+[{"status":"resolved","labels":{$},"annotations":{"a":"<\"é\n","b":""},"generatorURL":"http://h/?a=1%"}]
+[{"labels":{"replaced":"1"},"labels":{$}}]
+[{"labels":{$},"startsAt":"2001-01-01T1:00:00.123456789Z","endsAt":"2090-01-01T00:00:00Z"}]
+[{"labels":{$},"startsAt":"0001-01-01T00:00:00Z","endsAt":"0001-01-01T00:00:00Z"}]
+[{"labels":{$},"endsAt":"2090-01-01T00:00:00+00:00"}]
+[{"labels":{$},"endsAt":"2001-01-01T00:00:00-05:00"}]
+[{"labels":{$},"startsAt":"2090-01-01T00:00:00Z"}]
+[{},{"labels":null},{"labels":{"a":""}},{"labels":{$}}]"#;
+
+/// The first body is empty.
+const UNDECODABLE: &str = r#"
+{"labels":{$}}
+[{"labels":{$}},]
+[{"labels":{$}},{"labels":{"code":2}}]
+[{"labels":{$}},{"labels":{"a-b":"1"}}]
+[{"labels":{$},"annotations":{"a b":"1"}}]
+[{"labels":{$},"generatorURL":1}]
+[{"labels":{$},"startsAt":1}]
+[{"labels":{$},"startsAt":"2001-01-01"}]
+[{"labels":{$},"startsAt":"2001-01-01T00:00Z"}]
+[{"labels":{$},"startsAt":"2001-01-01T00:00:00"}]
+[{"labels":{$},"startsAt":"2001-01-01 00:00:00Z"}]
+[{"labels":{$},"startsAt":"2001-01-01T00:00:00+0200"}]
+[{"labels":{$},"startsAt":"2001-02-30T00:00:00Z"}]"#;
+
+async fn push(api: &Api, headers: &[(&str, &str)], body: &str) -> (u16, Value) {
+    let mut request = api.request(Method::POST, PATH).body(body.to_owned());
+    for (name, value) in headers {
+        request = request.header(*name, *value);
+    }
+    let response = request.send().await.expect("a response");
+    assert_eq!(response.headers()["content-type"], "application/json");
+    (response.status().as_u16(), response.json().await.expect("JSON"))
+}
+
+/// The firing alerts, without the times that the server chose.
+async fn listed(api: &Api) -> Value {
+    let mut alerts = api.json("/api/v2/alerts").await;
+    for alert in alerts.as_array_mut().expect("a list") {
+        alert["status"].take();
+        for field in ["startsAt", "endsAt", "updatedAt"] {
+            if !matches!(&alert[field].as_str().expect("a time")[..4], "2001" | "2090") {
+                alert[field].take();
+            }
+        }
+    }
+    alerts
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn responses_and_alerts_match_an_alertmanager_with_api_v1() {
+    let alertmanager = Alertmanager::start(Release::Oldest, ROUTING).await;
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    let real = alertmanager.api();
+
+    for (number, line) in DECODABLE.lines().chain(UNDECODABLE.lines()).enumerate() {
+        let body = line.replace('$', &format!(r#""n":"{number}""#));
+        for header in [FORM, ("content-type", "application/json"), ("accept", "text/html")] {
+            let mut theirs = push(&real, &[header], &body).await;
+            let mut ours = push(&tocsin, &[header], &body).await;
+            if number >= DECODABLE.lines().count() {
+                assert!(theirs.1["error"].take().is_string(), "{body}");
+                assert!(ours.1["error"].take().is_string(), "{body}");
+            }
+            assert_eq!(ours, theirs, "{body} with {header:?}");
+        }
+    }
+
+    assert_eq!(listed(&tocsin).await, listed(&real).await);
+    assert_eq!(tocsin.firing("n").await.len(), 8);
+    let (name, labels) = ("alertmanager_alerts_received_total", ["firing", "v1"]);
+    assert_eq!(tocsin.metric(name, &labels).await, real.metric(name, &labels).await);
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn an_alert_with_any_link_reaches_old_and_new_alertmanagers() {
+    let kept = ["http://u:p@h:1/a%20b c?d=1%#e", "http://[::1]:9/", "http://<host>/", r"C:\a.ps1"];
+    let dropped = [
+        "backup.sh",
+        " http://h",
+        "http://h/\n",
+        "http://h/100%",
+        "http://h#a",
+        "http://h:port/",
+        "http://${HOST}/",
+        "http://[x]/",
+        "http://a b@h/",
+    ];
+    let peers = [
+        Alertmanager::start(Release::Oldest, ROUTING).await,
+        Alertmanager::start(Release::Newest, ROUTING).await,
+    ];
+    let addresses = peers.each_ref().map(Alertmanager::address);
+    let tocsin = TocsinBuilder::forwarding_to(&addresses).start().await;
+
+    let alert = |url| json!({ "labels": { "url": url }, "generatorURL": url });
+    let alerts: Value = kept.iter().chain(&dropped).map(alert).collect();
+    assert_eq!(push(&tocsin, &[FORM], &alerts.to_string()).await.0, 200);
+
+    for peer in &peers {
+        let arrived = eventually("every alert arrives", || async {
+            Some(peer.alerts().await).filter(|all| all.len() == kept.len() + dropped.len())
+        })
+        .await;
+        for alert in arrived {
+            let expected = alert["labels"]["url"].as_str().filter(|url| kept.contains(url));
+            assert_eq!(alert["generatorURL"].as_str(), expected, "{alert}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn only_an_allowed_site_can_push() {
+    let allowed = "http://allowed.example";
+    let flag = format!("--web.cors.origin={allowed}");
+    let tocsin = TocsinBuilder::new(ROUTING).flag(flag).start().await;
+    let body = firing(0..1).to_string();
+
+    // A browser sends these without a preflight.
+    let (text, other) = (("content-type", "text/plain"), ("origin", "http://other.example"));
+    for headers in [
+        &[other][..],
+        &[FORM, ("origin", "null")],
+        &[text, ("sec-fetch-site", "cross-site")],
+        &[text, other, ("x-forwarded-for", "10.0.0.1")],
+        &[text, other, ("host", "other.example")],
+    ] {
+        assert_eq!(push(&tocsin, headers, &body).await.0, 403, "{headers:?}");
+    }
+    assert_eq!(tocsin.firing("n").await, [""; 0]);
+
+    for origin in [other.1, allowed] {
+        let preflight = tocsin.request(Method::OPTIONS, PATH).header("origin", origin);
+        let preflight = preflight.header("access-control-request-method", "POST");
+        let response = preflight.send().await.expect("a response");
+        let is_allowed = response.headers().contains_key("access-control-allow-origin");
+        assert_eq!(is_allowed, origin == allowed);
+    }
+    let accepted = push(&tocsin, &[("origin", allowed)], &body).await;
+    assert_eq!(accepted, (200, json!({ "status": "success" })));
+    assert_eq!(tocsin.firing("n").await, ["0"]);
+}
+
+#[tokio::test]
+async fn an_invalid_or_oversized_push_is_rejected_and_counted() {
+    let tocsin = TocsinBuilder::new(ROUTING).flag("--web.max-body-size=20").start().await;
+    for (body, expected) in [("[null]", 400), (r#"[{"labels":{"alertname":"Long"}}]"#, 413)] {
+        let (status, response) = push(&tocsin, &[], body).await;
+        assert_eq!((status, &response["errorType"]), (expected, &json!("bad_data")));
+        let count = tocsin.metric("tocsin_pushes_rejected_total", &[&status.to_string()]).await;
+        assert_eq!(count, Some(1.0));
+    }
+}
