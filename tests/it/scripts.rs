@@ -26,3 +26,29 @@ async fn an_empty_time_counts_as_not_given() {
         assert!(alert["startsAt"].as_str() > Some(ago(3600).as_str()), "{alert}");
     }
 }
+
+#[tokio::test]
+async fn alert_add_accepts_any_text_as_an_annotation() {
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    let unchanged = [
+        r#"database "shop" does not exist"#,
+        r#""nightly" is read-only"#,
+        r#"{"path": "C:\new", "a=b": 1}"#,
+        "unset ${HOME}",
+        "export failed\n\"disk\" is full\n",
+        "~5 errors",
+        "~(",
+    ];
+    let as_in_amtool = [(r#""a \"b\"""#, r#"a "b""#), (r"a\nb", "a\nb")];
+    for (typed, expected) in unchanged.map(|text| (text, text)).into_iter().chain(as_in_amtool) {
+        let flag = format!("--annotation=summary={typed}");
+        let output = tocsin.command(&["alert", "add", "ExportFailed", &flag]).await;
+        assert!(output.status.success(), "{output:?}");
+        assert_eq!(tocsin.json("/api/v2/alerts").await[0]["annotations"]["summary"], expected);
+    }
+
+    for invalid in ["summary", "=text", "summary!=text"] {
+        let output = tocsin.command(&["alert", "add", "A", "--annotation", invalid]).await;
+        assert_eq!(output.status.code(), Some(1), "{invalid}");
+    }
+}

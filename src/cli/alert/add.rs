@@ -1,10 +1,11 @@
 //! `tocsin alert add`.
 
+use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::Args;
 
-use crate::cli::amtool::{Amtool, equalities, pairs};
+use crate::cli::amtool::{Amtool, annotations, equalities};
 use crate::cli::selector::selector_in;
 use crate::cli::time::parse_api_time;
 use crate::client::{ApiTime, PostableAlert, Timestamp};
@@ -27,7 +28,7 @@ pub(in crate::cli) struct Add {
     end: Option<ApiTime>,
     /// Annotation to add. Repeatable.
     #[arg(long = "annotation", value_name = "NAME=VALUE")]
-    annotations: Vec<String>,
+    annotations: Vec<OsString>,
 }
 
 impl Add {
@@ -35,7 +36,7 @@ impl Add {
         let mode = self.amtool.mode;
         let alert = PostableAlert {
             labels: equalities(selector_in(mode, &self.labels)?.as_slice(), "labels")?,
-            annotations: pairs(&self.annotations, "annotations", mode)?,
+            annotations: annotations(&self.annotations, mode)?,
             ends_at: self.end,
             starts_at: self.start,
             generator_url: self.generator_url,

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use url::Url;
 
 pub(super) use arguments::{is_command, normalise};
-pub(super) use labels::{equalities, pairs};
+pub(super) use labels::{annotations, equalities, pairs};
 pub(super) use print::{Table, json_line};
 
 use crate::client::{self, ApiTime, ApiV2, Endpoint};

@@ -1,12 +1,13 @@
 //! `tocsin silence add`.
 
+use std::ffi::OsString;
 use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::Args;
 
 use super::end_after;
-use crate::cli::amtool::{Amtool, pairs};
+use crate::cli::amtool::{Amtool, annotations};
 use crate::cli::selector::selector_in;
 use crate::cli::time::parse_api_time;
 use crate::client::{ApiTime, PostableMatcher, PostableSilence};
@@ -37,7 +38,7 @@ pub(in crate::cli) struct Add {
     end: Option<ApiTime>,
     /// Annotation to add. Repeatable.
     #[arg(long = "annotation", value_name = "NAME=VALUE")]
-    annotations: Vec<String>,
+    annotations: Vec<OsString>,
     /// Reject a silence without a comment.
     #[arg(long = "require-comment", hide = true, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", default_value_t = true, action = clap::ArgAction::Set,
@@ -63,7 +64,7 @@ impl Add {
         if self.require_comment && self.comment.is_empty() {
             bail!("comment required by config");
         }
-        let annotations = pairs(&self.annotations, "annotations", mode)?;
+        let annotations = annotations(&self.annotations, mode)?;
         let silence = PostableSilence {
             annotations: (!annotations.is_empty()).then_some(annotations),
             comment: Some(self.comment),
