@@ -15,7 +15,7 @@ use tokio::runtime::Runtime;
 use super::amtool::{http_client, split_credentials};
 use crate::client::Endpoint;
 use crate::config;
-use crate::model::printable_line;
+use crate::model::{printable_line, redact_login};
 use crate::net::{HttpClient, Request, Response};
 
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
@@ -186,6 +186,9 @@ impl Connection {
 
     /// The URL with its password redacted.
     pub(super) fn display_url(&self) -> String {
+        if Endpoint::parse(&self.url).is_err() {
+            return redact_login(&self.url);
+        }
         config::Url::parse(&self.url).map_or_else(|_path| self.url.clone(), |url| url.to_string())
     }
 }

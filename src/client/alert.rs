@@ -54,8 +54,13 @@ impl Alert {
         }
     }
 
-    /// Marks the alert as firing since the evaluation `at`.
+    /// Marks the alert as firing since the evaluation `at`. A resolved alert starts a new firing,
+    /// which is due at once.
     pub fn fire(&mut self, at: Timestamp) {
+        if !self.resolved_at.is_zero() {
+            self.resolved_at = Timestamp::ZERO;
+            self.last_sent_at = Timestamp::ZERO;
+        }
         self.state = AlertState::Firing;
         self.fired_at = at;
     }
@@ -92,6 +97,25 @@ impl Alert {
             updated_at: at,
             generator_url: Arc::clone(generator_url),
             timeout: false,
+        }
+    }
+}
+
+impl model::Alert {
+    /// Creates an event that happened `at`: an alert without an end, which needs no resends. It
+    /// ends after the server's `resolve_timeout`. Send it with [`Client::push`](super::Client::push).
+    ///
+    /// To give it an end, set both `ends_at` and `timeout: false`.
+    #[must_use]
+    pub fn event(labels: LabelSet, annotations: LabelSet, at: Timestamp) -> Self {
+        Self {
+            labels,
+            annotations,
+            starts_at: at,
+            ends_at: Timestamp::ZERO,
+            updated_at: at,
+            generator_url: Arc::default(),
+            timeout: true,
         }
     }
 }

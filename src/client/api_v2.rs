@@ -10,6 +10,7 @@ use url::Url;
 use super::{Endpoint, HttpClient};
 use crate::model::{
     AlertmanagerStatus, GettableAlert, GettableSilence, PostableAlert, PostableSilence,
+    without_credentials,
 };
 use crate::net::{Request, SendError};
 
@@ -105,7 +106,8 @@ fn with_leading_space(payload: &str) -> String {
     if payload.is_empty() { String::new() } else { format!(" {payload}") }
 }
 
-/// A filter for alerts. States that are set to false are excluded.
+/// A filter for alerts. States that are set to false are excluded, so the default matches no alert.
+/// Start from [`AlertQuery::all`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AlertQuery {
     /// Include alerts that are not silenced, inhibited or muted.
@@ -120,6 +122,14 @@ pub struct AlertQuery {
     pub receiver: String,
     /// Label matchers, which the server parses.
     pub filter: Vec<String>,
+}
+
+impl AlertQuery {
+    /// Matches every alert, in any state.
+    #[must_use]
+    pub fn all() -> Self {
+        Self { active: true, inhibited: true, silenced: true, unprocessed: true, ..Self::default() }
+    }
 }
 
 /// An API v2 client for one task. All its requests share one deadline.
@@ -282,13 +292,6 @@ fn append_filter(url: &mut Url, filter: &[String]) {
     for matcher in filter {
         url.query_pairs_mut().append_pair("filter", matcher);
     }
-}
-
-fn without_credentials(url: &Url) -> Url {
-    let mut url = url.clone();
-    // These calls fail only for URLs without a host, which have no credentials.
-    let _ = url.set_username("").and_then(|()| url.set_password(None));
-    url
 }
 
 fn json(operation: &Operation, value: &(impl Serialize + ?Sized)) -> Result<Bytes, ApiError> {

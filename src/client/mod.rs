@@ -7,6 +7,22 @@
 //!
 //! [`ApiV2`] queries and changes alerts and silences like amtool does, without retries and within
 //! one deadline.
+//!
+//! # Push one event
+//!
+//! ```no_run
+//! use std::time::SystemTime;
+//!
+//! use tocsin::client::{Client, Endpoint, LabelSet, PushOptions, RawAlert};
+//!
+//! # async fn report() -> Result<(), Box<dyn std::error::Error>> {
+//! let client = Client::new(&Endpoint::parse("http://127.0.0.1:9095")?, PushOptions::default())?;
+//! let labels = LabelSet::from_iter([("alertname", "ExportFailed"), ("severity", "critical")]);
+//! let annotations = LabelSet::from_iter([("summary", "The disk is full.")]);
+//! client.push(&[RawAlert::event(labels, annotations, SystemTime::now().into())]).await?;
+//! # Ok(())
+//! # }
+//! ```
 
 #![warn(missing_docs)]
 

@@ -13,7 +13,7 @@ use url::Url;
 
 use super::{Alert, Endpoint};
 use crate::backoff::Backoff;
-use crate::model::{self, Timestamp, push_alerts};
+use crate::model::{self, Timestamp, push_alerts, without_credentials};
 
 /// Settings for a [`Client`].
 #[derive(Debug, Clone)]
@@ -51,7 +51,7 @@ pub enum PushError {
     /// Every attempt failed temporarily until [`PushOptions::give_up_after`] ran out.
     #[error("{url}: gave up after {attempts} attempts: {reason}")]
     Unavailable {
-        /// The push URL.
+        /// The push URL, without credentials.
         url: Url,
         /// The number of attempts.
         attempts: u32,
@@ -62,7 +62,7 @@ pub enum PushError {
     /// others.
     #[error("{url}: rejected with status {status}: {message}")]
     Refused {
-        /// The push URL.
+        /// The push URL, without credentials.
         url: Url,
         /// The response status.
         status: u16,
@@ -75,7 +75,7 @@ pub enum PushError {
 #[derive(Debug, Clone)]
 pub struct Client {
     http: reqwest::Client,
-    url: Url,
+    endpoint: Endpoint,
     options: PushOptions,
 }
 
@@ -95,7 +95,7 @@ impl Client {
         if let Some(path) = endpoint.unix_socket() {
             http = http.unix_socket(path);
         }
-        Ok(Self { http: http.build()?, url: endpoint.url("/api/v2/alerts"), options })
+        Ok(Self { http: http.build()?, endpoint: endpoint.clone(), options })
     }
 
     /// Sends the alerts of a rule that are due after the evaluation `at` and returns their number.
@@ -158,26 +158,31 @@ impl Client {
             };
             let pause = BACKOFF.delay(attempts - 1, fastrand::f64());
             if Instant::now() + pause >= deadline {
-                return Err(PushError::Unavailable { url: self.url.clone(), attempts, reason });
+                let url = without_credentials(&self.url());
+                return Err(PushError::Unavailable { url, attempts, reason });
             }
             tokio::time::sleep(pause).await;
         }
     }
 
+    fn url(&self) -> Url {
+        self.endpoint.url("/api/v2/alerts")
+    }
+
     /// Makes one request. Returns `None` on success, or the reason to retry.
     async fn attempt(&self, body: Bytes) -> Result<Option<String>, PushError> {
         let request =
-            self.http.post(self.url.clone()).header(CONTENT_TYPE, "application/json").body(body);
+            self.http.post(self.url()).header(CONTENT_TYPE, "application/json").body(body);
         let (status, message) = match send(request).await {
             Ok(response) => response,
-            Err(error) => return Ok(Some(root_cause(&error))),
+            Err(error) => return Ok(Some(root_cause(&error.without_url()))),
         };
         if status.is_success() {
             return Ok(None);
         }
         if matches!(status.as_u16(), 400 | 413 | 422) {
             return Err(PushError::Refused {
-                url: self.url.clone(),
+                url: without_credentials(&self.url()),
                 status: status.as_u16(),
                 message,
             });

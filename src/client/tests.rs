@@ -1,5 +1,5 @@
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, UnixListener};
@@ -227,4 +227,52 @@ async fn a_cancelled_send_leaves_its_alerts_due() {
         _ = silent.accept() => {}
     }
     assert!(alerts[0].is_due(at(601), MINUTE));
+}
+
+#[tokio::test]
+async fn a_resolved_alert_fires_again_at_once() {
+    let receiver = MockServer::default();
+    let client = client(&receiver.on_tcp().await, PushOptions::default());
+    let mut alerts = [firing("NodeDown", 60)];
+    alerts[0].resolve(at(120));
+    client.send_alerts(at(120), MINUTE, "", &mut alerts).await.unwrap();
+
+    alerts[0].fire(at(130));
+    assert_eq!(client.send_alerts(at(130), MINUTE, "", &mut alerts).await.unwrap(), 1);
+    let times = r#""endsAt":"1970-01-01T00:06:10.000Z","startsAt":"1970-01-01T00:02:10.000Z""#;
+    assert!(receiver.bodies()[1].contains(times), "{:?}", receiver.bodies());
+}
+
+#[tokio::test]
+async fn an_event_is_pushed_without_an_end() {
+    let receiver = MockServer::default();
+    let client = client(&receiver.on_tcp().await, PushOptions::default());
+    let labels = LabelSet::from_iter([("alertname", "ExportFailed")]);
+    let time = SystemTime::UNIX_EPOCH + Duration::from_millis(1500);
+    client.push(&[RawAlert::event(labels, LabelSet::default(), time.into())]).await.unwrap();
+
+    let times = r#""endsAt":"0001-01-01T00:00:00.000Z","startsAt":"1970-01-01T00:00:01.500Z""#;
+    assert!(receiver.bodies()[0].contains(times), "{:?}", receiver.bodies());
+    assert_eq!(Timestamp::from(SystemTime::UNIX_EPOCH - MINUTE), at(-60));
+}
+
+#[tokio::test]
+async fn no_error_prints_a_password() {
+    let url = MockServer::responding(&[400, 503]).on_tcp().await.url("/");
+    let endpoint = Endpoint::parse(&url.as_str().replace("//", "//me:hunter2@")).unwrap();
+    let options = PushOptions { give_up_after: Duration::ZERO, ..PushOptions::default() };
+    let client = client(&endpoint, options);
+
+    let mut printed = vec![format!("{client:?}")];
+    for _status in 0..2 {
+        let error = client.push(&[]).await.unwrap_err();
+        printed.push(format!("{error} {error:?}"));
+    }
+    for invalid in ["me:hunter2@127.0.0.1", "http://me:hunter2/@127.0.0.1"] {
+        let error = Endpoint::parse(invalid).unwrap_err();
+        printed.push(format!("{error} {error:?}"));
+    }
+    for text in printed {
+        assert!(text.contains("127.0.0.1") && !text.contains("hunter2"), "{text}");
+    }
 }

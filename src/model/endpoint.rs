@@ -1,3 +1,4 @@
+use std::fmt;
 use std::path::{Path, PathBuf};
 
 use url::Url;
@@ -6,7 +7,7 @@ use url::Url;
 ///
 /// The forms are `http://host:port/prefix`, `https://…` and `unix:/run/tocsin/tocsin.sock`. A
 /// socket's path prefix follows a second colon: `unix:/run/tocsin/tocsin.sock:/prefix`.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Endpoint {
     socket: Option<PathBuf>,
     base: Url,
@@ -27,7 +28,8 @@ impl Endpoint {
     ///
     /// `text` is neither an HTTP(S) URL with a host nor `unix:` with a path.
     pub fn parse(text: &str) -> Result<Self, EndpointError> {
-        let bad = |reason: &str| EndpointError { text: text.to_owned(), reason: reason.to_owned() };
+        let bad =
+            |reason: &str| EndpointError { text: redact_login(text), reason: reason.to_owned() };
         if let Some(path) = text.strip_prefix("unix:") {
             let path = path.strip_prefix("//").unwrap_or(path);
             let (path, prefix) = path.split_once(':').unwrap_or((path, ""));
@@ -62,6 +64,33 @@ impl Endpoint {
         let mut url = self.base.clone();
         url.set_path(&format!("{}{path}", self.base.path().trim_end_matches('/')));
         url
+    }
+}
+
+impl fmt::Debug for Endpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Endpoint")
+            .field("socket", &self.socket)
+            .field("base", &without_credentials(&self.base).as_str())
+            .finish()
+    }
+}
+
+/// Removes the user and the password.
+#[must_use]
+pub fn without_credentials(url: &Url) -> Url {
+    let mut url = url.clone();
+    // These calls fail only for URLs without a host, which have no credentials.
+    let _ = url.set_username("").and_then(|()| url.set_password(None));
+    url
+}
+
+/// Redacts an invalid URL, in which anything before the last `@` may be a password.
+#[must_use]
+pub fn redact_login(text: &str) -> String {
+    match text.rsplit_once('@') {
+        Some((_login, address)) => format!("<redacted>@{address}"),
+        None => text.to_owned(),
     }
 }
 

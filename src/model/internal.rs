@@ -14,7 +14,7 @@ pub use super::duration::{
     parse_positive_duration,
 };
 pub use super::encoding::{EncodingError, decode_text, name_invisible, without_invisible};
-pub use super::endpoint::{Endpoint, EndpointError};
+pub use super::endpoint::{Endpoint, EndpointError, redact_login, without_credentials};
 pub use super::escalation::{EscalateWhen, Escalation};
 pub use super::fingerprint::Fingerprint;
 pub use super::group_by::GroupBy;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::ops::{Add, Sub};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use jiff::SignedDuration;
 use jiff::civil::{Date, DateTime, Time};
@@ -26,6 +26,15 @@ pub struct Timestamp {
 impl Default for Timestamp {
     fn default() -> Self {
         Self::ZERO
+    }
+}
+
+impl From<SystemTime> for Timestamp {
+    fn from(time: SystemTime) -> Self {
+        match time.duration_since(SystemTime::UNIX_EPOCH) {
+            Ok(since) => Self::UNIX_EPOCH + since,
+            Err(before) => Self::UNIX_EPOCH - before.duration(),
+        }
     }
 }
 

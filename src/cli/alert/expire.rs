@@ -27,14 +27,7 @@ impl Expire {
         if filter.is_empty() {
             bail!("no matchers specified; use alertname=~\".+\" to match every alert");
         }
-        let query = AlertQuery {
-            active: true,
-            inhibited: true,
-            silenced: true,
-            unprocessed: true,
-            receiver: String::new(),
-            filter,
-        };
+        let query = AlertQuery { filter, ..AlertQuery::all() };
         self.amtool.run(async |client| {
             let now = ApiTime::utc(now());
             let resolved: Vec<PostableAlert> = client
