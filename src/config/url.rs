@@ -163,6 +163,21 @@ impl SecretUrl {
         Ok(Self(Secret::new(text)))
     }
 
+    /// Validates the content of a file. The error quotes none of it.
+    pub fn from_file_content(text: &str) -> Result<Self, &'static str> {
+        let text = text.trim();
+        // The URL parser would join them into one.
+        let has_second_url = text.split_whitespace().skip(1).any(|word| Self::new(word).is_ok());
+        if has_second_url || text.contains(['\n', '\r']) {
+            return Err("it must contain only one URL, on one line");
+        }
+
+        match Self::new(text) {
+            Ok(url) if parse_url(text).is_ok() => Ok(url),
+            _ => Err("not an HTTP or HTTPS URL; write only the URL, without quotes or a name"),
+        }
+    }
+
     /// Returns the URL for a request. Never log, store or display it.
     #[must_use]
     pub fn expose(&self) -> &str {

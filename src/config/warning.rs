@@ -139,8 +139,10 @@ pub struct FileReference {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FileRole {
-    /// One value, such as a password or a URL.
+    /// One value, such as a password.
     Secret,
+    /// A secret that is a URL.
+    Url,
     /// A file that is parsed when its client is built.
     Credentials,
     Templates,
@@ -161,6 +163,7 @@ impl FileRole {
             | "key_file"
             | "kubeconfig_file"
             | "client_certificate_key_file" => Some(Self::Credentials),
+            _ if name.ends_with("url_file") => Some(Self::Url),
             _ => (name == "files" || name.ends_with("_file")).then_some(Self::Secret),
         }
     }

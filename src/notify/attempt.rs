@@ -27,7 +27,7 @@ use super::field::{SecretField, TemplateError};
 use super::ranking::Ranker;
 use super::truncate;
 use super::warning::{Warning, WarningKind};
-use crate::config::{HttpClientConfig, Secret};
+use crate::config::{HttpClientConfig, Secret, parse_url};
 use crate::model::{Notification, Timestamp, hash_labels};
 use crate::net::Redactor;
 use crate::template::{Data, Environment};
@@ -256,6 +256,14 @@ impl Attempt {
     pub(super) async fn secret_url(&mut self, field: &SecretField) -> Result<Secret, Failure> {
         let secret = field.reveal(self.data(), &self.environment).await?;
         self.redactor.add_url(&secret);
+        if let SecretField::File { key, path, .. } = field
+            && !secret.is_empty()
+            && let Err(error) = parse_url(secret.expose())
+        {
+            // Retryable, because the file may be fixed before the next attempt.
+            let message = format!("{key}: {}: not a URL: {error}", path.display());
+            return Err(Failure::retryable(message));
+        }
         Ok(secret)
     }
 

@@ -49,6 +49,10 @@ impl WebConfig {
     pub fn load(file: Option<&Path>) -> Result<Self, WebError> {
         let version = file.and_then(version);
         let settings = Arc::new(WebSettings::read(file)?);
+        if let Some(file) = file {
+            warn_if_unprotected(file, &settings);
+        }
+
         Ok(Self {
             file: file.map(Path::to_owned),
             current: Mutex::new(Current { settings, version }),
@@ -89,6 +93,7 @@ impl WebConfig {
                 current.settings = Arc::new(settings);
                 if is_new {
                     tracing::info!(component = "web", file = %file.display(), "Web configuration changed");
+                    warn_if_unprotected(file, &current.settings);
                 }
             }
             Err(error) if is_new => {
@@ -154,6 +159,17 @@ impl WebConfig {
             response.headers_mut().insert(name, value.clone());
         }
         response
+    }
+}
+
+fn warn_if_unprotected(file: &Path, settings: &WebSettings) {
+    if settings.tls.is_none() && !settings.auth.is_required() {
+        tracing::warn!(
+            component = "web",
+            file = %file.display(),
+            "The web configuration sets neither TLS nor a user, so any client can connect. Add \
+             tls_server_config or basic_auth_users"
+        );
     }
 }
 

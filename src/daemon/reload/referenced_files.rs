@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::config::{FileReference, FileRole, Warning, WarningCode, glob, text_file};
+use crate::config::{FileReference, FileRole, SecretUrl, Warning, WarningCode, glob, text_file};
 use crate::discovery::check_targets_file;
 use crate::model::name_invisible;
 
@@ -48,12 +48,27 @@ fn check_content(path: &Path, role: FileRole) -> Result<(), String> {
         FileRole::Credentials => {
             text_file::read_pem(path).map(drop).map_err(|error| error.to_string())
         }
-        FileRole::Secret => match read()?.trim() {
-            "" => Err("the file is empty; write the value into it".to_owned()),
-            secret => secret
-                .chars()
-                .find_map(name_invisible)
-                .map_or(Ok(()), |found| Err(format!("the value contains {found}; remove it"))),
-        },
+        FileRole::Secret | FileRole::Url => check_secret(read()?.trim(), role),
     }
+}
+
+fn check_secret(secret: &str, role: FileRole) -> Result<(), String> {
+    if secret.is_empty() {
+        return Err("the file is empty; write the value into it".to_owned());
+    }
+    if let Some(found) = secret.chars().find_map(name_invisible) {
+        return Err(format!("the value contains {found}; remove it"));
+    }
+
+    if role == FileRole::Url {
+        // A webhook's URL may be a template, of which only the start is known before it is sent.
+        let is_template =
+            secret.starts_with("{{") || (secret.starts_with("http") && secret.contains("{{"));
+        if !is_template {
+            SecretUrl::from_file_content(secret)?;
+        }
+    } else if secret.contains(['\n', '\r']) {
+        return Err("the file has several lines; leave only the value".to_owned());
+    }
+    Ok(())
 }

@@ -1,4 +1,5 @@
 //! Files as Windows programs save them, and selectors as people type them, work like clean ones.
+//! A file with the wrong content is named.
 
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -58,6 +59,61 @@ async fn discovery_files_are_decoded() {
     for sink in &sinks {
         assert_eq!(sink.wait_for(1).await.len(), 1);
     }
+}
+
+#[tokio::test]
+async fn a_secret_file_with_the_wrong_content_is_named() {
+    let sink = Sink::start().await;
+    let url = format!("http://{}/hunter2", sink.address());
+    let files = [
+        ("quoted.url", format!("\"{url}\"\n"), true),
+        ("assignment.url", format!("BACKUP_URL={url}\n"), true),
+        ("two-lines.url", format!("{url}\n{url}\n"), true),
+        ("two-words.url", format!("{url} {url}"), true),
+        ("plain.url", format!("\n{url}\n\n"), false),
+        ("template.url", format!("{url}/\n{{{{- .Status }}}}"), false),
+    ];
+    let mut webhooks = Vec::from_iter(files.iter().map(|(name, ..)| json!({ "url_file": name })));
+    webhooks[0]["http_config"] = json!({ "authorization": { "credentials_file": "token" } });
+    let config = json!({
+        "route": { "receiver": "a", "group_wait": "0s" },
+        "receivers": [{ "name": "a", "webhook_configs": webhooks }],
+    });
+    let mut builder = TocsinBuilder::new(&config.to_string()).file("token", "# old\nhunter2\n");
+    for (name, content, _) in &files {
+        builder = builder.file(name, content);
+    }
+    let tocsin = builder.start().await;
+
+    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+    tocsin.wait_for_log(&["assignment.url: not a URL"]).await;
+    tocsin.wait_for_log(&["token: the file has several lines", "[invalid-file]"]).await;
+    let log = tocsin.log();
+    for (name, _, is_wrong) in files {
+        let warns = log.lines().any(|line| line.contains(name) && line.contains("[invalid-file]"));
+        assert_eq!(warns, is_wrong, "{name}: {log}");
+    }
+    assert!(!log.contains("hunter2"), "{log}");
+}
+
+#[tokio::test]
+async fn a_web_config_that_protects_nothing_is_named_at_startup_and_after_a_change() {
+    let builder = TocsinBuilder::new(ROUTING).file("web.yml", "");
+    let mut tocsin = builder.flag("--web.config.file=web.yml").start().await;
+    let warning = "neither TLS nor a user";
+    tocsin.wait_for_log(&["web.yml", warning]).await;
+
+    let user = format!("basic_auth_users: {{me: '$2b$04${}'}}", ".".repeat(53));
+    for (content, status) in [(user.as_str(), 401), ("", 200)] {
+        tocsin.set_file("web.yml", content);
+        eventually("the file takes effect", || async {
+            let push = tocsin.request(Method::POST, "/api/v1/alerts").body("[]");
+            (push.send().await.ok()?.status() == status).then_some(())
+        })
+        .await;
+    }
+    tocsin.stop().await;
+    assert_eq!(tocsin.log().matches(warning).count(), 2, "{}", tocsin.log());
 }
 
 /// Runs a command that must succeed, and returns its stderr.

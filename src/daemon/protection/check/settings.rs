@@ -44,7 +44,7 @@ impl<'a> SettingsHasher<'a> {
                 return Err(self.config.redact(&warning.message));
             }
             // Reading a pipe could block.
-            if file.role == FileRole::Secret && file.path.is_file() {
+            if matches!(file.role, FileRole::Secret | FileRole::Url) && file.path.is_file() {
                 secrets.push(text_file::read(&file.path).unwrap_or_default().trim().to_owned());
             }
         }

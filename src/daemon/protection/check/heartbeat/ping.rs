@@ -116,13 +116,7 @@ async fn read_url(path: &Path) -> Result<SecretUrl, String> {
     let read = timeout(TIMEOUT, text_file::read_async(path)).await;
     let text = read.map_err(|_elapsed| "timed out reading it")?;
     let text = text.map_err(|error| error.to_string())?;
-    let text = text.trim();
-    // The URL parser would join them into one.
-    let has_second_url = text.split_whitespace().skip(1).any(|word| SecretUrl::new(word).is_ok());
-    if has_second_url || text.contains(['\n', '\r']) {
-        return Err("it must contain only one URL, on one line".to_owned());
-    }
-    SecretUrl::new(text).map_err(|_invalid| "not an HTTP or HTTPS URL".to_owned())
+    SecretUrl::from_file_content(&text).map_err(str::to_owned)
 }
 
 fn check_response(response: &Response) -> Result<(), String> {
