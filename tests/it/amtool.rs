@@ -166,6 +166,11 @@ impl Program {
                 }
                 text
             };
+            // Only tocsin names a filter that matches nothing.
+            let errors: String = errors
+                .split_inclusive('\n')
+                .filter(|line| !line.starts_with("Note: no "))
+                .collect();
             let errors = errors.replace(self.prefix, "").trim().to_owned();
             let compared = if line.ends_with('~') {
                 (None, String::new(), String::new())
