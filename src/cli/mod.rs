@@ -25,6 +25,7 @@ mod demo;
 mod dry_run;
 mod explain;
 mod help;
+mod hints;
 mod history;
 mod listen;
 mod notify_test;
@@ -234,8 +235,11 @@ fn exit_unless_written(result: std::io::Result<()>) {
 fn parse(arguments: Vec<OsString>) -> Result<CommandLine, clap::Error> {
     let program = arguments.first().and_then(|path| Path::new(path).file_name()?.to_str());
     let mut command = command_named(program.unwrap_or_default());
-    let parsed = command.try_get_matches_from_mut(arguments);
-    let mut matches = parsed.map_err(|error| name_stray_word(&mut command, error))?;
+    let parsed = command.try_get_matches_from_mut(&arguments);
+    let mut matches = parsed.map_err(|error| match hints::unknown_flag(&arguments, &error) {
+        Some(message) => clap::Error::raw(ErrorKind::UnknownArgument, message),
+        None => name_stray_word(&mut command, error),
+    })?;
     reject_ignored_flags(&mut command, &matches)?;
     CommandLine::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))
 }

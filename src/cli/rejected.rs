@@ -8,6 +8,7 @@ use serde_json::json;
 
 use super::amtool::Table;
 use super::connection::Connection;
+use super::hints;
 use super::history::json::labels;
 use super::queues;
 use super::selector::selector;
@@ -54,10 +55,16 @@ impl Rejected {
             return retry(wanted);
         }
         let Selection { connection, matchers } = &self.wanted;
+        let wanted = selector(matchers)
+            .map_err(|error| hints::selector_error("rejected", matchers, error))?;
         let queues = queues::get(connection)?.queues;
-        let rejected = rejected(&queues, &selector(matchers)?);
+        let rejected = rejected(&queues, &wanted);
+
         if self.json {
             println!("{}", printable(&json!(rejected).to_string()));
+        } else if rejected.is_empty() && !wanted.is_empty() {
+            println!("No rejected alerts match {}.", printable_line(&wanted.to_string()));
+            hints::note_subcommand("rejected", matchers);
         } else {
             print!("{}", render(&rejected));
         }
@@ -79,6 +86,9 @@ fn retry(wanted: &Selection) -> anyhow::Result<ExitCode> {
         "{} resent. Run `tocsin rejected` to see whether they are rejected again.{over}",
         response["retried"]
     );
+    if response["retried"] == 0 && over.is_empty() {
+        hints::note_no_match("rejected alert", &matchers, &[]);
+    }
     Ok(ExitCode::SUCCESS)
 }
 

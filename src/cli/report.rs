@@ -10,6 +10,7 @@ use jiff::tz::TimeZone;
 use super::amtool::Table;
 use super::connection::Connection;
 use super::explain::labels;
+use super::hints;
 use super::replay::wrap;
 use super::selector::selector;
 use super::time::{Since, parse_since, parse_time};
@@ -54,9 +55,10 @@ impl Report {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let since = self.since.start(self.until.unwrap_or_else(Timestamp::now));
         let since = since.unwrap_or_default().max(Timestamp::UNIX_EPOCH);
+        let matchers = selector(&self.matchers)?;
         let mut query = vec![("since", since.to_string())];
-        if !self.matchers.is_empty() {
-            query.push(("filter", selector(&self.matchers)?.to_string()));
+        if !matchers.is_empty() {
+            query.push(("filter", matchers.to_string()));
         }
         query.extend(self.receiver.clone().map(|receiver| ("receiver", receiver)));
         query.extend(self.until.map(|until| ("until", until.to_string())));
@@ -65,8 +67,16 @@ impl Report {
         let shown = if self.json {
             format!("{response}\n")
         } else {
-            Layout { report: &self.connection.decode(response)?, is_markdown: self.markdown }
-                .render()
+            let report: response::Report = self.connection.decode(response)?;
+            if report.totals.firings.current == Some(0) && report.totals.pages.current == Some(0) {
+                let receiver = self.receiver.as_deref().unwrap_or_default();
+                hints::note_no_match(
+                    "new firing or page in this period",
+                    &matchers,
+                    &[("receiver", receiver)],
+                );
+            }
+            Layout { report: &report, is_markdown: self.markdown }.render()
         };
         print!("{}", printable(&shown));
         Ok(ExitCode::SUCCESS)

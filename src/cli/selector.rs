@@ -1,7 +1,7 @@
 //! Alert selectors on the command line: `DiskFull`, `team=db` or, as in PromQL,
 //! `DiskFull{team="db"}`.
 
-use anyhow::Context as _;
+use anyhow::{Context as _, bail};
 
 use crate::model::{
     Matcher, MatcherMistake, MatcherMode, Matchers, SilenceMatcher, parse_selector, printable_line,
@@ -17,6 +17,13 @@ pub(super) fn selector_in(mode: MatcherMode, arguments: &[String]) -> anyhow::Re
     let mut matchers: Vec<Matcher> = Vec::new();
     for (index, text) in arguments.iter().enumerate() {
         let read = parse_selector(text.trim(), index == 0, mode);
+        if read.is_err() && parse_selector(text.trim(), true, mode).is_ok() {
+            bail!(
+                "only the first argument can be an alert name, but {text:?} follows {:?}: write \
+                 DiskFull team=db, and quote a name with spaces",
+                arguments[0]
+            );
+        }
         matchers.extend(read.with_context(|| {
             format!(
                 "invalid alert selector {text:?}: write DiskFull, team=db or \
@@ -28,9 +35,9 @@ pub(super) fn selector_in(mode: MatcherMode, arguments: &[String]) -> anyhow::Re
     Ok(matchers.into())
 }
 
-/// Like [`selector_in`], as values of the API's `filter` parameter.
-pub(super) fn filters(mode: MatcherMode, arguments: &[String]) -> anyhow::Result<Vec<String>> {
-    Ok(selector_in(mode, arguments)?.iter().map(ToString::to_string).collect())
+/// The values of the API's `filter` parameter.
+pub(super) fn filters(matchers: &Matchers) -> Vec<String> {
+    matchers.iter().map(ToString::to_string).collect()
 }
 
 /// Prints a warning to stderr for each likely mistake.
@@ -70,7 +77,7 @@ mod tests {
         for (arguments, part) in [
             (&["a=~\"(\""][..], "regex"),
             (&["X{a=\"b\""], "closing brace"),
-            (&["X", "Y"], "invalid alert selector \"Y\""),
+            (&["X", "Y"], "\"Y\" follows \"X\""),
         ] {
             let error = read(arguments).unwrap_err();
             assert!(error.contains(part) && error.contains("write DiskFull"), "{error}");

@@ -2,6 +2,7 @@
 
 mod client_config;
 mod drop_in;
+mod hints;
 
 use std::path::Path;
 use std::process::{Output, Stdio};

@@ -6,7 +6,8 @@ use anyhow::bail;
 use clap::Args;
 
 use crate::cli::amtool::Amtool;
-use crate::cli::selector::filters;
+use crate::cli::hints;
+use crate::cli::selector::{filters, selector_in};
 use crate::client::{AlertQuery, ApiTime, PostableAlert};
 use crate::net::now;
 
@@ -23,11 +24,11 @@ pub(in crate::cli) struct Expire {
 
 impl Expire {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let filter = filters(self.amtool.mode, &self.matchers)?;
-        if filter.is_empty() {
+        let matchers = selector_in(self.amtool.mode, &self.matchers)?;
+        if matchers.is_empty() {
             bail!("no matchers specified; use alertname=~\".+\" to match every alert");
         }
-        let query = AlertQuery { filter, ..AlertQuery::all() };
+        let query = AlertQuery { filter: filters(&matchers), ..AlertQuery::all() };
         self.amtool.run(async |client| {
             let now = ApiTime::utc(now());
             let resolved: Vec<PostableAlert> = client
@@ -51,6 +52,9 @@ impl Expire {
                 client.post_alerts(alerts).await?;
             }
             println!("{} alerts resolved", resolved.len());
+            if resolved.is_empty() {
+                hints::note_no_match("firing alert", &matchers, &[]);
+            }
             Ok(ExitCode::SUCCESS)
         })
     }

@@ -5,7 +5,8 @@ use std::process::ExitCode;
 use clap::Args;
 
 use crate::cli::amtool::{Amtool, Output, Table, json_line};
-use crate::cli::selector::filters;
+use crate::cli::hints;
+use crate::cli::selector::{filters, selector_in};
 use crate::client::{AlertQuery, ApiLabelSet, GettableAlert};
 use crate::model::printable;
 
@@ -35,6 +36,8 @@ pub(in crate::cli) struct Query {
 
 impl Query {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        let matchers = selector_in(self.amtool.mode, &self.matchers)
+            .map_err(|error| hints::selector_error("alert", &self.matchers, error))?;
         let has_state_flag = self.inhibited || self.silenced || self.active || self.unprocessed;
         let query = AlertQuery {
             active: self.active || !has_state_flag,
@@ -42,11 +45,18 @@ impl Query {
             silenced: self.silenced,
             unprocessed: self.unprocessed,
             receiver: self.receiver,
-            filter: filters(self.amtool.mode, &self.matchers)?,
+            filter: filters(&matchers),
         };
+
         let amtool = &self.amtool;
         amtool.run(async |client| {
-            print!("{}", printable(&render(client.alerts(&query).await?, amtool)?));
+            let alerts = client.alerts(&query).await?;
+            if alerts.is_empty() && amtool.output != Output::Json {
+                let what = if has_state_flag { "alert in these states" } else { "active alert" };
+                hints::note_no_match(what, &matchers, &[("receiver", &query.receiver)]);
+                hints::note_subcommand("alert", &self.matchers);
+            }
+            print!("{}", printable(&render(alerts, amtool)?));
             Ok(ExitCode::SUCCESS)
         })
     }

@@ -99,6 +99,13 @@ impl Export {
         let now = [("since", jiff::Timestamp::now().to_string()), ("limit", "0".to_owned())];
         if let Ok((_, response)) = self.connection.get("/api/v1/history", &now) {
             print_notes(&response);
+            if !self.json && events(&response).next().is_none() {
+                let what =
+                    if self.failed { "failure in this period" } else { "entry in this period" };
+                let receiver = self.receiver.as_deref().unwrap_or_default();
+                hints::note_no_match(what, &matchers, &[("receiver", receiver)]);
+                hints::note_subcommand("history", &self.matchers);
+            }
         }
         Ok(ExitCode::SUCCESS)
     }
@@ -111,9 +118,12 @@ impl History {
             Some(Command::Show(show)) => return show.run(),
             None => {}
         }
+
+        let matchers = selector(&self.matchers)
+            .map_err(|error| hints::selector_error("history", &self.matchers, error))?;
         let mut query = Vec::new();
-        if !self.matchers.is_empty() {
-            query.push(("filter", selector(&self.matchers)?.to_string()));
+        if !matchers.is_empty() {
+            query.push(("filter", matchers.to_string()));
         }
         query.extend(self.receiver.clone().map(|receiver| ("receiver", receiver)));
         query.extend(self.failed.then(|| ("failures", "true".to_owned())));

@@ -6,10 +6,11 @@ use std::time::Duration;
 use clap::Args;
 
 use super::show::render;
-use crate::cli::amtool::Amtool;
-use crate::cli::selector::filters;
+use crate::cli::amtool::{Amtool, Output};
+use crate::cli::hints;
+use crate::cli::selector::{filters, selector_in};
 use crate::client::GettableSilence;
-use crate::model::{Timestamp, parse_flag_duration, printable};
+use crate::model::{Matchers, Timestamp, format_duration, parse_flag_duration, printable};
 use crate::net::now;
 
 #[derive(Debug, Args)]
@@ -39,11 +40,16 @@ pub(in crate::cli) struct Query {
 
 impl Query {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let filters = filters(self.amtool.mode, &self.matchers)?;
+        let matchers = selector_in(self.amtool.mode, &self.matchers)
+            .map_err(|error| hints::selector_error("silence", &self.matchers, error))?;
         self.amtool.run(async |client| {
             let now = now();
-            let mut silences = client.silences(&filters).await?;
+            let mut silences = client.silences(&filters(&matchers)).await?;
             silences.retain(|silence| self.wants(silence, now));
+
+            if silences.is_empty() && !self.quiet && self.amtool.output != Output::Json {
+                self.note_no_match(&matchers);
+            }
             if self.quiet {
                 silences.iter().for_each(|silence| println!("{}", printable(&silence.id)));
             } else {
@@ -51,6 +57,15 @@ impl Query {
             }
             Ok(ExitCode::SUCCESS)
         })
+    }
+
+    fn note_no_match(&self, matchers: &Matchers) {
+        let what = if self.expired { "expired silence" } else { "active or pending silence" };
+        let within =
+            if self.within.is_zero() { String::new() } else { format_duration(self.within) };
+        let flags = [("created-by", &*self.created_by), ("id", &*self.id), ("within", &*within)];
+        hints::note_no_match(what, matchers, &flags);
+        hints::note_subcommand("silence", &self.matchers);
     }
 
     fn wants(&self, silence: &GettableSilence, now: Timestamp) -> bool {

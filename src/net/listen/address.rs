@@ -32,8 +32,10 @@ impl FromStr for ListenAddress {
             }
             return Ok(Self::Unix(PathBuf::from(path)));
         }
-        let (host, port) =
-            text.rsplit_once(':').ok_or_else(|| bad("the port is missing: use host:port"))?;
+
+        let Some((host, port)) = text.rsplit_once(':').filter(|_| !text.contains('/')) else {
+            return Err(bad("use host:port, as in 127.0.0.1:9095, or unix:PATH for a socket"));
+        };
         let port =
             port.parse().map_err(|_error| bad("the port is not a number from 0 to 65535"))?;
         let host = match host.strip_prefix('[') {

@@ -29,8 +29,12 @@ fn addresses() {
     ] {
         assert_eq!(parse(text).unwrap().to_string(), shown);
     }
+    let forms = "use host:port, as in 127.0.0.1:9095, or unix:PATH for a socket";
     for (text, reason) in [
-        ("localhost", "the port is missing: use host:port"),
+        ("localhost", forms),
+        ("9095", forms),
+        ("tocsin.sock", forms),
+        ("http://127.0.0.1:9095", forms),
         ("localhost:http", "the port is not a number from 0 to 65535"),
         ("::1:80", "an IPv6 address needs brackets: use [::1]:9095"),
         ("[::1:80", "the bracket is not closed"),
