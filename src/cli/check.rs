@@ -277,7 +277,7 @@ mod tests {
     #[test]
     fn an_alert_name_starts_no_line() {
         let name = "Disk\n✓ Storage \u{1b}[2J";
-        let escaped = r"Disk\u000a✓ Storage \u001b[2J";
+        let escaped = r"Disk ✓ Storage \u001b[2J";
         let protected = verdict(name, &[("ok", "fine")]);
         let lapsed =
             Verdict { protected: false, lapse: Some(name.to_owned()), ..protected.clone() };

@@ -317,7 +317,7 @@ mod tests {
             "alert": { "labels": { "alertname": "Disk\nFull" }, "state": "firing" },
         });
         let output = render(&response, None, false);
-        assert!(output.starts_with("FAILED   team failed: 500: no\\u000aNOTIFIED\n\n"), "{output}");
-        assert!(output.contains("  alert      Disk\\u000aFull{} firing\n"), "{output}");
+        assert!(output.starts_with("FAILED   team failed: 500: no NOTIFIED\n\n"), "{output}");
+        assert!(output.contains("  alert      Disk Full{} firing\n"), "{output}");
     }
 }

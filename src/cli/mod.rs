@@ -28,6 +28,7 @@ mod help;
 mod hints;
 mod history;
 mod listen;
+mod markdown;
 mod notify_test;
 mod queues;
 mod rejected;

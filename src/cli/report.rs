@@ -11,6 +11,7 @@ use super::amtool::Table;
 use super::connection::Connection;
 use super::explain::labels;
 use super::hints;
+use super::markdown;
 use super::replay::wrap;
 use super::selector::selector;
 use super::time::{Since, parse_since, parse_time};
@@ -304,8 +305,7 @@ impl Layout<'_> {
         let gap = if self.is_markdown { "\n" } else { "" };
         let more = if more > 0 { format!("{gap}and {more} more\n") } else { String::new() };
         if self.is_markdown {
-            let rows: String =
-                rows.iter().map(|row| format!("| {} |\n", row.join(" | "))).collect();
+            let rows: String = rows.iter().map(|row| markdown::row(row)).collect();
             let rule = "---|".repeat(headings.len());
             return format!("| {} |\n|{rule}\n{rows}{more}", headings.join(" | "));
         }
@@ -314,15 +314,10 @@ impl Layout<'_> {
         table.text().lines().flat_map(|line| [line.trim_end(), "\n"]).chain([&*more]).collect()
     }
 
-    /// Makes a user's string inert. In Markdown, only a code span also stops autolinks and mentions.
-    /// Renderers disagree on backslashes there, so what would end the span or the cell is replaced.
+    /// Makes a user's string inert.
     fn quote(self, text: &str) -> String {
-        let text = printable_line(if text.is_empty() { "(none)" } else { text });
-        if self.is_markdown {
-            format!("`{}`", text.replace('`', r"\u0060").replace('|', r"\u007c"))
-        } else {
-            text
-        }
+        let text = if text.is_empty() { "(none)" } else { text };
+        if self.is_markdown { markdown::code(text) } else { printable_line(text) }
     }
 
     /// Uses the report's zone, which is UTC if the server does not know the local one.

@@ -33,10 +33,10 @@ pub fn truncate_for_display(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// Like [`printable`], but also escapes newlines.
+/// Like [`printable`], but also joins the lines with spaces.
 #[must_use]
 pub fn printable_line(text: &str) -> String {
-    printable(text).replace('\n', r"\u000a")
+    Vec::from_iter(text.lines().map(printable)).join(" ")
 }
 
 /// Returns true for line separators, bidirectional marks, and control characters other than newline
@@ -58,6 +58,7 @@ mod tests {
             printable("\u{1b}[2J \u{9b}31m a\rb \u{202e}txt.exe"),
             r"\u001b[2J \u009b31m a\u000db \u202etxt.exe"
         );
-        assert_eq!(printable_line("500: no\n\u{1b}[2J"), r"500: no\u000a\u001b[2J");
+        assert_eq!(printable_line("500: no\n\u{1b}[2J"), r"500: no \u001b[2J");
+        assert_eq!(printable_line("High.\r\nValue: 7%\n"), "High. Value: 7%");
     }
 }

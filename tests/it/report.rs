@@ -62,7 +62,7 @@ async fn the_report_counts_pages_and_keeps_labels_as_text() {
 
     let text = tocsin.printed(&["report", "--since", "7d"]).await;
     println!("{text}");
-    let escaped = r"<b>|`[x](http://a)\u000a\u001b[2J 1";
+    let escaped = r"<b>|`[x](http://a) \u001b[2J 1";
     for row in ["Pages 1", "Not delivered 1", "Firings 3", "DiskFull 1", escaped] {
         assert!(rows(&text).iter().any(|found| found == row), "{row} is not in {text}");
     }
@@ -71,7 +71,7 @@ async fn the_report_counts_pages_and_keeps_labels_as_text() {
     assert!(rows(&text).join(" ").contains("the previous one is unknown"), "{text}");
     let markdown = tocsin.printed(&["report", "--markdown"]).await;
     println!("{markdown}");
-    let row = r"| `<b>\u007c\u0060[x](http://a)\u000a\u001b[2J` | 1 |";
+    let row = r"| `<b>\|'[x](http://a) \u001b[2J` | 1 |";
     assert!(markdown.lines().any(|found| found == row), "{markdown}");
 
     assert_eq!(tocsin.json("/api/v1/report?tz=Asia/Tokyo").await["timeZone"], "Asia/Tokyo");

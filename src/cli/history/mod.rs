@@ -20,6 +20,7 @@ use self::json::{list, text};
 use self::names::names;
 use crate::cli::amtool::Table;
 use crate::cli::connection::Connection;
+use crate::cli::hints;
 use crate::cli::selector::selector;
 use crate::cli::time::{Since, format_local, parse_since, parse_time, zone};
 use crate::history;
@@ -99,13 +100,6 @@ impl Export {
         let now = [("since", jiff::Timestamp::now().to_string()), ("limit", "0".to_owned())];
         if let Ok((_, response)) = self.connection.get("/api/v1/history", &now) {
             print_notes(&response);
-            if !self.json && events(&response).next().is_none() {
-                let what =
-                    if self.failed { "failure in this period" } else { "entry in this period" };
-                let receiver = self.receiver.as_deref().unwrap_or_default();
-                hints::note_no_match(what, &matchers, &[("receiver", receiver)]);
-                hints::note_subcommand("history", &self.matchers);
-            }
         }
         Ok(ExitCode::SUCCESS)
     }
@@ -137,6 +131,13 @@ impl History {
             if self.json { format!("{response}\n") } else { render(&response, self.failed) };
         print!("{}", printable(&shown));
         print_notes(&response);
+        if !self.json && events(&response).next().is_none() {
+            let what = if self.failed { "failure in this period" } else { "entry in this period" };
+            let receiver = self.receiver.as_deref().unwrap_or_default();
+            hints::note_no_match(what, &matchers, &[("receiver", receiver)]);
+            hints::note_subcommand("history", &self.matchers);
+        }
+
         if let Some(before) = before {
             self.follow(&query, events(&before).chain(events(&response)));
         }
@@ -390,9 +391,6 @@ mod tests {
         let event =
             json!({ "alertname": "Disk\nFull", "outcome": "failed", "reason": "500: no\nmore\n" });
         let row = row(&event);
-        assert_eq!(
-            (&*row[3], &*row[5]),
-            (r"Disk\u000aFull ×null", r"FAILED: 500: no\u000amore\u000a")
-        );
+        assert_eq!((&*row[3], &*row[5]), ("Disk Full ×null", "FAILED: 500: no more"));
     }
 }

@@ -1,5 +1,6 @@
 //! Lays out a replay report as plain text or Markdown.
 
+use crate::cli::markdown::{self, code};
 use crate::model::printable_line;
 
 /// The width of plain text.
@@ -105,16 +106,8 @@ pub(in crate::cli) fn wrap(first: &str, rest: &str, text: &str, columns: usize) 
 
 fn table(headings: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
     let head = [headings.join(" | "), vec!["---"; headings.len()].join(" | ")];
-    let lines = head.into_iter().chain(rows.map(|cells| cells.join(" | ")));
-    lines.map(|line| format!("| {line} |\n")).collect()
-}
-
-/// Formats untrusted text as a code span, so that it cannot create links or mentions.
-fn code(text: &str) -> String {
-    match printable_line(text.trim()) {
-        text if text.is_empty() => text,
-        text => format!("`{}`", text.replace('`', "'").replace('|', "\\|")),
-    }
+    let head = head.map(|line| format!("| {line} |\n"));
+    head.into_iter().chain(rows.map(|cells| markdown::row(&cells))).collect()
 }
 
 /// Puts the words of a sentence that have special characters, such as integrations, in code spans.

@@ -304,10 +304,34 @@ async fn a_page_leads_with_the_new_alert() {
 
 #[tokio::test]
 async fn the_command_is_safe_to_paste() {
-    for (name, argument) in [("Disk full", "'Disk full'"), ("a'; id", "ALERT"), ("-h", "ALERT")] {
+    for (name, argument) in [
+        ("Disk full", "'Disk full'"),
+        ("a'; id", "ALERT"),
+        ("-h", "ALERT"),
+        ("Shop | Errors (5xx)", "'Shop | Errors (5xx)'"),
+        ("[EU] Störung >= 5%", "'[EU] Störung >= 5%'"),
+        ("Can't connect", "\"Can't connect\""),
+        ("a' $(id)", "ALERT"),
+        ("a&#39;|id", "ALERT"),
+        ("a\u{2bc}|id", "ALERT"),
+        ("a\nid", "ALERT"),
+        ("a\\", "ALERT"),
+        ("team = db", "ALERT"),
+    ] {
         let page = page_of(vec![alert(&[("alertname", name)], &[], Duration::ZERO)]);
         let message = send("ntfy", "", UiLinks::Omitted, page).await;
         let command = format!(": tocsin ack {argument}\n");
         assert!(message["message"].as_str().unwrap().contains(&command), "{message}");
+    }
+}
+
+#[tokio::test]
+async fn a_quoted_name_stays_escaped_for_the_service() {
+    let page = page_of(vec![alert(&[("alertname", "<b> | [a](b)")], &[], Duration::ZERO)]);
+    for (service, argument) in
+        [("slack", "'&lt;b&gt; | [a](b)'"), ("discord", r"'\\<b> \\| \\[a\\](b)'")]
+    {
+        let json = send(service, "", UiLinks::Omitted, page.clone()).await.to_string();
+        assert!(json.contains(&format!("tocsin ack {argument}")), "{json}");
     }
 }
