@@ -65,7 +65,11 @@ async fn tell(tocsin: &Endpoint, stand_ins: &StandIns) -> anyhow::Result<()> {
     stand_ins.set_failing(ALERTMANAGER, true);
     let labels = LabelSet::from_iter([("alertname", "BackupFailed")]);
     client.push(&[alert(labels, "Last night's backup failed", clock::now())]).await?;
-    print_length(&until_queue(tocsin, |queue| queue.failing && queue.length > 0).await?);
+    // An empty probe can fail before the alert is first sent.
+    let is_kept = |queue: &QueueView| {
+        queue.failing && queue.length > 0 && stand_ins.has_failed_alert(ALERTMANAGER)
+    };
+    print_length(&until_queue(tocsin, is_kept).await?);
 
     print_line("\n3. The Alertmanager is back, and the queue drains.");
     stand_ins.set_failing(ALERTMANAGER, false);

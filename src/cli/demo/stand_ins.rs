@@ -75,6 +75,12 @@ impl StandIns {
         drop(self.pager_fails.subscribe().wait_for(|now| *now == fails).await);
     }
 
+    /// Returns true if this mock has failed a request with an alert, and not accepted it since.
+    pub(super) fn has_failed_alert(&self, name: &str) -> bool {
+        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        state.failed.iter().any(|(mock, _)| *mock == name)
+    }
+
     /// The title and the text of a page that names this alert.
     pub(super) fn page(&self, alertname: &str) -> Option<String> {
         let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
