@@ -1,0 +1,71 @@
+# shellcheck shell=bash
+# The functions that the scenarios share. They run only in the guest.
+
+[ -e /dev/commands ] || { echo "Run the scenarios with tests/deployment/run.py." >&2; exit 1; }
+trap 'echo "Failed in ${FUNCNAME[*]:-}: $BASH_COMMAND" >&2' ERR
+trap '[ $? = 0 ] || { uniq -c /run/requests; show_logs; }' EXIT
+
+show_logs() { sudo journalctl --boot --lines=40 --output=cat --unit='tocsin*'; }
+
+step_the_guest_boots() { sudo systemctl is-system-running --wait; }
+
+# Repeats a command until it succeeds, for up to 8m.
+retry() {
+  local deadline=$((SECONDS + 480)) output
+  until output=$("$@" 2>&1); do
+    [ $SECONDS -lt $deadline ] || { printf 'Timed out: %s\n%s\n' "$*" "$output" >&2; return 1; }
+    sleep 10
+  done
+}
+
+# Succeeds if a command succeeds and prints $1.
+prints() {
+  local output status=0
+  output=$("${@:2}") || status=$?
+  echo "$output"
+  [[ $status = 0 && $output == *"$1"* ]]
+}
+
+# Unlike `!`, this ends the step if the command succeeds.
+fails() { ! "$@"; }
+
+# Succeeds if the mock has received exactly $1 requests that match $2 since the boot.
+received() { [ "$(grep -c "$2" /run/requests)" = "$1" ]; }
+
+# Prints a rule file. The alert Steady always fires, and Missed fires if $1 is 1.
+rules() {
+  cat <<YAML
+groups:
+  - name: test
+    interval: 15s
+    rules:
+      - {alert: Steady, expr: vector(1), labels: {severity: critical}}
+      - {alert: Missed, expr: vector($1) > 0, labels: {severity: critical}}
+YAML
+}
+
+# Waits until Steady has paged, so that only later alerts need the backup.
+revoke_the_pagers_key() {
+  retry grep /pager /run/requests
+  touch /var/tmp/revoked
+}
+
+start_alertmanager() {
+  sudo cp /share/checkout/examples/compose/alertmanager/alertmanager.yml /etc/prometheus
+  sudo systemctl start prometheus-alertmanager
+  retry curl -fsS localhost:9093/-/ready
+}
+
+# Saves a file of the guide, which shows only a part of Prometheus's.
+save() {
+  local text=$2
+  [ "$1" != /etc/prometheus/prometheus.yml ] || text+='rule_files: [rules.yml]'
+  sudo tee "$1" <<<"$text" >/dev/null
+}
+
+# Pushes the alert $1 to the service, without a retry.
+push() { curl -fsS --max-time 300 localhost:9095/api/v2/alerts --json "[{\"labels\": {\"alertname\": \"$1\"}}]"; }
+
+is_forwarded() { prints "\"$1\"" curl -fsS localhost:9093/api/v2/alerts; }
+
+service_property() { systemctl show tocsin --value --property="$1"; }

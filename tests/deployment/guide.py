@@ -1,0 +1,28 @@
+"""Turns each recipe of docs/deploying.md into a shell function, by the rules for code blocks in CONTRIBUTING.md."""
+
+import re
+import shlex
+
+
+def command(language: str, text: str) -> str:
+    first, rest = text.split("\n", 1)
+    match language:
+        case "bash":
+            return text
+        case "yaml" | "ini":
+            return f"save {first.removeprefix('# ')} {shlex.quote(rest)}\n"
+        case "console":
+            return f"retry prints {shlex.quote(rest.splitlines()[0])} {first.removeprefix('$ ')}\n"
+    raise ValueError(f"No rule for a {language} block:\n{text}")
+
+
+def functions(page: str) -> str:
+    """The section "Page a backup with systemd" becomes `guide_page_a_backup_with_systemd`."""
+    script = ""
+    for section in page.split("\n## ")[1:]:
+        name = section.splitlines()[0].lower().replace(" ", "_")
+        blocks = re.findall(r"^```(\w+)\n(.*?)^```$", section, re.MULTILINE | re.DOTALL)
+        if blocks:
+            body = "".join(command(language, text) for language, text in blocks)
+            script += f"guide_{name}() {{\ncd /share/checkout\n{body}}}\n"
+    return script

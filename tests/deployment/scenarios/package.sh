@@ -1,0 +1,76 @@
+# shellcheck shell=bash
+# The backup's recipe with the deb, beside Debian's Prometheus and Alertmanager.
+
+# The package replaces the recipe's first step.
+sudo() {
+  [ "$1" != packaging/install.sh ] || set -- dpkg -i /share/tocsin-1.deb
+  command sudo "$@"
+}
+
+set_missed() {
+  save /etc/prometheus/rules.yml "$(rules "$1")"
+  sudo systemctl reload prometheus
+}
+
+step_prometheus_and_alertmanager_start() {
+  save /etc/prometheus/rules.yml "$(rules 0)"
+  save /etc/prometheus/prometheus.yml $'alerting: {alertmanagers: [{static_configs: [{targets: ["alertmanager-0:9093"]}]}]}\n'
+  sudo systemctl add-wants multi-user.target prometheus prometheus-alertmanager
+  start_alertmanager
+  sudo systemctl start prometheus
+  retry curl -fsS localhost:9090/-/ready
+}
+
+step_the_recipe_works() {
+  guide_page_a_backup_with_systemd
+  received 1 '/backup firing:TocsinTestNotification'
+  retry grep /ping/TOKEN /run/requests
+}
+
+step_a_rejected_page_reaches_the_backup() {
+  revoke_the_pagers_key
+  set_missed 1
+  retry received 1 '/backup firing:Missed'
+}
+
+step_an_upgrade_rejects_no_push_and_keeps_the_files() {
+  local before
+  before=$(service_property MainPID)
+  sudo sha256sum /etc/default/tocsin /etc/tocsin/* | tee edited
+  sudo dpkg -i /share/tocsin-2.deb &
+  while [ -d /proc/$! ]; do
+    push DuringUpgrade
+    sleep 2
+  done
+  wait $!
+  sudo sha256sum --check edited
+  [ "$(service_property MainPID)" != "$before" ]
+}
+
+step_a_reinstallation_starts_the_service() {
+  sudo dpkg -r tocsin
+  fails push AfterRemoval
+  sudo dpkg -i /share/tocsin-2.deb
+  systemctl is-active tocsin
+  sudo sha256sum --check edited
+  retry tocsin check --wait=2m
+  received 1 '/backup .*:Missed'
+}
+
+step_after_a_reboot_the_incident_stays_open() {
+  retry tocsin check --wait=2m
+  retry prints '"Missed"' curl -fsS localhost:9090/api/v1/alerts
+  sleep 70 # the backup's group_interval
+  received 0 /backup
+}
+
+step_the_backup_gets_the_resolve() {
+  set_missed 0
+  retry received 1 '/backup resolved:Missed'
+}
+
+step_a_disabled_service_stays_stopped() {
+  sudo systemctl disable --now tocsin.socket tocsin
+  sudo dpkg -i /share/tocsin-2.deb
+  fails push AfterDisabling
+}
