@@ -136,7 +136,7 @@ impl Reader {
                 continue;
             };
             let length = range.len();
-            match self.window[range].windows(MARK.len()).position(|bytes| bytes == MARK) {
+            match memchr::memmem::find(&self.window[range], &MARK) {
                 Some(found) => {
                     at += found as u64;
                     if self.frame(at).is_some() {
