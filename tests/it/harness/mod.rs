@@ -55,6 +55,9 @@ pub(crate) use tocsin::{Tocsin, TocsinBuilder, binary};
 /// How long a test waits for a condition. It is generous, so that a loaded machine passes.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
 
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(20);
+const MAX_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
 /// Whether tests run at full size (`TOCSIN_TESTS=full`). It scales a test up and never decides
 /// whether one runs.
 pub(crate) fn full() -> bool {
@@ -116,13 +119,15 @@ where
     F: FnMut() -> Fut,
     Fut: Future<Output = Option<T>>,
 {
-    let deadline = Instant::now() + limit;
+    let start = Instant::now();
     loop {
         if let Some(value) = condition().await {
             return value;
         }
-        assert!(Instant::now() < deadline, "not within {limit:?}: {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
+        assert!(start.elapsed() < limit, "not within {limit:?}: {what}");
+        // A poll can cost a scrape or a process, so a long wait polls less often.
+        let pause = (start.elapsed() / 10).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL);
+        tokio::time::sleep(pause).await;
     }
 }
 
