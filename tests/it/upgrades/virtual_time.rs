@@ -95,6 +95,12 @@ impl Running {
         self.handle(Event::Alerts { alerts, path: None });
     }
 
+    fn set_group_interval(&mut self, interval: Duration) {
+        let mut definition = self.engine.delivery().plan().expect("a plan").definition().clone();
+        definition.routes[0].group_interval = Some(interval);
+        self.handle(Event::PlanApplied(Plan::new(definition).expect("a plan").into()));
+    }
+
     fn stored(&self, name: &str) -> Alert {
         Alert::clone(&self.engine.alerts().get(&labels(name)).expect("a stored alert").alert)
     }
@@ -194,9 +200,16 @@ fn start_escalation(engine: Engine) -> (Running, Timestamp) {
 fn an_upgrade_makes_no_page_due_and_escalation_clocks_keep_running() {
     for fixture in Fixture::all("escalation") {
         let (mut running, stopped_at) = start_escalation(recovered(fixture));
+        assert_eq!(running.run_for(MINUTE), ["team firing Undelivered"]);
+
+        // The fixture's groups flush every second, which is costly for a whole hour.
+        running.set_group_interval(MINUTE);
+        assert_eq!(running.run_for(MINUTE * 55), [""; 0]);
+        running.set_group_interval(Duration::from_secs(1));
+
         // The clocks started in the last minute before the stop, and run for 1h.
         let until_due = (stopped_at + MINUTE * 59).since(running.now);
-        assert_eq!(running.run_for(until_due), ["team firing Undelivered"]);
+        assert_eq!(running.run_for(until_due), [""; 0]);
         let escalated = UNACKNOWLEDGED.map(|name| format!("manager firing {name}"));
         assert_eq!(running.run_for(MINUTE + Duration::from_secs(2)), escalated);
         assert_eq!(running.run_for(MINUTE * 5), [""; 0]);
