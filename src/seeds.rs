@@ -3,7 +3,7 @@
 //! The integration tests include this file too.
 
 /// A sample is this many times smaller.
-const SAMPLE_DIVISOR: u32 = 16;
+const SAMPLE_DIVISOR: u32 = 24;
 
 /// Whether the tests run only a sample. It is too small for a check of totals, such as that every
 /// kind of event has occurred.
@@ -19,4 +19,11 @@ pub(crate) fn count(all: u32) -> u32 {
 /// The seeds to run, of `0..all`.
 pub(crate) fn up_to(all: u32) -> std::ops::Range<u64> {
     0..count(all).into()
+}
+
+/// These cases, or none in a sample. It suits the seeds that once found a bug.
+pub(crate) fn unless_sample<T: Clone, const N: usize>(
+    cases: [T; N],
+) -> impl Iterator<Item = T> + Clone {
+    cases.into_iter().take(if is_sample() { 0 } else { N })
 }

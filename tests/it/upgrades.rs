@@ -45,9 +45,10 @@ struct Fixture {
 impl Fixture {
     fn all(scenario: &'static str) -> impl Iterator<Item = Self> {
         // A kill leaves both a snapshot and records, so it is the better sample.
-        let endings: &[&str] = if seeds::is_sample() { &["killed"] } else { &["clean", "killed"] };
-        let endings =
-            move |release| endings.iter().map(move |&ending| Self { release, scenario, ending });
+        let endings = move |release| {
+            let endings = seeds::unless_sample(["clean"]).chain(["killed"]);
+            endings.map(move |ending| Self { release, scenario, ending })
+        };
         let releases: &[&str] = match scenario {
             "escalation" => &RELEASES[2..],
             "confirm" => &RELEASES[3..],
@@ -59,7 +60,16 @@ impl Fixture {
             "events" | "backup" => &RELEASES[8..],
             _ => &RELEASES,
         };
-        releases.iter().copied().flat_map(endings).inspect(|it| println!("{it:?}"))
+        releases.iter().copied().flat_map(endings)
+    }
+
+    /// For a costly test. A sample has only the first and the last release with this scenario.
+    fn sampled(scenario: &'static str) -> impl Iterator<Item = Self> {
+        let mut fixtures = Vec::from_iter(Self::all(scenario));
+        if seeds::is_sample() && fixtures.len() > 2 {
+            fixtures.drain(1..fixtures.len() - 1);
+        }
+        fixtures.into_iter()
     }
 
     /// These have no escalation rules and no silence to hand over, and their fallback used the
@@ -70,6 +80,8 @@ impl Fixture {
 
     /// Unpacks into `directory/data`, and returns that path.
     fn unpack(self, directory: &Path) -> PathBuf {
+        // A failed test's output then ends with its fixture.
+        println!("{self:?}");
         let Self { release, scenario, ending } = self;
         let archive = format!(
             "{}/tests/fixtures/releases/{release}/{scenario}-{ending}.tar.gz",
@@ -157,7 +169,7 @@ async fn let_groups_flush(tocsin: &Tocsin, receiver: &Sink) {
 
 #[tokio::test]
 async fn the_binary_opens_each_release_and_delivers_what_was_pending() {
-    for fixture in Fixture::all("always") {
+    for fixture in Fixture::sampled("always") {
         let (alertmanager, receiver) = (Sink::start().await, Sink::start().await);
         let mut tocsin = fixture.tocsin(&alertmanager, &receiver);
         tocsin.start().await;
@@ -208,7 +220,7 @@ async fn the_binary_opens_each_release_and_delivers_what_was_pending() {
 
 #[tokio::test]
 async fn the_binary_keeps_acknowledgements_and_escalation_clocks() {
-    for fixture in Fixture::all("escalation") {
+    for fixture in Fixture::sampled("escalation") {
         let (alertmanager, receiver) = (Sink::start().await, Sink::start().await);
         let rules = include_str!("../fixtures/releases/tocsin.yml")
             .replace("RECEIVER", &receiver.address().to_string());
@@ -237,7 +249,7 @@ async fn the_binary_keeps_acknowledgements_and_escalation_clocks() {
 
 #[tokio::test]
 async fn the_binary_ends_a_fallback_and_hands_over_its_silence_before_the_alerts() {
-    for fixture in Fixture::all("fallback") {
+    for fixture in Fixture::sampled("fallback") {
         let receiver = Sink::start().await;
         let alertmanager = MockServer::start(|request| match request.uri.path() {
             "/api/v2/status" => ok(r#"{"uptime":"2026-01-01T00:00:00.000Z"}"#),

@@ -55,7 +55,7 @@ async fn every_row_is_kept_and_every_notification_is_named() {
         "events",
         "backup",
     ];
-    let fixtures = scenarios.into_iter().flat_map(Fixture::all);
+    let fixtures = scenarios.into_iter().flat_map(Fixture::sampled);
     let (mut named, mut versions) = (0, Vec::new());
     // The first release had no history.
     for fixture in fixtures.filter(|fixture| fixture.release != "e485d82") {

@@ -173,7 +173,7 @@ fn nothing_is_lost() {
 
 #[test]
 fn only_pending_notifications_are_sent() {
-    for fixture in Fixture::all("always") {
+    for fixture in Fixture::sampled("always") {
         let mut running = Running::start(recovered(fixture));
         running.resend(&FIRING);
         assert_eq!(running.run_for(SETTLED), ["team firing Unnotified", "team resolved Resolving"]);
@@ -198,7 +198,7 @@ fn start_escalation(engine: Engine) -> (Running, Timestamp) {
 #[test]
 #[ignore = "slow"]
 fn an_upgrade_makes_no_page_due_and_escalation_clocks_keep_running() {
-    for fixture in Fixture::all("escalation") {
+    for fixture in Fixture::sampled("escalation") {
         let (mut running, stopped_at) = start_escalation(recovered(fixture));
         assert_eq!(running.run_for(MINUTE), ["team firing Undelivered"]);
 
@@ -218,7 +218,7 @@ fn an_upgrade_makes_no_page_due_and_escalation_clocks_keep_running() {
 
 #[test]
 fn escalations_from_before_an_upgrade_are_resolved() {
-    for fixture in Fixture::all("escalation") {
+    for fixture in Fixture::sampled("escalation") {
         let (mut running, _) = start_escalation(recovered(fixture));
         running.run_for(MINUTE);
         for (name, to) in [
@@ -263,7 +263,7 @@ fn resolves_under_stored_name(fixture: Fixture) -> Vec<String> {
 
 #[test]
 fn an_open_fallback_incident_is_resolved_under_its_old_key() {
-    for fixture in Fixture::all("fallback") {
+    for fixture in Fixture::sampled("fallback") {
         let mut running = start_fallback(fixture, true);
         assert_eq!(running.run_for(SETTLED), [""; 0]);
         let resolved = if fixture.is_before_0_2() {
@@ -280,7 +280,7 @@ fn an_open_fallback_incident_is_resolved_under_its_old_key() {
 
 #[test]
 fn an_outage_that_outlasts_the_upgrade_opens_new_incidents_and_resolves_all() {
-    for fixture in Fixture::all("fallback").filter(|fixture| fixture.is_before_0_2()) {
+    for fixture in Fixture::sampled("fallback").filter(|fixture| fixture.is_before_0_2()) {
         let mut running = start_fallback(fixture, false);
         let opened = ["team firing Forwarded fallback:new", "team firing Incident fallback:new"];
         assert_eq!(running.run_for(SETTLED), opened);
@@ -297,7 +297,7 @@ fn an_outage_that_outlasts_the_upgrade_opens_new_incidents_and_resolves_all() {
 
 #[test]
 fn an_outage_that_outlasts_the_upgrade_keeps_its_own_incidents() {
-    for fixture in Fixture::all("fallback").filter(|fixture| !fixture.is_before_0_2()) {
+    for fixture in Fixture::sampled("fallback").filter(|fixture| !fixture.is_before_0_2()) {
         let mut running = start_fallback(fixture, false);
         assert_eq!(silences(&running.engine), ["HandedOver"]);
         assert_eq!(running.run_for(SETTLED), [""; 0]);
@@ -340,7 +340,7 @@ fn after_crash(fixture: Fixture, running: &Running) -> Engine {
 #[test]
 #[ignore = "slow"]
 fn a_crash_before_the_first_new_snapshot_repeats_nothing() {
-    for fixture in Fixture::all("always") {
+    for fixture in Fixture::sampled("always") {
         let mut running = Running::start(recovered(fixture));
         running.resend(&FIRING);
         assert_eq!(running.run_for(SETTLED).len(), 2);
@@ -349,7 +349,7 @@ fn a_crash_before_the_first_new_snapshot_repeats_nothing() {
         running.resend(&FIRING);
         assert_eq!(running.run_for(SETTLED), [""; 0]);
     }
-    for fixture in Fixture::all("escalation") {
+    for fixture in Fixture::sampled("escalation") {
         let (mut running, _) = start_escalation(recovered(fixture));
         assert_eq!(running.run_for(MINUTE).len(), 1);
 
@@ -404,7 +404,7 @@ fn empty_after(fixture: Fixture, duration: Duration) -> Running {
 #[test]
 #[ignore = "slow"]
 fn a_recent_set_aside_journal_is_restored_without_duplicates() {
-    for fixture in Fixture::all("always") {
+    for fixture in Fixture::sampled("always") {
         let mut running = empty_after(fixture, MINUTE);
         merge(&mut running, fixture);
         assert_eq!(firing(&running.engine), FIRING);
@@ -416,7 +416,7 @@ fn a_recent_set_aside_journal_is_restored_without_duplicates() {
 
 #[test]
 fn a_set_aside_journal_does_not_override_newer_state() {
-    for fixture in Fixture::all("always") {
+    for fixture in Fixture::sampled("always") {
         let mut running = Running::start(recovered(fixture));
         running.resolve("Notified");
         let alerts =

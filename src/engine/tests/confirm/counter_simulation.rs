@@ -238,7 +238,8 @@ fn the_counters_add_no_page_without_a_failed_request() {
 #[test]
 fn a_broken_pagers_alerts_are_overdue_in_every_setup() {
     // In seed 7546, an inconsistent response hides a success until after an alert has fired.
-    assert!(simulate(Faults::Lasting, seeds::up_to(12).chain([7546])) > 0 || seeds::is_sample());
+    let seeds = seeds::up_to(12).chain(seeds::unless_sample([7546]));
+    assert!(simulate(Faults::Lasting, seeds) > 0 || seeds::is_sample());
 }
 
 #[test]

@@ -177,7 +177,13 @@ fn the_fallback_pages_for_what_a_healthy_alertmanager_would_and_for_nothing_else
     // the second of two long pauses. In 8185, one first accepts a paged alert after tocsin's restart.
     // In 6146, a peer returns with a log from before a resolve. In 9607, an inhibition is momentary.
     // In 708, Alertmanager still lists a time interval that has ended.
-    simulate(false, seeds::up_to(20).chain([120, 404, 708, 5630, 6146, 8185, 9607]));
+    // A sample keeps 120, in which the fallback must page.
+    simulate(
+        false,
+        seeds::up_to(20)
+            .chain([120])
+            .chain(seeds::unless_sample([404, 708, 5630, 6146, 8185, 9607])),
+    );
 }
 
 #[test]
@@ -190,7 +196,8 @@ fn long_outages() {
 fn leaving_resends_to_a_polled_prometheus_loses_no_page() {
     // In seed 844, an alert times out while Prometheus restarts, and returns to its open incident.
     // In 9984, it leaves the store in between.
-    simulate(true, seeds::up_to(8).chain([844, 9984]));
+    // A sample keeps 844, in which the fallback must page.
+    simulate(true, seeds::up_to(8).chain([844]).chain(seeds::unless_sample([9984])));
 }
 
 #[test]
@@ -218,7 +225,7 @@ fn the_answers_are_true() {
     // In seed 801, tocsin restarts just before a rejection. In 1079, a firing resumes long after its timeout.
     // In 1360, an outage ends just before its time for the backup. In 60, an alert joins a group that has
     // waited already. The pager fails during a time interval in 7, and just after one in 86.
-    simulate_answers(seeds::up_to(4).chain([7, 60, 86, 801, 1079, 1360]));
+    simulate_answers(seeds::up_to(4).chain(seeds::unless_sample([7, 60, 86, 801, 1079, 1360])));
 }
 
 #[test]

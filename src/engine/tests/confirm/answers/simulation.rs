@@ -101,7 +101,7 @@ fn nothing_is_missed_or_unknown_on_a_calm_day() {
 #[test]
 fn the_outcomes_are_true_beside_broken_receivers() {
     // In seeds 91 and 1269, the counters hide a retry that succeeds after the firing's end.
-    simulate(Faults::Receivers, seeds::up_to(12).chain([91, 1269]));
+    simulate(Faults::Receivers, seeds::up_to(12).chain(seeds::unless_sample([91, 1269])));
 }
 
 #[test]
@@ -109,7 +109,10 @@ fn the_outcomes_are_true_across_outages_lockouts_and_restarts() {
     // In seed 338, an alert fires again during a lockout. In 1502, one is muted throughout a lockout.
     // In 417, the backup fails, and the pager recovers during a lockout. In 28, a short firing is
     // muted in an outage. In 29, one follows a lockout.
-    simulate(Faults::Programs, seeds::up_to(12).chain([28, 29, 338, 417, 1502]));
+    simulate(
+        Faults::Programs,
+        seeds::up_to(12).chain(seeds::unless_sample([28, 29, 338, 417, 1502])),
+    );
 }
 
 #[test]

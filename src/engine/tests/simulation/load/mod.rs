@@ -189,23 +189,27 @@ fn simulate(
 #[test]
 fn standalone() {
     // In the last seeds, a page competes with another receiver's backlog for each token.
-    simulate(random, 1, seeds::up_to(30).chain([46, 53, 82, 101, 121, 297, 444, 478, 5192]));
+    simulate(
+        random,
+        1,
+        seeds::up_to(30).chain(seeds::unless_sample([46, 53, 82, 101, 121, 297, 444, 478, 5192])),
+    );
     // In these, the limit refills as often as a backlog without jitter would ask.
-    simulate(random, 1, [6065, 6745, 9629]);
+    simulate(random, 1, seeds::unless_sample([6065, 6745, 9629]));
 }
 
 #[test]
 fn limits_per_second_and_per_destination() {
-    simulate(random_limits, 1, seeds::up_to(20).chain([909, 4599]));
+    simulate(random_limits, 1, seeds::up_to(20).chain(seeds::unless_sample([909, 4599])));
 }
 
 #[test]
 fn a_cluster_of_three() {
     assert_eq!(simulate(random, 3, seeds::up_to(4)), 0, "duplicates");
     // A short page competes with the backlogs of two peers.
-    simulate(random, 3, [379, 669, 3402, 4668, 4828]);
+    simulate(random, 3, seeds::unless_sample([379, 669, 3402, 4668, 4828]));
     // It comes due just as the last peer begins to send the storm.
-    simulate(random, 3, [1262, 6125]);
+    simulate(random, 3, seeds::unless_sample([1262, 6125]));
 }
 
 mod long_runs {
