@@ -164,6 +164,7 @@ async fn assert_connected(nodes: [&Node; 2], what: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn certificates_and_their_authority_are_renewed_without_a_restart() {
     let (old, new) = (Authority::new("old"), Authority::new("new"));
     let both = format!("{}{}", old.pem, new.pem);

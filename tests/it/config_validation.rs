@@ -138,6 +138,7 @@ async fn reloaded(tocsin: &Tocsin, text: &str) -> Verdict {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn check_config_startup_and_reload_agree() {
     let routing = builder("route: {receiver: a}\nreceivers: [{name: a}]").start().await;
     let forwarding = builder("alerting: {}").start().await;

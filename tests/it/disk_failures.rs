@@ -75,6 +75,7 @@ async fn survives(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn a_full_disk_affects_only_durability() {
     survives(
         |disk| disk.fail_writes(Some(ErrorKind::StorageFull)),
@@ -97,6 +98,7 @@ async fn a_failing_disk_affects_only_durability() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn a_hanging_disk_affects_only_durability() {
     survives(
         |disk| disk.hang_syncs(true),

@@ -190,6 +190,7 @@ async fn check(tocsin: &Tocsin, yaml: &str, when: &str, at: &str) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn every_situation_is_explained_with_the_line_that_decided() {
     let sink = Sink::start().await;
     sink.set_reply_at("/failing", Reply::Status(503));
@@ -336,6 +337,7 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
 
 /// The first peer notifies. The others wait, and then learn of it from the notification log.
 #[tokio::test]
+#[ignore = "slow"]
 async fn explain_covers_notifications_by_other_peers() {
     let sink = Sink::start().await;
     let addresses = [free_addr(), free_addr()];

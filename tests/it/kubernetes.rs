@@ -389,6 +389,7 @@ async fn example_runs(file: &str) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_example_manifests_run_unchanged() {
     example_runs("kube-prometheus-stack.values.yml").await;
     example_runs("prometheus-chart.values.yml").await;

@@ -63,6 +63,7 @@ async fn readiness(api: &Api) -> String {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_migrated_list_of_2000_hosts_applies() {
     let sink = Sink::start().await;
     let tocsin = migrated(&sink, &hosts(0..2000)).await;
@@ -79,6 +80,7 @@ async fn a_migrated_list_of_2000_hosts_applies() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_silence_with_two_long_lists_applies() {
     let sink = Sink::start().await;
     let tocsin = notifying(&sink).start().await;

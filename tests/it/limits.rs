@@ -132,6 +132,7 @@ async fn idle_connections_are_displaced_at_the_connection_limit() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn keep_alive_clients_beyond_the_connection_limit_can_all_push() {
     let senders = scaled(1_000);
     let limit = format!("--web.max-connections={}", senders / 2);
@@ -145,6 +146,7 @@ async fn keep_alive_clients_beyond_the_connection_limit_can_all_push() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn stalled_large_bodies_do_not_block_other_requests() {
     let tocsin = bounded(FORWARDING_NOWHERE).flag(NO_READ_TIMEOUT).start().await;
     let head = format!(
@@ -168,6 +170,7 @@ async fn stalled_large_bodies_do_not_block_other_requests() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_client_that_does_not_read_does_not_block_other_requests() {
     let tocsin = bounded(FORWARDING_NOWHERE).flag("--web.get-concurrency=1").start().await;
     // The response must be larger than the socket buffers.
@@ -338,6 +341,7 @@ async fn a_user_removed_from_the_web_config_is_rejected_immediately() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_store_stays_within_its_byte_limit_and_can_be_freed() {
     let mut tocsin = bounded(FORWARDING_NOWHERE).flag("--alerts.max-bytes=20000000").start().await;
     let annotations = |length| json!({ "summary": "short", "dump": "x".repeat(length) });

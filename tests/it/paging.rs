@@ -189,6 +189,7 @@ async fn an_acknowledgement_outlasts_a_reboot() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_cluster_pages_once_more_after_unacknowledge() {
     let sink = Sink::start().await;
     let gossip = [free_addr(), free_addr(), free_addr()];

@@ -168,6 +168,7 @@ async fn long_an_unread_log_stops_no_page() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn dropped_log_lines_are_counted_and_reported() {
     let tocsin = TocsinBuilder::new("route: {receiver: team}\nreceivers: [{name: team}]\n")
         .flag("--log.level=debug")

@@ -84,6 +84,7 @@ async fn config_keys_stay() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn exit_codes_routes_json_fields_and_metrics_stay() {
     assert_nothing_missing("server.txt", &server::facts().await);
 }

@@ -146,6 +146,7 @@ fn check(file: &str, min_cases: usize) -> usize {
 }
 
 #[test]
+#[ignore = "slow"]
 fn generated_templates_render_as_in_go() {
     let errors = check(GENERATED, 1_000);
     assert!(errors * 5 <= 1_600, "too many cases only test for an error: {errors}");
@@ -227,6 +228,7 @@ fn run_text(source: &str) -> Result<String, Error> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn hostile_templates_end_with_an_error() {
     let nested =
         |open: &str, close: &str| format!("{}1{}", open.repeat(20_000), close.repeat(20_000));

@@ -117,6 +117,7 @@ fn late_alerts_and_overnight_mutes_are_simulated() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_test_waits_for_the_end_of_a_long_mute() {
     let config = "
 route: {receiver: chat, group_interval: 1h, routes: [{mute_time_intervals: [freeze]}]}

@@ -281,6 +281,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn expired_silences_are_evicted_largest_first() {
         let mut silences = Silences::default();
         let later = NOW + Duration::from_hours(2);

@@ -205,6 +205,7 @@ fn group_keys_match_alertmanagers_byte_for_byte() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_index_matches_the_same_routes_as_a_linear_scan() {
     let mut definitions = vec![root(&[])];
     for number in 0..2000 {

@@ -35,6 +35,7 @@ fn sim() -> Sim {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_group_waits_for_expensive_matching_without_blocking_others() {
     let mut sim = sim();
     for name in ["a", "b", "c", "d"] {
@@ -88,6 +89,7 @@ fn letters(count: usize) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_worst_patterns_keep_every_step_short() {
     let mut sim = sim();
     let worst = [

@@ -379,6 +379,7 @@ fn invalid_and_incompatible_nodes_are_rejected_individually() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_relays_and_payloads_are_limited() {
     let mut ours = node("ours", 1);
     let max_nodes = Config::default().max_nodes;

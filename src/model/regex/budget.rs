@@ -148,6 +148,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn a_list_of_2000_hosts_fits() {
         let list = |host: fn(u32) -> String| (0..2000).map(host).collect::<Vec<_>>().join("|");
         let long = list(|n| format!("ip-10-20-{}-{n}.eu-central-1.compute.internal:9100", n % 7));

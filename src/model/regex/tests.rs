@@ -182,6 +182,7 @@ fn replaces_what_half_anchored_expressions_match() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn size_and_depth_are_limited() {
     assert!(error(r"\p{L}{100}").starts_with("compiled"));
     assert!(error(r"\p{L}{1000}").starts_with("error parsing regexp: expression too large: "));

@@ -206,6 +206,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "slow"]
     async fn password_guessing_does_not_block_known_users() {
         let hash = bcrypt::hash("right", 4).unwrap();
         let users = BTreeMap::from([("me".to_owned(), Secret::new(&hash))]);

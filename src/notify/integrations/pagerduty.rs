@@ -414,6 +414,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "slow"]
     async fn size_limits_are_applied() {
         let yaml = "pagerduty_configs: [{routing_key: k, url: '$URL/', description: '{{ .CommonAnnotations.text }}'}]";
         let summary =

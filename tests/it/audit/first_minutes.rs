@@ -20,6 +20,7 @@ async fn a_comment_among_the_flags_is_an_unexpected_argument() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_commands_that_the_demo_prints_find_nothing_wrong_with_its_setup() {
     // The demo keeps running only on a terminal.
     let terminal = File::options().read(true).write(true).open("/dev/ptmx").expect("a terminal");

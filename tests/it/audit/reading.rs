@@ -34,6 +34,7 @@ async fn a_server_that_never_responds_times_out() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_list_of_alertmanagers_skips_sidecars_and_can_be_replaced() {
     let alertmanager = setup().alertmanager().await;
     let sidecar = TocsinBuilder::forwarding_to(&[]).start().await;

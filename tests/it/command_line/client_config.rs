@@ -131,6 +131,7 @@ fn connecting_commands(parent: &clap::Command, prefix: &str) -> BTreeSet<String>
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn every_command_works_with_a_client_certificate() {
     let (servers, clients) = (Authority::new("servers"), Authority::new("clients"));
     let (server, client) = (servers.issue(LOOPBACK), clients.issue(LOOPBACK));

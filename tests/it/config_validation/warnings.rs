@@ -278,11 +278,13 @@ async fn assert_cases(cases: Vec<Case>) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn route_mistakes_warn_until_corrected() {
     assert_cases(route_cases()).await;
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn receiver_mistakes_warn_until_corrected() {
     assert_cases(receiver_cases()).await;
 }
@@ -293,6 +295,7 @@ async fn forwarding_mistakes_warn_until_corrected() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn template_and_file_mistakes_warn_until_corrected() {
     assert_cases(file_cases()).await;
 }

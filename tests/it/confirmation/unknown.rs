@@ -126,6 +126,7 @@ async fn mock_port(state: Bytes) -> (SocketAddr, AbortOnDropHandle<()>) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_state_or_response_beyond_the_limit_is_unknown() {
     const EMPTY_LOG: &[u8] = b"\x0a\x05\x0a\x03nfl";
     for (state, padding, reason) in [

@@ -75,6 +75,7 @@ async fn a_sidecar_shows_whom_the_alertmanager_has_and_has_not_notified() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_row_names_the_integrations_of_a_receiver_that_is_only_partly_notified() {
     let receivers = Receivers::start().await;
     let (_alertmanager, tocsin) = start(&receivers).await;

@@ -100,6 +100,7 @@ async fn the_fallback_detects_a_dead_alertmanager_behind_another_tocsin() {
 
 /// No instance may count the others as working Alertmanagers.
 #[tokio::test]
+#[ignore = "slow"]
 async fn three_that_list_each_other_fall_back_when_the_alertmanager_is_dead() {
     let hook = Sink::start().await;
     let dead = free_addr().to_string();

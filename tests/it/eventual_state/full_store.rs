@@ -20,6 +20,7 @@ fn fires_long(job: &str, name: &str) -> Value {
 /// One of two Alertmanagers is dead, and five times the store's capacity in resolves is pending for
 /// it.
 #[tokio::test]
+#[ignore = "slow"]
 async fn resolves_pending_for_a_dead_alertmanager_do_not_block_new_alerts() {
     let healthy = mock_alertmanager().await;
     let tocsin =

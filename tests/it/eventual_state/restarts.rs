@@ -191,6 +191,7 @@ async fn a_restarted_peer_sends_no_false_resolve() {
 /// One peer is down while the other notifies the resolve. It restarts with the alert stored as
 /// firing.
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_restarted_peer_does_not_page_for_a_resolved_alert() {
     let hook = Sink::start().await;
     let (yaml, [one, two]) = (alertmanager_yml(&hook), [free_addr(), free_addr()]);

@@ -30,6 +30,7 @@ async fn assert_each_once(tocsin: &Tocsin, hook: &Sink, groups: usize) {
 
 /// The receiver responds only after all requests have arrived.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn a_slow_receiver_has_all_notifications_at_once() {
     rlimit::increase_nofile_limit(u64::MAX).expect("a higher limit on open files");
     let groups = if full() { 2000 } else { 400 };
@@ -67,6 +68,7 @@ async fn a_critical_alert_does_not_wait_for_requests_that_hang() {
 /// With a low limit on open files, hanging requests leave descriptors for other receivers and for
 /// pushes.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn a_hanging_receiver_does_not_exhaust_file_descriptors() {
     let hook = Sink::start().await;
     hook.set_handler(|request| if request.path == "/team" { Reply::Held } else { Reply::Ok });

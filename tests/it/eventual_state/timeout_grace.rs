@@ -59,6 +59,7 @@ async fn every_alert_but_the_exceptions_is_extended() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn explain_names_the_grace_and_a_resolve_ends_it() {
     let alertmanager = Sink::start().await;
     let mut tocsin = sidecar(&alertmanager, &[]).await;

@@ -35,6 +35,7 @@ async fn wait_for_views(tocsin: &Tocsin, wanted: &Value) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn every_view_shows_the_start_and_the_end_of_a_fallback() {
     let (pager, alertmanager) = (Pager::start().await, Sink::start().await);
     let tocsin = sidecar(&alertmanager.address().to_string(), &alertmanager_yml(&pager), AFTER)

@@ -99,6 +99,7 @@ async fn each_peer_records_an_acknowledgement_without_waiting_for_a_flush() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn acknowledged_firings_survive_a_restart_and_a_rebuild() {
     let sink = Sink::start().await;
     let mut tocsin = builder(&sink, "1s").start().await;

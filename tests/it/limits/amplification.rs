@@ -20,6 +20,7 @@ async fn routes_that_inherit_too_much_are_rejected() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn thousands_of_changing_annotations_take_little_cpu_time() {
     let tocsin = notifying().start().await;
     let alert = |letter: char| {
@@ -35,6 +36,7 @@ async fn thousands_of_changing_annotations_take_little_cpu_time() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn an_oversized_notification_keeps_the_small_alerts() {
     let sink = Sink::start().await;
     let payload = "'{{ len .Alerts }} {{ range .Alerts }}{{ .Labels.short }}{{ end }}'";

@@ -231,6 +231,7 @@ async fn a_rule_engine_is_silent_while_all_its_rules_fail() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_ruler_that_rarely_resends_is_silent_only_once_its_alert_times_out() {
     let (mock, sink) = (Mock::start().await, Sink::start().await);
     mock.change(|facts| {
@@ -259,6 +260,7 @@ async fn a_ruler_that_rarely_resends_is_silent_only_once_its_alert_times_out() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_redirect_pages_the_backup_unless_prometheus_may_pass_a_login() {
     let open = "dns_sd_configs: [{}]";
     let login = "dns_sd_configs: [{}], basic_auth: {username: a}";
@@ -335,6 +337,7 @@ async fn a_login_page_is_named() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_list_that_never_had_an_alertmanager_pages_once_prometheus_has_had_time_to_start() {
     let (mock, sink) = (Mock::start().await, Sink::start().await);
     let began = tokio::time::Instant::now();

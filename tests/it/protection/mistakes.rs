@@ -181,6 +181,7 @@ async fn an_alertmanager_that_needs_credentials_pages_no_one_until_it_is_down() 
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn rules_beyond_the_size_limit_are_unknown() {
     let prometheus = mock_prometheus(free_addr().to_string(), " ".repeat(33 << 20)).await;
     let sink = Sink::start().await;

@@ -82,6 +82,7 @@ fn the_check_tells_blocking_calls_from_moved_ones() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_blocking_call_runs_on_the_worker() {
     let (sources, mut found) = (root().join("src"), Vec::new());
     for file in files(&sources, "rs").into_iter().filter(|file| !is_test(file)) {

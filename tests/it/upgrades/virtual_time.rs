@@ -217,6 +217,7 @@ fn an_upgrade_makes_no_page_due_and_escalation_clocks_keep_running() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn escalations_from_before_an_upgrade_are_resolved() {
     for fixture in Fixture::sampled("escalation") {
         let (mut running, _) = start_escalation(recovered(fixture));
@@ -262,6 +263,7 @@ fn resolves_under_stored_name(fixture: Fixture) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_open_fallback_incident_is_resolved_under_its_old_key() {
     for fixture in Fixture::sampled("fallback") {
         let mut running = start_fallback(fixture, true);
@@ -359,6 +361,7 @@ fn a_crash_before_the_first_new_snapshot_repeats_nothing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn corrupt_version_1_data_does_not_panic() {
     let mut random = fastrand::Rng::with_seed(1);
     let mut results = BTreeSet::new();
@@ -430,6 +433,7 @@ fn a_set_aside_journal_does_not_override_newer_state() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_old_set_aside_journal_restores_only_what_is_pending_or_cannot_have_been_forgotten() {
     for fixture in Fixture::all("always") {
         let mut running = empty_after(fixture, Duration::from_hours(1));

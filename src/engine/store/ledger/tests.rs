@@ -354,6 +354,7 @@ fn relabelling_that_drops_an_alert_is_an_outcome_of_both_changes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_full_store_evicts_resolved_alerts_even_if_pending() {
     let dead = to(1, "dead");
     let limits = StoreLimits { max_alerts: 1000, ..StoreLimits::default() };

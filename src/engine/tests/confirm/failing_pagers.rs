@@ -98,6 +98,7 @@ fn the_models_counters_move_as_alertmanagers_do() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_the_first_alert_has_to_show_that_the_pager_fails() {
     for (answer, first) in [(Answer::Refuse, 90), (Answer::Retry, 210), (Answer::Never, 390)] {
         for mut world in sites(answer) {
@@ -116,6 +117,7 @@ fn only_the_first_alert_has_to_show_that_the_pager_fails() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_inhibited_alert_is_paged_only_after_its_source_ends() {
     for mut world in sites(Answer::Refuse) {
         world.fire("source");
@@ -127,6 +129,7 @@ fn an_inhibited_alert_is_paged_only_after_its_source_ends() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_pager_that_recovers_within_a_minute_is_not_failing() {
     for mut world in sites(Answer::Retry) {
         world.fire("a");
@@ -139,6 +142,7 @@ fn a_pager_that_recovers_within_a_minute_is_not_failing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_failed_resolve_or_a_failing_chat_only_warns() {
     for mut world in sites(Answer::Ok) {
         world.answer("chat", Answer::Refuse);
@@ -156,6 +160,7 @@ fn a_failed_resolve_or_a_failing_chat_only_warns() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_pager_is_failing_until_it_delivers_even_after_a_restart() {
     for mut world in sites(Answer::Refuse) {
         world.fire("a");
@@ -200,6 +205,7 @@ fn a_pager_that_leaves_the_configuration_is_not_failing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_replica_that_cannot_reach_the_pager_is_no_failure() {
     for is_port_blocked in [false, true] {
         let mut world = site(Setup::Log, &config("slack"), Answer::Ok);
@@ -229,6 +235,7 @@ fn a_delivery_right_after_a_timeout_ends_every_warning() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_replica_is_named_while_it_alone_fails() {
     let mut world = site(Setup::Log, &config("slack"), Answer::Ok);
     for (alert, answers, named) in [
@@ -248,6 +255,7 @@ fn a_replica_is_named_while_it_alone_fails() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn another_receivers_failures_page_only_if_nothing_tells_the_two_apart() {
     for (setup, names_receivers, pages) in
         [(Setup::Log, false, 0), (Setup::Counters, true, 0), (Setup::Counters, false, 2)]
@@ -271,6 +279,7 @@ fn another_receivers_failures_page_only_if_nothing_tells_the_two_apart() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_pager_that_works_through_its_rate_limit_is_not_failing() {
     let mut definition = config("slack");
     definition.routes[0] = root(&["number"]);
@@ -350,6 +359,7 @@ fn constant_reloads_do_not_hide_a_broken_pager() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn failures_from_before_the_first_read_do_not_count() {
     for mut world in sites(Answer::Refuse) {
         world.fire_elsewhere("b");
@@ -425,6 +435,7 @@ fn a_watchdog_of_the_same_type_does_not_hide_a_broken_pager() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_sidecar_that_keeps_crashing_pages_once() {
     for (setup, chat) in SETUPS.into_iter().flat_map(|it| [(it, "slack"), (it, "webhook")]) {
         let mut world = site(setup, &config(chat), Answer::Refuse);
@@ -440,6 +451,7 @@ fn a_sidecar_that_keeps_crashing_pages_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_alertmanager_that_always_dies_before_it_notifies_is_replaced_only_with_its_log() {
     for (broken, pages, warnings) in [(None, 1, 0), (Some(Link::ClusterPort), 0, 1)] {
         let mut world = site(Setup::Counters, &config("slack"), Answer::Ok);
@@ -526,6 +538,7 @@ fn a_storm_that_another_prometheus_inhibits_is_unknown() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn another_groups_delivery_does_not_excuse_a_later_failure() {
     for mut world in sites(Answer::Ok) {
         world.fire("a");

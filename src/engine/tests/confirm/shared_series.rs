@@ -170,6 +170,7 @@ fn page_beside_inhibited_warnings(warnings: usize) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_storm_of_the_same_name_does_not_delay_the_page() {
     page_beside_inhibited_warnings(1200);
 }

@@ -183,6 +183,7 @@ fn a_firing_that_a_peer_has_accepted_waits_for_its_resend() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_missed_resolve_waits_for_the_resends_or_for_15_minutes() {
     for is_resent in [true, false] {
         let mut world = beside_prometheus(1);

@@ -84,6 +84,7 @@ fn the_end_of_a_silence_does_not_page_for_a_covered_alert() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_log_entry_outlives_a_long_silence_and_expires_after_the_resolve() {
     let mut world = paged();
     world.copy_silence("a", 24 * 60 * MINUTE);

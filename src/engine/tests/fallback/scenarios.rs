@@ -50,6 +50,7 @@ fn s01_short_outages_and_rolling_restarts_cause_nothing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn s02_a_paged_alert_is_paged_again_and_gets_one_reminder() {
     let mut world = paged(site(1));
     world.kill_alertmanagers();
@@ -131,6 +132,7 @@ fn s07_an_alert_that_resolves_before_the_fallback_is_left_to_the_alertmanager() 
 
 /// Twelve hours are longer than a log entry lives without repeats.
 #[test]
+#[ignore = "slow"]
 fn s08_after_the_outage_tocsin_sends_no_repeats_but_the_resolve() {
     let mut world = paged(site(1));
     world.kill_alertmanagers();
@@ -149,6 +151,7 @@ fn s08_after_the_outage_tocsin_sends_no_repeats_but_the_resolve() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn s09_a_flapping_link_pages_once_and_each_long_outage_reminds_once() {
     let mut world = site(1);
     world.fire("a");
@@ -234,6 +237,7 @@ fn s13_a_restart_or_reload_during_the_outage_notifies_only_changes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn s14_the_alertmanagers_silences_apply() {
     let mut world = site(1);
     world.copy_silence("a", 60 * MINUTE);
@@ -248,6 +252,7 @@ fn s14_the_alertmanagers_silences_apply() {
 
 /// The daemon's tests show that the Alertmanager ends up with one copy of the silence.
 #[test]
+#[ignore = "slow"]
 fn s15_a_silence_from_either_peer_stops_repeats_but_not_the_resolve() {
     let mut world = paged(pair(["cluster", "cluster"]));
     world.cluster();

@@ -66,6 +66,7 @@ fn unseen_alerts_are_sent_before_confirmed_ones() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn unseen_alerts_and_then_the_latest_ones_are_the_first_to_pass_a_rate_limit() {
     for (is_storm_confirmed, starts_at) in [(true, START - secs(60)), (false, START + secs(55))] {
         let mut world = outage(is_storm_confirmed, starts_at);

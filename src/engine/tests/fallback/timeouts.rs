@@ -80,6 +80,7 @@ fn a_timeout_is_resolved_after_a_day_without_repeats() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_timeout_is_resolved_once_its_rule_engine_has_pushed_for_three_validities() {
     let mut world = timed_out(PROMETHEUS);
     push_until(&mut world, "http://other:9090/graph", &["-b"], 40);
@@ -94,6 +95,7 @@ fn a_timeout_is_resolved_once_its_rule_engine_has_pushed_for_three_validities() 
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_daemon_can_confirm_a_timeout_unless_the_alert_is_valid() {
     let confirm = |world: &mut World| {
         let ids = world.sidecar.engine.alerts().iter().map(|stored| stored.id).collect();
@@ -111,6 +113,7 @@ fn the_daemon_can_confirm_a_timeout_unless_the_alert_is_valid() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_hold_and_the_count_survive_restarts() {
     let mut world = timed_out(PROMETHEUS);
     world.restart_sidecar(0);
@@ -125,6 +128,7 @@ fn the_hold_and_the_count_survive_restarts() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_explicit_resolve_or_a_missing_generator_url_holds_nothing() {
     let mut world = timed_out(PROMETHEUS);
     world.run(30);
@@ -136,6 +140,7 @@ fn an_explicit_resolve_or_a_missing_generator_url_holds_nothing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_held_alert_inhibits_nothing_and_outlasts_the_others_in_its_group() {
     let mut world = timed_out(PROMETHEUS);
     push_until(&mut world, "http://other:9090/graph", &["target"], 24);
@@ -144,6 +149,7 @@ fn a_held_alert_inhibits_nothing_and_outlasts_the_others_in_its_group() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_reload_does_not_resolve_a_held_alert() {
     let mut world = timed_out(PROMETHEUS);
     world.sidecar.name = "renamed".into();

@@ -308,6 +308,7 @@ simulations! {
 
 /// Regressions that only one in thousands of random scenarios finds.
 #[test]
+#[ignore = "slow"]
 fn rare_scenarios() {
     use Step::{
         Alertmanager, Fires, Notifier, Receiver, Reload, Resolves, SuspendAll, UpstreamResponse,

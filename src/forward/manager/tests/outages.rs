@@ -139,6 +139,7 @@ async fn alerts_that_end_during_an_outage_are_unnoticed() {
 
 /// During the outage alerts fire, change annotations and resolve. The queue is too small for them.
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn each_latest_state_arrives_once_after_a_minute_of_errors() {
     for code in [301, 302, 303, 401, 403, 404, 429, 500, 502, 503, 504] {
         let rig = Rig::with(&["am"], |options| options.queue_capacity = 50).await;

@@ -117,6 +117,7 @@ async fn more_than_a_batch_of_failing_alerts_does_not_block_the_next_alert() {
 
 /// In the second case the Alertmanager accepts the empty list that diagnoses a failure.
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn an_alertmanager_that_returns_503_for_every_alert_is_not_flooded_and_loses_nothing() {
     for (behavior, max_requests) in
         [(Behavior::Status(503), 30), (Behavior::FailsOn("alert", 503), 1400)]

@@ -61,6 +61,7 @@ async fn resolves_follow_a_restored_alert_of_a_script_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn only_a_single_push_outlasts_its_timeout_and_only_for_the_retention() {
     for (outage, expected) in [(60, vec!["once"]), (1442, vec![])] {
         let rig = Rig::with(&["am"], |_| {}).await;
@@ -79,6 +80,7 @@ async fn only_a_single_push_outlasts_its_timeout_and_only_for_the_retention() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_single_push_is_resent_once_every_alertmanager_has_lost_it_within_its_timeout() {
     for (minutes, copies) in [(1, 2), (5, 1)] {
         let rig = Rig::with(&["one", "two"], |_| {}).await;

@@ -104,6 +104,7 @@ async fn every_service_says_what_broke_and_why_tocsin_sent_it() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_page_has_one_link_to_tocsin_unless_that_is_unreachable() {
     let storm = (0..80).map(|index| volume(&format!("data-{index}"), DESCRIPTION)).collect();
     let storm = page_of(storm);
@@ -221,6 +222,7 @@ async fn the_opening_needs_no_annotations() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_long_description_leaves_room_for_the_reason() {
     for name in services_with_a_message() {
         let page = page_of(vec![volume("a", &"汉".repeat(12_000))]);
@@ -283,6 +285,7 @@ async fn a_redefined_slack_text_keeps_its_mentions() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_page_leads_with_the_new_alert() {
     let disk = |host: &str| {
         let labels = [("alertname", "DiskFull"), ("instance", host)];

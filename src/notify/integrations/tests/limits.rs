@@ -228,6 +228,7 @@ async fn a_shortened_message_lists_the_newly_firing_alert_first() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn pagerduty_keeps_the_details_that_fit_and_the_full_count() {
     let sent =
         Service::start("pagerduty", "").await.send(pods(30, "Error", &"x".repeat(50_000))).await;

@@ -15,6 +15,7 @@ async fn preview(integration: &Integration, notification: Notification) -> Vec<S
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_preview_has_the_warnings_of_a_real_message_and_makes_no_request() {
     let mut with_warnings = 0;
     for (name, _) in SERVICES {

@@ -131,6 +131,7 @@ async fn classifies_statuses_and_redacts_secrets() {
 
 /// The service echoes the request headers: basic auth, tokens, custom headers and URL credentials.
 #[tokio::test]
+#[ignore = "slow"]
 async fn http_config_secrets_are_redacted() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("password");

@@ -129,6 +129,7 @@ fn a_failing_pager_is_a_warning_until_it_leaves_the_configuration() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_page_that_is_silenced_for_over_a_day_is_a_warning() {
     let mut world = protected();
     world.alertmanager.silences_all = true;

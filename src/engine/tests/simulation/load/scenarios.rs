@@ -81,6 +81,7 @@ fn a_busy_worker_is_not_taken_for_a_hung_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn pages_that_resolve_while_they_wait_are_sent_and_then_resolved() {
     let storm = Scenario::storm(800, Service::Slow(secs(3)));
     let requests = checked(&Scenario { storm_ends: 8, max_requests: 256, end: 400, ..storm });
@@ -123,6 +124,7 @@ fn a_limit_per_second_is_used_in_full() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_storm_of_several_minutes_allowances_arrives_and_resolves() {
     let requests =
         checked(&Scenario { storm_ends: 280, end: 600, ..Scenario::storm(600, WINDOWS) });

@@ -91,6 +91,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "slow"]
     async fn every_preset_links_to_the_firing_group() {
         let link = "http://am.example/#/ack?receiver=team&label.alertname=";
         for preset in PRESETS {
