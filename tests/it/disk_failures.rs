@@ -158,7 +158,8 @@ async fn missing_after_power_cuts(rounds: usize, ignore_syncs: bool) -> usize {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_accepted_alert_survives_a_power_cut() {
-    assert_eq!(missing_after_power_cuts(scaled(100), false).await, 0);
+    let rounds = if crate::seeds::is_sample() { 3 } else { scaled(100) };
+    assert_eq!(missing_after_power_cuts(rounds, false).await, 0);
 }
 
 /// Shows that the test above can fail.

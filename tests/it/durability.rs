@@ -15,7 +15,7 @@ fn alert(number: usize) -> Value {
 
 #[tokio::test]
 async fn no_accepted_alert_is_lost_by_kill_9() {
-    let rounds = scaled(100);
+    let rounds = if crate::seeds::is_sample() { 3 } else { scaled(100) };
     let address = format!("127.0.0.1:{}", free_port());
     let mut tocsin = TocsinBuilder::forwarding_to(std::slice::from_ref(&address)).start().await;
     for round in 0..rounds {

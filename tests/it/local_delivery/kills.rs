@@ -96,7 +96,8 @@ async fn repeated_kills_leave_no_stale_incident() {
     let requested =
         std::env::var("TOCSIN_KILL_SECONDS").ok().and_then(|seconds| seconds.parse().ok());
     let until = Instant::now() + Duration::from_secs(requested.unwrap_or(0));
-    while kills.len() < scaled(200) || Instant::now() < until {
+    let rounds = if crate::seeds::is_sample() { 5 } else { scaled(200) };
+    while kills.len() < rounds || Instant::now() < until {
         load.run(&tocsin, &sink, &yaml).await;
         tocsin.kill().await;
         kills.push(sink.count());
