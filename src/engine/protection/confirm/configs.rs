@@ -40,11 +40,14 @@ impl Configs {
     ) -> Paging {
         // One that has been down for this long may have missed a reload.
         self.latest.retain(|_, (_, at)| clock.began_at.since(*at) < clock.fallback_after);
+
         for entry in entries {
             let of_entry = self.latest.iter().filter(|(from, _)| from.set == entry.set);
-            if of_entry.clone().all(|(_, (_, at))| *at != clock.began_at) {
+            let has_responded = of_entry.clone().any(|(_, (_, at))| *at == clock.began_at);
+            if !has_responded {
                 continue;
             }
+
             let mut copy = ConfigCopy { plans: Vec::new(), is_current: true };
             for (_, (config, _)) in of_entry {
                 match config {
@@ -53,11 +56,13 @@ impl Configs {
                     ReadConfig::NotUnderstood => copy.is_current = false,
                 }
             }
+            // No configuration was understood, so the last copy is the best that is known.
             if copy.plans.is_empty() {
                 copy.plans = self.copies.of(entry, entries).plans;
             }
             self.copies.entries.insert(entry.set, (entry.key, copy));
         }
+
         let paging = Paging::new(flags.clone(), entries, &self.copies);
         self.copies = paging.copies();
         paging

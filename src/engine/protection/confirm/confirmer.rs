@@ -11,7 +11,7 @@ use super::decision::{
 };
 use super::entry::Entry;
 use super::facts::FactReader;
-use super::forwarded::Forwarded;
+use super::forwarded::{Forwarded, ForwardedEntry};
 use super::listing::answers::{ListedAlert, Purpose, Question};
 use super::marks;
 use super::pagers::{PagerRouting, Routing};
@@ -109,29 +109,46 @@ impl Confirmer {
             self.ends = Ends::default();
             self.clock.running_since = now;
         }
+
         self.clock.began_at = now;
         self.clock.running_since = self.clock.running_since.max(forwarded.running_since);
         self.overdue = forwarded.overdue;
         self.facts.open = forwarded.open;
-        if let (None, Some((copies, ends))) = (&self.stored, &forwarded.stored) {
+
+        // Only the first round restores these. Later ones know at least what is stored.
+        if self.stored.is_none()
+            && let Some((copies, ends)) = &forwarded.stored
+        {
             self.configs.copies = copies.clone();
             self.ends = Ends::clone(ends);
         }
         self.stored = forwarded.stored;
         self.stored_failing = forwarded.failing;
+
+        self.begin_entries(forwarded.entries);
+    }
+
+    /// Begins the round at these entries, and forgets the others.
+    fn begin_entries(&mut self, entries: Vec<ForwardedEntry>) {
         let mut old = std::mem::take(&mut self.entries);
-        for forwarded in forwarded.entries {
+        for forwarded in entries {
             let set = forwarded.rules.set;
-            let new = || {
+            let entry = self.entries.entry(set).or_insert_with(|| {
+                if let Some(known) = old.remove(&set) {
+                    return known;
+                }
+
+                // A pager that was failing before a restart need not miss another page to show it.
                 let mut entry = Entry::new(Arc::clone(&forwarded.rules));
                 for failing in self.stored_failing.get(&set).into_iter().flatten() {
                     entry.health.recall(failing);
                 }
                 entry
-            };
-            let entry =
-                self.entries.entry(set).or_insert_with(|| old.remove(&set).unwrap_or_else(new));
-            self.recalled.iter().for_each(|failing| entry.health.recall(failing));
+            });
+
+            for failing in &self.recalled {
+                entry.health.recall(failing);
+            }
             entry.begin(self.clock, forwarded);
         }
         self.recalled.clear();
@@ -161,14 +178,16 @@ impl Confirmer {
     pub fn questions(&mut self) -> Vec<(Destination, Vec<Question>)> {
         let routings = self.entries.values_mut().map(|entry| entry.update_routing(self.clock));
         let before = std::mem::replace(&mut self.routings, routings.collect());
+        let has_new_copy = self.update_paging();
+        self.update_ends();
+
         let is_same = |(old, new): (&Routing, &Routing)| {
             (old.rules.set, &old.plans) == (new.rules.set, &new.plans)
         };
-        let has_new_copy = self.update_paging();
-        self.update_ends();
         let is_reloaded = has_new_copy
             || before.len() != self.routings.len()
             || !before.iter().zip(&self.routings).all(is_same);
+
         let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
         for entry in self.entries.values_mut() {
             entry.apply_logs(self.clock, pagers, is_reloaded, &mut self.ends);
@@ -197,6 +216,7 @@ impl Confirmer {
         let before = self.paging.copies();
         let entries: Vec<_> = self.routings.iter().map(|entry| (*entry.rules).clone()).collect();
         let paging = self.configs.update(&self.settings.flags, &entries, self.clock);
+
         let sets = |paging: &Paging| Vec::from_iter(paging.entries().iter().map(|it| it.rules.set));
         let has_changed = before != self.configs.copies || sets(&paging) != sets(&self.paging);
         if has_changed {
@@ -213,6 +233,7 @@ impl Confirmer {
             let hashes = firing.chain(entry.logs.listed_as_firing());
             known.extend(hashes.filter(|hash| self.ends.pauses.contains_key(hash)));
         }
+
         // A log that cannot be read may list any alert.
         if self.entries.values().all(Entry::has_read_every_log) {
             self.ends.retain_pauses(&known);
@@ -227,21 +248,24 @@ impl Confirmer {
         let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
         let marks = marks::changes(firings.map(Box::as_ref), pagers);
         let mut changes = EvidenceChanges { marks, ..EvidenceChanges::default() };
+
         for (&set, entry) in &self.entries {
             for (&id, firing) in &entry.alerts {
-                if let Some(sequence) = firing.forwarded.firing
-                    && let Some(at_pagers) = firing.to_store(pagers)
-                    && *at_pagers != *firing.forwarded.at_pagers
-                {
-                    // The alerts of a storm share one value.
-                    let shared = match changes.at_pagers.last() {
-                        Some((.., last)) if **last == *at_pagers => Arc::clone(last),
-                        _ => at_pagers.into(),
-                    };
-                    changes.at_pagers.push((id, set, sequence.0, shared));
+                let Some(sequence) = firing.forwarded.firing else { continue };
+                let Some(at_pagers) = firing.to_store(pagers) else { continue };
+                if *at_pagers == *firing.forwarded.at_pagers {
+                    continue;
                 }
+
+                // The alerts of a storm share one value.
+                let shared = match changes.at_pagers.last() {
+                    Some((.., last)) if **last == *at_pagers => Arc::clone(last),
+                    _ => at_pagers.into(),
+                };
+                changes.at_pagers.push((id, set, sequence.0, shared));
             }
         }
+
         if *copies != self.configs.copies {
             changes.copies = Some(self.configs.copies.clone());
         }
@@ -272,29 +296,47 @@ impl Confirmer {
     pub fn decide(&mut self) -> Decision {
         let mut decision = Decision::default();
         let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
-        let mut changes = OverdueChanges::default();
-        for (&set, entry) in &mut self.entries {
+        for entry in self.entries.values_mut() {
             entry.decide(Purpose::Paging, self.clock, pagers, &mut decision);
-            for (&id, firing) in &entry.alerts {
-                let Some(sequence) = firing.forwarded.firing else { continue };
-                match (firing.forwarded.is_overdue, firing.is_overdue()) {
-                    (false, Some(true)) => changes.added.push((id, set, sequence.0)),
-                    (true, Some(false)) => changes.removed.push((id, set)),
-                    _ => {}
-                }
-            }
         }
-        changes
-            .removed
-            .extend(self.overdue.iter().filter(|(_, set)| !self.entries.contains_key(set)));
+        let overdue = self.overdue_changes();
+
         // The facts come first, because the page gives its reason from them.
         let facts = self.facts.end_round(&self.entries, &self.paging, self.clock);
         decision.events.extend(facts.map(DeliveryEvent::Facts));
         decision.events.extend(self.failing_changes().map(DeliveryEvent::FailingPagers));
         decision.events.extend(self.evidence_changes().map(Box::new).map(DeliveryEvent::Evidence));
-        decision.events.extend(changes.into_option().map(DeliveryEvent::Overdue));
+        decision.events.extend(overdue.map(DeliveryEvent::Overdue));
+
         self.collect_states();
         Decision { counts: self.counts, ..decision }
+    }
+
+    /// The alerts that have become overdue or ceased to be. `None` if there are none.
+    fn overdue_changes(&self) -> Option<OverdueChanges> {
+        let mut changes = OverdueChanges::default();
+        for (&set, entry) in &self.entries {
+            for (&id, firing) in &entry.alerts {
+                let Some(sequence) = firing.forwarded.firing else { continue };
+                // While its receivers are unknown, as after a restart, an overdue alert stays so.
+                let Some(is_overdue) = firing.is_overdue() else { continue };
+
+                let was_overdue = firing.forwarded.is_overdue;
+                if is_overdue && !was_overdue {
+                    changes.added.push((id, set, sequence.0));
+                } else if was_overdue && !is_overdue {
+                    changes.removed.push((id, set));
+                }
+            }
+        }
+
+        // An entry that has left the config would never confirm its alerts.
+        for &(id, set) in &self.overdue {
+            if !self.entries.contains_key(&set) {
+                changes.removed.push((id, set));
+            }
+        }
+        changes.into_option()
     }
 
     /// Ends the round with the states at integrations that are not pagers. It causes no events.
@@ -305,6 +347,7 @@ impl Confirmer {
             entry.decide(Purpose::Views, self.clock, pagers, &mut decision);
             entry.sources.values_mut().for_each(|source| source.planner.end());
         }
+
         if self.entries.values().any(|entry| entry.has_purpose(Purpose::Views)) {
             self.collect_states();
         }
@@ -321,6 +364,7 @@ impl Confirmer {
                 .and_modify(|known| *known = [&**known, &*firing.states].concat().into())
                 .or_insert_with(|| Arc::clone(&firing.states));
         }
+
         self.counts = ConfirmationCounts::default();
         for (labels, of_alert) in &states {
             self.counts.add(labels, of_alert);

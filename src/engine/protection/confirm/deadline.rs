@@ -106,6 +106,7 @@ impl Deadline {
     pub(super) fn ends_at(self, expected: &Expectation, round: &Round<'_>) -> Timestamp {
         let starts_at = self.starts_at(expected, round);
         let normal = starts_at + length(expected, round);
+
         // Time that is carried over counts only toward the normal deadline.
         match self.kind {
             DeadlineKind::Normal => normal,
@@ -153,6 +154,7 @@ impl Deadline {
         if !(has_met_flush && is_soon) {
             return Self::new(next_accepted_at);
         }
+
         // A repaired receiver is not notified before `group_wait` has passed.
         let carried = waited.min(length.saturating_sub(expected.group_wait));
         let since = next_accepted_at - carried;

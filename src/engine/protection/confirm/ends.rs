@@ -21,23 +21,30 @@ const LOG_RETENTION: Duration = Duration::from_hours(120);
 
 impl Ends {
     /// Notes when a routed firing began and ended, and tells it about the alert's last long pause.
-    pub(super) fn follow(&mut self, firing: &mut ForwardedFiring, round: &Round<'_>) {
+    pub(super) fn track_pauses(&mut self, firing: &mut ForwardedFiring, round: &Round<'_>) {
         let ForwardedAlert { alert, has_ended, .. } = &firing.forwarded;
         if let Some(pauses) = self.pauses.get_mut(&firing.hash) {
             // Only `startsAt` shows a firing that began and ended between two rounds.
             let fired_at = if firing.is_firing() { firing.fired_at } else { alert.starts_at };
-            if let Some(ended_at) = pauses.ended_at.take_if(|at| !has_ended || *at < fired_at) {
+            if let Some(ended_at) = pauses.ended_at
+                && (!has_ended || ended_at < fired_at)
+            {
+                pauses.ended_at = None;
+
                 // A pause within every deadline outdates no entry, so it must not hide a long one.
                 let lengths =
                     firing.subjects.iter().map(|it| deadline::length(&it.expected, round));
-                if fired_at.since(ended_at) > lengths.min().unwrap_or(round.fallback_after) {
+                let shortest_deadline = lengths.min().unwrap_or(round.fallback_after);
+                if fired_at.since(ended_at) > shortest_deadline {
                     pauses.earlier = Some((ended_at, fired_at));
                 }
             }
+
             if let Some((from, until)) = pauses.earlier {
                 firing.pause = Some(Box::new(from..until));
             }
         }
+
         if *has_ended {
             // A client may backdate a resolve.
             let ended_at = alert.ends_at.max(firing.seen_firing_at);
@@ -57,6 +64,7 @@ impl Ends {
         hash.update(&set);
         hash.update(key.group_key.as_bytes());
         hash.update(key.integration.to_string().as_bytes());
+
         let newest = self.newest.entry(hash.digest()).or_insert(at);
         *newest = at.max(*newest);
         if *newest > at { Some(*newest) } else { None }
@@ -72,6 +80,7 @@ impl Ends {
         });
         let max_age = ages.max().unwrap_or(LOG_RETENTION).min(LOG_RETENTION);
         let oldest = clock.began_at - max_age.saturating_add(clock.fallback_after);
+
         self.newest.retain(|_, at| *at >= oldest);
         self.pauses.retain(|_, pauses| {
             let last = pauses.ended_at.or_else(|| pauses.earlier.map(|(_, until)| until));

@@ -67,6 +67,7 @@ impl Entry {
         self.due_at = None;
         self.unlisted.clear();
         self.logs.begin();
+
         let mut sources = std::mem::take(&mut self.sources);
         for (url, accepted_at) in forwarded.alertmanagers {
             let mut source = sources.remove(&url).unwrap_or_else(|| Source::new(now));
@@ -74,6 +75,7 @@ impl Entry {
             source.begin();
             self.sources.insert(url, source);
         }
+
         let round = Round::new(&self.sources, clock);
         let mut alerts = Vec::with_capacity(forwarded.alerts.len());
         for alert in forwarded.alerts {
@@ -118,10 +120,13 @@ impl Entry {
                 }
             }
         }
+
         let plans = distinct_plans(&Round::new(&self.sources, clock));
+        // While all Alertmanagers are down, the last known routes still apply.
         if !plans.is_empty() {
             self.plans = plans;
         }
+
         Routing {
             rules: Arc::clone(&self.rules),
             plans: self.plans.clone(),
@@ -166,13 +171,16 @@ impl Entry {
         if is_reloaded {
             self.expectations.clear();
         }
+
         for firing in self.alerts.values_mut() {
             let may_have_moved = firing.is_firing() && (is_reloaded || !firing.is_routed);
             if may_have_moved || firing.subjects.is_empty() {
                 firing.route(&self.plans, pagers, &mut self.expectations, &round);
             }
-            ends.follow(firing, &round);
+            ends.track_pauses(firing, &round);
         }
+
+        // Without any log, the entries that confirm alerts would seem to have been replaced.
         if round.has_any_log() {
             let firings = self.alerts.values_mut().map(Box::as_mut).collect();
             self.notifications = self.logs.apply(firings, &self.plans, pagers.paging, &round);
@@ -180,6 +188,7 @@ impl Entry {
         if self.failure().is_none() {
             self.health.update(&routed(&self.plans, &self.logs, pagers, &round), &round.reads());
         }
+
         for firing in self.alerts.values_mut().filter(|firing| firing.is_firing()) {
             firing.update_purpose(pagers, &self.health, &round);
         }
@@ -201,6 +210,7 @@ impl Entry {
                 *size += 1;
             }
         }
+
         let mut all = Vec::new();
         for (url, source) in self.sources.iter_mut().filter(|(_, it)| it.error.is_none()) {
             let questions = source.planner.plan(&sizes, purpose, clock.began_at);
@@ -235,14 +245,8 @@ impl Entry {
         pagers: PagerRouting<'_>,
         decision: &mut Decision,
     ) {
-        let notifications = self.notifications.drain(..).map(Box::new);
-        decision.reports.extend(notifications.map(Report::NotifiedByAlertmanager));
-        for (url, source) in &self.sources {
-            self.unlisted.extend(source.planner.answers.gaps().map(UnknownReason::text));
-            if let Some(reason) = source.failure(clock.began_at) {
-                decision.unreadable.push((Arc::clone(url), reason.clone()));
-            }
-        }
+        self.report_reads(clock, decision);
+
         let mut stage = Stage {
             purpose,
             round: Round::new(&self.sources, clock),
@@ -259,19 +263,38 @@ impl Entry {
                 firing.states = Arc::default();
             }
         }
+
         for firing in self.alerts.values_mut().filter(|firing| firing.is_firing()) {
             if purpose == Purpose::Views && firing.purpose != Some(Purpose::Views) {
                 continue;
             }
+
             let states = firing.conclude(&stage);
             firing.report_changes(&states, decision);
             if *firing.states != *states {
                 firing.states = states.into();
             }
-            self.due_at = self.due_at.into_iter().chain(firing.due_at(&stage)).min();
+            if let Some(due_at) = firing.due_at(&stage) {
+                self.due_at = Some(self.due_at.unwrap_or(due_at).min(due_at));
+            }
         }
+
+        // An overdue alert counts against its pager only if no unread log could confirm it.
         if purpose == Purpose::Paging && stage.round.has_logs() {
             self.note_overdue();
+        }
+    }
+
+    /// Reports the notifications that the logs showed, and the reads that failed.
+    fn report_reads(&mut self, clock: Clock, decision: &mut Decision) {
+        let notifications = self.notifications.drain(..).map(Box::new);
+        decision.reports.extend(notifications.map(Report::NotifiedByAlertmanager));
+
+        for (url, source) in &self.sources {
+            self.unlisted.extend(source.planner.answers.gaps().map(UnknownReason::text));
+            if let Some(reason) = source.failure(clock.began_at) {
+                decision.unreadable.push((Arc::clone(url), reason.clone()));
+            }
         }
     }
 
@@ -280,6 +303,7 @@ impl Entry {
         let mut alerts = self.alerts.values();
         let needs_groups =
             alerts.any(|it| it.subjects.iter().any(|at| it.may_expose_pager(at, stage)));
+
         for (&id, firing) in &self.alerts {
             if needs_groups {
                 firing.occupy_groups(stage);
@@ -310,6 +334,7 @@ impl Entry {
                 all.by_counters.insert(Arc::clone(url), no_log.clone());
             }
         }
+
         let round = Round::new(&self.sources, clock);
         for (index, (url, source)) in round.sources.iter().enumerate() {
             for series in self.health.failing_only_at(index, &source.counters) {
@@ -334,6 +359,7 @@ fn routed<'a>(
         let statuses = round.sources.iter().map(|(_, source)| source.status.as_ref()).enumerate();
         let with_plan = statuses.filter(|(_, status)| status.is_none_or(|it| it.plan == *plan));
         let senders: Vec<usize> = with_plan.map(|(index, _)| index).collect();
+
         for (index, route) in plan.routes.iter().enumerate() {
             let deadline = normal_deadline(&route.options, round.fallback_after);
             for id in plan.integrations_of(index) {

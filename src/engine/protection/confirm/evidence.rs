@@ -72,9 +72,11 @@ impl LogEvidence {
     /// Takes a log entry. `is_current` is false if its group has a newer one. Returns true if the
     /// entry is the one that decides.
     pub(super) fn observe(&mut self, mut new: Mention, is_current: bool) -> bool {
+        // A lagging peer's replaced entry must not confirm a firing that needs its own page.
         if new.kind.precedes_firing() && !is_current {
             return false;
         }
+
         if let Some(old) = &self.newest {
             if old.at > new.at {
                 return false;
@@ -84,6 +86,7 @@ impl LogEvidence {
                 new.kind = old.kind;
             }
         }
+
         self.newest = Some(new);
         self.is_seen = true;
         true

@@ -75,6 +75,7 @@ pub(super) fn expected(
                 let expected = Expectation::new(subject.clone(), options, sends_resolved);
                 all.entry(subject).or_default().push((expected, is_muted));
             };
+
             if receiver.integrations.is_empty() {
                 add(ConfirmationSubject::Receiver(Arc::clone(&receiver.name)), false);
             }
@@ -86,6 +87,7 @@ pub(super) fn expected(
             }
         }
     }
+
     let share = |new: Expectation| {
         let known = shared.get(&new).cloned().unwrap_or_else(|| Arc::new(new));
         shared.insert(Arc::clone(&known));
@@ -99,6 +101,7 @@ fn combine(mut routes: Vec<(Expectation, bool)>) -> Option<Expectation> {
     routes.sort_by_key(|(_, is_muted)| *is_muted);
     let mut routes = routes.into_iter();
     let (mut all, are_all_muted) = routes.next()?;
+
     for (route, is_muted) in routes {
         // Any route's log entry may be the one that confirms.
         all.repeat_interval = all.repeat_interval.max(route.repeat_interval);

@@ -102,6 +102,7 @@ impl ForwardedFiring {
             self.forwarded = ForwardedAlert { accepted_at, ..alert };
             return;
         }
+
         let ended_at = self.forwarded.alert.ends_at.min(alert.accepted_at);
         let mut subjects = std::mem::take(&mut self.subjects);
         for tracked in &mut subjects {
@@ -132,52 +133,74 @@ impl ForwardedFiring {
         if self.subjects.iter().map(|tracked| &tracked.expected).eq(&expected) {
             return;
         }
-        let is_overdue = self.is_overdue().unwrap_or(self.forwarded.is_overdue);
-        let mut old = std::mem::take(&mut self.subjects).into_vec();
-        let is_rerouted = !old.is_empty();
-        let accepted_at = self.forwarded.accepted_at;
-        let since = if is_rerouted {
-            round.began_at
+
+        if self.subjects.is_empty() {
+            self.track_first_routes(expected, round);
+            self.recall_page(pagers, round);
         } else {
-            self.forwarded.waiting_since(round.own_startup)
+            self.track_changed_routes(expected, round);
+        }
+    }
+
+    /// Creates the subjects, and restores what the fallback has stored about each.
+    fn track_first_routes(&mut self, expected: Vec<Arc<Expectation>>, round: &Round<'_>) {
+        let forwarded = &self.forwarded;
+        let since = forwarded.waiting_since(round.own_startup);
+        let stored_at = |it: &Expectation| {
+            forwarded.at_pagers.iter().find(|at| it.integration() == Some(&at.pager))
         };
-        let stored = if is_rerouted { &[][..] } else { &self.forwarded.at_pagers };
-        let stored_at =
-            |it: &Expectation| stored.iter().find(|at| it.integration() == Some(&at.pager));
-        // Unless it is known where the alert is overdue, it is so at every new subject.
+        // Unless it is known where the alert is overdue, it is so at every subject. Otherwise a
+        // restart would withdraw the fallback's page.
         let is_located = expected.iter().any(|it| stored_at(it).is_some_and(|at| at.is_overdue));
+
         let mut subjects = Vec::with_capacity(expected.len());
         for expected in expected {
             let stored = stored_at(&expected);
-            let is_overdue = is_overdue && (!is_located || stored.is_some_and(|it| it.is_overdue));
-            let known = old.iter().position(|old| old.expected.subject == expected.subject);
-            let mut tracked = match known {
-                Some(position) => old.swap_remove(position),
-                None => Tracked::new(Arc::clone(&expected), accepted_at, since, is_overdue),
-            };
-            if is_rerouted {
-                tracked.reroute(expected, round);
-            } else if let Some(stored) = stored {
+            let is_overdue =
+                forwarded.is_overdue && (!is_located || stored.is_some_and(|it| it.is_overdue));
+            let mut tracked = Tracked::new(expected, forwarded.accepted_at, since, is_overdue);
+            if let Some(stored) = stored {
                 tracked.tally = stored.tally;
             } else {
-                tracked.tally.has_success =
-                    matches!(self.forwarded.mark, Some(Mark::NoFailureSeen(_)));
+                tracked.tally.has_success = matches!(forwarded.mark, Some(Mark::NoFailureSeen(_)));
             }
             subjects.push(tracked);
         }
         self.subjects = subjects.into();
-        if !is_rerouted {
-            self.recall_page(pagers, round);
+    }
+
+    /// Replaces the subjects. Those that remain keep their evidence, and every deadline restarts.
+    fn track_changed_routes(&mut self, expected: Vec<Arc<Expectation>>, round: &Round<'_>) {
+        // A reload delivers nothing, so an overdue alert is overdue at its new subjects too.
+        let is_overdue = self.is_overdue() == Some(true);
+        let accepted_at = self.forwarded.accepted_at;
+        let mut old = std::mem::take(&mut self.subjects).into_vec();
+
+        let mut subjects = Vec::with_capacity(expected.len());
+        for expected in expected {
+            let known = old.iter().position(|old| old.expected.subject == expected.subject);
+            let mut tracked = match known {
+                Some(position) => old.swap_remove(position),
+                None => {
+                    Tracked::new(Arc::clone(&expected), accepted_at, round.began_at, is_overdue)
+                }
+            };
+            tracked.reroute(expected, round);
+            subjects.push(tracked);
         }
+        self.subjects = subjects.into();
     }
 
     /// Confirms a firing that was paged before tocsin's startup. The log may since have lost that.
     fn recall_page(&mut self, pagers: PagerRouting<'_>, round: &Round<'_>) {
         let Some(Mark::Paged(at)) = self.forwarded.mark else { return };
         let accepted_at = self.forwarded.accepted_at;
-        if !accepted_at.is_zero() || at < self.fired_at {
+        let is_restored = accepted_at.is_zero();
+        // An earlier firing's page must not stand in for this one's.
+        if !is_restored || at < self.fired_at {
             return;
         }
+
         let url = round.sources.first().map_or_else(Arc::default, |(url, _)| Arc::clone(url));
         for tracked in &mut self.subjects {
             let labels = &self.forwarded.alert.labels;
@@ -211,6 +234,7 @@ impl ForwardedFiring {
             if !tracked.is_asking {
                 continue;
             }
+
             match role(&tracked.expected.subject, &self.forwarded.alert.labels, pagers) {
                 Role::Pager | Role::MissingPager => self.purpose = Some(Purpose::Paging),
                 Role::NotPager | Role::Nobody => {
@@ -243,13 +267,16 @@ impl ForwardedFiring {
             let state = ConfirmationState::Unknown(reason);
             states.push(Confirmation::new(url, ConfirmationSubject::Alert, state));
         }
+
         let sources = stage.round.sources.iter();
         let listed = sources.filter_map(|(_, it)| it.routes_otherwise(&self.labels, self.hash));
         self.is_routed_otherwise = listed.max().unwrap_or(self.is_routed_otherwise);
+
         let mut subjects = std::mem::take(&mut self.subjects);
         for tracked in &mut subjects {
             let is_for_views = tracked.is_asking && self.purpose == Some(Purpose::Views);
-            if is_for_views == (stage.purpose == Purpose::Views) {
+            let purpose = if is_for_views { Purpose::Views } else { Purpose::Paging };
+            if purpose == stage.purpose {
                 states.push(self.advance(tracked, stage));
             } else {
                 // The other stage of the round advances it.
@@ -279,9 +306,11 @@ impl ForwardedFiring {
                 deadline_kind: &deadline_kind,
             }
         });
+
         let (state, url) = tracked.advance(role, &self.forwarded, answer, &stage.round);
         self.was_paged |=
             role == Role::Pager && matches!(state, ConfirmationState::Confirmed { .. });
+
         let url = url.unwrap_or_else(|| Arc::clone(&stage.entry_url));
         self.with_failures(Confirmation::new(url, subject, state), tracked, stage)
     }
@@ -294,38 +323,41 @@ impl ForwardedFiring {
         listed: &Unmuted,
         stage: &Stage<'_>,
     ) -> DeadlineKind {
-        let Stage { groups, round, .. } = stage;
-        let accepted_at = self.forwarded.accepted_at;
-        let expected = &*tracked.expected;
         // A restarted Alertmanager may mute the alert as soon as it has it again.
         if listed.starts_at.is_none() {
             return DeadlineKind::Normal;
         }
-        match (role, stage.health.of(expected.integration())) {
-            (Role::Pager, Some(pager)) if !tracked.has_seen_delivery(pager, round) => {
-                let is_failing = pager.is_failing()
-                    || (self.may_expose_pager(tracked, stage)
-                        && groups.is_first_in_group(
-                            &self.labels,
-                            expected,
-                            accepted_at,
-                            listed,
-                            round,
-                        ));
-                let noticed_at = round.began_at;
-                if is_failing {
-                    DeadlineKind::FailingPager { noticed_at }
-                } else {
-                    DeadlineKind::Normal
-                }
+
+        match role {
+            Role::Pager if self.is_pager_failing(tracked, listed, stage) => {
+                DeadlineKind::FailingPager { noticed_at: stage.round.began_at }
             }
-            (Role::MissingPager, _) => {
+            Role::MissingPager => {
                 // A firing from before tocsin's startup may have been paged.
-                let may_be_paged = self.was_paged || accepted_at.is_zero();
+                let may_be_paged = self.was_paged || self.forwarded.accepted_at.is_zero();
                 if may_be_paged { DeadlineKind::Normal } else { DeadlineKind::Misrouted }
             }
-            _ => DeadlineKind::Normal,
+            Role::Pager | Role::NotPager | Role::Nobody => DeadlineKind::Normal,
         }
+    }
+
+    /// Returns true if the pager is known to fail, or this alert shows that it does.
+    fn is_pager_failing(&self, tracked: &Tracked, listed: &Unmuted, stage: &Stage<'_>) -> bool {
+        let Stage { groups, round, health, .. } = stage;
+        let expected = &*tracked.expected;
+        let Some(pager) = health.of(expected.integration()) else { return false };
+
+        // The pager has worked while the alert waited, so an early page could be a duplicate.
+        if tracked.has_seen_delivery(pager, round) {
+            return false;
+        }
+        if pager.is_failing() {
+            return true;
+        }
+
+        let accepted_at = self.forwarded.accepted_at;
+        self.may_expose_pager(tracked, stage)
+            && groups.is_first_in_group(&self.labels, expected, accepted_at, listed, round)
     }
 
     /// Returns true if the pager is suspect, and the failure may be this alert's notification. If
@@ -348,6 +380,7 @@ impl ForwardedFiring {
             if !stage.pagers.is_pager(id, &self.forwarded.alert.labels) {
                 continue;
             }
+
             let until = if self.is_firing() {
                 stage.round.began_at
             } else if tracked.leaves_group_waiting(self.forwarded.alert.ends_at) {
@@ -360,28 +393,15 @@ impl ForwardedFiring {
     }
 
     fn survey(&self, subject: &ConfirmationSubject, stage: &Stage<'_>) -> Survey {
-        let integration = subject.integration();
-        let receiver = integration.map(|id| &*id.receiver);
-        let copied = || {
-            // The copy cannot see another Prometheus's inhibitor, so it needs a reason for doubt.
-            let pager = stage.health.of(integration);
-            let has_failure =
-                pager.is_some_and(|it| it.is_failing() || it.suspected_at().is_some());
-            if !has_failure && *subject != ConfirmationSubject::Pager {
-                return None;
-            }
-            let starts_at = self.forwarded.alert.starts_at;
-            Some(match stage.copied.mute(&self.labels, receiver, stage.round.began_at) {
-                Some(mute) => Finding::Muted(mute),
-                None => Finding::Listed { starts_at, group_age: Duration::ZERO },
-            })
-        };
+        let receiver = subject.integration().map(|id| &*id.receiver);
+        let copied = || self.copied_finding(subject, stage);
         let mut survey = Survey::take(&self.labels, self.hash, receiver, copied, &stage.round);
         if *subject == ConfirmationSubject::Pager
             && let Some(other_entry) = stage.pagers.unknown_entry(&self.forwarded.alert.labels)
         {
             survey.doubt(other_entry);
         }
+
         match survey {
             // All Alertmanagers of the entry are down.
             Survey::NoEvidence(None) => Survey::NoEvidence(stage.entry_failure.clone()),
@@ -389,19 +409,40 @@ impl ForwardedFiring {
         }
     }
 
+    /// What the copied rules show, if they may stand in for a listing of the alert.
+    fn copied_finding(&self, subject: &ConfirmationSubject, stage: &Stage<'_>) -> Option<Finding> {
+        // The copy cannot see another Prometheus's inhibitor, so it needs a reason for doubt.
+        let pager = stage.health.of(subject.integration());
+        let has_failure = pager.is_some_and(|it| it.is_failing() || it.suspected_at().is_some());
+        let is_misrouted = *subject == ConfirmationSubject::Pager;
+        if !has_failure && !is_misrouted {
+            return None;
+        }
+
+        let receiver = subject.integration().map(|id| &*id.receiver);
+        if let Some(mute) = stage.copied.mute(&self.labels, receiver, stage.round.began_at) {
+            return Some(Finding::Muted(mute));
+        }
+        let starts_at = self.forwarded.alert.starts_at;
+        Some(Finding::Listed { starts_at, group_age: Duration::ZERO })
+    }
+
     /// What the fallback should store about its pagers. `None` while they are unknown.
     pub(super) fn to_store(&self, pagers: PagerRouting<'_>) -> Option<Box<[AtPager]>> {
         if self.subjects.is_empty() {
             return None;
         }
-        let all = self.subjects.iter().filter_map(|tracked| {
-            let pager = tracked.expected.integration()?;
+
+        let mut all = Vec::new();
+        for tracked in &self.subjects {
+            let Some(pager) = tracked.expected.integration() else { continue };
             let (is_overdue, tally) = (tracked.is_overdue(), tracked.tally);
-            let is_needed = (is_overdue || tally != Tally::default())
-                && pagers.is_pager(pager, &self.forwarded.alert.labels);
-            is_needed.then(|| AtPager { pager: pager.clone(), is_overdue, tally })
-        });
-        Some(all.collect())
+            let has_state = is_overdue || tally != Tally::default();
+            if has_state && pagers.is_pager(pager, &self.forwarded.alert.labels) {
+                all.push(AtPager { pager: pager.clone(), is_overdue, tally });
+            }
+        }
+        Some(all.into())
     }
 
     /// `None` while its receivers are unknown.

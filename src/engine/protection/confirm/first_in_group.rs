@@ -36,6 +36,15 @@ struct Occupancy {
     until: Timestamp,
 }
 
+impl Occupancy {
+    /// Returns true if an alert that arrived at this time may have to wait for `group_interval`.
+    fn may_delay(self, accepted_at: Timestamp, expected: &Expectation) -> bool {
+        let has_missed_first_flush =
+            self.since < accepted_at && self.since + expected.group_wait <= accepted_at;
+        has_missed_first_flush && self.until + expected.flush_within > accepted_at
+    }
+}
+
 /// What is known about the groups of one entry in one round.
 #[derive(Debug)]
 pub(super) struct Groups<'a> {
@@ -83,6 +92,7 @@ impl<'a> Groups<'a> {
         if listed.unknown.is_some() {
             return false;
         }
+
         // An entry from this time is another integration's notification of the alert's first flush.
         let first_flush = accepted_at..accepted_at + expected.group_wait + round.fallback_after;
         let was_notified = |key: &str| {
@@ -90,6 +100,7 @@ impl<'a> Groups<'a> {
             entries
                 .any(|(to, at)| to == receiver && (*at == accepted_at || !first_flush.contains(at)))
         };
+
         for route in routes(self.plans, labels).filter(|it| it.options.receiver == *receiver) {
             let key = group_key(&route.key, &route.options.group_labels(labels));
             // Alertmanager does not print `group_by: []`, so the route may have a single group.
@@ -97,9 +108,7 @@ impl<'a> Groups<'a> {
                 return false;
             }
             if let Some(occupied) = self.occupied.get(&(Arc::clone(receiver), key))
-                && occupied.since < accepted_at
-                && occupied.since + expected.group_wait <= accepted_at
-                && occupied.until + expected.flush_within > accepted_at
+                && occupied.may_delay(accepted_at, expected)
             {
                 return false;
             }

@@ -49,6 +49,7 @@ impl Presence {
     ) -> Liveness {
         let pushed_at = forwarded.alert.updated_at;
         let is_listed = self.listed_at.is_some();
+
         // A restarted Alertmanager is not sent a direct alert again, so only a later push shows that
         // it should have the alert.
         let missing_since = if forwarded.is_direct {
@@ -56,6 +57,7 @@ impl Presence {
         } else {
             self.vanished_at
         };
+
         let is_resolved = resolved_at.is_some_and(|at| at > pushed_at);
         if is_resolved || !(forwarded.is_valid || is_listed) {
             Liveness::MayHaveEnded

@@ -18,10 +18,12 @@ use crate::engine::protection::pagers::paging::Paging;
 use crate::engine::routing::plan::Plan;
 use crate::model::{IntegrationId, LogEntry, LogKey, Timestamp, UpstreamNotification};
 
+/// The entries of a round, each with the push URL of the first Alertmanager that had it.
+type RoundEntries = BTreeMap<(LogKey, Timestamp), (Arc<str>, LogEntry)>;
+
 #[derive(Debug, Default)]
 pub(super) struct Logs {
-    /// The entries of this round, each with the push URL of the first Alertmanager that had it.
-    read: BTreeMap<(LogKey, Timestamp), (Arc<str>, LogEntry)>,
+    read: RoundEntries,
     /// The timestamp of each group's newest entry. A peer may still hold an older one.
     newest: HashMap<LogKey, Timestamp>,
     /// The timestamp of each integration's newest entry for a request that was really sent.
@@ -85,33 +87,17 @@ impl Logs {
     ) -> Vec<UpstreamNotification> {
         firings.sort_by_key(|firing| firing.hash);
         let mut index = Index { firings };
+
         let seen = std::mem::take(&mut self.newest);
         let read = std::mem::take(&mut self.read);
         for (key, at) in read.keys() {
             // Later entries of a key come last.
             self.newest.insert(key.clone(), seen.get(key).map_or(*at, |seen| *seen.max(at)));
         }
-        // Before a switch's first push, only its group key identifies it.
-        let switches = paging.flags().switch_names().map(|name| format!("alertname={name:?}"));
-        let switches: Vec<String> = switches.collect();
-        self.last_pages.clear();
-        self.deliveries.clear();
-        self.activity = LogActivity::default();
-        for ((key, at), (_, entry)) in &read {
-            // An Alertmanager acts on its own entry, even if a peer had a newer one.
-            self.activity.add(key, entry);
-            // Without `send_resolved`, Alertmanager logs a resolve and sends nothing.
-            if !entry.firing.is_empty() || sends_resolved(plans, &key.integration) {
-                let last = self.deliveries.entry(key.integration.clone()).or_default();
-                *last = (*last).max(*at);
-            }
-            let is_switch = switches.iter().any(|label| key.group_key.contains(label.as_str()));
-            if !is_switch && entry.firing.iter().any(|hash| !index.is_exempt(*hash, paging)) {
-                let last = self.last_pages.entry(key.integration.clone()).or_default();
-                *last = (*last).max(*at);
-            }
-        }
+
+        self.summarize(&read, &index, plans, paging);
         self.unreceived.settle(|hash| index.has(hash));
+
         let mut notifications = Vec::new();
         for ((key, at), (url, entry)) in read {
             let is_current = self.newest.get(&key) == Some(&at);
@@ -124,6 +110,7 @@ impl Logs {
             let read = ReadEntry { url, key, entry, is_current, is_new };
             notifications.extend(index.apply(read, plans, round));
         }
+
         for firing in index.firings {
             firing.is_unread = false;
             for tracked in &mut firing.subjects {
@@ -131,6 +118,39 @@ impl Logs {
             }
         }
         notifications
+    }
+
+    /// Rebuilds `activity`, `deliveries` and `last_pages` from this round's entries.
+    fn summarize(
+        &mut self,
+        read: &RoundEntries,
+        index: &Index<'_>,
+        plans: &[Arc<Plan>],
+        paging: &Paging,
+    ) {
+        // Before a switch's first push, only its group key identifies it.
+        let switches = paging.flags().switch_names().map(|name| format!("alertname={name:?}"));
+        let switches: Vec<String> = switches.collect();
+
+        self.last_pages.clear();
+        self.deliveries.clear();
+        self.activity = LogActivity::default();
+        for ((key, at), (_, entry)) in read {
+            // An Alertmanager acts on its own entry, even if a peer had a newer one.
+            self.activity.add(key, entry);
+
+            // Without `send_resolved`, Alertmanager logs a resolve and sends nothing.
+            if !entry.firing.is_empty() || sends_resolved(plans, &key.integration) {
+                let last = self.deliveries.entry(key.integration.clone()).or_default();
+                *last = (*last).max(*at);
+            }
+
+            let is_switch = switches.iter().any(|label| key.group_key.contains(label.as_str()));
+            if !is_switch && entry.firing.iter().any(|hash| !index.is_exempt(*hash, paging)) {
+                let last = self.last_pages.entry(key.integration.clone()).or_default();
+                *last = (*last).max(*at);
+            }
+        }
     }
 }
 
@@ -162,6 +182,7 @@ impl Index<'_> {
         let mut first_news = None;
         let mut firing_alerts = Vec::new();
         let mut resolved_alerts = Vec::new();
+
         for hash in read.entry.firing.iter().chain(read.entry.resolved.iter()) {
             let is_firing = match last.notified_at(*hash) {
                 None => false,
@@ -169,6 +190,7 @@ impl Index<'_> {
                 // A tocsin also lists alerts that it has only kept from an earlier entry.
                 Some(_) => continue,
             };
+
             for position in self.positions(*hash) {
                 let firing = &mut *self.firings[position];
                 let kind = if !is_firing {
@@ -179,11 +201,11 @@ impl Index<'_> {
                     Kind::Earlier
                 };
                 let is_confirmed = observe(firing, &read, kind, round);
+
+                let is_unreported = read.is_new || firing.is_unread;
                 let is_news = match kind {
-                    Kind::Notified => read.is_new || firing.is_unread,
-                    Kind::Earlier | Kind::Outdated => {
-                        is_confirmed && (read.is_new || firing.is_unread)
-                    }
+                    Kind::Notified => is_unreported,
+                    Kind::Earlier | Kind::Outdated => is_confirmed && is_unreported,
                     Kind::Resolved => read.is_new && at >= firing.fired_at.min(round.running_since),
                 };
                 if is_news {
@@ -193,6 +215,7 @@ impl Index<'_> {
                 }
             }
         }
+
         let first = &mut *self.firings[first_news?];
         let LogKey { group_key, integration } = read.key;
         let tracked = first.at(&integration);
@@ -226,14 +249,17 @@ fn observe(
     let is_before_pause = firing.pause.as_ref().is_some_and(|it| read.entry.timestamp < it.end);
     let accepted_at = firing.forwarded.accepted_at;
     let Some(tracked) = firing.at(&read.key.integration) else { return false };
+
     let length = deadline::length(&tracked.expected, round);
     let lists_others = read.entry.firing.iter().any(|other| *other != hash);
     if kind == Kind::Earlier
         && is_before_pause
         && is_outdated(resolved_for, length, &tracked.expected, lists_others)
     {
+        // The old page must not confirm a new incident, or a lost page would go unnoticed.
         kind = Kind::Outdated;
     }
+
     let mention = Mention { url: Arc::clone(&read.url), at: read.entry.timestamp, kind };
     tracked.observe(mention, read.is_current, accepted_at, round);
     tracked.is_confirmed(round)

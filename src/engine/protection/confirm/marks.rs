@@ -3,7 +3,7 @@
 use super::firing::ForwardedFiring;
 use super::pagers::PagerRouting;
 use crate::engine::protection::fallback::evidence::Mark;
-use crate::model::{AlertId, ConfirmationState, ConfirmationSubject, Timestamp};
+use crate::model::{AlertId, Confirmation, ConfirmationState, ConfirmationSubject, Timestamp};
 
 /// The marks that have changed, each with the sequence number of its firing.
 pub(super) fn changes<'a>(
@@ -12,6 +12,7 @@ pub(super) fn changes<'a>(
 ) -> Vec<(AlertId, u64, Option<Mark>)> {
     let mut firings = Vec::from_iter(firings);
     firings.sort_by_key(|firing| firing.forwarded.id);
+
     let mut changes = Vec::new();
     for at_entries in firings.chunk_by(|one, next| one.forwarded.id == next.forwarded.id) {
         let forwarded = &at_entries[0].forwarded;
@@ -34,52 +35,78 @@ fn mark(at_entries: &[&ForwardedFiring], pagers: PagerRouting<'_>) -> Option<Mar
     if at_entries.iter().any(|firing| firing.is_routed_otherwise) {
         return Some(Mark::RoutedOtherwise);
     }
-    let mut first_paged_at: Option<Timestamp> = None;
-    let mut is_muted = false;
-    let mut is_unknown = false;
-    // The latest start of a deadline at the pagers that have neither confirmed nor muted it.
-    let mut since = None;
-    let mut is_waiting = false;
-    for (firing, known) in
-        at_entries.iter().flat_map(|it| it.states.iter().map(move |known| (it, known)))
-    {
-        let tracked = firing.subjects.iter().find(|it| it.expected.subject == known.subject);
-        let start = tracked.map(|tracked| tracked.deadline.stored_start());
-        let is_pager = match &known.subject {
-            ConfirmationSubject::Integration(id) => pagers.is_pager(id, &forwarded.alert.labels),
-            ConfirmationSubject::Pager => true,
-            ConfirmationSubject::Receiver(_) | ConfirmationSubject::Alert => false,
-        };
-        match known.state {
-            ConfirmationState::Unknown(_) => {
-                is_unknown |= is_pager || known.subject == ConfirmationSubject::Alert;
-            }
-            _ if !is_pager => {}
-            ConfirmationState::Confirmed { at } => {
-                first_paged_at = Some(first_paged_at.map_or(at, |first| first.min(at)));
-            }
-            ConfirmationState::Muted(_) => is_muted = true,
-            ConfirmationState::NoFailureSeen { .. } => {
-                since = since.max(start);
-                is_waiting |= !tracked.is_some_and(|tracked| tracked.tally.has_success);
-            }
-            _ => {
-                since = since.max(start);
-                is_waiting = true;
+
+    let mut summary = PagerSummary::default();
+    for firing in at_entries {
+        for known in &*firing.states {
+            let is_pager = match &known.subject {
+                ConfirmationSubject::Integration(id) => {
+                    pagers.is_pager(id, &forwarded.alert.labels)
+                }
+                ConfirmationSubject::Pager => true,
+                ConfirmationSubject::Receiver(_) | ConfirmationSubject::Alert => false,
+            };
+            if is_pager {
+                summary.add(firing, known);
+            } else if known.subject == ConfirmationSubject::Alert {
+                // Its receivers are unknown, and may include a pager.
+                summary.is_unknown |= matches!(known.state, ConfirmationState::Unknown(_));
             }
         }
     }
-    if is_waiting {
-        return since.map(Mark::Waiting);
+    summary.mark(forwarded.mark)
+}
+
+/// An alert's states at all of its pagers.
+#[derive(Default)]
+struct PagerSummary {
+    first_paged_at: Option<Timestamp>,
+    /// The latest start of a deadline at the pagers that have neither confirmed nor muted it.
+    since: Option<Timestamp>,
+    is_waiting: bool,
+    is_muted: bool,
+    is_unknown: bool,
+}
+
+impl PagerSummary {
+    fn add(&mut self, firing: &ForwardedFiring, known: &Confirmation) {
+        match known.state {
+            ConfirmationState::Unknown(_) => self.is_unknown = true,
+            ConfirmationState::Muted(_) => self.is_muted = true,
+            ConfirmationState::Confirmed { at } => {
+                self.first_paged_at = Some(self.first_paged_at.unwrap_or(at).min(at));
+            }
+            _ => {
+                let tracked =
+                    firing.subjects.iter().find(|it| it.expected.subject == known.subject);
+                self.since = self.since.max(tracked.map(|it| it.deadline.stored_start()));
+
+                // That nothing has failed does not show a page. It also takes a counted success.
+                let counts_as_paged =
+                    matches!(known.state, ConfirmationState::NoFailureSeen { .. })
+                        && tracked.is_some_and(|it| it.tally.has_success);
+                self.is_waiting |= !counts_as_paged;
+            }
+        }
     }
-    // An outage changes nothing about what was last seen.
-    if is_unknown {
-        return forwarded.mark;
-    }
-    let paged = since.map(Mark::NoFailureSeen).or_else(|| first_paged_at.map(Mark::Paged));
-    match (paged, is_muted) {
-        (paged, false) => paged,
-        (Some(_), true) => Some(Mark::PagedOrMuted),
-        (None, true) => Some(Mark::Muted),
+
+    fn mark(&self, stored: Option<Mark>) -> Option<Mark> {
+        // One pager's page or mute must not spare an alert that still waits for another pager.
+        if self.is_waiting {
+            return self.since.map(Mark::Waiting);
+        }
+        // An outage changes nothing about what was last seen.
+        if self.is_unknown {
+            return stored;
+        }
+
+        let paged = match self.since {
+            Some(since) => Some(Mark::NoFailureSeen(since)),
+            None => self.first_paged_at.map(Mark::Paged),
+        };
+        if !self.is_muted {
+            return paged;
+        }
+        if paged.is_some() { Some(Mark::PagedOrMuted) } else { Some(Mark::Muted) }
     }
 }

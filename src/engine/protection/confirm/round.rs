@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::clock::Clock;
 use super::source::Source;
 use crate::engine::protection::failing::health::{Reads, Sender};
-use crate::model::Timestamp;
+use crate::model::{LabelSet, Silence, Timestamp};
 
 #[derive(Debug)]
 pub(super) struct Round<'a> {
@@ -51,6 +51,22 @@ impl<'a> Round<'a> {
         self.sources.iter().any(|(_, source)| source.has_log())
     }
 
+    /// Returns true if every Alertmanager that is not down was read.
+    pub(super) fn has_read_all(&self) -> bool {
+        self.sources.iter().all(|(_, source)| source.error.is_none())
+    }
+
+    /// The matching silence that ends last, and the push URL of an Alertmanager that has it.
+    pub(super) fn last_silence(
+        &self,
+        labels: &LabelSet,
+    ) -> Option<(&'a Arc<str>, &'a Arc<Silence>)> {
+        self.sources
+            .iter()
+            .filter_map(|&(url, source)| Some((url, source.silence(labels, self.began_at)?)))
+            .max_by_key(|(_, silence)| silence.ends_at)
+    }
+
     pub(super) fn reads(&self) -> Reads<'a> {
         let sender = |source: &'a Source| {
             let uptime = source.status.as_ref().map(|it| self.began_at.since(it.started_at));
@@ -62,7 +78,7 @@ impl<'a> Round<'a> {
             alertmanagers: self.sources.iter().map(|&(_, source)| sender(source)).collect(),
             by_counters: self.by_counters,
             has_any_log: self.has_any_log(),
-            are_complete: self.sources.iter().all(|(_, source)| source.error.is_none()),
+            are_complete: self.has_read_all(),
         }
     }
 }

@@ -15,6 +15,7 @@ use crate::engine::mute::silence_table::{MatchedSilences, SilenceTable, StoredSi
 use crate::engine::protection::failing::balancer::BalancerDetector;
 use crate::engine::protection::failing::counters::{CounterHistory, Counters};
 use crate::engine::routing::plan::Plan;
+use crate::engine::routing::route::Route;
 use crate::model::{LabelSet, LogEntry, LogKey, Silence, Timestamp, UpstreamMute};
 
 /// Beyond this, silences are not copied, and the Alertmanager is asked about their alerts.
@@ -122,16 +123,19 @@ impl Source {
         let root = plan.routes.get(0);
         let deadline =
             root.map_or(Duration::ZERO, |it| normal_deadline(&it.options, fallback_after));
+
         for response in counters.iter().chain(&recount) {
             self.balancer.observe(response, now);
         }
         let is_balanced = self.balancer.detected_within(deadline, now);
         if is_balanced {
+            // The difference between two processes would look like failures or deliveries.
             self.counters = CounterHistory::default();
         } else if let Some(first) = counters {
             let counters = first.checked_by(recount);
             self.counters.read(counters, started_at, running_since, fallback_after, now);
         }
+
         let read_before = self.log_read_at.unwrap_or(running_since);
         let state = match state {
             Ok(state) => {
@@ -148,6 +152,7 @@ impl Source {
                 return Vec::new();
             }
         };
+
         self.copy_silences(&state.silences, read_before);
         self.status = Some(Status { started_at, plan, reports_time_mutes });
         self.alive_at = now;
@@ -178,6 +183,7 @@ impl Source {
         for id in &gone {
             self.silences.forget(id);
         }
+
         for silence in silences.iter().filter(is_wanted) {
             let version = |silence: &Silence| (silence.updated_at, silence.ends_at);
             if self.silences.get(&silence.id).is_none_or(|old| version(old) != version(silence)) {
@@ -205,10 +211,15 @@ impl Source {
     /// Why its log gave no evidence about pages in this round. With the counters, the copied rules
     /// make up for a failed listing.
     pub(super) fn failure(&self, now: Timestamp) -> Option<&UnknownReason> {
-        let no_log = self.no_log.as_ref().map(NoLog::reason);
-        let listing =
-            self.planner.answers.failure.as_ref().filter(|_| !self.counters.was_read_at(now));
-        self.error.as_ref().or(no_log).or(listing)
+        if let Some(error) = &self.error {
+            return Some(error);
+        }
+        if let Some(no_log) = &self.no_log {
+            return Some(no_log.reason());
+        }
+
+        let listing = self.planner.answers.failure.as_ref()?;
+        if self.counters.was_read_at(now) { None } else { Some(listing) }
     }
 
     /// One that accepts alerts is not down, even if it cannot be read: it may have notified.
@@ -232,6 +243,7 @@ impl Source {
             return Finding::Unknown(error.text());
         }
         let Some(status) = &self.status else { return Finding::NotAsked };
+
         match self.planner.answers.about(alertname(labels)) {
             Some(Answer::Listed) => {
                 status.judge(labels, receiver, self.planner.answers.groups_of(hash))
@@ -268,9 +280,7 @@ impl Status {
 
     /// `listed` has one item for each of the alert's groups.
     fn judge(&self, labels: &LabelSet, receiver: Option<&str>, listed: &[ListedAlert]) -> Finding {
-        let routes = self.plan.routes.matching(labels).into_iter();
-        let routes: Vec<_> =
-            routes.filter_map(|index| Some(&self.plan.routes.get(index)?.options)).collect();
+        // tocsin would wait for the wrong receivers, and page although nothing was missed.
         if self.routes_otherwise(labels, listed) {
             return Finding::Unknown(
                 "Alertmanager routes the alert to other receivers than the configuration in its \
@@ -278,28 +288,14 @@ impl Status {
                     .into(),
             );
         }
-        let groups = listed.iter().filter(|alert| Some(&*alert.group_receiver) == receiver);
-        let ages = groups.clone().map(|alert| alert.starts_at.since(alert.group_starts_at));
-        let group_age = ages.max().unwrap_or_default();
-        let unmuted = match listed.iter().map(|alert| alert.starts_at).min() {
-            Some(starts_at) => Finding::Listed { starts_at, group_age },
-            None => Finding::NotListed,
-        };
-        let Some(receiver) = receiver else {
-            let mut mutes = listed.iter().filter_map(|alert| alert.mute.clone());
-            let mute = mutes.find(|mute| !matches!(mute, UpstreamMute::Time(_)));
-            return mute.map_or(unmuted, Finding::Muted);
-        };
-        let mutes: Option<Vec<&UpstreamMute>> = groups.map(|alert| alert.mute.as_ref()).collect();
-        if let Some(mute) = mutes.as_ref().and_then(|mutes| mutes.first()) {
-            return Finding::Muted(UpstreamMute::clone(mute));
+
+        if let Some(mute) = listed_mute(listed, receiver) {
+            return Finding::Muted(mute.clone());
         }
-        let mut own = routes.iter().filter(|route| &*route.receiver == receiver).peekable();
-        if !self.reports_time_mutes
-            && own.peek().is_some()
-            && own.all(|route| {
-                !(route.mute_time_intervals.is_empty() && route.active_time_intervals.is_empty())
-            })
+
+        // A page could wake someone for an alert that is muted on purpose.
+        if let Some(receiver) = receiver
+            && self.may_hide_time_mute(labels, receiver)
         {
             return Finding::Unknown(
                 "the alert's route has time intervals, and this Alertmanager does not report \
@@ -307,6 +303,47 @@ impl Status {
                     .into(),
             );
         }
-        unmuted
+
+        let Some(starts_at) = listed.iter().map(|alert| alert.starts_at).min() else {
+            return Finding::NotListed;
+        };
+        let groups = listed.iter().filter(|alert| Some(&*alert.group_receiver) == receiver);
+        let ages = groups.map(|alert| alert.starts_at.since(alert.group_starts_at));
+        Finding::Listed { starts_at, group_age: ages.max().unwrap_or_default() }
     }
+
+    /// Returns true if time intervals could mute all of the alert's routes to this receiver, and
+    /// the Alertmanager would not report it.
+    fn may_hide_time_mute(&self, labels: &LabelSet, receiver: &str) -> bool {
+        if self.reports_time_mutes {
+            return false;
+        }
+
+        let mut has_route = false;
+        for index in self.plan.routes.matching(labels) {
+            let Some(Route { options, .. }) = self.plan.routes.get(index) else { continue };
+            if &*options.receiver != receiver {
+                continue;
+            }
+            if options.mute_time_intervals.is_empty() && options.active_time_intervals.is_empty() {
+                return false;
+            }
+            has_route = true;
+        }
+        has_route
+    }
+}
+
+/// What mutes the alert at this receiver. Without one, the alert is misrouted, and no time interval
+/// mutes it.
+fn listed_mute<'a>(listed: &'a [ListedAlert], receiver: Option<&str>) -> Option<&'a UpstreamMute> {
+    let Some(receiver) = receiver else {
+        let mut mutes = listed.iter().filter_map(|alert| alert.mute.as_ref());
+        return mutes.find(|mute| !matches!(mute, UpstreamMute::Time(_)));
+    };
+
+    let mut groups = listed.iter().filter(|alert| &*alert.group_receiver == receiver);
+    let first = groups.next()?.mute.as_ref()?;
+    // One unmuted group is enough for a page to be due.
+    if groups.all(|alert| alert.mute.is_some()) { Some(first) } else { None }
 }

@@ -40,9 +40,9 @@ pub(super) struct Mute {
     pub(super) recheck_at: Timestamp,
 }
 
-/// What the Alertmanagers' lists of alerts showed in a round.
+/// What the Alertmanagers' lists of alerts showed about the deadline in a round.
 #[derive(Debug)]
-pub(super) enum Outcome {
+pub(super) enum DeadlineCheck {
     /// Every Alertmanager that is not down was read after this deadline. None has notified or muted
     /// the alert, which is still firing.
     Missed(Timestamp),
@@ -62,7 +62,7 @@ pub(super) struct RoundFacts<'a> {
     pub(super) deadline: Timestamp,
     pub(super) confirmed_by: Option<&'a Mention>,
     pub(super) mute: Option<&'a Mute>,
-    pub(super) outcome: Outcome,
+    pub(super) check: DeadlineCheck,
 }
 
 /// The next state, and the push URL of the Alertmanager that shows it, if one stands out. `missed` is
@@ -71,26 +71,31 @@ pub(super) fn next(
     missed: Option<Timestamp>,
     facts: RoundFacts<'_>,
 ) -> (ConfirmationState, Option<Arc<str>>) {
-    let RoundFacts { role, accepted_at, deadline, confirmed_by, mute, outcome } = facts;
+    let RoundFacts { role, accepted_at, deadline, confirmed_by, mute, check } = facts;
     if role == Role::Nobody {
         return (ConfirmationState::NoIntegrations, None);
     }
     if let Some(entry) = confirmed_by {
         return (ConfirmationState::Confirmed { at: entry.at }, Some(Arc::clone(&entry.url)));
     }
+
+    // This precedes `Unknown`, so that a failed read cannot withdraw the fallback's page.
     if let Some(missed) = missed {
         return (past_deadline(role, accepted_at, missed), None);
     }
-    match (outcome, mute) {
-        (Outcome::Missed(missed), _) => (past_deadline(role, accepted_at, missed), None),
-        (Outcome::NoFailureSeen, _) => {
+
+    match (check, mute) {
+        (DeadlineCheck::Missed(missed), _) => (past_deadline(role, accepted_at, missed), None),
+        (DeadlineCheck::NoFailureSeen, _) => {
             (ConfirmationState::NoFailureSeen { accepted_at, deadline }, None)
         }
-        (Outcome::Unknown((url, reason)), _) => (ConfirmationState::Unknown(reason), Some(url)),
-        (Outcome::Open, Some(mute)) => {
+        (DeadlineCheck::Unknown((url, reason)), _) => {
+            (ConfirmationState::Unknown(reason), Some(url))
+        }
+        (DeadlineCheck::Open, Some(mute)) => {
             (ConfirmationState::Muted(mute.cause.clone()), Some(Arc::clone(&mute.url)))
         }
-        (Outcome::Open, None) => (ConfirmationState::Waiting { accepted_at, deadline }, None),
+        (DeadlineCheck::Open, None) => (ConfirmationState::Waiting { accepted_at, deadline }, None),
     }
 }
 

@@ -48,6 +48,7 @@ impl Survey {
         let mut unmuted = Unmuted { listed_at: round.began_at, ..Unmuted::default() };
         let mut has_evidence = false;
         let mut is_skipped = false;
+
         for &(url, source) in &round.sources {
             let mut finding = source.finding(labels, hash, receiver);
             if matches!(finding, Finding::Unlistable(_))
@@ -57,7 +58,9 @@ impl Survey {
             } else {
                 unmuted.listed_at = unmuted.listed_at.min(source.listed_at);
             }
+
             match finding {
+                // One mute is enough: the others may not have the silence or the inhibitor yet.
                 Finding::Muted(cause) => return Self::Muted(Arc::clone(url), cause),
                 Finding::Listed { starts_at, group_age } => {
                     unmuted.group_age = unmuted.group_age.max(group_age);
@@ -73,6 +76,7 @@ impl Survey {
                 Finding::NotAsked => is_skipped = true,
             }
         }
+
         if has_evidence {
             Self::Unmuted(unmuted)
         } else if is_skipped {

@@ -13,7 +13,7 @@ use super::expectation::Expectation;
 use super::forwarded::ForwardedAlert;
 use super::liveness::{Liveness, Presence};
 use super::round::Round;
-use super::state::{self, Mute, Outcome, Role, RoundFacts};
+use super::state::{self, DeadlineCheck, Mute, Role, RoundFacts};
 use super::survey::{Survey, Unmuted};
 use crate::engine::protection::failing::health::IntegrationHealth;
 use crate::engine::protection::failing::without_log::{Failures, Tally};
@@ -88,15 +88,18 @@ impl Tracked {
         let since = next.waiting_since(round.own_startup);
         let is_overdue = next.is_overdue && self.is_overdue();
         let mut new = Self::new(Arc::clone(&self.expected), next.accepted_at, since, is_overdue);
+
         // Only the log shows that the last firing was not delivered.
         if self.mute().is_none() && !self.is_confirmed(round) && !round.by_counters {
             new.deadline = self.deadline.carry_over(since, &self.expected, round);
         }
-        if self.leaves_group_waiting(ended_at)
-            && ended_at + self.expected.flush_within > next.accepted_at
-        {
+
+        let may_join_same_group = self.leaves_group_waiting(ended_at)
+            && ended_at + self.expected.flush_within > next.accepted_at;
+        if may_join_same_group {
             new.in_group_since = self.in_group_since;
         }
+
         new.evidence = self.evidence.for_next_firing();
         *self = new;
     }
@@ -114,9 +117,11 @@ impl Tracked {
     }
 
     const fn set_deadline_kind(&mut self, kind: DeadlineKind) {
-        if !(self.has_failing_pager() && matches!(kind, DeadlineKind::FailingPager { .. })) {
-            self.deadline.kind = kind;
+        // Keep the first `noticed_at`, or each round would postpone the deadline.
+        if self.has_failing_pager() && matches!(kind, DeadlineKind::FailingPager { .. }) {
+            return;
         }
+        self.deadline.kind = kind;
     }
 
     /// Returns true if the pager has delivered anything while the alert was waiting. Without a log,
@@ -158,6 +163,7 @@ impl Tracked {
         if self.deadline.is_carry_cleared_by(at) {
             self.deadline.restart(Start::Accepted(accepted_at), round);
         }
+
         let is_newest = self.evidence.observe(mention, is_current);
         if is_newest && kind == Kind::Resolved {
             self.deadline.restart(Start::ResolveLogged(at), round);
@@ -198,6 +204,7 @@ impl Tracked {
         {
             self.count(health, round);
         }
+
         let is_failing = health.is_some_and(IntegrationHealth::is_failing);
         let notifies = !matches!(self.expected.subject, ConfirmationSubject::Receiver(_));
         self.is_asking = notifies && self.needs_listing(labels, is_failing, round);
@@ -209,10 +216,12 @@ impl Tracked {
         self.tally.update(health, self.deadline.waiting_since, self.expected.flush_interval());
         self.is_premature =
             !self.tally.has_success && health.is_newly_counted(length, round.began_at);
-        if self.is_overdue()
-            && round.sources.iter().all(|(_, source)| source.error.is_none())
-            && self.tally.is_repaired(health, self.deadline.waiting_since, length, round.began_at)
-        {
+
+        // An Alertmanager that was not read may still be failing, so the alert stays overdue.
+        let is_repaired = self.is_overdue()
+            && round.has_read_all()
+            && self.tally.is_repaired(health, self.deadline.waiting_since, length, round.began_at);
+        if is_repaired {
             self.standing = Standing::Waiting;
             self.tally.failures = Failures::Settled;
         }
@@ -226,6 +235,8 @@ impl Tracked {
         if self.evidence.confirmation(now, self.expected.repeat_interval).is_some() {
             return false;
         }
+
+        // The logs are back, and may show a missed page that the counters did not.
         if self.tally.is_settled() && round.has_logs() {
             self.tally.failures = Failures::None;
         }
@@ -233,18 +244,18 @@ impl Tracked {
             self.blind_since.get_or_insert(now);
             return false;
         }
-        let sources = round.sources.iter();
-        let silences =
-            sources.filter_map(|(url, source)| Some((url, source.silence(labels, now)?)));
-        if let Some((url, silence)) = silences.max_by_key(|(_, silence)| silence.ends_at) {
+
+        if let Some((url, silence)) = round.last_silence(labels) {
             if silence.ends_at >= now {
                 let cause = UpstreamMute::Silence(silence.id.clone());
                 self.set_muted(Mute { url: Arc::clone(url), cause, recheck_at: now }, now);
                 return false;
             }
+            // Alertmanager could not notify during the silence, so that time does not count.
             self.deadline.restart(Start::SilenceEnded(silence.ends_at), round);
             self.muted_until(silence.ends_at);
         }
+
         is_failing || self.mute().is_none_or(|mute| mute.recheck_at <= now)
     }
 
@@ -270,6 +281,7 @@ impl Tracked {
             // The first reads after the deadline may fail, as in a crash loop.
             until = until + round.fallback_after;
         }
+
         if self.is_waiting() && round.began_at < until {
             Some(self.deadline.waiting_since + self.expected.group_wait)
         } else {
@@ -294,6 +306,7 @@ impl Tracked {
         let was_silenced = matches!(mute.cause, UpstreamMute::Silence(_));
         self.standing = Standing::Waiting;
         self.deadline.restart(Start::Unmuted, round);
+
         if !was_silenced {
             // An inhibited alert often ends just after its source, so it gets its full time.
             self.muted_until(round.began_at);
@@ -308,9 +321,10 @@ impl Tracked {
         answer: Answer<'_>,
         forwarded: &ForwardedAlert,
         round: &Round<'_>,
-    ) -> Outcome {
+    ) -> DeadlineCheck {
         let Answer { survey, is_mute_stale, resolved_for, deadline_kind } = answer;
         let length = deadline::length(&self.expected, round);
+
         match survey {
             Survey::Muted(url, cause) => {
                 // The log would show a silence's end, and the page that follows any mute.
@@ -320,20 +334,21 @@ impl Tracked {
                     Mute { url, cause, recheck_at: round.began_at + wait },
                     round.began_at,
                 );
-                Outcome::Open
+                DeadlineCheck::Open
             }
             Survey::NoEvidence(unknown) => {
                 self.blind_since.get_or_insert(round.began_at);
-                unknown.map_or(Outcome::Open, Outcome::Unknown)
+                unknown.map_or(DeadlineCheck::Open, DeadlineCheck::Unknown)
             }
             Survey::NotAsked => {
                 self.end_blindness(length, round);
-                Outcome::Open
+                DeadlineCheck::Open
             }
             Survey::Unmuted(unmuted) => {
                 self.set_unmuted(round);
                 self.set_deadline_kind(deadline_kind(self, &unmuted));
                 self.end_blindness(length, round);
+
                 if let Some(earliest) = unmuted.starts_at {
                     let excess = resolved_for.saturating_sub(length);
                     self.evidence.check_replicas(earliest, forwarded.alert.starts_at, excess);
@@ -356,24 +371,31 @@ impl Tracked {
         unmuted: Unmuted,
         forwarded: &ForwardedAlert,
         round: &Round<'_>,
-    ) -> Outcome {
+    ) -> DeadlineCheck {
         self.presence.update(unmuted.starts_at.is_some(), round);
         let starts_at = self.deadline.starts_at(&self.expected, round);
         let liveness = self.presence.liveness(forwarded, self.evidence.resolved_at(), starts_at);
         if liveness == Liveness::MayHaveEnded {
+            // Alertmanager does not notify an alert that has ended, so a page could be false.
             self.deadline.restart(Start::MayHaveEnded, round);
         }
+
         let deadline = self.deadline.ends_at(&self.expected, round);
-        if liveness == Liveness::Live && !unmuted.is_in_doubt && !self.is_confirmed(round) {
+        let is_undelivered =
+            liveness == Liveness::Live && !unmuted.is_in_doubt && !self.is_confirmed(round);
+        if is_undelivered {
+            // The listing's time counts, not the round's: an Alertmanager that has not been read
+            // since the deadline may have paged.
             let absent_until = self.deadline.see_absent(unmuted.listed_at);
             if absent_until >= deadline {
                 return self.past_deadline(deadline, absent_until, round);
             }
         }
+
         match unmuted.unknown {
             // Before the deadline, the missing evidence would change nothing.
-            Some(failure) if deadline <= round.began_at => Outcome::Unknown(failure),
-            _ => Outcome::Open,
+            Some(failure) if deadline <= round.began_at => DeadlineCheck::Unknown(failure),
+            _ => DeadlineCheck::Open,
         }
     }
 
@@ -383,16 +405,18 @@ impl Tracked {
         deadline: Timestamp,
         absent_until: Timestamp,
         round: &Round<'_>,
-    ) -> Outcome {
+    ) -> DeadlineCheck {
         let needs_failure = round.by_counters && self.expected.integration().is_some();
         let has_failure = self.has_failing_pager() || self.tally.failures == Failures::Repeated;
         if !needs_failure || has_failure || self.is_overdue() {
-            return Outcome::Missed(deadline);
+            return DeadlineCheck::Missed(deadline);
         }
+
+        // A settled alert is not asked about again, so wait until a hanging request has failed.
         if !self.is_premature && absent_until >= self.deadline.settles_at(&self.expected, round) {
             self.tally.failures = Failures::Settled;
         }
-        Outcome::NoFailureSeen
+        DeadlineCheck::NoFailureSeen
     }
 
     /// Ends the round. Returns the new state, and the push URL behind it if one stands out.
@@ -403,14 +427,21 @@ impl Tracked {
         answer: Option<Answer<'_>>,
         round: &Round<'_>,
     ) -> (ConfirmationState, Option<Arc<str>>) {
-        let outcome = answer.map_or(Outcome::Open, |it| self.apply_survey(it, forwarded, round));
+        let mut check = match answer {
+            Some(answer) => self.apply_survey(answer, forwarded, round),
+            None => DeadlineCheck::Open,
+        };
+        if self.tally.is_settled() {
+            check = DeadlineCheck::NoFailureSeen;
+        }
+
         let facts = RoundFacts {
             role,
             accepted_at: forwarded.accepted_at,
             deadline: self.deadline.ends_at(&self.expected, round),
             confirmed_by: self.confirmation(round),
             mute: self.mute(),
-            outcome: if self.tally.is_settled() { Outcome::NoFailureSeen } else { outcome },
+            check,
         };
         let missed = match self.standing {
             Standing::Overdue { deadline } => Some(deadline),
@@ -419,6 +450,7 @@ impl Tracked {
             Standing::Waiting | Standing::Muted(_) => None,
         };
         let (state, url) = state::next(missed, facts);
+
         match (missed, state.missed_deadline()) {
             (None, Some(deadline)) => self.standing = Standing::Overdue { deadline },
             (Some(_), None) => self.standing = Standing::Waiting,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::watch::EntryRead;
 use crate::engine::protection::confirm::tracked::Tracked;
 use crate::engine::protection::failing::health::IntegrationHealth;
+use crate::engine::protection::failing::without_log::Tally;
 use crate::engine::protection::fallback::evidence::Mark;
 use crate::engine::protection::outcome::open::OpenFiring;
 use crate::engine::protection::pagers::paging::Paging;
@@ -42,13 +43,17 @@ impl<'a> PagerRead<'a> {
         pager: &ConfirmationSubject,
     ) -> Option<Self> {
         let all = entries.iter().map(|&read| {
-            let latest = read.entry.alerts.get(&id);
-            let tracked =
-                latest.and_then(|it| it.subjects.iter().find(|it| it.expected.subject == *pager));
-            let unread = latest.filter(|it| it.subjects.is_empty() && next_at.is_none());
-            let mark = unread.and_then(|it| it.forwarded.mark);
-            let states = latest.filter(|_| firing.span.ended_at.is_none());
-            let state = states.and_then(|it| it.states.iter().find(|it| it.subject == *pager));
+            let (mut tracked, mut mark, mut state) = (None, None, None);
+            if let Some(latest) = read.entry.alerts.get(&id) {
+                tracked = latest.subjects.iter().find(|it| it.expected.subject == *pager);
+                if latest.subjects.is_empty() && next_at.is_none() {
+                    mark = latest.forwarded.mark;
+                }
+                if firing.span.ended_at.is_none() {
+                    state = latest.states.iter().find(|it| it.subject == *pager);
+                }
+            }
+
             let health = read.entry.health.of(pager.integration());
             let now = read.round.began_at;
             Self {
@@ -64,6 +69,7 @@ impl<'a> PagerRead<'a> {
                 now,
             }
         });
+
         all.max_by_key(|it| {
             (it.tracked.map(Tracked::is_overdue), it.is_logged(), it.health.is_some())
         })
@@ -94,6 +100,7 @@ impl<'a> PagerRead<'a> {
             (Some(Mark::NoFailureSeen(_)), PageEvidence::NotSent) => PageEvidence::Success,
             (_, known) => known,
         };
+
         if self.firing.facts.phase == FiringPhase::Read {
             self.count_late_retry(at);
             self.count_late_timeout(at);
@@ -104,16 +111,19 @@ impl<'a> PagerRead<'a> {
             at.stage = self.overdue(at).unwrap_or(PageStage::Flushed);
             return true;
         }
+
         let before = at.stage.clone();
         at.stage = self.stage(at);
         self.note_obstacle(at, &before);
         self.note_lost_evidence(at, &before);
         if self.read.round.by_counters {
-            self.count(at, &before, earlier);
+            self.inherit_evidence(at, earlier);
+            self.count(at, &before);
         }
         if let Some(failing) = self.failing(at) {
             at.stage = failing;
         }
+
         self.read.error.is_none()
             || at.stage == PageStage::GroupWait
             || self.read.round.sources.is_empty()
@@ -121,11 +131,17 @@ impl<'a> PagerRead<'a> {
     }
 
     fn is_logged(&self) -> bool {
-        let entry = self.tracked.and_then(|it| it.confirmation(&self.read.round));
+        let Some(tracked) = self.tracked else { return false };
+        let Some(entry) = tracked.confirmation(&self.read.round) else { return false };
+
         // An older entry counts only if this read shows it, up to the first one after the end.
         let takes_older = self.firing.facts.phase != FiringPhase::Read && self.read.error.is_none();
-        let entry = entry.filter(|entry| takes_older || entry.at >= self.firing.span.began_at);
-        entry.is_some_and(|entry| self.next_at.is_none_or(|next| entry.at <= next))
+        if entry.at < self.firing.span.began_at && !takes_older {
+            return false;
+        }
+
+        // The next firing's page says nothing about this one.
+        self.next_at.is_none_or(|next| entry.at <= next)
     }
 
     fn has_ended(&self) -> bool {
@@ -149,7 +165,10 @@ impl<'a> PagerRead<'a> {
 
     /// Only the log, or a failing pager's own counters, make a miss certain.
     fn overdue(&self, at: &PagerFacts) -> Option<PageStage> {
-        self.state.filter(|it| it.state.strands())?;
+        if !self.state?.state.strands() {
+            return None;
+        }
+
         let round = &self.read.round;
         let (mut is_certain, mut has_failures) = match at.stage {
             PageStage::Overdue { is_certain, has_failures } => {
@@ -170,6 +189,7 @@ impl<'a> PagerRead<'a> {
         if let Some(overdue) = self.overdue(at) {
             return overdue;
         }
+
         match (self.state.map(|it| &it.state), &at.stage) {
             (Some(ConfirmationState::Muted(by)), _) | (None, PageStage::Muted(by))
                 if !(self.is_time_mute_over && matches!(by, UpstreamMute::Time(_))) =>
@@ -198,14 +218,22 @@ impl<'a> PagerRead<'a> {
 
     /// The stage of an alert that waits while something fails.
     fn failing(&self, at: &PagerFacts) -> Option<PageStage> {
-        let tracked = self.tracked.filter(|_| !matches!(at.stage, PageStage::Muted(_)))?;
+        let tracked = self.tracked?;
+        if matches!(at.stage, PageStage::Muted(_)) {
+            return None;
+        }
+
         let has_failed =
             at.obstacle == Some(Obstacle::FailedRequests) && at.evidence != PageEvidence::Success;
         let deadline = match self.state?.state {
             ConfirmationState::Waiting { deadline, .. }
                 if tracked.has_failing_pager() || at.pager == ConfirmationSubject::Pager =>
             {
-                Some(deadline).filter(|deadline| *deadline >= self.now)
+                if deadline >= self.now {
+                    Some(deadline)
+                } else {
+                    None
+                }
             }
             // The deadline shortens if the pager turns out to be failing.
             ConfirmationState::Waiting { .. } if has_failed => None,
@@ -247,16 +275,19 @@ impl<'a> PagerRead<'a> {
             // `group_wait` exists to let an inhibiting alert arrive.
             at.obstacle = None;
         }
+
         let Some(from) = self.counted_from(at, before) else { return };
         let is_failing = self.has_ended() && self.health.is_some_and(IntegrationHealth::is_failing);
         let mut statuses = self.read.round.sources.iter().filter_map(|(_, it)| it.status.as_ref());
         let has_restarted = statuses.all(|it| it.started_at > self.firing.span.began_at);
-        at.obstacle = at.obstacle.max(match at.stage {
+        let obstacle = match at.stage {
             PageStage::NotAccepted => Some(Obstacle::Outage),
             _ if is_failing || self.failed_at() >= Some(from) => Some(Obstacle::FailedRequests),
             PageStage::Overdue { .. } => Some(Obstacle::Deadline),
-            _ => has_restarted.then_some(Obstacle::Outage),
-        });
+            _ if has_restarted => Some(Obstacle::Outage),
+            _ => None,
+        };
+        at.obstacle = at.obstacle.max(obstacle);
     }
 
     fn note_lost_evidence(&self, at: &mut PagerFacts, before: &PageStage) {
@@ -275,6 +306,7 @@ impl<'a> PagerRead<'a> {
         if error.is_some() {
             return;
         }
+
         // The first read of the counters is only a baseline. With the log, that can hide a failure.
         let may_hide_failure = at.obstacle.is_none() && self.until() >= self.due_at(at);
         if complete_at.is_none() && (round.by_counters || may_hide_failure) {
@@ -283,6 +315,7 @@ impl<'a> PagerRead<'a> {
         if round.by_counters {
             return;
         }
+
         // A group's next entry replaces the page's, and omits an alert that has ended or is muted.
         let unread_since = complete_at.unwrap_or_default().max(span.began_at);
         let logged_at =
@@ -290,39 +323,50 @@ impl<'a> PagerRead<'a> {
         if self.now.since(unread_since) >= at.group_interval && logged_at > Some(unread_since) {
             at.lose_evidence(LostEvidence::NotWatched);
         }
+
         let has_counters = round.sources.iter().all(|(_, it)| it.counters.was_read_at(self.now));
         if self.has_ended() && at.obstacle.is_none() && !has_counters {
             at.lose_evidence(LostEvidence::NoCounters);
         }
+
         if self.overdue(at).is_some() {
             at.evidence = PageEvidence::NotSent;
         }
     }
 
-    fn count(&self, at: &mut PagerFacts, before: &PageStage, earlier: Option<&FiringFacts>) {
-        // Alertmanager sends nothing new while the previous firing's incident is open.
-        let mut earlier = earlier.iter().flat_map(|facts| &facts.pagers);
-        if self.firing.span.began_at >= self.read.previous_at
-            && at.evidence == PageEvidence::NotSent
-            && let Some(earlier) = earlier.find(|it| it.pager == at.pager)
-            && earlier.evidence != PageEvidence::Logged
-        {
-            at.evidence = match earlier.evidence {
-                PageEvidence::Lost(LostEvidence::LockedOut) => {
-                    PageEvidence::Lost(LostEvidence::NotWatched)
-                }
-                evidence => evidence,
-            };
+    /// Alertmanager sends nothing new while the previous firing's incident is open, so a new firing
+    /// starts with what the counters showed about that one.
+    fn inherit_evidence(&self, at: &mut PagerFacts, earlier: Option<&FiringFacts>) {
+        let is_new = self.firing.span.began_at >= self.read.previous_at;
+        if !is_new || at.evidence != PageEvidence::NotSent {
+            return;
         }
+
+        let Some(earlier) = earlier else { return };
+        let Some(earlier) = earlier.pagers.iter().find(|it| it.pager == at.pager) else { return };
+        at.evidence = match earlier.evidence {
+            PageEvidence::Logged => return,
+            PageEvidence::Lost(LostEvidence::LockedOut) => {
+                PageEvidence::Lost(LostEvidence::NotWatched)
+            }
+            evidence => evidence,
+        };
+    }
+
+    /// Applies the counters, where they stand in for the log.
+    fn count(&self, at: &mut PagerFacts, before: &PageStage) {
         let (Some(health), Some(from)) = (self.health, self.counted_from(at, before)) else {
             return;
         };
         let retry_gap = self.read.round.fallback_after;
-        let tally =
-            self.tracked.filter(|_| !self.has_ended()).map(|it| it.tally).unwrap_or_default();
+        let tally = match self.tracked {
+            Some(tracked) if !self.has_ended() => tracked.tally,
+            _ => Tally::default(),
+        };
         let has_success = health.succeeded_at >= from || tally.has_success;
         let has_failed =
             at.obstacle == Some(Obstacle::FailedRequests) || self.is_in_doubt(at, health);
+
         at.evidence = match at.evidence {
             PageEvidence::NotSent | PageEvidence::Lost(_) if !has_success => at.evidence,
             PageEvidence::NotSent | PageEvidence::Lost(_)
@@ -372,6 +416,7 @@ impl<'a> PagerRead<'a> {
         if !was_hanging || matches!(at.stage, PageStage::Muted(_)) {
             return;
         }
+
         at.obstacle.get_or_insert(Obstacle::FailedRequests);
         if at.evidence == PageEvidence::Success && self.may_be_first_page(at) {
             at.evidence = PageEvidence::Mixed;
@@ -380,7 +425,11 @@ impl<'a> PagerRead<'a> {
 
     /// Without the log: a request that Alertmanager was still retrying may have arrived after the end.
     fn count_late_retry(&self, at: &mut PagerFacts) {
-        let Some(health) = self.health.filter(|_| self.read.round.by_counters) else { return };
+        if !self.read.round.by_counters {
+            return;
+        }
+
+        let Some(health) = self.health else { return };
         if (at.evidence, at.obstacle) == (PageEvidence::NotSent, Some(Obstacle::FailedRequests))
             && health.succeeded_at >= self.now
             && health.request_failed_at > health.gave_up_at

@@ -16,8 +16,8 @@ use crate::engine::protection::fallback::overdue::EntryHash;
 use crate::engine::protection::outcome::open::{FactChanges, FiringKey, OpenFiring};
 use crate::engine::protection::pagers::paging::Paging;
 use crate::model::{
-    AtBackup, Fingerprint, FiringFacts, FiringPhase, LabelSet, PageEvidence, PageRoute, PageStage,
-    Timestamp, UpstreamMute,
+    AlertId, AtBackup, Fingerprint, FiringFacts, FiringPhase, LabelSet, PageEvidence, PageRoute,
+    PageStage, Timestamp, UpstreamMute,
 };
 
 #[derive(Debug, Default)]
@@ -40,52 +40,24 @@ impl FactReader {
         paging: &Arc<Paging>,
         clock: Clock,
     ) -> Option<FactChanges> {
-        let is_reloaded =
-            self.paging.replace(Arc::clone(paging)).is_none_or(|old| !Arc::ptr_eq(&old, paging));
-        let previous_at =
-            std::mem::replace(&mut self.read_at, clock.began_at).max(clock.running_since);
-        self.watches.retain(|set, _| entries.contains_key(set));
-        let reads: BTreeMap<EntryHash, EntryRead<'_>> = entries
-            .iter()
-            .map(|(set, entry)| {
-                (*set, self.watches.entry(*set).or_default().read(entry, clock, previous_at))
-            })
-            .collect();
-        let (mut changed, mut closed) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
-        let mut names = None;
-        let may_have_moved = std::mem::replace(&mut self.was_reloaded, is_reloaded) || is_reloaded;
-        for firings in std::mem::take(&mut self.open).chunk_by(|one, next| one.0.0 == next.0.0) {
-            let (mut earlier, mut may_close) = (None, true);
-            for (index, (key, old, labels)) in firings.iter().enumerate() {
-                let mut facts = FiringFacts::clone(&old.facts);
-                if facts.route == PageRoute::Pending
-                    || (facts.phase == FiringPhase::Firing && may_have_moved)
-                {
-                    reroute(&mut facts, paging.facts(labels));
-                }
-                let next_at = firings.get(index + 1).map(|(_, next, _)| next.span.began_at);
-                let candidates = responsible(&reads, paging, labels);
-                let mut is_read = true;
-                for at in facts.pagers.iter_mut().filter(|at| at.stage != PageStage::Rerouted) {
-                    let Some(mut read) =
-                        PagerRead::new(&candidates, key.0, old, next_at, &at.pager)
-                    else {
-                        continue;
-                    };
-                    if old.span.accepted_at.is_some() && at.evidence != PageEvidence::Logged {
-                        read.apply_time_intervals(paging, labels, at);
-                    }
-                    is_read &= read.update(at, earlier.as_ref());
-                    if let PageStage::Muted(UpstreamMute::Inhibition(source)) = &mut at.stage
-                        && let Some(name) =
-                            names.get_or_insert_with(|| alert_names(entries)).get(&**source)
-                    {
-                        source.clone_from(name);
-                    }
-                }
-                if is_read && facts.phase == FiringPhase::Ended {
-                    facts.phase = FiringPhase::Read;
-                }
+        let old_paging = self.paging.replace(Arc::clone(paging));
+        let is_reloaded = old_paging.is_none_or(|old| !Arc::ptr_eq(&old, paging));
+        let may_have_moved = self.was_reloaded || is_reloaded;
+        self.was_reloaded = is_reloaded;
+
+        let reads = self.read_entries(entries, clock);
+        let mut round = FactRound { entries, reads, paging, may_have_moved, names: None };
+
+        let mut changed = BTreeMap::<_, Vec<_>>::new();
+        let mut closed = Vec::new();
+        let open = std::mem::take(&mut self.open);
+        for of_alert in open.chunk_by(|(one, ..), (next, ..)| one.0 == next.0) {
+            let mut earlier = None;
+            let mut may_close = true;
+            for (index, (key, old, labels)) in of_alert.iter().enumerate() {
+                let next_at = of_alert.get(index + 1).map(|(_, next, _)| next.span.began_at);
+                let facts = round.facts(key.0, old, labels, earlier.as_ref(), next_at);
+
                 // They close in order, or an earlier one would be taken for the latest.
                 may_close &= is_final(&facts, old, clock.began_at);
                 if may_close {
@@ -97,8 +69,81 @@ impl FactReader {
                 earlier = Some(facts);
             }
         }
+
         let changes = FactChanges { changed: changed.into_iter().collect(), closed };
-        (changes != FactChanges::default()).then_some(changes)
+        if changes == FactChanges::default() { None } else { Some(changes) }
+    }
+
+    fn read_entries<'a>(
+        &mut self,
+        entries: &'a BTreeMap<EntryHash, Entry>,
+        clock: Clock,
+    ) -> BTreeMap<EntryHash, EntryRead<'a>> {
+        let previous_at = self.read_at.max(clock.running_since);
+        self.read_at = clock.began_at;
+        self.watches.retain(|set, _| entries.contains_key(set));
+
+        let mut reads = BTreeMap::new();
+        for (&set, entry) in entries {
+            let watch = self.watches.entry(set).or_default();
+            reads.insert(set, watch.read(entry, clock, previous_at));
+        }
+        reads
+    }
+}
+
+/// What all open firings share in one round.
+struct FactRound<'a> {
+    entries: &'a BTreeMap<EntryHash, Entry>,
+    reads: BTreeMap<EntryHash, EntryRead<'a>>,
+    paging: &'a Paging,
+    /// Whether this round or the previous one read a new configuration.
+    may_have_moved: bool,
+    /// Alert names by fingerprint. Built only if an alert is inhibited.
+    names: Option<HashMap<String, SmolStr>>,
+}
+
+impl FactRound<'_> {
+    /// The firing's facts after this round. `earlier` has those of the alert's previous firing, and
+    /// `next_at` is when its next one began.
+    fn facts(
+        &mut self,
+        id: AlertId,
+        firing: &OpenFiring,
+        labels: &LabelSet,
+        earlier: Option<&FiringFacts>,
+        next_at: Option<Timestamp>,
+    ) -> FiringFacts {
+        let mut facts = FiringFacts::clone(&firing.facts);
+        let needs_routing = facts.route == PageRoute::Pending
+            || (facts.phase == FiringPhase::Firing && self.may_have_moved);
+        if needs_routing {
+            reroute(&mut facts, self.paging.facts(labels));
+        }
+
+        let candidates = responsible(&self.reads, self.paging, labels);
+        let mut is_read = true;
+        for at in facts.pagers.iter_mut().filter(|at| at.stage != PageStage::Rerouted) {
+            let Some(mut read) = PagerRead::new(&candidates, id, firing, next_at, &at.pager) else {
+                continue;
+            };
+            if firing.span.accepted_at.is_some() && at.evidence != PageEvidence::Logged {
+                read.apply_time_intervals(self.paging, labels, at);
+            }
+            is_read &= read.update(at, earlier);
+
+            if let PageStage::Muted(UpstreamMute::Inhibition(source)) = &mut at.stage {
+                let names = self.names.get_or_insert_with(|| alert_names(self.entries));
+                if let Some(name) = names.get(&**source) {
+                    source.clone_from(name);
+                }
+            }
+        }
+
+        if is_read && facts.phase == FiringPhase::Ended {
+            facts.phase = FiringPhase::Read;
+        }
+        facts
     }
 }
 
@@ -125,10 +170,12 @@ fn reroute(facts: &mut FiringFacts, routed: FiringFacts) {
             if old.stage != PageStage::Rerouted {
                 new.stage = old.stage;
             }
-        } else if old.pager.integration().is_some()
-            && (matches!(old.evidence, PageEvidence::Logged | PageEvidence::Success)
-                || (old.obstacle.is_some() && !is_replaced))
-        {
+            continue;
+        }
+
+        let was_paged = matches!(old.evidence, PageEvidence::Logged | PageEvidence::Success);
+        let may_be_missed = old.obstacle.is_some() && !is_replaced;
+        if old.pager.integration().is_some() && (was_paged || may_be_missed) {
             old.stage = PageStage::Rerouted;
             facts.pagers.push(old);
         }

@@ -38,32 +38,52 @@ impl Watch {
         previous_at: Timestamp,
     ) -> EntryRead<'a> {
         let round = Round::new(&entry.sources, clock);
-        let statuses = round
-            .sources
-            .iter()
-            .filter_map(|(url, it)| Some((Arc::clone(url), it.status.as_ref()?.started_at)));
-        let before = std::mem::replace(&mut self.running, statuses.collect());
-        let mut stopped_by = None;
-        for (url, started_at) in &before {
-            stopped_by = stopped_by.max(match (self.running.get(url), entry.sources.get(url)) {
-                (Some(again), _) => (again != started_at).then_some(*again),
-                (None, Some(down)) => Some(down.alive_at),
-                (None, None) => Some(clock.began_at),
-            });
-        }
+        let mut stopped_by = self.update_running(entry, &round);
+
         let complete_at = self.complete_at;
         if complete_at.is_none() {
             // One may have stopped before tocsin's startup.
+            let last_startup = self.running.values().copied().max();
+            stopped_by = stopped_by.max(last_startup);
+
             let has_unread = self.running.len() < entry.sources.len();
-            let startups = self.running.values().copied();
-            stopped_by =
-                startups.chain(has_unread.then_some(clock.running_since)).max().max(stopped_by);
+            if has_unread {
+                stopped_by = stopped_by.max(Some(clock.running_since));
+            }
         }
-        let unread = round.sources.iter().find_map(|(_, source)| source.error.as_ref());
-        let error = unread.map(|it| it.text()).or_else(|| entry.failure().map(|(_, why)| why));
+
+        let error = match round.sources.iter().find_map(|(_, source)| source.error.as_ref()) {
+            Some(reason) => Some(reason.text()),
+            None => entry.failure().map(|(_, reason)| reason),
+        };
         if error.is_none() {
             self.complete_at = Some(clock.began_at);
         }
+
         EntryRead { entry, round, previous_at, complete_at, error, stopped_by }
+    }
+
+    /// Notes which Alertmanagers run. If any has stopped since the previous round, returns the time
+    /// by which the last of them had.
+    fn update_running(&mut self, entry: &Entry, round: &Round<'_>) -> Option<Timestamp> {
+        let before = std::mem::take(&mut self.running);
+        for &(url, source) in &round.sources {
+            if let Some(status) = &source.status {
+                self.running.insert(Arc::clone(url), status.started_at);
+            }
+        }
+
+        let mut stopped_by = None;
+        for (url, started_at) in &before {
+            let at = match (self.running.get(url), entry.sources.get(url)) {
+                (Some(same), _) if same == started_at => continue,
+                (Some(restarted_at), _) => *restarted_at,
+                (None, Some(down)) => down.alive_at,
+                // It has left service discovery.
+                (None, None) => round.began_at,
+            };
+            stopped_by = stopped_by.max(Some(at));
+        }
+        stopped_by
     }
 }

@@ -19,6 +19,7 @@ impl ForwardedFiring {
     ) -> Confirmation {
         let Some(health) = stage.health.of(tracked.expected.integration()) else { return new };
         let (round, old) = (&stage.round, self.states.iter().find(|it| it.subject == new.subject));
+
         match new.state {
             Waiting { .. } => {
                 new.requests_failed = tracked.has_failing_pager();
@@ -56,6 +57,7 @@ impl ForwardedFiring {
             if old.is_some_and(|old| is_same(old, new)) {
                 continue;
             }
+
             if let Confirmed { at } = new.state
                 && !accepted_at.is_zero()
                 && at >= accepted_at
@@ -67,6 +69,7 @@ impl ForwardedFiring {
         if changed.is_empty() {
             return;
         }
+
         changed.shrink_to_fit();
         let alert = Arc::clone(&self.forwarded.alert);
         decision.reports.push(Report::Confirmations { alert, changed });

@@ -42,13 +42,27 @@ impl<'a> CopiedRules<'a> {
             if let Some((_, source)) = inhibitor.muted_by(plan, labels, now, &mut Vec::new()) {
                 return Some(UpstreamMute::Inhibition(source.fingerprint().to_string().into()));
             }
-            let mut mute = None;
-            for route in plan.routes.matching(labels) {
-                if *plan.routes.get(route)?.options.receiver == *receiver? {
-                    mute = Some(UpstreamMute::Time((*muting_interval(plan, route, now)?).into()));
-                }
-            }
-            mute
+            time_mute(plan, labels, receiver?, now)
         })
     }
+}
+
+/// The time interval that mutes the alert, if all of its routes to this receiver are muted.
+fn time_mute(
+    plan: &Plan,
+    labels: &LabelSet,
+    receiver: &str,
+    now: Timestamp,
+) -> Option<UpstreamMute> {
+    let mut mute = None;
+    for route in plan.routes.matching(labels) {
+        if *plan.routes.get(route)?.options.receiver != *receiver {
+            continue;
+        }
+
+        // One unmuted route is enough for a page to be due.
+        let interval = muting_interval(plan, route, now)?;
+        mute = Some(UpstreamMute::Time((*interval).into()));
+    }
+    mute
 }

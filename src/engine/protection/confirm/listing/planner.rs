@@ -51,6 +51,7 @@ impl Planner {
                 }
                 continue;
             }
+
             match self.failed.get(name) {
                 None => first_attempts.push((size, name.clone())),
                 Some(failed) if failed.retry_at <= Some(now) => retries.push((size, name.clone())),
@@ -60,6 +61,7 @@ impl Planner {
                 }
             }
         }
+
         [batches(first_attempts), batches(retries)].concat()
     }
 
@@ -76,6 +78,7 @@ impl Planner {
                 self.answers.set(name, Answer::Listed);
                 continue;
             };
+
             let mut failed = FailedRequest { reason: reason.clone(), retry_at: None };
             if has_failed_before {
                 failed.retry_at = Some(clock.began_at + clock.fallback_after / 2);
@@ -85,6 +88,7 @@ impl Planner {
             }
             self.failed.insert(name.clone(), failed);
         }
+
         match listed {
             Ok(alerts) => self.answers.add(alerts),
             Err(reason) => self.answers.note_failure(purpose, &reason),
