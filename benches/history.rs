@@ -22,8 +22,8 @@ use tocsin::engine::{
 };
 use tocsin::history::{ExportWriter, History, HistoryEvent, Rules, Settings, recorded_until};
 use tocsin::model::{
-    Alert, Change, DeliveryId, Destination, Fingerprint, IntegrationId, LabelSet,
-    NotificationReason, Outcome, Receipt, Timestamp, hash_labels,
+    Alert, Change, ChangeOutcome, DeliveryId, Destination, Fingerprint, IntegrationId, LabelSet,
+    NotificationReason, Receipt, Timestamp, hash_labels,
 };
 use tokio::time::Instant;
 
@@ -230,7 +230,7 @@ fn events(number: u64, at: Timestamp, instances: u64) -> [HistoryEvent; 7] {
     };
     let forwarded = |alert: &Arc<Alert>, change| Report::Forwarded {
         to: Destination { set: [1; 16], url: "http://am-1:9093/api/v2/alerts".into() },
-        outcomes: vec![(Arc::clone(alert), change, Outcome::Delivered)],
+        outcomes: vec![(Arc::clone(alert), change, ChangeOutcome::Delivered)],
     };
     let receiver: Arc<str> = format!("team-{}", number % 10).into();
     let notified = |delivery, seconds, alert: &Arc<Alert>| Report::Notify {

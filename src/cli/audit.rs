@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::rule_table;
 use crate::daemon::{
-    AuditOptions, AuditReport, AuditedSetup, Level, Outcome, RECEIVER_NAMES, count,
+    AuditOptions, AuditReport, AuditedSetup, Level, RECEIVER_NAMES, RuleOutcome, count,
 };
 use crate::model::printable_line;
 
@@ -117,9 +117,9 @@ fn print_receivers(report: &AuditReport) {
     let rest = hidden.iter().flat_map(|one| &one.rules);
     rows.push((count(hidden.len(), "more receiver"), rest.collect()));
     for (name, outcomes) in [
-        ("depends on labels", &[Outcome::MayPage, Outcome::MayNotify][..]),
-        ("no one", &[Outcome::NoOne, Outcome::NoPager]),
-        ("not notified", &[Outcome::NotNotified]),
+        ("depends on labels", &[RuleOutcome::MayPage, RuleOutcome::MayNotify][..]),
+        ("no one", &[RuleOutcome::NoOne, RuleOutcome::NoPager]),
+        ("not notified", &[RuleOutcome::NotNotified]),
     ] {
         let rules =
             report.rules.iter().filter(|it| !it.notifies() && outcomes.contains(&it.outcome));

@@ -31,7 +31,7 @@ pub(crate) use protection::alertmanagers::logs::Summary as ConfirmationSummary;
 pub use protection::alertmanagers::{UpstreamSilences, UpstreamStatus};
 pub(crate) use protection::audit::{AuditOptions, AuditReport, AuditedSetup};
 pub use protection::check::{DrillError, DrillResult, Link, LinkStatus, Verdict};
-pub(crate) use protection::check::{Level, Outcome, RECEIVER_NAMES, RuleAnswer, count};
+pub(crate) use protection::check::{Level, RECEIVER_NAMES, RuleAnswer, RuleOutcome, count};
 pub(crate) use protection::prometheus::{PolledRules, Rule, RuleHealth, RuleState};
 #[cfg(test)]
 pub(crate) use protection::prometheus::{PushCounters, SimulatedPolls, unproven_entry};

@@ -48,9 +48,9 @@ impl Engine {
         }
         let has_list = self.rule_engines.polled_has_list();
         let to = Recipient::new(destination, works_since, &self.delivery.direct, has_list);
-        let (grace, coverage) = (self.delivery.grace, self.delivery.coverage.as_ref());
+        let (grace, fallback) = (self.delivery.grace, self.delivery.fallback.as_ref());
         let has_ended =
-            |stored: &StoredAlert| coverage.is_some_and(|it| it.evidence.has_ended(stored));
+            |stored: &StoredAlert| fallback.is_some_and(|it| it.evidence.has_ended(stored));
         let (excused, recorded) = self.ledger.skip_direct_resends(to, &self.alerts);
         self.ledger.refill(now, to, refill, grace, &self.alerts, has_ended);
         self.track_accepted(now, destination, &excused);

@@ -184,13 +184,13 @@ impl Engine {
             DeliveryEvent::Overdue(changes) => self.track_overdue(now, changes),
             DeliveryEvent::Evidence(changes) => self.track_evidence(now, changes),
             DeliveryEvent::FailingPagers(failing) => {
-                if let Some(coverage) = &mut self.delivery.coverage {
-                    coverage.evidence.failing.clone_from(failing);
+                if let Some(fallback) = &mut self.delivery.fallback {
+                    fallback.evidence.failing.clone_from(failing);
                 }
             }
             DeliveryEvent::TimeoutsConfirmed(ids) => {
-                if let Some(coverage) = &mut self.delivery.coverage {
-                    coverage.timeouts.confirm(now, ids, &self.alerts);
+                if let Some(fallback) = &mut self.delivery.fallback {
+                    fallback.timeouts.confirm(now, ids, &self.alerts);
                 }
             }
             DeliveryEvent::ClockSetBack(by) => {

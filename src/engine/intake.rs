@@ -124,8 +124,8 @@ impl Engine {
         self.sequence = sequence;
         self.ledger.accept(put.slot, put.change, &self.alerts);
         let stored = self.alerts.at(put.slot)?;
-        if let Some(coverage) = &mut self.delivery.coverage {
-            coverage.timeouts.record_push(now, stored, put.change, &self.alerts);
+        if let Some(fallback) = &mut self.delivery.fallback {
+            fallback.timeouts.record_push(now, stored, put.change, &self.alerts);
         }
         let id = stored.id;
         let stored = Arc::clone(&stored.alert);

@@ -101,7 +101,7 @@ impl Engine {
     }
 
     fn coverage_timeout(&self) -> Option<Timestamp> {
-        self.delivery.coverage.as_ref()?.next_timeout()
+        self.delivery.fallback.as_ref()?.next_timeout()
     }
 
     pub(super) fn finish_poll(&mut self, now: Timestamp) {

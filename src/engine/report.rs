@@ -7,9 +7,9 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::decision::FiringDecision;
 use crate::model::{
-    Alert, Change, Confirmation, DeliveryId, Destination, FailureReason, Fingerprint, FiringFacts,
-    IntegrationId, LabelSet, NotificationReason, Outcome, Silence, Suppression, Timestamp,
-    UpstreamNotification,
+    Alert, Change, ChangeOutcome, Confirmation, DeliveryId, Destination, FailureReason,
+    Fingerprint, FiringFacts, IntegrationId, LabelSet, NotificationReason, Silence, Suppression,
+    Timestamp, UpstreamNotification,
 };
 
 /// How much is reported.
@@ -81,7 +81,7 @@ pub enum Report {
     /// The outcomes of changes at an Alertmanager.
     Forwarded {
         to: Destination,
-        outcomes: Vec<(Arc<Alert>, Change, Outcome)>,
+        outcomes: Vec<(Arc<Alert>, Change, ChangeOutcome)>,
     },
     /// An Alertmanager rejected an alert permanently.
     Rejected {

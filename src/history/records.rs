@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::format::notified::receiver_hash;
 use super::rules::Rule;
 use crate::engine::DecisionReason;
-use crate::model::{IntegrationId, LabelSet, Outcome, Timestamp, format_duration};
+use crate::model::{ChangeOutcome, IntegrationId, LabelSet, Timestamp, format_duration};
 
 /// The reason of a notification that was in flight when tocsin was killed. It is stored and
 /// compared, so it must not change.
@@ -308,7 +308,7 @@ pub struct ForwardRecord {
     pub url: String,
     /// False if the change was the resolve.
     pub firing: bool,
-    pub outcome: Outcome,
+    pub outcome: ChangeOutcome,
     /// The Alertmanager's error, or else the outcome's reason.
     pub reason: String,
     /// The relabelling rule that dropped the alert.

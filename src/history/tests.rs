@@ -22,8 +22,8 @@ use crate::engine::{
     GroupOrigin, MutedAlert, MutedBy, NotifyRequest, PeerNotification, Report, RequestStatus,
 };
 use crate::model::{
-    Alert, Change, Confirmation, ConfirmationState, ConfirmationSubject, DeliveryId, Destination,
-    FailureReason, IntegrationId, LabelSet, MatcherMode, NotificationReason, Outcome, Receipt,
+    Alert, Change, ChangeOutcome, Confirmation, ConfirmationState, ConfirmationSubject, DeliveryId,
+    Destination, FailureReason, IntegrationId, LabelSet, MatcherMode, NotificationReason, Receipt,
     Silence, SilenceMatcher, Suppression, Timestamp, UpstreamMute, UpstreamNotification,
     hash_labels,
 };
@@ -179,7 +179,11 @@ fn records_notifications_and_suppressions() {
             2,
             Report::Forwarded {
                 to: Destination { set: [1; 16], url: "http://am-1:9093/api/v2/alerts".into() },
-                outcomes: vec![(alert("Disk", later(600)), Change::Firing, Outcome::Delivered)],
+                outcomes: vec![(
+                    alert("Disk", later(600)),
+                    Change::Firing,
+                    ChangeOutcome::Delivered,
+                )],
             },
         ),
         notified(1, 30, "Disk", RequestStatus::InFlight),
@@ -227,7 +231,7 @@ fn records_notifications_and_suppressions() {
     let events: Vec<&str> =
         alert_history.notifications.iter().map(|event| event.outcome.as_str()).collect();
     assert_eq!(events, ["notified"]);
-    assert_eq!(alert_history.forwards[0].outcome, Outcome::Delivered);
+    assert_eq!(alert_history.forwards[0].outcome, ChangeOutcome::Delivered);
     let alert_history = history.alert_history(&alert("Quiet", NOW).labels, None).unwrap();
     assert_eq!(
         (&*alert_history.notifications[0].comment, alert_history.notifications[0].until),

@@ -109,7 +109,7 @@ pub enum Expiry {
 /// The final result of a change at one destination. Every accepted change is pending or has exactly
 /// one outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Outcome {
+pub enum ChangeOutcome {
     /// The destination accepted the change.
     Delivered,
     /// A newer state of the alert replaced the change before it was delivered.
@@ -124,7 +124,7 @@ pub enum Outcome {
     Unnoticed,
 }
 
-impl Outcome {
+impl ChangeOutcome {
     /// Every outcome, in the order of [`Self::index`].
     pub const ALL: [Self; 17] = [
         Self::Delivered,
@@ -232,7 +232,7 @@ pub struct ForwardOutcome {
     pub sequence: Sequence,
     /// The change that the state carried; `None` for a repeat.
     pub change: Option<Change>,
-    pub outcome: Outcome,
+    pub outcome: ChangeOutcome,
 }
 
 /// Whose alerts a new or restarted Alertmanager is sent again.
@@ -292,8 +292,8 @@ pub struct Balance {
     pub accepted: u64,
     /// Changes without an outcome yet.
     pub pending: u64,
-    /// The number of changes per outcome, indexed by [`Outcome::index`].
-    pub outcomes: [u64; Outcome::ALL.len()],
+    /// The number of changes per outcome, indexed by [`ChangeOutcome::index`].
+    pub outcomes: [u64; ChangeOutcome::ALL.len()],
 }
 
 impl Balance {
@@ -313,7 +313,7 @@ impl Balance {
 
     /// How many changes had this outcome.
     #[must_use]
-    pub fn count(&self, outcome: Outcome) -> u64 {
+    pub fn count(&self, outcome: ChangeOutcome) -> u64 {
         self.outcomes[usize::from(outcome.index())]
     }
 }
@@ -336,11 +336,11 @@ mod tests {
 
     #[test]
     fn outcome_indexes_round_trip() {
-        for (index, outcome) in Outcome::ALL.into_iter().enumerate() {
+        for (index, outcome) in ChangeOutcome::ALL.into_iter().enumerate() {
             assert_eq!(usize::from(outcome.index()), index);
-            assert_eq!(Outcome::from_index(outcome.index()), Some(outcome));
+            assert_eq!(ChangeOutcome::from_index(outcome.index()), Some(outcome));
             assert!(!outcome.name().is_empty());
         }
-        assert_eq!(Outcome::from_index(17), None);
+        assert_eq!(ChangeOutcome::from_index(17), None);
     }
 }

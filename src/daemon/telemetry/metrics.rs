@@ -13,7 +13,7 @@ use crate::engine::SilentRuleEngine;
 use crate::history::Health;
 use crate::journal::{Stats, Status};
 use crate::metrics::{Instruments, ProcessMetrics};
-use crate::model::Outcome;
+use crate::model::ChangeOutcome;
 
 /// The Alertmanager version that the API reports. Clients use it to detect features, and some
 /// reject versions that they do not know. tocsin's own version is in `revision`.
@@ -223,7 +223,7 @@ impl StoreMetrics {
         let balance = &stats.balance;
         set_counter(&self.changes_accepted, balance.accepted);
         self.changes_pending.set(i64::try_from(balance.pending).unwrap_or(i64::MAX));
-        for outcome in Outcome::ALL {
+        for outcome in ChangeOutcome::ALL {
             set_counter(
                 &self.changes.with_label_values(&[outcome.name(), outcome.reason()]),
                 balance.count(outcome),

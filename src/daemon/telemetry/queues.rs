@@ -10,7 +10,7 @@ use super::last_delivered::{LastDelivered, LastDeliveredView};
 use crate::discovery::Failure;
 use crate::engine::{ConfirmationCounts, Engine, FailureStreak, IntegrationCounts, Plan};
 use crate::forward::QueueView;
-use crate::model::{Balance, Destination, IntegrationId, Outcome, RejectedAlert, Timestamp};
+use crate::model::{Balance, ChangeOutcome, Destination, IntegrationId, RejectedAlert, Timestamp};
 
 /// A copy of the engine's delivery state.
 #[derive(Debug, Default)]
@@ -319,7 +319,7 @@ impl ForwardingView {
             .filter(|(to, _)| is_this_one(to))
             .for_each(|(_, balance)| sum.add(balance));
         let mut outcomes = BTreeMap::from([("pending".to_owned(), sum.pending)]);
-        for outcome in Outcome::ALL {
+        for outcome in ChangeOutcome::ALL {
             *outcomes.entry(outcome.name().to_owned()).or_default() += sum.count(outcome);
         }
         let rejected = self.rejected.iter().filter(|(alert, _)| is_this_one(&alert.destination));

@@ -2,7 +2,7 @@
 //! gets exactly one outcome.
 
 use crate::engine::routing::integration_set::IntegrationSet;
-use crate::model::{Balance, Outcome};
+use crate::model::{Balance, ChangeOutcome};
 
 /// Counts one change as pending for each of `integrations`.
 pub(crate) fn record_pending(balance: &mut Balance, integrations: IntegrationSet) {
@@ -13,14 +13,14 @@ pub(crate) fn record_pending(balance: &mut Balance, integrations: IntegrationSet
 /// Ends one alert's pending change with `outcome` for each of `integrations`.
 pub(crate) fn record_outcome(
     balance: &mut Balance,
-    outcome: Outcome,
+    outcome: ChangeOutcome,
     integrations: IntegrationSet,
 ) {
     record_outcomes(balance, outcome, integrations.len());
 }
 
 /// Ends `count` pending changes with `outcome`.
-pub(super) fn record_outcomes(balance: &mut Balance, outcome: Outcome, count: u64) {
+pub(super) fn record_outcomes(balance: &mut Balance, outcome: ChangeOutcome, count: u64) {
     debug_assert!(balance.pending >= count, "{count} changes end as {outcome:?}: {balance:?}");
     balance.pending = balance.pending.saturating_sub(count);
     if let Some(total) = balance.outcomes.get_mut(usize::from(outcome.index())) {

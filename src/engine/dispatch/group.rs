@@ -20,7 +20,7 @@ use crate::engine::routing::receiver::PlannedReceiver;
 use crate::engine::routing::route::RouteOptions;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{
-    Alert, AlertId, Balance, Change, IntegrationId, LabelSet, LogEntry, Outcome, Timestamp,
+    Alert, AlertId, Balance, Change, ChangeOutcome, IntegrationId, LabelSet, LogEntry, Timestamp,
 };
 
 /// A group's index in the dispatcher's table. It is reused after the group is removed.
@@ -270,7 +270,7 @@ impl AggregationGroup {
         }
         for alert in flush.batch.alerts.iter().filter(|alert| !alert.pending.is_empty()) {
             let Some(member) = self.member_mut(alert.id) else {
-                record_outcome(balance, Outcome::Superseded, alert.pending);
+                record_outcome(balance, ChangeOutcome::Superseded, alert.pending);
                 continue;
             };
             let change = if alert.resolved { Change::Resolved } else { Change::Firing };
@@ -322,7 +322,7 @@ impl AggregationGroup {
         self.members.retain(|member| {
             let stays = member.is_known() || !may_leave(member);
             if !stays {
-                record_outcome(balance, Outcome::Superseded, member.pending);
+                record_outcome(balance, ChangeOutcome::Superseded, member.pending);
             }
             stays
         });

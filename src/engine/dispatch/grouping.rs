@@ -11,7 +11,7 @@ use crate::engine::action::{Action, Notice};
 use crate::engine::report::Report;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::AlertSlot;
-use crate::model::{Alert, AlertId, Change, LabelSet, LogEntry, Outcome, Timestamp};
+use crate::model::{Alert, AlertId, Change, ChangeOutcome, LabelSet, LogEntry, Timestamp};
 
 /// How soon an alert that fires again is checked for escalation. The delay lets one check cover a
 /// storm of pushes.
@@ -169,9 +169,9 @@ impl LocalDelivery {
                 .any(|group| group.admitted && group.member(id).is_some())
     }
 
-    /// Removes an alert that left the store from the coverage, the silence cache and the inhibitor.
+    /// Removes an alert that left the store from the fallback, the silence cache and the inhibitor.
     pub fn forget(&mut self, id: AlertId, labels: &LabelSet) {
-        self.coverage.iter_mut().for_each(|coverage| coverage.forget(id));
+        self.fallback.iter_mut().for_each(|fallback| fallback.forget(id));
         self.silences.matches.alert_removed(id);
         if let Some(plan) = &self.plan {
             self.inhibitor.forget(plan, id, labels);
@@ -184,7 +184,7 @@ impl LocalDelivery {
         now: Timestamp,
         id: AlertId,
         labels: &LabelSet,
-        outcome: Outcome,
+        outcome: ChangeOutcome,
     ) {
         self.forget(id, labels);
         let unrouted = self.dispatcher.unrouted.get(&id).cloned().unwrap_or_default();

@@ -43,7 +43,7 @@ pub struct LocalDelivery {
     pub(in crate::engine) nflog: Nflog,
     pub(in crate::engine) firings: Firings,
     /// `None` unless tocsin is a fallback.
-    pub(in crate::engine) coverage: Option<FallbackState>,
+    pub(in crate::engine) fallback: Option<FallbackState>,
     /// `None` unless tocsin is a sidecar that confirms delivery.
     pub(in crate::engine) outcomes: Option<OpenFirings>,
     pub(in crate::engine) direct: DirectPath,

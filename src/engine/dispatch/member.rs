@@ -8,7 +8,7 @@ use super::firing::group_firing::GroupFiring;
 use super::marker::AlertState;
 use super::nflog::alert_hash;
 use crate::engine::routing::integration_set::IntegrationSet;
-use crate::model::{Alert, AlertId, Balance, Change, Outcome};
+use crate::model::{Alert, AlertId, Balance, Change, ChangeOutcome};
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct GroupMember {
@@ -69,7 +69,7 @@ impl GroupMember {
     ) {
         let unnoticed =
             if was_firing { (pending & failing) - self.known_to() } else { IntegrationSet::EMPTY };
-        record_outcome(balance, Outcome::Unnoticed, unnoticed);
-        record_outcome(balance, Outcome::Superseded, pending - unnoticed);
+        record_outcome(balance, ChangeOutcome::Unnoticed, unnoticed);
+        record_outcome(balance, ChangeOutcome::Superseded, pending - unnoticed);
     }
 }

@@ -76,7 +76,7 @@ impl LocalDelivery {
             });
             let is_notified = |member: &GroupMember| {
                 member.is_known()
-                    || self.coverage.as_ref().is_none_or(|coverage| coverage.is_stranded(member.id))
+                    || self.fallback.as_ref().is_none_or(|fallback| fallback.is_stranded(member.id))
             };
             // The Alertmanagers share a key that has no fallback label, so any firing alert may be
             // in it.

@@ -23,7 +23,7 @@ use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::receiver::PlannedReceiver;
 use crate::engine::routing::route::RouteOptions;
-use crate::model::{Alert, AlertId, Balance, Expiry, Outcome, Timestamp};
+use crate::model::{Alert, AlertId, Balance, ChangeOutcome, Expiry, Timestamp};
 
 /// Route key, receiver, fallback label, and the route's index among those that share them.
 type RouteIdentity = (Arc<str>, Arc<str>, Option<Arc<str>>, usize);
@@ -140,7 +140,7 @@ impl LocalDelivery {
             for (_, pending) in group.pending() {
                 record_outcome(
                     &mut self.balance,
-                    Outcome::Expired(Expiry::DestinationGone),
+                    ChangeOutcome::Expired(Expiry::DestinationGone),
                     pending,
                 );
             }
@@ -306,7 +306,7 @@ impl LocalDelivery {
             } else {
                 member.pending
             };
-            record_outcome(&mut self.balance, Outcome::Superseded, obsolete);
+            record_outcome(&mut self.balance, ChangeOutcome::Superseded, obsolete);
             member.pending -= obsolete;
         }
         let ids = group.unrouted_ids();
@@ -371,6 +371,6 @@ impl AggregationGroup {
                 }
             }
         }
-        record_outcomes(balance, Outcome::Expired(Expiry::DestinationGone), expired);
+        record_outcomes(balance, ChangeOutcome::Expired(Expiry::DestinationGone), expired);
     }
 }

@@ -43,7 +43,7 @@ impl LocalDelivery {
             return true;
         };
         let held_until =
-            self.coverage.as_ref().and_then(FallbackState::held_until).unwrap_or_default();
+            self.fallback.as_ref().and_then(FallbackState::held_until).unwrap_or_default();
         let held_until = held_until.max(self.grace.started_at + plan.options().start_delay);
         if at < held_until {
             self.dispatcher.schedule(slot, Some(held_until));
@@ -74,7 +74,7 @@ impl LocalDelivery {
         if alerts.is_empty() {
             return None;
         }
-        if resolves_when_muted || self.coverage.is_some() || flags.resolve_when_muted {
+        if resolves_when_muted || self.fallback.is_some() || flags.resolve_when_muted {
             for alert in alerts.iter_mut().filter(|alert| alert.resolved && !alert.restored) {
                 alert.unmutable |= group.member(alert.id).is_some_and(GroupMember::is_known);
             }
@@ -127,7 +127,7 @@ impl LocalDelivery {
                 silences: &mut self.silences,
                 nflog: &mut self.nflog,
                 firings: &mut self.firings,
-                coverage: self.coverage.as_ref(),
+                fallback: self.fallback.as_ref(),
                 due: due.as_deref(),
                 counts: &mut self.counts,
                 balance: &mut self.balance,

@@ -29,7 +29,7 @@ use super::codec::{DecodeError, Reader, VERSION, Writer, read_id, write_id};
 use super::record_kind::{ALERTS, COMPRESSED, begin_record};
 use crate::engine::store::timeout_grace::Extension;
 use crate::lz4::Compressor;
-use crate::model::{Alert, AlertId, Expiry, Outcome, Timestamp};
+use crate::model::{Alert, AlertId, ChangeOutcome, Expiry, Timestamp};
 
 /// The record sizes worth compressing: larger than a disk block, and small enough to compress
 /// within milliseconds.
@@ -46,7 +46,7 @@ const REMOVED: u8 = 128;
 const EXTENSION: u8 = 192;
 
 /// The outcome of pending changes when their alert is evicted from a full store.
-pub(crate) const EVICTED: Outcome = Outcome::Expired(Expiry::StoreFull);
+pub(crate) const EVICTED: ChangeOutcome = ChangeOutcome::Expired(Expiry::StoreFull);
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum AlertEntry {
@@ -63,7 +63,7 @@ pub(crate) enum AlertEntry {
         extension: Extension,
     },
     /// The alert left the store, and its pending changes ended with this outcome.
-    Removed(AlertId, Outcome),
+    Removed(AlertId, ChangeOutcome),
 }
 
 /// What a resend changed besides `endsAt`.
@@ -160,7 +160,7 @@ impl AlertsRecord {
     }
 
     /// Adds an alert that was evicted or has expired.
-    pub(crate) fn push_removed(&mut self, id: AlertId, outcome: Outcome) {
+    pub(crate) fn push_removed(&mut self, id: AlertId, outcome: ChangeOutcome) {
         self.writer.byte(if outcome == EVICTED { REMOVED } else { REMOVED | NEW });
         write_id(&mut self.writer, id, &mut self.last_id);
         self.entries += 1;
@@ -279,7 +279,7 @@ pub(super) fn read_entries(
         }
         let id = read_id(reader, &mut last_id)?;
         if tag & REMOVED != 0 {
-            let outcome = if tag == REMOVED { EVICTED } else { Outcome::Unnoticed };
+            let outcome = if tag == REMOVED { EVICTED } else { ChangeOutcome::Unnoticed };
             entries.push(AlertEntry::Removed(id, outcome));
             continue;
         }

@@ -67,9 +67,9 @@ pub(crate) fn sections(delivery: &LocalDelivery) -> Vec<(u8, Vec<u8>)> {
         write_group(&mut groups, group);
     }
     sections.push((GROUPS, groups.bytes));
-    if let Some(coverage) = &delivery.coverage {
+    if let Some(fallback) = &delivery.fallback {
         let mut writer = Writer::default();
-        writer.value(coverage);
+        writer.value(fallback);
         sections.push((COVERAGE, writer.bytes));
     }
     let mut firings = Writer::default();
@@ -115,7 +115,7 @@ pub(crate) fn restore(
                 }
             }
             GROUPS => read_groups(version, &mut delivery, &mut reader, alerts)?,
-            COVERAGE => delivery.coverage = Some(reader.value("coverage")?),
+            COVERAGE => delivery.fallback = Some(reader.value("coverage")?),
             FIRINGS => (delivery.firings, delivery.filled_at) = reader.value("firings")?,
             // Version 5 paced by other rules, and a startup clears what the lanes have learned.
             SCHEDULER if version == v5::VERSION => {}

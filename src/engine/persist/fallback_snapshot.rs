@@ -19,14 +19,14 @@ pub(super) const AT_PAGERS: u8 = 28;
 pub(super) const OPEN_FIRINGS: u8 = 29;
 
 pub(super) fn sections(delivery: &LocalDelivery) -> impl Iterator<Item = (u8, Vec<u8>)> {
-    let sections = delivery.coverage.iter().flat_map(|coverage| {
+    let sections = delivery.fallback.iter().flat_map(|fallback| {
         [
-            section(TIMEOUTS, &coverage.timeouts),
-            section(OVERDUE, &coverage.overdue),
-            section(EVIDENCE, &coverage.evidence),
-            section(SPARED, &coverage.spared),
-            section(FAILING_PAGERS, &coverage.evidence.failing),
-            section(AT_PAGERS, &coverage.evidence.at_pagers),
+            section(TIMEOUTS, &fallback.timeouts),
+            section(OVERDUE, &fallback.overdue),
+            section(EVIDENCE, &fallback.evidence),
+            section(SPARED, &fallback.spared),
+            section(FAILING_PAGERS, &fallback.evidence.failing),
+            section(AT_PAGERS, &fallback.evidence.at_pagers),
         ]
     });
     let firings = delivery.outcomes.as_ref().map(OpenFirings::stored);
@@ -55,18 +55,18 @@ pub(super) fn restore(
         delivery.outcomes =
             Some(OpenFirings::restored(Reader::new(content).value("open firings")?));
     }
-    let Some(coverage) = &mut delivery.coverage else { return Ok(delivery) };
+    let Some(fallback) = &mut delivery.fallback else { return Ok(delivery) };
     for (number, content) in sections {
         match *number {
-            TIMEOUTS => coverage.timeouts = Reader::new(content).value("timeouts")?,
-            OVERDUE => coverage.overdue = Reader::new(content).value("overdue alerts")?,
-            EVIDENCE => coverage.evidence = Reader::new(content).value("evidence")?,
-            SPARED => coverage.spared = Reader::new(content).value("spared alerts")?,
+            TIMEOUTS => fallback.timeouts = Reader::new(content).value("timeouts")?,
+            OVERDUE => fallback.overdue = Reader::new(content).value("overdue alerts")?,
+            EVIDENCE => fallback.evidence = Reader::new(content).value("evidence")?,
+            SPARED => fallback.spared = Reader::new(content).value("spared alerts")?,
             FAILING_PAGERS => {
-                coverage.evidence.failing = Reader::new(content).value("failing pagers")?;
+                fallback.evidence.failing = Reader::new(content).value("failing pagers")?;
             }
             AT_PAGERS => {
-                coverage.evidence.at_pagers = Reader::new(content).value("alerts at pagers")?;
+                fallback.evidence.at_pagers = Reader::new(content).value("alerts at pagers")?;
             }
             _ => {}
         }

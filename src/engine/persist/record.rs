@@ -31,7 +31,7 @@ use super::record_kind::{
 };
 use crate::engine::store::ledger::RecordedOutcome;
 use crate::lz4::decompress_block;
-use crate::model::{AlertId, Change, Destination, Outcome, Timestamp};
+use crate::model::{AlertId, Change, ChangeOutcome, Destination, Timestamp};
 
 /// The versions that share this layout. Version 1 has a reader of its own.
 pub(super) const READABLE: [u8; 8] = [
@@ -221,7 +221,8 @@ pub(super) fn read_recorded(reader: &mut Reader<'_>) -> Result<Vec<RecordedOutco
     while !reader.is_empty() {
         let id = read_id(reader, &mut last_id)?;
         let byte = reader.byte("outcome")?;
-        let outcome = Outcome::from_index(byte >> 1).ok_or(DecodeError::Invalid("outcome"))?;
+        let outcome =
+            ChangeOutcome::from_index(byte >> 1).ok_or(DecodeError::Invalid("outcome"))?;
         let change = if byte & 1 == 1 { Change::Resolved } else { Change::Firing };
         recorded.push(RecordedOutcome { id, change, outcome });
     }

@@ -13,7 +13,7 @@ use crate::engine::engine::Engine;
 use crate::engine::report::Report;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::{Capacity, HashedAlert};
-use crate::model::{AlertId, DeliveryOutcome, LabelSet, Outcome, Timestamp};
+use crate::model::{AlertId, ChangeOutcome, DeliveryOutcome, LabelSet, Timestamp};
 
 /// The result of replaying a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -163,7 +163,7 @@ impl Engine {
         let by_id =
             self.alerts.get_by_id(id).filter(|stored| stored.alert.labels != *labels).map(|_| id);
         for known in [by_labels, by_id].into_iter().flatten() {
-            self.evict(now, known, Outcome::Superseded);
+            self.evict(now, known, ChangeOutcome::Superseded);
         }
     }
 

@@ -6,7 +6,7 @@ use super::alerts::{AlertSlot, HashedAlert, StoredAlert};
 use crate::engine::engine::Engine;
 use crate::engine::persist::alerts_record::{AlertsRecord, EVICTED};
 use crate::engine::report::Report;
-use crate::model::{Alert, AlertId, Change, Outcome, Timestamp};
+use crate::model::{Alert, AlertId, Change, ChangeOutcome, Timestamp};
 
 /// Sweeps expire pending changes and remove old resolved alerts.
 pub(crate) const SWEEP_INTERVAL_SECONDS: i64 = 60;
@@ -90,7 +90,7 @@ impl Engine {
         &mut self,
         now: Timestamp,
         id: AlertId,
-        outcome: Outcome,
+        outcome: ChangeOutcome,
     ) -> bool {
         let Some(slot) = self.alerts.slot_of_id(id) else { return false };
         self.close_firings(now, id);
@@ -173,8 +173,8 @@ impl Engine {
         let mut record = AlertsRecord::new(now, None);
         for id in resolved {
             // Only a group that was never admitted can still have it pending.
-            self.evict(now, id, Outcome::Unnoticed);
-            record.push_removed(id, Outcome::Unnoticed);
+            self.evict(now, id, ChangeOutcome::Unnoticed);
+            record.push_removed(id, ChangeOutcome::Unnoticed);
         }
         self.unwritten_records.extend(record.finish(&mut self.compressor));
     }

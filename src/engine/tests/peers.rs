@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::sim::{Answer, Sent, Sim, labels, plan, root, secs, sent};
 use crate::engine::{Action, Cluster, DeliveryEvent, Event, alert_hash};
-use crate::model::{IntegrationId, LogEntry, LogKey, NotifiedBy, Outcome, Suppression};
+use crate::model::{ChangeOutcome, IntegrationId, LogEntry, LogKey, NotifiedBy, Suppression};
 
 /// The second of two peers, with one group for all alerts. It waits from 30s to 45s.
 fn second_peer() -> Sim {
@@ -45,7 +45,7 @@ fn newest_notified(sim: &Sim, name: &str) -> Option<String> {
 }
 
 /// How many changes had this outcome, once nothing is pending.
-fn count(sim: &Sim, outcome: Outcome) -> u64 {
+fn count(sim: &Sim, outcome: ChangeOutcome) -> u64 {
     let balance = sim.engine.delivery().balance();
     assert!(balance.is_balanced() && balance.pending == 0, "{balance:?}");
     balance.count(outcome)
@@ -64,7 +64,10 @@ fn an_alert_that_resolves_during_the_wait_is_notified_as_resolved() {
     sim.advance(secs(600));
     assert_eq!(sim.take_sent(), []);
     // The resolve of `a` superseded its firing state. The resolve and `b` were delivered.
-    assert_eq!((count(&sim, Outcome::Superseded), count(&sim, Outcome::Delivered)), (1, 2));
+    assert_eq!(
+        (count(&sim, ChangeOutcome::Superseded), count(&sim, ChangeOutcome::Delivered)),
+        (1, 2)
+    );
 }
 
 #[test]
@@ -79,7 +82,10 @@ fn an_alert_that_the_first_peer_resolved_is_not_notified_as_firing() {
     sim.advance(secs(600));
     assert_eq!(sim.take_sent(), []);
     assert_eq!(
-        (count(&sim, Outcome::Superseded), count(&sim, Outcome::Suppressed(Suppression::Peer))),
+        (
+            count(&sim, ChangeOutcome::Superseded),
+            count(&sim, ChangeOutcome::Suppressed(Suppression::Peer))
+        ),
         (1, 1)
     );
     assert!(sim.engine.delivery().dispatcher().is_empty());
@@ -93,7 +99,7 @@ fn an_alert_that_fires_and_resolves_before_the_wait_ends_is_not_notified() {
     sim.resolve(&[("name", "a")]);
     sim.advance(secs(600));
     assert_eq!(sim.take_sent(), []);
-    assert_eq!(count(&sim, Outcome::Suppressed(Suppression::NothingNew)), 1);
+    assert_eq!(count(&sim, ChangeOutcome::Suppressed(Suppression::NothingNew)), 1);
     assert!(sim.engine.delivery().dispatcher().is_empty());
 }
 
@@ -119,7 +125,10 @@ fn an_alert_that_fires_again_during_the_wait_is_notified_as_firing() {
     sim.advance(secs(400));
     assert_eq!(sim.take_sent(), [sent(645, &["a", "c"])]);
     // The resolve of `a` was superseded when it fired again.
-    assert_eq!((count(&sim, Outcome::Superseded), count(&sim, Outcome::Delivered)), (1, 5));
+    assert_eq!(
+        (count(&sim, ChangeOutcome::Superseded), count(&sim, ChangeOutcome::Delivered)),
+        (1, 5)
+    );
 }
 
 /// The first peer has restarted, and knows only `b`.
@@ -150,7 +159,7 @@ fn a_retry_does_not_page_for_an_alert_that_a_peer_has_resolved() {
     sim.answers.clear();
     sim.advance(secs(900));
     assert_eq!(sim.take_sent(), []);
-    assert_eq!(count(&sim, Outcome::Suppressed(Suppression::Peer)), 2);
+    assert_eq!(count(&sim, ChangeOutcome::Suppressed(Suppression::Peer)), 2);
 }
 
 /// The receiver rejected the resolve of `a`, so the log still shows it as firing.

@@ -5,7 +5,7 @@ use super::sim::{Answer, Sim, matcher, plan, root, secs, sent};
 use crate::engine::{
     Cluster, DeliveryEvent, Event, InhibitRuleDefinition, PlanDefinition, RouteDefinition,
 };
-use crate::model::Outcome;
+use crate::model::ChangeOutcome;
 
 /// One group for all alerts, which repeats after an hour.
 fn hourly() -> PlanDefinition {
@@ -94,7 +94,11 @@ fn a_restored_resolve_is_pending_until_it_is_notified() {
         sim.advance(secs(900));
         assert_eq!(sim.take_sent(), [sent(notified_at, &["-a"])]);
         let balance = sim.engine.delivery().balance();
-        assert_eq!((balance.count(Outcome::Delivered), balance.pending), (2, 0), "{balance:?}");
+        assert_eq!(
+            (balance.count(ChangeOutcome::Delivered), balance.pending),
+            (2, 0),
+            "{balance:?}"
+        );
     }
 }
 
@@ -111,7 +115,11 @@ fn a_first_page_survives_a_restart_until_its_alert_times_out() {
         assert_eq!(sim.take_sent(), pages, "down for {seconds}s");
         sim.advance(secs(2000));
         let balance = sim.engine.delivery().balance();
-        assert_eq!(balance.count(Outcome::Unnoticed), u64::from(pages.is_empty()), "{balance:?}");
+        assert_eq!(
+            balance.count(ChangeOutcome::Unnoticed),
+            u64::from(pages.is_empty()),
+            "{balance:?}"
+        );
         assert!(balance.is_balanced() && balance.pending == 0, "{balance:?}");
     }
 }
@@ -127,7 +135,7 @@ fn an_alert_that_times_out_before_its_first_notification_is_removed() {
         downtime(&mut sim, seconds, true);
         sim.advance(secs(90));
         assert_eq!(sim.engine.live(sim.now).alerts.len(), 0, "down for {seconds}s");
-        assert_eq!(sim.engine.delivery().balance().count(Outcome::Unnoticed), 1);
+        assert_eq!(sim.engine.delivery().balance().count(ChangeOutcome::Unnoticed), 1);
         fire(&mut sim, "a");
         sim.advance(secs(239));
         fire(&mut sim, "a");

@@ -3,7 +3,7 @@
 use super::sim::{Sim, plan, root, secs, sent};
 use crate::engine::report::{Report, RequestStatus};
 use crate::engine::{Action, Options, PlanDefinition, ReportLevel};
-use crate::model::{Outcome, Suppression, Timestamp};
+use crate::model::{ChangeOutcome, Suppression, Timestamp};
 
 fn definition(shadow: bool) -> PlanDefinition {
     PlanDefinition {
@@ -38,7 +38,10 @@ fn decides_as_if_it_had_notified_and_gossips_nothing() {
     assert!(is_only_rendered, "{:?}", sim.gossip);
     let balance = sim.engine.delivery().balance();
     assert!(balance.is_balanced());
-    assert_eq!((balance.pending, balance.count(Outcome::Suppressed(Suppression::Shadow))), (0, 2));
+    assert_eq!(
+        (balance.pending, balance.count(ChangeOutcome::Suppressed(Suppression::Shadow))),
+        (0, 2)
+    );
 }
 
 #[test]

@@ -11,8 +11,8 @@ use crate::engine::{
     RouteDefinition,
 };
 use crate::model::{
-    ACKNOWLEDGEMENT, FailureReason, IntegrationId, LogEntry, LogKey, NamedTimeInterval, NotifiedBy,
-    Outcome, Range, Silence, Suppression, TimeInterval, TimeRange,
+    ACKNOWLEDGEMENT, ChangeOutcome, FailureReason, IntegrationId, LogEntry, LogKey,
+    NamedTimeInterval, NotifiedBy, Range, Silence, Suppression, TimeInterval, TimeRange,
 };
 
 pub(super) fn silence(matchers: &[&str], seconds: u64) -> Silence {
@@ -34,7 +34,7 @@ fn set_silence(sim: &mut Sim, matchers: &[&str], until: u64) {
 fn suppressed(sim: &Sim, reason: Suppression) -> (u64, u64) {
     let delivery = sim.engine.delivery();
     let counted = delivery.counts().suppressed.get(&reason).copied().unwrap_or_default();
-    (counted, delivery.balance().count(Outcome::Suppressed(reason)))
+    (counted, delivery.balance().count(ChangeOutcome::Suppressed(reason)))
 }
 
 #[test]
@@ -302,7 +302,10 @@ fn the_second_peer_waits_and_notifies_only_what_the_first_did_not() {
     assert_eq!(sim.gossip, [Action::GossipEntry(key, entry)]);
     sim.advance(secs(20));
     assert_eq!(sim.take_sent(), [sent(45, &["b"])], "after the peer timeout of 15s");
-    assert_eq!(sim.engine.delivery().balance().count(Outcome::Suppressed(Suppression::Peer)), 1);
+    assert_eq!(
+        sim.engine.delivery().balance().count(ChangeOutcome::Suppressed(Suppression::Peer)),
+        1
+    );
 }
 
 #[test]
@@ -354,7 +357,7 @@ fn two_integrations_of_one_receiver_are_notified_independently() {
     assert_eq!(sim.take_sent(), [sent(630, &["-b"])]);
     let balance = sim.engine.delivery().balance();
     assert!(balance.is_balanced() && balance.pending == 0, "{balance:?}");
-    assert_eq!(balance.count(Outcome::Suppressed(Suppression::SendResolved)), 2);
+    assert_eq!(balance.count(ChangeOutcome::Suppressed(Suppression::SendResolved)), 2);
     // Both log entries show everything as resolved, so the next notification is a first one.
     sim.fire(&[("name", "a")]);
     sim.advance(secs(40));

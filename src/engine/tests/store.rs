@@ -8,7 +8,8 @@ use proptest::prelude::*;
 use crate::engine::persist::record;
 use crate::engine::*;
 use crate::model::{
-    Alert, Change, Destination, ForwardOutcome, LabelSet, Outcome, Refill, Sequence, Timestamp,
+    Alert, Change, ChangeOutcome, Destination, ForwardOutcome, LabelSet, Refill, Sequence,
+    Timestamp,
 };
 use crate::seeds;
 
@@ -40,7 +41,7 @@ fn active(names: &[&str]) -> Event {
     Event::Destinations(names.iter().map(|name| destination(name)).collect())
 }
 
-fn outcome(name: &str, accepted: &crate::model::Accepted, outcome: Outcome) -> Event {
+fn outcome(name: &str, accepted: &crate::model::Accepted, outcome: ChangeOutcome) -> Event {
     let outcome = ForwardOutcome {
         id: accepted.id,
         sequence: accepted.sequence,
@@ -50,7 +51,7 @@ fn outcome(name: &str, accepted: &crate::model::Accepted, outcome: Outcome) -> E
     Event::Outcomes { destination: destination(name), outcomes: vec![outcome], notifies: true }
 }
 
-fn count(engine: &Engine, outcome: Outcome) -> u64 {
+fn count(engine: &Engine, outcome: ChangeOutcome) -> u64 {
     engine.ledger().balance().count(outcome)
 }
 
@@ -115,7 +116,7 @@ fn full_of_resolves() -> Engine {
     engine.handle(at(0), active(&["am"]));
     let resolves = (0..200).map(|n| alert(&format!("alert{n}"), -10, -1)).collect();
     let accepted = engine.handle(at(0), alerts(resolves)).accepted;
-    engine.handle(at(0), outcome("am", &accepted[0], Outcome::Delivered));
+    engine.handle(at(0), outcome("am", &accepted[0], ChangeOutcome::Delivered));
     engine
 }
 
@@ -132,7 +133,7 @@ fn the_resolve_of_an_unknown_alert_evicts_no_pending_alert() {
 fn a_firing_alert_evicts_pending_resolves_only_when_nothing_else_is_left() {
     let mut engine = full_of_resolves();
     let evicted =
-        |engine: &Engine| count(engine, Outcome::Expired(crate::model::Expiry::StoreFull));
+        |engine: &Engine| count(engine, ChangeOutcome::Expired(crate::model::Expiry::StoreFull));
     assert_eq!(engine.handle(at(1), alerts(vec![alert("first", 0, 240)])).rejected, 0);
     assert_eq!(evicted(&engine), 0);
     let handled =
@@ -149,10 +150,13 @@ fn a_resolved_alert_is_removed_once_every_destination_has_accepted_it() {
     let ended = engine.handle(at(100), alerts(vec![alert("a", 0, 100)])).accepted;
     engine.poll(at(100 + 3600));
     assert_eq!(engine.alerts().len(), 1, "its resolve is pending");
-    engine.handle(at(3800), outcome("am", &ended[0], Outcome::Delivered));
+    engine.handle(at(3800), outcome("am", &ended[0], ChangeOutcome::Delivered));
     engine.poll(at(3900));
     assert_eq!(engine.alerts().len(), 0);
-    assert_eq!((count(&engine, Outcome::Unnoticed), count(&engine, Outcome::Delivered)), (1, 1));
+    assert_eq!(
+        (count(&engine, ChangeOutcome::Unnoticed), count(&engine, ChangeOutcome::Delivered)),
+        (1, 1)
+    );
     assert_eq!(engine.alerts().iter().count(), 0);
 }
 
@@ -236,7 +240,7 @@ fn event(input: &Step, now: i64, outcomes: &[crate::model::Accepted]) -> Option<
         Step::Outcome { destination: which, nth, outcome: index } => {
             let accepted =
                 outcomes.get(outcomes.len().checked_sub(nth % outcomes.len().max(1) + 1)?)?;
-            Some(outcome(NAMES[usize::from(which)], accepted, Outcome::from_index(index)?))
+            Some(outcome(NAMES[usize::from(which)], accepted, ChangeOutcome::from_index(index)?))
         }
         Step::Active { which } => {
             let named = NAMES.iter().enumerate().filter(|(position, _)| which & 1 << position != 0);

@@ -10,7 +10,7 @@ use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::legacy::v5;
 use crate::engine::persist::record::{self, Record};
 use crate::engine::{Cluster, DeliveryEvent, Event, RouteDefinition};
-use crate::model::{DeliveryId, Outcome};
+use crate::model::{ChangeOutcome, DeliveryId};
 
 /// Allows four concurrent requests. `z` is routed to its own receiver.
 fn storm(names: &[&str]) -> Sim {
@@ -59,7 +59,10 @@ fn a_queued_page_outlasts_its_alert_and_gets_a_full_timeout() {
     recovered.poll(sim.now);
     assert!(recovered.snapshot().into_bytes() == sim.engine.snapshot().into_bytes());
     let balance = sim.engine.delivery().balance();
-    assert_eq!((balance.count(Outcome::Unnoticed), balance.count(Outcome::Superseded)), (0, 0));
+    assert_eq!(
+        (balance.count(ChangeOutcome::Unnoticed), balance.count(ChangeOutcome::Superseded)),
+        (0, 0)
+    );
     assert!(sim.notices.is_empty(), "{:?}", sim.notices);
 }
 
@@ -269,5 +272,8 @@ fn an_alert_that_was_never_delivered_counts_as_unnoticed() {
     assert_eq!(sim.take_sent(), []);
     let balance = sim.engine.delivery().balance();
     assert!(balance.is_balanced() && balance.pending == 0);
-    assert_eq!((balance.count(Outcome::Unnoticed), balance.count(Outcome::Superseded)), (1, 0));
+    assert_eq!(
+        (balance.count(ChangeOutcome::Unnoticed), balance.count(ChangeOutcome::Superseded)),
+        (1, 0)
+    );
 }

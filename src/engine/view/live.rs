@@ -130,7 +130,7 @@ impl Engine {
             let index = alertmanagers.iter().position(|url| *url == rejected.destination.url)?;
             Some(((stored.id, index), Arc::clone(&rejected.reason)))
         });
-        let coverage = self.delivery.coverage.as_ref();
+        let fallback = self.delivery.fallback.as_ref();
         StatusView {
             at: now,
             delivery: self.delivery.view(),
@@ -143,7 +143,7 @@ impl Engine {
             groups,
             has_outcomes: self.delivery.outcomes.is_some(),
             is_idle: self.delivery.is_idle(),
-            spared: coverage.map(|coverage| coverage.spared.all().clone()).unwrap_or_default(),
+            spared: fallback.map(|fallback| fallback.spared.all().clone()).unwrap_or_default(),
             escalations: NextEscalations::new(&self.delivery, now),
             rejections: rejections.collect(),
             alertmanagers,

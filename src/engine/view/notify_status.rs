@@ -127,9 +127,9 @@ impl LocalDelivery {
             .map(|(member, _)| member)
             .peekable();
         let is_quiet = repeating.peek().is_none();
-        let reminders = self.coverage.as_ref().map(|coverage| {
+        let reminders = self.fallback.as_ref().map(|fallback| {
             repeating
-                .filter_map(|member| coverage.reminder_at(member.id, group.options.group_interval))
+                .filter_map(|member| fallback.reminder_at(member.id, group.options.group_interval))
                 .collect()
         });
         let mut members: Vec<LiveMember> = firing
@@ -138,7 +138,7 @@ impl LocalDelivery {
                 id: member.id,
                 notified: member.told(),
                 delivered: member.paged(firing, is_idle(member.id)),
-                is_held_back: self.coverage.is_some()
+                is_held_back: self.fallback.is_some()
                     && group.kind().is_routed()
                     && !member.is_known()
                     && firing.is_acknowledged(member.id, &self.silences, now),

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::engine::engine::Engine;
-use crate::model::{AlertId, Balance, Outcome, RejectedAlert, Timestamp};
+use crate::model::{AlertId, Balance, ChangeOutcome, RejectedAlert, Timestamp};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Undelivered {
@@ -26,11 +26,11 @@ impl Engine {
         };
         // Take the maximum, not the sum, so that an alert that several Alertmanagers missed counts
         // once.
-        let of = |balance: &Balance| balance.count(Outcome::Unnoticed);
+        let of = |balance: &Balance| balance.count(ChangeOutcome::Unnoticed);
         let counted = ledger.balances().map(|(_, balance)| of(balance)).max().unwrap_or_default();
         Undelivered {
             unnoticed: of(ledger.gone()).max(counted)
-                + self.delivery().balance().count(Outcome::Unnoticed),
+                + self.delivery().balance().count(ChangeOutcome::Unnoticed),
             rejected: ledger.rejected().filter_map(rejected_id).collect::<BTreeSet<AlertId>>().len()
                 as u64,
         }

@@ -17,7 +17,7 @@ use crate::history::{
     NotificationRecord, Outage, RecordedFiring,
 };
 use crate::model::{
-    Confirmation, ConfirmationState, Fingerprint, FiringFacts, LabelSet, Outcome, Silence,
+    ChangeOutcome, Confirmation, ConfirmationState, Fingerprint, FiringFacts, LabelSet, Silence,
     Suppression, Timestamp, UpstreamMute,
 };
 
@@ -216,14 +216,14 @@ impl AlertEvidence {
     }
 
     /// Iterates over the attempts to forward the firing alert that had this outcome.
-    pub(crate) fn forwarded(&self, outcome: Outcome) -> impl Iterator<Item = &ForwardRecord> {
+    pub(crate) fn forwarded(&self, outcome: ChangeOutcome) -> impl Iterator<Item = &ForwardRecord> {
         self.past.forwards.iter().filter(move |record| record.firing && record.outcome == outcome)
     }
 
     /// Returns the sorted push URLs of the Alertmanagers that accepted the firing alert.
     pub(crate) fn accepted_by(&self) -> Vec<&str> {
         let mut urls: Vec<&str> =
-            self.forwarded(Outcome::Delivered).map(|record| &*record.url).collect();
+            self.forwarded(ChangeOutcome::Delivered).map(|record| &*record.url).collect();
         // In the engine, a replacement inherits what its predecessor accepted.
         if let Some(current) = self.current.as_ref().filter(|_| !self.is_acceptor_gone()) {
             urls.extend(current.accepted_by.iter().map(|url| &**url));
@@ -235,7 +235,7 @@ impl AlertEvidence {
 
     /// Returns true if the `alert_relabel_configs` of this Alertmanager's entry drop the alert.
     pub(crate) fn is_dropped_for(&self, url: &str) -> bool {
-        let mut drops = self.forwarded(Outcome::Suppressed(Suppression::Relabel));
+        let mut drops = self.forwarded(ChangeOutcome::Suppressed(Suppression::Relabel));
         // The engine does not know why it will not send an alert.
         let unsent = self.current.iter().filter(|_| !self.missing.is_history_complete());
         drops.any(|record| record.url == url)
@@ -255,7 +255,7 @@ impl AlertEvidence {
     pub(crate) fn is_acceptor_gone(&self) -> bool {
         let is_discovered =
             |url: &str| self.alertmanagers.discovered.iter().any(|known| **known == *url);
-        self.forwarded(Outcome::Delivered).any(|record| !is_discovered(&record.url))
+        self.forwarded(ChangeOutcome::Delivered).any(|record| !is_discovered(&record.url))
     }
 
     /// Returns the Alertmanagers whose status of the alert could change the verdict.

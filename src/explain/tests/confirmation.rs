@@ -13,10 +13,10 @@ use crate::engine::{
 use crate::explain::{Question, Sources, gather};
 use crate::history::{Search, UpstreamRecord};
 use crate::model::{
-    Accepted, Alert, AtBackup, BackupCause, Confirmation, ConfirmationState as State,
-    ConfirmationSubject as Subject, FiringFacts, ForwardOutcome, IntegrationId, LabelSet, LogEntry,
-    LogKey, NameValidation, NotifiedBy, Obstacle, Outcome, PageEvidence, PageStage, PagerFacts,
-    Silence, Timestamp, UpstreamMute, UpstreamNotification,
+    Accepted, Alert, AtBackup, BackupCause, ChangeOutcome, Confirmation,
+    ConfirmationState as State, ConfirmationSubject as Subject, FiringFacts, ForwardOutcome,
+    IntegrationId, LabelSet, LogEntry, LogKey, NameValidation, NotifiedBy, Obstacle, PageEvidence,
+    PageStage, PagerFacts, Silence, Timestamp, UpstreamMute, UpstreamNotification,
 };
 
 fn integration(receiver: &str) -> IntegrationId {
@@ -44,7 +44,7 @@ pub(super) fn overdue() -> State {
 /// Fires an alert that the Alertmanager accepts.
 pub(super) fn forward(tocsin: &mut Instance, name: &str) -> Arc<Alert> {
     let Accepted { id, sequence, change, alert, .. } = tocsin.fire(name);
-    let outcomes = vec![ForwardOutcome { id, sequence, change, outcome: Outcome::Delivered }];
+    let outcomes = vec![ForwardOutcome { id, sequence, change, outcome: ChangeOutcome::Delivered }];
     tocsin.handle(Event::Outcomes { destination: destination("am"), outcomes, notifies: true });
     alert
 }
@@ -547,7 +547,8 @@ fn a_resend_after_a_downtime_is_not_a_delay() {
     for _ in 0..2 {
         let Accepted { id, sequence, change, .. } =
             tocsin.push("Disk", at(0), tocsin.now + Duration::from_mins(4));
-        let outcomes = vec![ForwardOutcome { id, sequence, change, outcome: Outcome::Delivered }];
+        let outcomes =
+            vec![ForwardOutcome { id, sequence, change, outcome: ChangeOutcome::Delivered }];
         tocsin.handle(Event::Outcomes { destination: destination("am"), outcomes, notifies: true });
         tocsin.restart(Duration::from_secs(400));
     }

@@ -14,15 +14,15 @@ use crate::explain::Question;
 use crate::explain::evidence::Mode;
 use crate::history::Search;
 use crate::model::{
-    Accepted, Alert, AlertStatus, ForwardOutcome, LabelSet, MatchType, NameValidation, Outcome,
-    Silence, SilenceMatcher, Suppression, Timestamp,
+    Accepted, Alert, AlertStatus, ChangeOutcome, ForwardOutcome, LabelSet, MatchType,
+    NameValidation, Silence, SilenceMatcher, Suppression, Timestamp,
 };
 
 fn sidecar(hosts: &[&str]) -> Instance {
     Instance::with(None, Some(hosts))
 }
 
-fn report(tocsin: &mut Instance, host: &str, state: &Accepted, outcome: Outcome) {
+fn report(tocsin: &mut Instance, host: &str, state: &Accepted, outcome: ChangeOutcome) {
     let outcomes = vec![ForwardOutcome {
         id: state.id,
         sequence: state.sequence,
@@ -51,7 +51,7 @@ fn an_unreachable_alertmanager_may_have_the_alert_from_prometheus() {
         .forwarding_errors
         .insert(destination("down").url.to_string(), "connection refused".into());
     let state = tocsin.fire("Disk");
-    report(&mut tocsin, "picky", &state, Outcome::Suppressed(Suppression::Relabel));
+    report(&mut tocsin, "picky", &state, ChangeOutcome::Suppressed(Suppression::Relabel));
     let text =
         "down has not accepted the alert from tocsin: connection refused. Prometheus may have";
     assert_verdict(&tocsin.explain("Disk"), "unknown", 3, text);
@@ -83,7 +83,7 @@ fn a_single_push_is_pending_past_its_timeout() {
         assert_verdict(&answer, "unknown", 3, "down has not accepted the alert from tocsin");
         assert_verdict(&answer, "unknown", 3, "keeps retrying");
         assert!(!answer["next"].to_string().contains("Drop"), "{answer:#}");
-        report(&mut tocsin, "down", &state, Outcome::Delivered);
+        report(&mut tocsin, "down", &state, ChangeOutcome::Delivered);
         assert!(!tocsin.explain("Export").to_string().contains("keeps retrying"));
     }
 }
@@ -92,7 +92,7 @@ fn a_single_push_is_pending_past_its_timeout() {
 fn a_rejection_and_an_empty_discovery_are_named() {
     let mut tocsin = sidecar(&["strict"]);
     let state = tocsin.fire("Disk");
-    report(&mut tocsin, "strict", &state, Outcome::Rejected);
+    report(&mut tocsin, "strict", &state, ChangeOutcome::Rejected);
     tocsin.handle(Event::Rejected {
         destination: destination("strict"),
         id: state.id,
@@ -108,7 +108,7 @@ fn a_rejection_and_an_empty_discovery_are_named() {
 fn an_alertmanager_is_credited_only_with_what_it_accepted() {
     let mut tocsin = sidecar(&["old"]);
     let state = tocsin.fire("Disk");
-    report(&mut tocsin, "old", &state, Outcome::Delivered);
+    report(&mut tocsin, "old", &state, ChangeOutcome::Delivered);
     tocsin.handle(Event::Destinations(vec![destination("new")]));
     let response = tocsin.explain("Disk");
     assert_verdict(&response, "forwarded", 3, "old accepted the alert (http://old).");
@@ -121,7 +121,7 @@ fn a_local_decision_says_nothing_about_the_alertmanagers() {
     tocsin.silence("Disk", Duration::from_hours(1));
     let state = tocsin.fire("Disk");
     assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "silenced by ana");
-    report(&mut tocsin, "am", &state, Outcome::Delivered);
+    report(&mut tocsin, "am", &state, ChangeOutcome::Delivered);
     assert_verdict(
         &tocsin.explain("Disk"),
         "forwarded",
@@ -139,7 +139,7 @@ fn a_silence_upstream_decides_only_if_it_held_everywhere_from_the_start() {
         tocsin.run_until(at(10));
         let source = tocsin.fire("Down").alert.fingerprint().to_string();
         let state = tocsin.fire("Disk");
-        hosts.iter().for_each(|host| report(&mut tocsin, host, &state, Outcome::Delivered));
+        hosts.iter().for_each(|host| report(&mut tocsin, host, &state, ChangeOutcome::Delivered));
         let status = AlertStatus {
             inhibited_by: Some(vec![source]),
             muted_by: None,
@@ -183,13 +183,13 @@ fn an_alertmanager_that_lacks_the_alert_or_its_resolve_is_named() {
     let mut tocsin = sidecar(&["up", "down"]);
     tocsin.forwarding_errors.insert(destination("down").url.to_string(), "refused".into());
     let state = tocsin.fire("Disk");
-    report(&mut tocsin, "up", &state, Outcome::Delivered);
+    report(&mut tocsin, "up", &state, ChangeOutcome::Delivered);
     let text = "down has not accepted the alert from tocsin: refused.";
     assert_verdict(&tocsin.explain("Disk"), "forwarded", 3, text);
-    report(&mut tocsin, "down", &state, Outcome::Delivered);
+    report(&mut tocsin, "down", &state, ChangeOutcome::Delivered);
     tocsin.run_until(at(9));
     let state = tocsin.push("Disk", at(0), at(9));
-    report(&mut tocsin, "up", &state, Outcome::Delivered);
+    report(&mut tocsin, "up", &state, ChangeOutcome::Delivered);
     let text = "sent. down has not accepted the resolve from tocsin: refused.";
     assert_verdict(&tocsin.explain("Disk"), "forwarded", 3, text);
 }
@@ -198,7 +198,7 @@ fn an_alertmanager_that_lacks_the_alert_or_its_resolve_is_named() {
 fn a_silence_upstream_after_the_arrival_is_late_even_if_the_start_is_later() {
     let mut tocsin = sidecar(&["am"]);
     let state = tocsin.push("Disk", at(600), at(600));
-    report(&mut tocsin, "am", &state, Outcome::Delivered);
+    report(&mut tocsin, "am", &state, ChangeOutcome::Delivered);
     tocsin.run_until(at(90));
     let status = AlertStatus {
         inhibited_by: None,
@@ -219,7 +219,7 @@ fn a_failure_of_the_fallback_stays_in_the_verdict_after_an_alertmanager_accepts(
     tocsin.replies.insert(("pager", 0), Reply::BadRequest);
     let state = tocsin.fire("Disk");
     tocsin.run_until(at(40));
-    report(&mut tocsin, "am", &state, Outcome::Delivered);
+    report(&mut tocsin, "am", &state, ChangeOutcome::Delivered);
     let mut evidence = tocsin.evidence("Disk");
     evidence.config.routing.mode = Mode::Fallback;
     evidence.current.as_mut().unwrap().is_covered = true;
@@ -312,7 +312,7 @@ fn an_alertmanager_whose_entry_drops_the_alert_is_not_blamed() {
     }
     for name in ["Disk", "Blip"] {
         let state = tocsin.fire(name);
-        report(&mut tocsin, "prod", &state, Outcome::Suppressed(Suppression::Relabel));
+        report(&mut tocsin, "prod", &state, ChangeOutcome::Suppressed(Suppression::Relabel));
     }
     tocsin.run_until(at(9));
     tocsin.resolve("Blip", 0);
@@ -400,7 +400,7 @@ fn a_silence_upstream_is_not_certain_while_another_alertmanager_is_unreachable()
     let mut tocsin = sidecar(&["am", "other"]);
     tocsin.forwarding_errors.insert(destination("other").url.to_string(), "refused".into());
     let state = tocsin.fire("Disk");
-    report(&mut tocsin, "am", &state, Outcome::Delivered);
+    report(&mut tocsin, "am", &state, ChangeOutcome::Delivered);
     let mut evidence = tocsin.evidence("Disk");
     evidence.add_upstream_silences(vec![(destination("am").url, vec![disk_silence(0)])]);
     let text = "other has not accepted the alert from tocsin: refused.";
@@ -411,7 +411,7 @@ fn a_silence_upstream_is_not_certain_while_another_alertmanager_is_unreachable()
 fn a_silence_upstream_still_decides_after_the_resolve() {
     let mut tocsin = sidecar(&["am"]);
     let state = tocsin.fire("Disk");
-    report(&mut tocsin, "am", &state, Outcome::Delivered);
+    report(&mut tocsin, "am", &state, ChangeOutcome::Delivered);
     tocsin.run_until(at(90));
     tocsin.resolve("Disk", 0);
     let explain = |silence| {
@@ -429,7 +429,7 @@ fn what_the_alertmanagers_report_is_passed_on() {
     let state = tocsin.fire("Disk");
     let statuses =
         [("am", Some(vec!["3f2c".to_owned()])), ("other", None)].map(|(host, silenced_by)| {
-            report(&mut tocsin, host, &state, Outcome::Delivered);
+            report(&mut tocsin, host, &state, ChangeOutcome::Delivered);
             let status =
                 AlertStatus { inhibited_by: None, muted_by: None, silenced_by, state: "".into() };
             UpstreamStatus {
@@ -484,7 +484,7 @@ fn an_acknowledgement_does_not_claim_to_stop_an_alertmanagers_repeats() {
     tocsin.run_until(at(200));
     tocsin.acknowledge("Disk", Duration::from_hours(1));
     assert_verdict(&tocsin.explain("Disk"), "notified", 0, "The Alertmanagers ignore that");
-    report(&mut tocsin, "am", &state, Outcome::Delivered);
+    report(&mut tocsin, "am", &state, ChangeOutcome::Delivered);
     assert_verdict(&tocsin.explain("Disk"), "notified", 0, "ana acknowledged the alert. The");
     assert_verdict(
         &tocsin.explain("Disk"),

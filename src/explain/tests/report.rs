@@ -10,9 +10,9 @@ use super::instance::{Instance, Reply, at, destination, labels};
 use crate::engine::{Engine, Event, Options, Pagers, Report, Scheduled, VirtualRun};
 use crate::history::{Scope, Search, Zone};
 use crate::model::{
-    Accepted, Alert, Confirmation, ConfirmationState, ConfirmationSubject, EscalateWhen,
-    ForwardOutcome, IntegrationId, LabelSet, Matchers, Notification, NotificationReason as Reason,
-    Outcome, Regex, Timestamp, UpstreamMute, UpstreamNotification,
+    Accepted, Alert, ChangeOutcome, Confirmation, ConfirmationState, ConfirmationSubject,
+    EscalateWhen, ForwardOutcome, IntegrationId, LabelSet, Matchers, Notification,
+    NotificationReason as Reason, Regex, Timestamp, UpstreamMute, UpstreamNotification,
 };
 use crate::report::Request;
 use crate::seeds;
@@ -128,7 +128,7 @@ fn a_plain_sidecar_knows_firings_but_no_pages() {
     blip(&mut tocsin, "Disk", HOUR + 60);
     tocsin.run_until(at(HOUR + 600));
     let Accepted { id, sequence, change, .. } = tocsin.fire("Disk");
-    let outcomes = vec![ForwardOutcome { id, sequence, change, outcome: Outcome::Delivered }];
+    let outcomes = vec![ForwardOutcome { id, sequence, change, outcome: ChangeOutcome::Delivered }];
     tocsin.handle(Event::Outcomes { destination: destination("am"), outcomes, notifies: true });
     tocsin.run_until(at(2 * HOUR));
     // Confirmation that has never worked shows nothing either.

@@ -9,7 +9,7 @@ use crate::daemon::UpstreamStatus;
 use crate::engine::{DecisionReason, NotifyStatus};
 use crate::explain::evidence::{AlertEvidence, CurrentState, IntegrationStatus, Mode, distinct};
 use crate::history::{NotificationOutcome, NotificationRecord, Rule};
-use crate::model::{Outcome, Suppression, Timestamp, UpstreamMute};
+use crate::model::{ChangeOutcome, Suppression, Timestamp, UpstreamMute};
 
 /// Returns the cause and, if that lies with the Alertmanagers, why tocsin did not notify itself.
 /// The first of these that applies is the cause:
@@ -255,7 +255,7 @@ fn not_forwarded(evidence: &AlertEvidence) -> Option<Cause<'_>> {
         };
         return Some(Cause::NotAccepted { urls, error: error.map(String::as_str), fallback });
     }
-    if let Some(record) = evidence.forwarded(Outcome::Rejected).next() {
+    if let Some(record) = evidence.forwarded(ChangeOutcome::Rejected).next() {
         return Some(Cause::RejectedUpstream { url: &record.url, error: &record.reason });
     }
     if let Some((url, error)) = evidence.current.as_ref().and_then(|now| now.rejection.as_ref()) {
@@ -264,7 +264,7 @@ fn not_forwarded(evidence: &AlertEvidence) -> Option<Cause<'_>> {
     if are_missing && (current.is_some() || !kept_for.is_empty()) {
         return Some(Cause::NoAlertmanager);
     }
-    let dropped = evidence.forwarded(Outcome::Suppressed(Suppression::Relabel)).next()?;
+    let dropped = evidence.forwarded(ChangeOutcome::Suppressed(Suppression::Relabel)).next()?;
     // A drop is not the cause if the alert is meant for another entry.
     let discovered = &evidence.alertmanagers.discovered;
     let is_meant_for_another = discovered.iter().any(|url| **url == *dropped.url)

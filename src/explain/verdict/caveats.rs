@@ -9,7 +9,7 @@ use super::types::{Cause, Caveat, Delivery, Hold, MuteEffect, UnsentResolve};
 use crate::engine::{DecisionReason, NotifyStatus};
 use crate::explain::evidence::{AlertEvidence, Mute};
 use crate::history::{Gap, NotificationOutcome, NotificationRecord, Outage};
-use crate::model::{ConfirmationState, Outcome, Timestamp, UpstreamMute};
+use crate::model::{ChangeOutcome, ConfirmationState, Timestamp, UpstreamMute};
 
 /// Prometheus sends a firing alert at once and resends it every minute, so a longer delay means
 /// that pushes were lost.
@@ -142,7 +142,7 @@ fn also_forwarded<'a>(evidence: &AlertEvidence, first: &NotificationRecord) -> O
     if !first.fallback || !evidence.confirmations.is_empty() {
         return None;
     }
-    let at = evidence.forwarded(Outcome::Delivered).map(|sent| sent.at).min()?;
+    let at = evidence.forwarded(ChangeOutcome::Delivered).map(|sent| sent.at).min()?;
     Some(if at < first.at { Caveat::ForwardedFirst } else { Caveat::ForwardedLater(at) })
 }
 
@@ -267,7 +267,7 @@ fn outages<'a>(evidence: &'a AlertEvidence, cause: &Cause<'_>) -> Vec<Caveat<'a>
         Some(page) => past.iter().rfind(|outage| outage.since <= page.at),
         None if matches!(cause, Cause::Delivered(_)) => None,
         None => past.iter().find(|outage| {
-            evidence.forwarded(Outcome::Delivered).all(|sent| sent.at > outage.since)
+            evidence.forwarded(ChangeOutcome::Delivered).all(|sent| sent.at > outage.since)
         }),
     };
     let Some(&main) = main else { return Vec::new() };

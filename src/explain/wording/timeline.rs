@@ -13,7 +13,9 @@ use crate::history::{
     AlertContent, ForwardRecord, NotificationOutcome, NotificationRecord, Origin, RecordedFiring,
     Zone, describe_attempts,
 };
-use crate::model::{EscalateWhen, Escalation, Outcome, Silence, Suppression, Timestamp, quote};
+use crate::model::{
+    ChangeOutcome, EscalateWhen, Escalation, Silence, Suppression, Timestamp, quote,
+};
 
 /// Until a resolve arrives, tocsin may page for the alert.
 const LATE_RESOLVE: Duration = Duration::from_secs(5);
@@ -385,7 +387,7 @@ fn forwarded(evidence: &AlertEvidence, record: &ForwardRecord) -> Event {
     let pending = received_at.filter(|at| !at.is_zero()).map(|at| record.at.since(at));
     let is_repeat = evidence.past.forwards.iter().any(|other| {
         (&other.url, other.firing, other.outcome)
-            == (&record.url, record.firing, Outcome::Delivered)
+            == (&record.url, record.firing, ChangeOutcome::Delivered)
             && other.at < record.at
     });
     let accepted = match pending.filter(|pending| *pending >= MIN_FORWARD_DELAY) {
@@ -397,12 +399,14 @@ fn forwarded(evidence: &AlertEvidence, record: &ForwardRecord) -> Event {
     let (sent, not_sent) =
         if record.firing { ("Sent", "Not sent") } else { ("Resolve sent", "Resolve not sent") };
     let (kind, text, detail) = match record.outcome {
-        Outcome::Delivered => ("sent", format!("{sent} to {to}"), accepted),
-        Outcome::Rejected => ("failed", format!("Rejected by {to}"), record.reason.clone()),
-        Outcome::Suppressed(Suppression::Relabel) => {
+        ChangeOutcome::Delivered => ("sent", format!("{sent} to {to}"), accepted),
+        ChangeOutcome::Rejected => ("failed", format!("Rejected by {to}"), record.reason.clone()),
+        ChangeOutcome::Suppressed(Suppression::Relabel) => {
             ("muted", format!("{not_sent} to {to}"), "Dropped by alert_relabel_configs".to_owned())
         }
-        Outcome::Unnoticed => ("failed", format!("Not sent to {to}"), "Resolved first".to_owned()),
+        ChangeOutcome::Unnoticed => {
+            ("failed", format!("Not sent to {to}"), "Resolved first".to_owned())
+        }
         other => {
             ("failed", format!("{not_sent} to {to}"), format!("{} {}", other.name(), record.reason))
         }

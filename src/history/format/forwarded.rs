@@ -6,10 +6,10 @@ use rusqlite::Connection;
 
 use super::lists::Item;
 use crate::history::rules::Rule;
-use crate::model::Outcome;
+use crate::model::ChangeOutcome;
 
 /// A table of [`lists`](super::lists). In each item, `target` is a row of `alertmanagers`,
-/// `outcome` is an [`Outcome::index`], and `id` is the row of `refusals` that holds the
+/// `outcome` is an [`ChangeOutcome::index`], and `id` is the row of `refusals` that holds the
 /// Alertmanager's error or the rule that dropped the alert.
 pub(crate) const TABLE: &str = "forwarded";
 
@@ -26,8 +26,11 @@ pub(crate) fn rejections(connection: &Connection) -> rusqlite::Result<Rejections
 }
 
 /// Returns an item's outcome and reason.
-pub(crate) fn outcome_and_reason(item: Item, rejections: &Rejections) -> Option<(Outcome, &str)> {
-    let outcome = Outcome::from_index(item.outcome)?;
+pub(crate) fn outcome_and_reason(
+    item: Item,
+    rejections: &Rejections,
+) -> Option<(ChangeOutcome, &str)> {
+    let outcome = ChangeOutcome::from_index(item.outcome)?;
     let rejection = rejections.get(&item.id).map(|(reason, _)| reason.as_str());
     Some((outcome, rejection.unwrap_or_else(|| outcome.reason())))
 }

@@ -25,7 +25,7 @@ use crate::history::records::{Escalation, NotificationOutcome};
 use crate::history::types::RecordedFiring;
 use crate::history::write::receiver_tests::RECEIVER_TEST;
 use crate::model::{
-    EscalateWhen, HashedMap, LabelSet, Matchers, NotificationReason, Outcome, Timestamp,
+    ChangeOutcome, EscalateWhen, HashedMap, LabelSet, Matchers, NotificationReason, Timestamp,
 };
 
 /// The most memory that a report may take, if the process can spare it. A list counts twice while it
@@ -371,8 +371,8 @@ fn forwarded(
 ) -> rusqlite::Result<Vec<(u64, i64)>> {
     let mut found = Vec::new();
     lists::visit(connection, forwarded::TABLE, millis(since), |item, alerts| {
-        let outcome = Outcome::ALL.get(usize::from(item.outcome));
-        if let Some(Outcome::Delivered | Outcome::Suppressed(_)) = outcome
+        let outcome = ChangeOutcome::ALL.get(usize::from(item.outcome));
+        if let Some(ChangeOutcome::Delivered | ChangeOutcome::Suppressed(_)) = outcome
             && item.at <= millis(until)
         {
             found.extend(firing(&alerts).map(|alert| (alert, item.at)));

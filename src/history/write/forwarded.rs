@@ -9,21 +9,25 @@ use crate::history::event::HistoryEvent;
 use crate::history::format::lists::Item;
 use crate::history::format::schema::millis;
 use crate::history::rules::Rule;
-use crate::model::{Alert, Change, Destination, Outcome, Suppression, Timestamp, hash_labels};
+use crate::model::{
+    Alert, Change, ChangeOutcome, Destination, Suppression, Timestamp, hash_labels,
+};
 
 impl RowWriter<'_> {
     pub(super) fn forwarded(
         &mut self,
         event: &HistoryEvent,
         to: &Destination,
-        outcomes: &[(Arc<Alert>, Change, Outcome)],
+        outcomes: &[(Arc<Alert>, Change, ChangeOutcome)],
     ) -> rusqlite::Result<()> {
         let mut items: Vec<(_, Vec<(u64, bool)>)> = Vec::new();
         for (alert, change, outcome) in outcomes {
             let rejection = match outcome {
                 // A rejection has its own report, which includes the reason.
-                Outcome::Superseded | Outcome::Rejected => continue,
-                Outcome::Suppressed(Suppression::Relabel) => self.relabelling(event, to, alert)?,
+                ChangeOutcome::Superseded | ChangeOutcome::Rejected => continue,
+                ChangeOutcome::Suppressed(Suppression::Relabel) => {
+                    self.relabelling(event, to, alert)?
+                }
                 _ => 0,
             };
             let item = (*outcome, rejection);
@@ -50,8 +54,11 @@ impl RowWriter<'_> {
         if let Some(rejection) = self.cache.relabelling.get(&rule) {
             return Ok(*rejection);
         }
-        let rejection =
-            self.rejection(event.at, Outcome::Suppressed(Suppression::Relabel).reason(), &rule)?;
+        let rejection = self.rejection(
+            event.at,
+            ChangeOutcome::Suppressed(Suppression::Relabel).reason(),
+            &rule,
+        )?;
         self.cache.relabelling.insert(rule, rejection);
         Ok(rejection)
     }
@@ -72,14 +79,14 @@ impl RowWriter<'_> {
     ) -> rusqlite::Result<()> {
         let rejection = self.rejection(at, reason, &Rule::default())?;
         let alert = (hash_labels(&alert.labels), !alert.is_resolved_at(at));
-        self.put_forwarded(at, url, Outcome::Rejected, rejection, &[alert])
+        self.put_forwarded(at, url, ChangeOutcome::Rejected, rejection, &[alert])
     }
 
     fn put_forwarded(
         &mut self,
         at: Timestamp,
         url: &str,
-        outcome: Outcome,
+        outcome: ChangeOutcome,
         rejection: i64,
         alerts: &[(u64, bool)],
     ) -> rusqlite::Result<()> {

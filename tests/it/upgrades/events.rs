@@ -1,7 +1,7 @@
 //! Alerts without `endsAt`, in virtual time. An upgrade pages for no old one, and loses no pending
 //! one. Each is named after its state and its number of pushes.
 
-use tocsin::model::{Destination, Outcome, Refill};
+use tocsin::model::{ChangeOutcome, Destination, Refill};
 
 use super::virtual_time::{MINUTE, Running, SETTLED, firing, recovered};
 use super::{Fixture, sorted};
@@ -28,7 +28,7 @@ fn pending_alerts_time_out_only_if_their_release_would_have_dropped_them() {
 
         running.run_for(3 * MINUTE);
         if fixture.release == "0b48b744" {
-            assert_eq!(running.engine.ledger().balance().count(Outcome::Unnoticed), 2);
+            assert_eq!(running.engine.ledger().balance().count(ChangeOutcome::Unnoticed), 2);
         } else {
             assert_eq!(due(&mut running, Refill::Nothing), ["First", "Second"]);
         }

@@ -13,8 +13,8 @@ use tocsin::engine::{
 };
 use tocsin::journal::{Disk, Epoch, Options, unreadable_files};
 use tocsin::model::{
-    Alert, DeliveryOutcome, Destination, ForwardOutcome, LabelSet, NameValidation, Notification,
-    Outcome, Timestamp,
+    Alert, ChangeOutcome, DeliveryOutcome, Destination, ForwardOutcome, LabelSet, NameValidation,
+    Notification, Timestamp,
 };
 
 use super::unreadable::set_aside;
@@ -75,7 +75,7 @@ impl Running {
                 id: alert.id,
                 sequence: alert.sequence,
                 change: alert.change,
-                outcome: Outcome::Delivered,
+                outcome: ChangeOutcome::Delivered,
             });
             self.handle(Event::Outcomes {
                 destination,

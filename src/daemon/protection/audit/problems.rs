@@ -7,7 +7,7 @@ use super::arrival::Arrival;
 use super::read::AuditedSetup;
 use crate::daemon::protection::alertmanagers::logs::UNSUPPORTED;
 use crate::daemon::protection::check::{
-    Kind, Level, MAX_NAMED, Mutes, Outcome, Problem, Problems, Router, RuleAnswer,
+    Kind, Level, MAX_NAMED, Mutes, Problem, Problems, Router, RuleAnswer, RuleOutcome,
     URGENT_SEVERITIES, Watched, common, list_up_to,
 };
 use crate::daemon::protection::prometheus::{FiringAlert, ReadErrorKind};
@@ -84,7 +84,7 @@ impl Problems {
                 continue;
             };
             let what = match rule.outcome {
-                Outcome::NotNotified => {
+                RuleOutcome::NotNotified => {
                     self.add_discarded_rule(&rule.name, &problem.cause);
                     continue;
                 }
@@ -141,7 +141,7 @@ impl Problems {
             let mut urgent: Vec<&RuleAnswer> = rules.iter().collect();
             urgent.retain(|rule| rule.labels.get("severity").map(String::as_str) == Some(severity));
             let is_dropped =
-                |it: &&RuleAnswer| it.outcome == Outcome::NotNotified && it.problem.is_none();
+                |it: &&RuleAnswer| it.outcome == RuleOutcome::NotNotified && it.problem.is_none();
             if urgent.len() < 2 || !urgent.iter().all(is_dropped) {
                 continue;
             }
@@ -166,7 +166,7 @@ impl Problems {
         let silences = setup.alertmanagers.iter().flat_map(|it| it.silences.iter().flatten());
         let firing = setup.firing.iter().flatten().map(|alert| &alert.labels);
         let mutes = Mutes::new(paging, silences, firing.clone(), setup.read_at);
-        for rule in rules.iter().filter(|rule| rule.outcome != Outcome::NotNotified) {
+        for rule in rules.iter().filter(|rule| rule.outcome != RuleOutcome::NotNotified) {
             self.check_mutes(&mutes, paging, &rule.name, &rule.labels.iter().collect());
         }
         for labels in firing {

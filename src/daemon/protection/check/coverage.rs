@@ -4,7 +4,7 @@ use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use super::answers::{Kind, Level, Mutes, Outcome, Problem, Problems, Router, RoutingError};
+use super::answers::{Kind, Level, Mutes, Problem, Problems, Router, RoutingError, RuleOutcome};
 use super::common;
 use super::facts::{Facts, Rules};
 use super::fate::{Fate, Judge, is_timed};
@@ -270,7 +270,8 @@ fn misrouted_finding(tally: &Tally, paging: &Paging) -> Option<Finding> {
 
 /// They are only warnings here, because the other rules are still protected.
 fn problem_findings(problems: Problems, paging: &Paging) -> Vec<Finding> {
-    let (lost, misrouted) = (problems.names(Outcome::NoOne), problems.names(Outcome::NoPager));
+    let (lost, misrouted) =
+        (problems.names(RuleOutcome::NoOne), problems.names(RuleOutcome::NoPager));
     let all = problems.into_sorted();
     let (shown, hidden) = all.split_at(all.len().min(MAX_PROBLEMS));
     let mut findings = Vec::new();

@@ -33,7 +33,7 @@ mod verdict;
 mod watched;
 
 pub(crate) use self::answers::{
-    Kind, Level, MAX_NAMED, Mutes, Outcome, Problem, Problems, Receiver, Router, RuleAnswer,
+    Kind, Level, MAX_NAMED, Mutes, Problem, Problems, Receiver, Router, RuleAnswer, RuleOutcome,
     URGENT_SEVERITIES,
 };
 pub(crate) use self::common::RECEIVER_NAMES;

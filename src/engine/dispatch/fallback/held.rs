@@ -20,7 +20,7 @@ use crate::model::{Alert, LogEntry, Timestamp};
 pub(in crate::engine::dispatch) fn is_held(
     group: &AggregationGroup,
     member: &GroupMember,
-    (coverage, firings, nflog): (Option<&FallbackState>, &Firings, &Nflog),
+    (fallback, firings, nflog): (Option<&FallbackState>, &Firings, &Nflog),
     at: Timestamp,
 ) -> bool {
     // A peer may have received the resolve.
@@ -28,10 +28,10 @@ pub(in crate::engine::dispatch) fn is_held(
         entry.timestamp >= member.alert.updated_at && entry.resolved.contains(&member.hash)
     };
     // The releases without firings held nothing, and a replay must repeat their decisions.
-    let Some(coverage) = coverage.filter(|_| firings.is_tracking()) else { return false };
+    let Some(fallback) = fallback.filter(|_| firings.is_tracking()) else { return false };
     member.is_known()
         && group.has_fallback_key()
-        && coverage.timeouts.is_unconfirmed(member.id, &member.alert, at)
+        && fallback.timeouts.is_unconfirmed(member.id, &member.alert, at)
         && !group.entries(nflog).any(has_resolved)
 }
 
@@ -44,7 +44,7 @@ impl LocalDelivery {
         at: Timestamp,
     ) -> bool {
         self.grace.is_firing(&member.alert, at)
-            || is_held(group, member, (self.coverage.as_ref(), &self.firings, &self.nflog), at)
+            || is_held(group, member, (self.fallback.as_ref(), &self.firings, &self.nflog), at)
     }
 
     /// The held alerts, once for each of their groups.
@@ -76,7 +76,7 @@ impl LocalDelivery {
                 alert.firing_for = member.known_to();
                 alert.resolved_for = IntegrationSet::EMPTY;
                 // The next sweep would do this, but too late to prevent a repeat.
-                self.coverage.iter_mut().for_each(|coverage| coverage.set_resolved(alert.id));
+                self.fallback.iter_mut().for_each(|fallback| fallback.set_resolved(alert.id));
             }
         }
     }

@@ -52,8 +52,8 @@ impl LocalDelivery {
 
     /// The groups in which one of `members` has not been delivered by an Alertmanager.
     fn unseen_groups(&self, members: &[(GroupSlot, AlertId)]) -> BTreeSet<GroupSlot> {
-        let Some(coverage) = &self.coverage else { return BTreeSet::new() };
-        let unseen = members.iter().filter(|(_, id)| !coverage.is_confirmed(*id));
+        let Some(fallback) = &self.fallback else { return BTreeSet::new() };
+        let unseen = members.iter().filter(|(_, id)| !fallback.is_confirmed(*id));
         unseen.map(|(slot, _)| *slot).collect()
     }
 

@@ -41,44 +41,44 @@ impl LocalDelivery {
     /// Returns true if tocsin is a fallback with nothing to do: no alert is stranded, and an
     /// Alertmanager is up.
     pub(in crate::engine) fn is_idle(&self) -> bool {
-        self.coverage.as_ref().is_some_and(|coverage| !coverage.is_active())
+        self.fallback.as_ref().is_some_and(|fallback| !fallback.is_active())
     }
 
     /// Returns true if tocsin is a fallback, and leaves the alert to the Alertmanagers.
     pub(in crate::engine) fn is_covered(&self, id: AlertId) -> bool {
-        self.coverage.as_ref().is_some_and(|coverage| !coverage.is_stranded(id))
+        self.fallback.as_ref().is_some_and(|fallback| !fallback.is_stranded(id))
     }
 
     /// Returns true while an alert that matches `--delivery.fallback-on` fires.
     #[must_use]
     pub fn is_fallback_forced(&self) -> bool {
-        self.coverage.as_ref().is_some_and(|coverage| coverage.forced_until.is_some())
+        self.fallback.as_ref().is_some_and(|fallback| fallback.forced_until.is_some())
     }
 
     /// `None` unless tocsin is a fallback.
     #[must_use]
     pub fn stranded_counts(&self, now: Timestamp) -> Option<StrandedCounts> {
-        let coverage = self.coverage.as_ref()?;
-        if coverage.stranded().len() == 0 {
+        let fallback = self.fallback.as_ref()?;
+        if fallback.stranded().len() == 0 {
             return Some(StrandedCounts::default());
         }
         let mut all = BTreeSet::new();
         let mut paging = BTreeSet::new();
         let mut served = BTreeSet::new();
         for group in self.dispatcher.groups() {
-            for member in group.members.iter().filter(|member| coverage.is_stranded(member.id)) {
+            for member in group.members.iter().filter(|member| fallback.is_stranded(member.id)) {
                 let id = member.id;
                 if reports_missed_pages(&member.alert.labels) {
                     continue;
                 }
                 all.insert(id);
-                if !group.receiver.integrations.is_empty() || coverage.overdue.contains(id) {
+                if !group.receiver.integrations.is_empty() || fallback.overdue.contains(id) {
                     paging.insert(id);
                 }
                 let is_acknowledged = member.firing.is_acknowledged(id, &self.silences, now);
                 if !member.told().is_empty()
                     || member.muted_by != 0
-                    || coverage.is_confirmed(id)
+                    || fallback.is_confirmed(id)
                     || is_acknowledged
                 {
                     served.insert(id);
@@ -91,6 +91,6 @@ impl LocalDelivery {
     /// How many alerts are stranded.
     #[must_use]
     pub fn stranded(&self) -> usize {
-        self.coverage.as_ref().map_or(0, |coverage| coverage.stranded().len())
+        self.fallback.as_ref().map_or(0, |fallback| fallback.stranded().len())
     }
 }

@@ -31,7 +31,7 @@ pub(crate) struct FlushContext<'a> {
     pub(crate) nflog: &'a mut Nflog,
     pub(in crate::engine) firings: &'a mut Firings,
     /// `None` unless tocsin is a fallback.
-    pub(crate) coverage: Option<&'a FallbackState>,
+    pub(crate) fallback: Option<&'a FallbackState>,
     /// The alerts that are due for escalation, sorted by id. `None` unless the group is derived.
     pub(crate) due: Option<&'a [AlertId]>,
     pub(crate) counts: &'a mut PipelineCounts,
@@ -42,17 +42,17 @@ pub(crate) struct FlushContext<'a> {
 impl FlushContext<'_> {
     /// Has the outcomes reviewed that this flush of a fallback can change.
     pub(super) fn touch(&mut self, batch: &FlushBatch) {
-        let Some(coverage) = self.coverage else { return };
+        let Some(fallback) = self.fallback else { return };
         let is_sent = |alert: &FlushAlert| {
             !(alert.firing_for | alert.resolved_for).is_empty() && alert.muted.is_none()
         };
-        let touched = batch.alerts.iter().filter(|it| is_sent(it) || coverage.is_stranded(it.id));
+        let touched = batch.alerts.iter().filter(|it| is_sent(it) || fallback.is_stranded(it.id));
         self.outbox.touched.extend(touched.map(|alert| alert.id));
     }
 
     /// Returns true if tocsin is a fallback and an Alertmanager covers the alert.
     pub(super) fn is_covered(&self, id: AlertId) -> bool {
-        self.coverage.is_some_and(|coverage| !coverage.is_stranded(id))
+        self.fallback.is_some_and(|fallback| !fallback.is_stranded(id))
     }
 
     /// Returns true if the group is derived and its rule does not apply to the alert at present.

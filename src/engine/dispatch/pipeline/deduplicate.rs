@@ -10,7 +10,7 @@ use crate::engine::dispatch::batch::FlushBatch;
 use crate::engine::dispatch::flush::{IntegrationRun, RunState};
 use crate::engine::dispatch::orphans::keep_unlogged_resolves;
 use crate::engine::dispatch::receipts::Receipts;
-use crate::model::{NotificationReason, Outcome, Suppression};
+use crate::model::{ChangeOutcome, NotificationReason, Suppression};
 
 /// Sets `run.reason`, and finishes the run if there is no reason to notify.
 pub(super) fn deduplicate_run(
@@ -61,7 +61,7 @@ fn skip(
     if !receipts.is_by_peer() {
         report_pending(run, DecisionReason::AlreadyNotified, batch, context);
     }
-    let nothing_new = Outcome::Suppressed(Suppression::NothingNew);
+    let nothing_new = ChangeOutcome::Suppressed(Suppression::NothingNew);
     finish_run(run, receipts.is_by_peer(), nothing_new, batch, context);
     let soon = context.now + batch.options.group_interval * 2;
     if receipts.entry().is_some_and(|entry| entry.expires_at <= soon)

@@ -19,7 +19,7 @@ use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::FlushBatch;
 use crate::engine::dispatch::flush::{Flush, IntegrationRun, Phase, RunState};
 use crate::engine::dispatch::marker::GroupMarker;
-use crate::model::{DeliveryOutcome, Outcome};
+use crate::model::{ChangeOutcome, DeliveryOutcome};
 
 /// A stage that drops alerts for all integrations, by setting `FlushAlert::muted`.
 pub(super) type Stage = fn(&mut FlushBatch, &mut FlushContext<'_>);
@@ -178,7 +178,7 @@ fn invalidate(flush: &mut Flush, context: &mut FlushContext<'_>) {
         let stays =
             context.group.member(alert.id).is_some_and(|member| is_sending || !member.orphaned);
         if !stays {
-            record_outcome(context.balance, Outcome::Superseded, alert.pending);
+            record_outcome(context.balance, ChangeOutcome::Superseded, alert.pending);
         }
         stays
     });

@@ -10,7 +10,7 @@ use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::escalation::acknowledged::describe;
 use crate::engine::dispatch::member::GroupMember;
-use crate::model::{Outcome, Suppression};
+use crate::model::{ChangeOutcome, Suppression};
 
 /// Keeps the due alerts, and those that tocsin or a peer has escalated.
 pub(super) fn escalation(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
@@ -23,7 +23,7 @@ pub(super) fn escalation(batch: &mut FlushBatch, context: &mut FlushContext<'_>)
             alert.muted = Some(Suppression::NothingNew);
             record_outcome(
                 context.balance,
-                Outcome::Superseded,
+                ChangeOutcome::Superseded,
                 std::mem::take(&mut alert.pending),
             );
         }

@@ -6,26 +6,26 @@ use crate::engine::decision::DecisionReason;
 use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::protection::fallback::spared::Spared;
-use crate::model::{Outcome, Suppression};
+use crate::model::{ChangeOutcome, Suppression};
 
 /// Keeps the stranded alerts that are not acknowledged, and those that tocsin or a peer has notified
 /// as firing.
 pub(super) fn fallback(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
-    let Some(coverage) = context.coverage else { return };
+    let Some(fallback) = context.fallback else { return };
     context.group.mark_logged(context.nflog);
     for alert in &mut batch.alerts {
         if alert.muted.is_some() || !is_left_to_alertmanagers(alert, context) {
             continue;
         }
         alert.muted = Some(Suppression::FallbackIdle);
-        if coverage.spared.all().get(&alert.id).is_some_and(Spared::is_copied_mute) {
+        if fallback.spared.all().get(&alert.id).is_some_and(Spared::is_copied_mute) {
             let wait = (DecisionReason::CopiedMute, None);
             let decision = context.group.decision(context.now, &alert.alert, wait);
             context.outbox.reports.decide(context.now, decision);
         }
         // An alert that may yet be stranded gets its outcome from a later flush.
-        if alert.resolved || !coverage.is_undecided(alert.id) {
-            let outcome = Outcome::Suppressed(Suppression::FallbackIdle);
+        if alert.resolved || !fallback.is_undecided(alert.id) {
+            let outcome = ChangeOutcome::Suppressed(Suppression::FallbackIdle);
             record_outcome(context.balance, outcome, std::mem::take(&mut alert.pending));
         }
     }
@@ -33,9 +33,9 @@ pub(super) fn fallback(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
 
 /// Returns true if tocsin is a fallback and has nothing to send about the alert.
 pub(super) fn is_left_to_alertmanagers(alert: &FlushAlert, context: &FlushContext<'_>) -> bool {
-    let Some(coverage) = context.coverage else { return false };
+    let Some(fallback) = context.fallback else { return false };
     let needs_no_page =
-        alert.resolved || !coverage.is_stranded(alert.id) || is_held_back(alert, context);
+        alert.resolved || !fallback.is_stranded(alert.id) || is_held_back(alert, context);
     needs_no_page && context.group.member(alert.id).is_none_or(|member| !member.is_known())
 }
 

@@ -9,7 +9,7 @@ use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::marker::AlertState;
 use crate::engine::report::{MutedAlert, MutedBy, Report, ReportLevel};
-use crate::model::{Outcome, Suppression};
+use crate::model::{ChangeOutcome, Suppression};
 
 /// Drops each remaining alert for which `muted_by` returns a cause, except for unmutable resolves.
 pub(super) fn drop_muted(
@@ -41,7 +41,7 @@ pub(super) fn record_muted(batch: &mut FlushBatch, context: &mut FlushContext<'_
     for alert in &mut batch.alerts {
         if let Some(reason) = alert.muted {
             let pending = std::mem::take(&mut alert.pending);
-            record_outcome(context.balance, Outcome::Suppressed(reason), pending);
+            record_outcome(context.balance, ChangeOutcome::Suppressed(reason), pending);
         }
         let Some(member) = context.group.member_mut(alert.id) else { continue };
         member.state = match alert.muted {

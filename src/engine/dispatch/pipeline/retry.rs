@@ -59,12 +59,12 @@ pub(super) fn start(
 /// that no Alertmanager has delivered.
 fn begin_ticket(run: &mut IntegrationRun, batch: &FlushBatch, context: &FlushContext<'_>) {
     let mut due = run.due(batch, context);
-    if let Some(coverage) = context.coverage {
-        due.retain(|alert| !coverage.is_confirmed(alert.id));
+    if let Some(fallback) = context.fallback {
+        due.retain(|alert| !fallback.is_confirmed(alert.id));
     }
     if due.iter().any(|alert| run.ticket.lacks(alert.hash)) {
         // A fallback strands old and new alerts at the same moment.
-        let starts_at = match context.coverage {
+        let starts_at = match context.fallback {
             Some(_) => due.iter().map(|alert| alert.alert.starts_at).max(),
             None => None,
         };
@@ -328,7 +328,7 @@ fn report(
 /// A group can outlive the `--delivery.local` under which it opened its incident, in both
 /// directions.
 fn is_fallback(batch: &FlushBatch, context: &FlushContext<'_>) -> bool {
-    batch.options.fallback.is_some() || context.coverage.is_some()
+    batch.options.fallback.is_some() || context.fallback.is_some()
 }
 
 /// The alert as the notification shows it. A restored alert that counts as firing although its

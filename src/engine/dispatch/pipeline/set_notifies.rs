@@ -13,7 +13,7 @@ use crate::engine::dispatch::nflog::NotifiedAlerts;
 use crate::engine::report::{PeerNotification, Report};
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::route::RouteOptions;
-use crate::model::{NotifiedBy, Outcome, ReceiverData, Suppression};
+use crate::model::{ChangeOutcome, NotifiedBy, ReceiverData, Suppression};
 
 /// Finishes a run that was delivered, or withheld in shadow mode (`NotifiedBy::Nobody`). The entry
 /// lists resolved alerts even without `send_resolved`.
@@ -25,8 +25,8 @@ pub(super) fn set_notifies(
     context: &mut FlushContext<'_>,
 ) {
     let outcome = match by {
-        NotifiedBy::Nobody => Outcome::Suppressed(Suppression::Shadow),
-        _ => Outcome::Delivered,
+        NotifiedBy::Nobody => ChangeOutcome::Suppressed(Suppression::Shadow),
+        _ => ChangeOutcome::Delivered,
     };
     finish_run(run, false, outcome, batch, context);
     let key = context.log_key(&run.integration);
@@ -65,13 +65,16 @@ pub(crate) fn entry_lifetime(options: &RouteOptions, retention: Duration) -> Dur
 pub(super) fn finish_run(
     run: &mut IntegrationRun,
     by_peer: bool,
-    outcome: Outcome,
+    outcome: ChangeOutcome,
     batch: &mut FlushBatch,
     context: &mut FlushContext<'_>,
 ) {
     run.state = RunState::Done(true);
     context.touch(batch);
-    let was_sent = matches!(outcome, Outcome::Delivered | Outcome::Suppressed(Suppression::Shadow));
+    let was_sent = matches!(
+        outcome,
+        ChangeOutcome::Delivered | ChangeOutcome::Suppressed(Suppression::Shadow)
+    );
     if by_peer {
         report_peer(run, batch, context);
     }
@@ -82,12 +85,12 @@ pub(super) fn finish_run(
             member.record_told(run.bit, alert, was_sent);
         }
         let outcome = if is_resolved && !run.send_resolved {
-            Outcome::Suppressed(Suppression::SendResolved)
+            ChangeOutcome::Suppressed(Suppression::SendResolved)
         } else if by_peer {
-            Outcome::Suppressed(Suppression::Peer)
+            ChangeOutcome::Suppressed(Suppression::Peer)
         } else if !is_firing && alert.alert.updated_at < context.grace.started_at && !was_sent {
             // The alert ended while tocsin was down.
-            Outcome::Unnoticed
+            ChangeOutcome::Unnoticed
         } else {
             outcome
         };

@@ -210,7 +210,7 @@ fn with_inhibitor(inhibitor: &Inhibitor, test: impl FnOnce(&mut FlushContext<'_>
         silences: &mut silences,
         nflog: &mut Nflog::default(),
         firings: &mut Default::default(),
-        coverage: None,
+        fallback: None,
         due: None,
         counts: &mut PipelineCounts::default(),
         balance: &mut Balance::default(),
@@ -228,7 +228,7 @@ fn describe(trace: &mut String, stage: &str, alerts: &[FlushAlert]) {
         .iter()
         .filter_map(|alert| Some((alert.muted?, alert.alert.name())))
         .map(|(reason, name)| {
-            format!("{name} ({})", crate::model::Outcome::Suppressed(reason).reason())
+            format!("{name} ({})", crate::model::ChangeOutcome::Suppressed(reason).reason())
         })
         .collect();
     let drops =

@@ -65,7 +65,7 @@ pub(super) fn refresh_batch(batch: &mut FlushBatch, kept: &[u64], context: &mut 
         if is_kept || (resolved == alert.resolved && !is_confirmed) {
             continue;
         }
-        let evidence = (context.coverage, &*context.firings, &*context.nflog);
+        let evidence = (context.fallback, &*context.firings, &*context.nflog);
         if resolved && is_held(context.group, member, evidence, now) {
             continue;
         }

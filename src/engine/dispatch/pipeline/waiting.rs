@@ -10,7 +10,7 @@ use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::flush::IntegrationRun;
 use crate::engine::dispatch::receipts::Receipts;
 use crate::engine::routing::integration_set::IntegrationSet;
-use crate::model::{AlertId, NotifiedBy, Outcome, Suppression};
+use crate::model::{AlertId, ChangeOutcome, NotifiedBy, Suppression};
 
 /// Returns true if the next flush must decide again, because a retry would be a duplicate or send
 /// an older state after a newer one.
@@ -119,7 +119,7 @@ pub(super) fn leave_out_muted(
     for (alert, reason) in firing.zip(reasons).filter(|(alert, _)| !alert.restored) {
         let Some(reason) = reason else { continue };
         let pending = alert.pending & IntegrationSet::single(run.bit);
-        record_outcome(context.balance, Outcome::Suppressed(reason), pending);
+        record_outcome(context.balance, ChangeOutcome::Suppressed(reason), pending);
         alert.pending -= pending;
         alert.firing_for.remove(run.bit);
     }

@@ -7,7 +7,7 @@ use crate::engine::protection::fallback::overdue::EntryHash;
 use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::ledger::{Ledger, RecordedOutcome};
-use crate::model::{Change, Destination, Outcome, Sequence, Timestamp};
+use crate::model::{Change, ChangeOutcome, Destination, Sequence, Timestamp};
 
 /// Not durable: a firing's mark stores when its deadline began.
 #[derive(Debug, Default)]
@@ -36,7 +36,7 @@ impl EntryAcceptances {
 }
 
 impl Acceptances {
-    /// Follows these entries, and forgets the others.
+    /// Tracks these entries, and forgets the others.
     pub(super) fn track(&mut self, entries: &[EntryDefinition]) {
         let mut old = std::mem::take(&mut self.entries);
         // The config loader has compiled the same rules.
@@ -51,7 +51,7 @@ impl Acceptances {
         }
     }
 
-    /// The number of entries that confirmation follows each alert at.
+    /// The number of entries that confirmation tracks each alert at.
     pub(in crate::engine) fn entries(&self) -> usize {
         self.entries.len()
     }
@@ -66,7 +66,7 @@ impl Acceptances {
     ) {
         let Some(entry) = self.entries.get_mut(&by.set) else { return };
         for outcome in recorded {
-            if (outcome.change, outcome.outcome) == (Change::Firing, Outcome::Delivered)
+            if (outcome.change, outcome.outcome) == (Change::Firing, ChangeOutcome::Delivered)
                 && let Some(slot) = alerts.slot_of_id(outcome.id)
                 && let Some(stored) = alerts.at(slot)
                 && entry.accepted_at(slot, stored).is_none()
@@ -90,6 +90,7 @@ impl Acceptances {
         if !accepted {
             return self.failing.insert(by.clone());
         }
+
         let has_returned = self.failing.remove(by);
         if has_returned {
             self.returned_at = now;

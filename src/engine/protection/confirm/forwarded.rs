@@ -64,8 +64,11 @@ pub(super) struct ForwardedAlert {
 impl ForwardedAlert {
     /// When its deadline began. For a firing from before tocsin's `startup`, that may be stored.
     pub(super) fn waiting_since(&self, startup: Timestamp) -> Timestamp {
+        if !self.accepted_at.is_zero() {
+            return self.accepted_at;
+        }
+
         match self.mark {
-            _ if !self.accepted_at.is_zero() => self.accepted_at,
             Some(Mark::Waiting(since) | Mark::NoFailureSeen(since)) => since.min(startup),
             _ => startup,
         }
@@ -109,6 +112,7 @@ impl Engine {
         if self.acceptances.returned_at > at {
             return true;
         }
+
         let new = self.alerts.slots().filter(|(slot, stored)| {
             self.acceptances.entries.values().any(|it| it.accepted_at(*slot, stored) > Some(at))
         });
@@ -119,9 +123,9 @@ impl Engine {
         if stored.phase == Change::Resolved {
             return true;
         }
-        let Some(coverage) = &self.delivery.coverage else { return false };
+        let Some(fallback) = &self.delivery.fallback else { return false };
         !self.delivery.grace.is_firing(&stored.alert, now)
-            && !coverage.timeouts.is_unconfirmed(stored.id, &stored.alert, now)
+            && !fallback.timeouts.is_unconfirmed(stored.id, &stored.alert, now)
     }
 
     /// The change that ends what an earlier run with `--delivery.confirm` found overdue.
@@ -131,16 +135,17 @@ impl Engine {
     }
 
     fn overdue(&self) -> impl Iterator<Item = (AlertId, EntryHash)> {
-        self.delivery.coverage.iter().flat_map(|coverage| coverage.overdue.iter())
+        self.delivery.fallback.iter().flat_map(|fallback| fallback.overdue.iter())
     }
 
     fn forwarded_to(&self, entry: &EntryAcceptances, now: Timestamp) -> ForwardedEntry {
         let set = entry.rules.set;
-        let coverage = self.delivery.coverage.as_ref();
+        let fallback = self.delivery.fallback.as_ref();
         let states = self.ledger.destinations().iter();
         let states: Vec<_> = states
             .filter(|state| state.destination.set == set && !state.destination.url.is_empty())
             .collect();
+
         let mut alerts = Vec::with_capacity(self.alerts.len());
         for (slot, stored) in self.alerts.slots() {
             let accepted_at = entry.accepted_at(slot, stored);
@@ -151,23 +156,25 @@ impl Engine {
             if !is_accepted && !has_ended {
                 continue;
             }
+
+            let is_direct = states
+                .iter()
+                .any(|it| self.delivery.direct.carries(&stored.alert, &it.destination));
+            let at_pagers = fallback.and_then(|it| it.evidence.at_pagers.get(&(stored.id, set)));
             alerts.push(ForwardedAlert {
                 id: stored.id,
                 alert: Arc::clone(&stored.alert),
                 firing: if stored.is_firing_at(now) { Some(stored.changed) } else { None },
                 accepted_at: accepted_at.unwrap_or_default().min(now),
-                is_overdue: coverage.is_some_and(|coverage| coverage.overdue.is_at(stored.id, set)),
-                is_direct: states
-                    .iter()
-                    .any(|it| self.delivery.direct.carries(&stored.alert, &it.destination)),
+                is_overdue: fallback.is_some_and(|fallback| fallback.overdue.is_at(stored.id, set)),
+                is_direct,
                 is_valid: now < stored.valid_until(),
                 has_ended,
-                mark: coverage.and_then(|coverage| coverage.evidence.mark(stored.id)),
-                at_pagers: coverage
-                    .and_then(|it| it.evidence.at_pagers.get(&(stored.id, set)).cloned())
-                    .unwrap_or_default(),
+                mark: fallback.and_then(|fallback| fallback.evidence.mark(stored.id)),
+                at_pagers: at_pagers.cloned().unwrap_or_default(),
             });
         }
+
         let urls = states.iter().map(|state| &state.destination.url);
         ForwardedEntry {
             rules: Arc::clone(&entry.rules),

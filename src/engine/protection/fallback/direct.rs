@@ -14,22 +14,22 @@ use crate::model::Timestamp;
 pub(super) fn reason_to_spare(
     path: &DirectPath,
     policy: &FallbackPolicy,
-    coverage: &FallbackState,
+    fallback: &FallbackState,
     stored: &StoredAlert,
     bystanders: &[EntryHash],
     now: Timestamp,
 ) -> Option<Spared> {
-    let direct = coverage.alertmanagers().filter(|(to, _)| {
+    let direct = fallback.alertmanagers().filter(|(to, _)| {
         path.carries(&stored.alert, to)
             && !bystanders.contains(&to.set)
             && !policy.is_dropped_by(to.set, &stored.alert.labels)
     });
     let direct: Vec<_> = direct.collect();
-    if direct.is_empty() || coverage.forced_until.is_some() {
+    if direct.is_empty() || fallback.forced_until.is_some() {
         return None;
     }
-    let previous = coverage.spared.get(stored.id);
-    if let Some(too_old_at) = coverage.unaccepted_push(stored.id) {
+    let previous = fallback.spared.get(stored.id);
+    if let Some(too_old_at) = fallback.unaccepted_push(stored.id) {
         let unreached = direct.iter().filter_map(|(to, _)| path.unreached.get(&to.url));
         if let Some(delivered_at) = unreached.max() {
             // A restarted tocsin has yet to see the counters move.

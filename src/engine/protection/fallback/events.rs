@@ -11,7 +11,7 @@ use super::stranding::Stranding;
 use crate::engine::engine::Engine;
 use crate::engine::store::alerts::{AlertSlot, PutResult};
 use crate::engine::store::direct_path::DirectPath;
-use crate::model::{AlertId, Change, Destination, ForwardOutcome, Outcome, Timestamp};
+use crate::model::{AlertId, Change, ChangeOutcome, Destination, ForwardOutcome, Timestamp};
 
 impl Engine {
     /// Starts, updates or stops the fallback after the delivery configuration or the list of
@@ -20,18 +20,18 @@ impl Engine {
         let Some(policy) = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref())
         else {
             let held_until =
-                self.delivery.coverage.take().and_then(|coverage| coverage.held_until());
+                self.delivery.fallback.take().and_then(|fallback| fallback.held_until());
             held_until.into_iter().for_each(|until| self.delivery.flush_held(until, now));
             self.ledger.forget_unaccepted();
             self.followed = None;
             return;
         };
-        let coverage = self.delivery.coverage.get_or_insert_with(|| FallbackState::new(now));
+        let fallback = self.delivery.fallback.get_or_insert_with(|| FallbackState::new(now));
         let destinations = self.ledger.destinations().iter().map(|state| &state.destination);
-        coverage.set_destinations(destinations, now + policy.after);
+        fallback.set_destinations(destinations, now + policy.after);
         if !policy.confirms {
             // Nothing would keep it up to date.
-            coverage.evidence = StoredEvidence::default();
+            fallback.evidence = StoredEvidence::default();
         }
         self.follow_copies();
         self.decide_all(now);
@@ -39,7 +39,7 @@ impl Engine {
 
     /// An alert was pushed.
     pub(in crate::engine) fn track_push(&mut self, now: Timestamp, id: AlertId, put: &PutResult) {
-        let (Some(plan), Some(coverage)) = (&self.delivery.plan, &mut self.delivery.coverage)
+        let (Some(plan), Some(fallback)) = (&self.delivery.plan, &mut self.delivery.fallback)
         else {
             return;
         };
@@ -57,22 +57,22 @@ impl Engine {
                 && !self.delivery.grace.is_firing(previous, now)
         });
         if had_timed_out {
-            coverage.forget(id);
+            fallback.forget(id);
         }
         // A restored alert outlasts its `endsAt` in tocsin, but not at the Alertmanagers.
         if put.change == Some(Change::Firing) {
-            coverage.evidence.forget(id);
+            fallback.evidence.forget(id);
         }
         self.ledger.set_unaccepted(put.slot);
         // A resolve starts no clock, because it may be held back on purpose.
         if is_firing {
-            coverage.record_push(id, now + policy.after);
+            fallback.record_push(id, now + policy.after);
         }
         if policy.is_trigger(&stored.alert.labels) {
             // A restored trigger fires for the whole grace period, until it is pushed again.
             let previous_end = put.previous.as_ref().map(|alert| self.delivery.grace.end_of(alert));
             let is_extended = is_firing && previous_end <= Some(stored.alert.ends_at);
-            match &mut coverage.forced_until {
+            match &mut fallback.forced_until {
                 Some(until) if is_extended => *until = stored.alert.ends_at.max(*until),
                 _ => return self.decide_all(now),
             }
@@ -85,13 +85,13 @@ impl Engine {
     pub(in crate::engine) fn accepted_pushes(&self, outcomes: &[ForwardOutcome]) -> Vec<AlertId> {
         // A resend that arrived while the request was in flight says nothing new; a change does.
         let is_accepted = |reported: &&ForwardOutcome| {
-            reported.outcome == Outcome::Delivered
+            reported.outcome == ChangeOutcome::Delivered
                 && self
                     .alerts
                     .get_by_id(reported.id)
                     .is_some_and(|stored| reported.sequence >= stored.changed)
         };
-        let outcomes = self.delivery.coverage.iter().flat_map(|_| outcomes);
+        let outcomes = self.delivery.fallback.iter().flat_map(|_| outcomes);
         outcomes.filter(is_accepted).map(|reported| reported.id).collect()
     }
 
@@ -114,14 +114,14 @@ impl Engine {
             if self.bystanders(slot).contains(&by.set) {
                 continue;
             }
-            let Some(coverage) = &mut self.delivery.coverage else { return };
-            coverage.remove_unaccepted(id);
-            if coverage.is_stranded(id) || coverage.spared.get(id).is_some() {
+            let Some(fallback) = &mut self.delivery.fallback else { return };
+            fallback.remove_unaccepted(id);
+            if fallback.is_stranded(id) || fallback.spared.get(id).is_some() {
                 uncovered.push(slot);
             }
         }
-        let Some(coverage) = &mut self.delivery.coverage else { return };
-        if coverage.set_up(index, down_at) {
+        let Some(fallback) = &mut self.delivery.fallback else { return };
+        if fallback.set_up(index, down_at) {
             self.excuse_resends(self.delivery.grace.started_at);
             self.decide_all(now);
         } else {
@@ -144,15 +144,15 @@ impl Engine {
     }
 
     pub(in crate::engine) fn track_overdue(&mut self, now: Timestamp, changes: &OverdueChanges) {
-        let Some(coverage) = &mut self.delivery.coverage else { return };
+        let Some(fallback) = &mut self.delivery.fallback else { return };
         let mut slots = Vec::new();
         for &(id, entry) in &changes.removed {
-            coverage.overdue.0.remove(&(id, entry));
+            fallback.overdue.0.remove(&(id, entry));
             slots.extend(self.alerts.slot_of_id(id));
         }
         for &(id, entry, firing) in &changes.added {
             if self.alerts.get_by_id(id).is_some_and(|stored| stored.changed.0 == firing) {
-                coverage.overdue.0.insert((id, entry));
+                fallback.overdue.0.insert((id, entry));
                 slots.extend(self.alerts.slot_of_id(id));
             }
         }
@@ -171,17 +171,17 @@ impl Engine {
                 continue;
             }
             let bystanders = self.bystanders(slot);
-            let Some(coverage) = &mut self.delivery.coverage else { return };
-            let is_waiting = coverage.is_undecided(stored.id)
+            let Some(fallback) = &mut self.delivery.fallback else { return };
+            let is_waiting = fallback.is_undecided(stored.id)
                 || matches!(
-                    coverage.spared.get(stored.id),
+                    fallback.spared.get(stored.id),
                     Some(Spared::AlreadyPaged { .. } | Spared::LockedOut { .. })
                 );
             if is_waiting
-                && (!confirms || coverage.is_up_outside(&bystanders))
+                && (!confirms || fallback.is_up_outside(&bystanders))
                 && self.ledger.excuse_resend(slot)
             {
-                coverage.remove_unaccepted(stored.id);
+                fallback.remove_unaccepted(stored.id);
             }
         }
     }
@@ -194,12 +194,12 @@ impl Engine {
         accepted: bool,
     ) -> bool {
         let Some((index, down_at)) = self.alertmanager(now, to) else { return false };
-        let Some(coverage) = &mut self.delivery.coverage else { return false };
-        if !coverage.would_change(index, accepted.then_some(down_at)) {
+        let Some(fallback) = &mut self.delivery.fallback else { return false };
+        if !fallback.would_change(index, accepted.then_some(down_at)) {
             return false;
         }
-        coverage.set_tried(index);
-        if accepted && coverage.set_up(index, down_at) {
+        fallback.set_tried(index);
+        if accepted && fallback.set_up(index, down_at) {
             self.excuse_resends(self.delivery.grace.started_at);
             self.decide_all(now);
         }
@@ -222,10 +222,10 @@ impl Engine {
 
     /// Fires the timers of the fallback that are due at `now`.
     pub(in crate::engine) fn expire_coverage(&mut self, now: Timestamp) {
-        let Some(coverage) = &mut self.delivery.coverage else { return };
-        let expired = coverage.expire_alerts(now);
-        if coverage.expire_alertmanagers(now)
-            | coverage.forced_until.take_if(|until| *until <= now).is_some()
+        let Some(fallback) = &mut self.delivery.fallback else { return };
+        let expired = fallback.expire_alerts(now);
+        if fallback.expire_alertmanagers(now)
+            | fallback.forced_until.take_if(|until| *until <= now).is_some()
         {
             self.decide_all(now);
         } else {
@@ -238,17 +238,17 @@ impl Engine {
 
     /// Removes the alerts that have timed out from the stranded and the spared ones.
     pub(in crate::engine) fn sweep_stranded(&mut self, now: Timestamp) {
-        let (grace, Some(coverage)) = (self.delivery.grace, &mut self.delivery.coverage) else {
+        let (grace, Some(fallback)) = (self.delivery.grace, &mut self.delivery.fallback) else {
             return;
         };
         let is_firing = |id| {
             self.alerts.get_by_id(id).is_some_and(|stored| grace.is_firing(&stored.alert, now))
         };
-        let uncovered = coverage.stranded().chain(coverage.spared.all().keys().copied());
+        let uncovered = fallback.stranded().chain(fallback.spared.all().keys().copied());
         let timed_out: Vec<AlertId> = uncovered.filter(|id| !is_firing(*id)).collect();
-        timed_out.into_iter().for_each(|id| coverage.set_resolved(id));
+        timed_out.into_iter().for_each(|id| fallback.set_resolved(id));
         if let Some(followed) = &mut self.followed
-            && coverage.is_all_covered()
+            && fallback.is_all_covered()
         {
             followed.mutes = None;
         }
@@ -258,13 +258,13 @@ impl Engine {
     pub(in crate::engine) fn is_fallback_counting(&self, now: Timestamp) -> bool {
         let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
         policy
-            .zip(self.delivery.coverage.as_ref())
-            .is_some_and(|(policy, coverage)| coverage.is_counting(now, policy))
+            .zip(self.delivery.fallback.as_ref())
+            .is_some_and(|(policy, fallback)| fallback.is_counting(now, policy))
     }
 
     fn release(&mut self, now: Timestamp) {
         if let Some(held_until) =
-            self.delivery.coverage.as_mut().and_then(|coverage| coverage.release(now))
+            self.delivery.fallback.as_mut().and_then(|fallback| fallback.release(now))
         {
             self.decide_all(now);
             self.delivery.flush_held(held_until, now);
@@ -272,14 +272,14 @@ impl Engine {
     }
 
     pub(super) fn decide_all(&mut self, now: Timestamp) {
-        let (Some(plan), Some(coverage)) = (&self.delivery.plan, &mut self.delivery.coverage)
+        let (Some(plan), Some(fallback)) = (&self.delivery.plan, &mut self.delivery.fallback)
         else {
             return;
         };
         let Some(policy) = &plan.fallback else { return };
         let triggers = self.alerts.iter().filter(|stored| policy.is_trigger(&stored.alert.labels));
         let ends = triggers.map(|stored| self.delivery.grace.end_of(&stored.alert));
-        coverage.forced_until = ends.max().filter(|until| *until > now);
+        fallback.forced_until = ends.max().filter(|until| *until > now);
         let slots: Vec<AlertSlot> = self.alerts.slots().map(|(slot, _)| slot).collect();
         self.revision += 1;
         self.decide(now, slots);
@@ -293,18 +293,18 @@ impl Engine {
         slots: impl IntoIterator<Item = AlertSlot>,
     ) {
         let Some(plan) = self.delivery.plan.as_deref() else { return };
-        let (Some(policy), Some(coverage)) = (&plan.fallback, &mut self.delivery.coverage) else {
+        let (Some(policy), Some(fallback)) = (&plan.fallback, &mut self.delivery.fallback) else {
             return;
         };
         let counts =
-            |coverage: &FallbackState| (coverage.stranded().len(), coverage.spared.all().len());
-        let before = counts(coverage);
+            |fallback: &FallbackState| (fallback.stranded().len(), fallback.spared.all().len());
+        let before = counts(fallback);
         let (followed, grace) = (self.followed.as_mut(), self.delivery.grace);
         let mut stranding = Stranding {
             plan,
             policy,
             direct: &self.delivery.direct,
-            coverage,
+            fallback,
             followed,
             ledger: &self.ledger,
             alerts: &self.alerts,
@@ -317,17 +317,17 @@ impl Engine {
             let accepted = self.ledger.destinations().iter().map(|it| it.has_latest_push(slot));
             let state =
                 |it: &FallbackState| (it.is_stranded(stored.id), it.spared.get(stored.id).cloned());
-            let old = state(stranding.coverage);
+            let old = state(stranding.fallback);
             if !grace.is_firing(&stored.alert, now) {
-                stranding.coverage.set_resolved(stored.id);
+                stranding.fallback.set_resolved(stored.id);
             } else if stranding.decide(stored, accepted) {
                 newly_stranded.push((stored.id, Arc::clone(&stored.alert)));
             }
-            if state(stranding.coverage) != old {
+            if state(stranding.fallback) != old {
                 self.delivery.outbox.touched.insert(stored.id);
             }
         }
-        self.revision += u64::from(counts(stranding.coverage) != before);
+        self.revision += u64::from(counts(stranding.fallback) != before);
         if !newly_stranded.is_empty() {
             self.delivery.flush_stranded(&newly_stranded, before.0 == 0, now);
         }

@@ -12,27 +12,27 @@ impl Engine {
     /// `None` unless tocsin is a fallback that confirms.
     pub(in crate::engine) fn evidence(&self) -> Option<&StoredEvidence> {
         let policy = self.delivery.plan.as_ref()?.fallback.as_ref()?;
-        let coverage = self.delivery.coverage.as_ref()?;
-        if policy.confirms { Some(&coverage.evidence) } else { None }
+        let fallback = self.delivery.fallback.as_ref()?;
+        if policy.confirms { Some(&fallback.evidence) } else { None }
     }
 
     pub(in crate::engine) fn track_evidence(&mut self, now: Timestamp, changes: &EvidenceChanges) {
-        let Some(coverage) = &mut self.delivery.coverage else { return };
-        coverage.evidence.update_ends(changes);
+        let Some(fallback) = &mut self.delivery.fallback else { return };
+        fallback.evidence.update_ends(changes);
         let mut slots = Vec::new();
         for &(id, firing, mark) in &changes.marks {
             if self.alerts.get_by_id(id).is_some_and(|stored| stored.changed.0 == firing) {
-                coverage.evidence.set_mark(id, mark);
+                fallback.evidence.set_mark(id, mark);
                 slots.extend(self.alerts.slot_of_id(id));
             }
         }
         for (id, entry, firing, at_pagers) in &changes.at_pagers {
             if self.alerts.get_by_id(*id).is_some_and(|stored| stored.changed.0 == *firing) {
-                coverage.evidence.set_at_pagers(*id, *entry, at_pagers);
+                fallback.evidence.set_at_pagers(*id, *entry, at_pagers);
             }
         }
         if let Some(copies) = &changes.copies {
-            coverage.evidence.copies = copies.clone();
+            fallback.evidence.copies = copies.clone();
             self.follow_copies();
             self.decide_all(now);
         } else {
@@ -44,10 +44,10 @@ impl Engine {
     pub(in crate::engine) fn follow_copies(&mut self) {
         self.followed = None;
         let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
-        if let (Some(policy), Some(coverage)) = (policy, &self.delivery.coverage)
+        if let (Some(policy), Some(fallback)) = (policy, &self.delivery.fallback)
             && let Some(flags) = &policy.paging
         {
-            let paging = Paging::new(flags.clone(), &policy.entries, &coverage.evidence.copies);
+            let paging = Paging::new(flags.clone(), &policy.entries, &fallback.evidence.copies);
             self.followed = Some(Followed { paging, mutes: None });
         }
     }
@@ -73,14 +73,14 @@ impl Engine {
     /// Applies the copied mutes to the group that is about to flush, as Alertmanager would. A
     /// source or a time interval may have begun or ended since the last push of its alerts.
     pub(in crate::engine) fn review_mutes(&mut self, now: Timestamp) {
-        let (Some(_), Some(coverage)) = (&self.followed, &self.delivery.coverage) else { return };
-        if coverage.is_all_covered() {
+        let (Some(_), Some(fallback)) = (&self.followed, &self.delivery.fallback) else { return };
+        if fallback.is_all_covered() {
             return;
         }
         let Some(group) = self.delivery.next_to_flush(now) else { return };
         let ids = group.members.iter().map(|member| member.id).filter(|id| {
-            coverage.is_stranded(*id)
-                || coverage.spared.get(*id).is_some_and(Spared::is_copied_mute)
+            fallback.is_stranded(*id)
+                || fallback.spared.get(*id).is_some_and(Spared::is_copied_mute)
         });
         let slots: Vec<AlertSlot> = ids.filter_map(|id| self.alerts.slot_of_id(id)).collect();
         self.decide(now, slots);
@@ -90,7 +90,7 @@ impl Engine {
     /// that is about to be sent all firing alerts.
     #[must_use]
     pub fn needs_logs_before_refill(&self, now: Timestamp) -> bool {
-        let Some(coverage) = &self.delivery.coverage else { return false };
+        let Some(fallback) = &self.delivery.fallback else { return false };
         let is_direct = |alert: &Alert| {
             let mut all = self.ledger.destinations().iter();
             all.all(|state| self.delivery.direct.carries(alert, &state.destination))
@@ -99,7 +99,7 @@ impl Engine {
             && self.alerts.iter().any(|stored| {
                 stored.is_firing_at(now)
                     && stored.alert.updated_at >= self.delivery.grace.started_at
-                    && coverage.unaccepted_push(stored.id).is_none()
+                    && fallback.unaccepted_push(stored.id).is_none()
                     && !is_direct(&stored.alert)
             })
     }

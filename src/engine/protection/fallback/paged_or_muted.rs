@@ -17,12 +17,12 @@ impl Stranding<'_> {
         if !self.policy.confirms {
             return None;
         }
-        let previous = self.coverage.spared.get(stored.id);
-        if self.coverage.forced_until.is_some() || previous.is_some_and(Spared::is_copied_mute) {
+        let previous = self.fallback.spared.get(stored.id);
+        if self.fallback.forced_until.is_some() || previous.is_some_and(Spared::is_copied_mute) {
             return None;
         }
-        let too_old_at = self.coverage.unaccepted_push(stored.id);
-        match self.coverage.evidence.mark(stored.id)? {
+        let too_old_at = self.fallback.unaccepted_push(stored.id);
+        match self.fallback.evidence.mark(stored.id)? {
             Mark::Paged(_) | Mark::PagedOrMuted | Mark::NoFailureSeen(_) => {
                 let validity = stored.alert.ends_at.since(stored.alert.updated_at);
                 let until = too_old_at.map(|at| at + validity.saturating_sub(self.policy.after));

@@ -61,7 +61,7 @@ impl Engine {
 
     fn fallback_reason(&self, alert: &Alert) -> Option<String> {
         let id = self.alerts.get(&alert.labels)?.id;
-        self.delivery.coverage.as_ref().filter(|it| it.is_stranded(id))?;
+        self.delivery.fallback.as_ref().filter(|it| it.is_stranded(id))?;
         let facts = self.delivery.outcomes.as_ref().and_then(|open| open.latest(id));
         let facts = facts.cloned().unwrap_or_default();
         Some(facts.reason_on_page(&self.backup_cause(id, &facts)))
@@ -69,7 +69,7 @@ impl Engine {
 
     /// Why an alert is stranded.
     pub(in crate::engine) fn backup_cause(&self, id: AlertId, facts: &FiringFacts) -> BackupCause {
-        if self.delivery.coverage.as_ref().is_some_and(|it| it.overdue.contains(id)) {
+        if self.delivery.fallback.as_ref().is_some_and(|it| it.overdue.contains(id)) {
             facts.overdue_cause()
         } else if self.delivery.is_fallback_forced() {
             BackupCause::Forced
@@ -80,7 +80,7 @@ impl Engine {
 
     /// Says whether the Alertmanagers could page if these alerts fired again.
     fn status_after(&self, alerts: &[Arc<Alert>]) -> Option<String> {
-        self.delivery.coverage.as_ref()?;
+        self.delivery.fallback.as_ref()?;
         let has_no_pager = self.followed.as_ref().is_some_and(|followed| {
             let paging = &followed.paging;
             paging.matches_nothing()
@@ -108,8 +108,8 @@ impl Engine {
     /// Names the failing pagers, or else those that may be failing.
     #[must_use]
     pub fn pager_status(&self) -> Option<String> {
-        let coverage = self.delivery.coverage.as_ref()?;
-        let all = coverage.evidence.failing.values().flatten();
+        let fallback = self.delivery.fallback.as_ref()?;
+        let all = fallback.evidence.failing.values().flatten();
         let failing =
             names(all.clone().filter(|it| !it.is_uncertain).map(|it| &it.pager)).join(", ");
         let uncertain = names(all.map(|it| &it.pager)).join(" or ");
@@ -135,7 +135,7 @@ impl Engine {
         let policy = self.delivery.plan.as_ref()?.fallback.as_ref()?;
         let is_down = match self.last_accepted_at {
             Some(since) => self.polled_at.since(since) >= policy.after,
-            None => !self.delivery.coverage.as_ref()?.is_up_outside(&[]),
+            None => !self.delivery.fallback.as_ref()?.is_up_outside(&[]),
         };
         is_down.then_some(BackupCause::Outage { since: self.last_accepted_at })
     }

@@ -13,7 +13,7 @@ impl Stranding<'_> {
         let (id, alert) = (stored.id, &stored.alert);
         if cover == Cover::Overdue {
             None
-        } else if self.coverage.is_confirmed(id) && self.coverage.forced_until.is_none() {
+        } else if self.fallback.is_confirmed(id) && self.fallback.forced_until.is_none() {
             // It was spared until that moment.
             Some(self.now + self.reminder_delay(stored))
         } else {

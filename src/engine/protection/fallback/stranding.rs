@@ -58,7 +58,7 @@ impl Followed {
 pub(super) struct Stranding<'a> {
     pub(super) plan: &'a Plan,
     pub(super) policy: &'a FallbackPolicy,
-    pub(super) coverage: &'a mut FallbackState,
+    pub(super) fallback: &'a mut FallbackState,
     pub(super) followed: Option<&'a mut Followed>,
     pub(super) direct: &'a DirectPath,
     pub(super) ledger: &'a Ledger,
@@ -77,7 +77,7 @@ impl Stranding<'_> {
     ) -> bool {
         let (id, alert) = (stored.id, &stored.alert);
         if self.policy.is_dropped_everywhere(&alert.labels) {
-            self.coverage.forget(id);
+            self.fallback.forget(id);
             return false;
         }
         let bystanders = match &self.followed {
@@ -85,17 +85,17 @@ impl Stranding<'_> {
             None => Vec::new(),
         };
         let cover =
-            self.coverage.cover(self.policy, self.direct, stored, accepted, &bystanders, self.now);
+            self.fallback.cover(self.policy, self.direct, stored, accepted, &bystanders, self.now);
         if cover == Cover::Covered {
-            self.coverage.set_covered(id);
+            self.fallback.set_covered(id);
             return false;
         }
         if let Some(reason) = self.reason_to_spare(stored, &bystanders) {
-            self.coverage.set_spared(id, reason);
+            self.fallback.set_spared(id, reason);
             return false;
         }
         let remind_from = self.remind_from(stored, cover);
-        self.coverage.set_stranded(id, remind_from)
+        self.fallback.set_stranded(id, remind_from)
     }
 
     fn reason_to_spare(
@@ -107,13 +107,13 @@ impl Stranding<'_> {
             return Some(Spared::DoesNotPage);
         }
         // A running Alertmanager has said that it is alive, unmuted and not delivered.
-        if self.coverage.overdue.contains(stored.id) {
+        if self.fallback.overdue.contains(stored.id) {
             return None;
         }
-        if !self.coverage.is_stranded(stored.id) {
+        if !self.fallback.is_stranded(stored.id) {
             let (path, policy) = (self.direct, self.policy);
             let direct =
-                direct::reason_to_spare(path, policy, self.coverage, stored, bystanders, self.now);
+                direct::reason_to_spare(path, policy, self.fallback, stored, bystanders, self.now);
             // This precedes `Ended`, because a starting Prometheus may fire an expired alert again.
             if direct.is_some() {
                 return direct;
@@ -139,7 +139,7 @@ impl Stranding<'_> {
     }
 
     fn group_wait(&self, stored: &StoredAlert) -> Option<Spared> {
-        if self.coverage.is_stranded(stored.id) || self.coverage.is_confirmed(stored.id) {
+        if self.fallback.is_stranded(stored.id) || self.fallback.is_confirmed(stored.id) {
             return None;
         }
         let (copied, own) = self.timers(stored)?;
@@ -150,14 +150,14 @@ impl Stranding<'_> {
         }
         // A `startsAt` in the future must not postpone the page, not even with each resend.
         let mut until = stored.alert.starts_at.min(stored.alert.updated_at) + copied.group_wait;
-        if let Some(Spared::GroupWait { until: earlier }) = self.coverage.spared.get(stored.id) {
+        if let Some(Spared::GroupWait { until: earlier }) = self.fallback.spared.get(stored.id) {
             until = until.min(*earlier);
         }
         if until > self.now { Some(Spared::GroupWait { until }) } else { None }
     }
 
     fn is_routed_otherwise(&self, stored: &StoredAlert) -> bool {
-        self.coverage.evidence.mark(stored.id) == Some(Mark::RoutedOtherwise)
+        self.fallback.evidence.mark(stored.id) == Some(Mark::RoutedOtherwise)
     }
 
     fn may_page(&self, stored: &StoredAlert) -> bool {
@@ -179,8 +179,8 @@ impl Stranding<'_> {
 
     fn has_ended(&self, stored: &StoredAlert) -> bool {
         let has_expired = !stored.alert.ends_at.is_zero() && stored.valid_until() <= self.now;
-        self.coverage.unaccepted_push(stored.id).is_none()
-            && (has_expired || self.coverage.evidence.has_ended(stored))
+        self.fallback.unaccepted_push(stored.id).is_none()
+            && (has_expired || self.fallback.evidence.has_ended(stored))
     }
 
     fn copied_mute(&mut self, stored: &StoredAlert) -> Option<Spared> {

@@ -26,7 +26,7 @@ impl Engine {
         let firing = self.alerts.iter().filter(|it| self.delivery.grace.is_firing(&it.alert, now));
         let lapses = firing.filter_map(|stored| {
             let is_stranded =
-                self.delivery.coverage.as_ref().is_some_and(|it| it.is_stranded(stored.id));
+                self.delivery.fallback.as_ref().is_some_and(|it| it.is_stranded(stored.id));
             let facts = match self.delivery.outcomes.as_ref().and_then(|it| it.latest(stored.id)) {
                 Some(facts) if is_stranded || is_lapse(facts) => Arc::clone(facts),
                 None if is_stranded => {
@@ -46,11 +46,11 @@ impl Engine {
         id: AlertId,
         facts: &FiringFacts,
     ) -> AtBackup {
-        let Some(coverage) = &self.delivery.coverage else { return AtBackup::Absent };
+        let Some(fallback) = &self.delivery.fallback else { return AtBackup::Absent };
         if matches!(facts.backup, AtBackup::Paged(..)) {
             return facts.backup.clone();
         }
-        if coverage.is_stranded(id) {
+        if fallback.is_stranded(id) {
             return self.backup_of_stranded(now, id, facts);
         }
         // A request may be in flight.
@@ -65,7 +65,7 @@ impl Engine {
         if facts.pagers.iter().all(|at| at.evidence == PageEvidence::Logged) {
             return AtBackup::Idle;
         }
-        let is_unwatched = coverage.spared.all().contains_key(&id)
+        let is_unwatched = fallback.spared.all().contains_key(&id)
             || self.acceptances.are_all_failing(&self.ledger)
             || facts.pagers.iter().any(|at| at.stage == PageStage::NotAccepted)
             || (facts.phase == FiringPhase::Ended && self.is_unaccepted(id));
@@ -164,16 +164,16 @@ impl Engine {
 
     /// When the backup is due if no Alertmanager accepts the alert, unless that is still open.
     fn backup_due_at(&self, id: AlertId, facts: &FiringFacts) -> Option<Timestamp> {
-        let coverage = self.delivery.coverage.as_ref()?;
-        let is_spared = coverage.spared.all().contains_key(&id);
+        let fallback = self.delivery.fallback.as_ref()?;
+        let is_spared = fallback.spared.all().contains_key(&id);
         // The wait of an alert that was paged or muted depends on its next push.
-        let mark = coverage.evidence.mark(id);
-        if mark == Some(Mark::Muted) || (coverage.is_confirmed(id) && !is_spared) {
+        let mark = fallback.evidence.mark(id);
+        if mark == Some(Mark::Muted) || (fallback.is_confirmed(id) && !is_spared) {
             return None;
         }
         // A running Alertmanager gets a skipped alert with its next push.
         if !(is_spared
-            || coverage.is_undecided(id)
+            || fallback.is_undecided(id)
             || self.acceptances.are_all_failing(&self.ledger))
         {
             return None;
@@ -182,7 +182,7 @@ impl Engine {
         let alert = &self.alerts.get_by_id(id)?.alert;
         let group_wait = waits.min().unwrap_or_default();
         let waited_at = alert.starts_at.min(alert.updated_at) + group_wait;
-        let stranded_at = coverage.stranded_at(id)?;
+        let stranded_at = fallback.stranded_at(id)?;
         if stranded_at >= waited_at {
             return Some(stranded_at);
         }

@@ -10,8 +10,8 @@ use crate::engine::event::DeliveryEvent;
 use crate::engine::report::RecordedFacts;
 use crate::engine::store::ledger::RecordedOutcome;
 use crate::model::{
-    Alert, AlertId, AtBackup, Change, FiringFacts, FiringPhase, LostEvidence, Outcome, PageOutcome,
-    PageStage, Timestamp, hash_labels,
+    Alert, AlertId, AtBackup, Change, ChangeOutcome, FiringFacts, FiringPhase, LostEvidence,
+    PageOutcome, PageStage, Timestamp, hash_labels,
 };
 
 /// Beyond this, a flapping alert's oldest firing is closed early.
@@ -125,7 +125,7 @@ impl Engine {
         let Some(open) = &mut self.delivery.outcomes else { return };
         for one in recorded
             .iter()
-            .filter(|it| (it.change, it.outcome) == (Change::Firing, Outcome::Delivered))
+            .filter(|it| (it.change, it.outcome) == (Change::Firing, ChangeOutcome::Delivered))
         {
             if let Some(firing) = open.latest_mut(one.id) {
                 firing.span.accepted_at.get_or_insert(now);

@@ -154,8 +154,8 @@ fn an_alert_that_returns_after_an_upgrade_gets_time_to_be_accepted() {
             world.sidecar.push(&labels, START, now);
         }
         world.sidecar.push(&labels, now, now + secs(4 * MINUTE));
-        let coverage = world.sidecar.engine.delivery().coverage.as_ref().unwrap();
-        assert_eq!(coverage.stranded().len(), 0, "resolves: {resolves}");
+        let fallback = world.sidecar.engine.delivery().fallback.as_ref().unwrap();
+        assert_eq!(fallback.stranded().len(), 0, "resolves: {resolves}");
     }
 }
 

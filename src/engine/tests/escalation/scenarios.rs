@@ -1,7 +1,7 @@
 //! One instance, from the first notification to the last resolve.
 
 use super::*;
-use crate::model::Outcome;
+use crate::model::ChangeOutcome;
 
 #[test]
 fn an_unacknowledged_alert_escalates_and_both_receivers_get_the_resolve() {
@@ -21,7 +21,7 @@ fn an_unacknowledged_alert_escalates_and_both_receivers_get_the_resolve() {
     assert_eq!(escalated.route_labels["escalated_when"], "unacknowledged");
     let delivery = world.peers[0].engine.delivery();
     assert!(delivery.dispatcher().is_empty());
-    assert_eq!(delivery.balance().count(Outcome::Delivered), 4);
+    assert_eq!(delivery.balance().count(ChangeOutcome::Delivered), 4);
     let counted = ("oncall".into(), "lead".into(), EscalateWhen::Unacknowledged);
     assert_eq!(delivery.counts().escalations, [(counted, 1)].into());
 }

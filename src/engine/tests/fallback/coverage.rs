@@ -180,7 +180,8 @@ fn a_tocsin_with_nothing_behind_it_does_not_cover() {
     world.cut_off();
     for state in world.sidecar.push(&[("name", "a")], START, START + secs(240)) {
         let (id, sequence, change) = (state.id, state.sequence, state.change);
-        let outcomes = vec![ForwardOutcome { id, sequence, change, outcome: Outcome::Delivered }];
+        let outcomes =
+            vec![ForwardOutcome { id, sequence, change, outcome: ChangeOutcome::Delivered }];
         world.sidecar.handle(Event::Outcomes {
             destination: destination.clone(),
             outcomes,

@@ -19,7 +19,7 @@ fn paged() -> World {
 fn the_page_is_counted_as_delivered() {
     let world = paged();
     let balance = world.sidecar.engine.delivery().balance();
-    assert_eq!((balance.accepted, balance.count(Outcome::Delivered)), (1, 1));
+    assert_eq!((balance.accepted, balance.count(ChangeOutcome::Delivered)), (1, 1));
 }
 
 #[test]

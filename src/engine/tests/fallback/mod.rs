@@ -15,7 +15,7 @@ use super::world::{
     Alertmanager, Condition, MINUTE, NOTHING, World, relabel_rule, selectors, transcript, upstream,
 };
 use crate::engine::{Event, PlanDefinition};
-use crate::model::{Outcome, RelabelAction, RelabelConfig};
+use crate::model::{ChangeOutcome, RelabelAction, RelabelConfig};
 
 const ALERTMANAGER_KEY: &str = "{}:{}";
 const EU_KEY: &str = r#"{}:{tocsin="fallback:eu"}"#;

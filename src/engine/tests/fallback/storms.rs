@@ -42,7 +42,7 @@ fn outage(is_storm_confirmed: bool, starts_at: Timestamp) -> World {
     let now = world.now();
     world.push(UNSEEN.map(|name| alert(name, "", (starts_at, until), now)).into());
     if is_storm_confirmed {
-        let marks = &mut world.sidecar.engine.delivery.coverage.as_mut().unwrap().evidence.marks;
+        let marks = &mut world.sidecar.engine.delivery.fallback.as_mut().unwrap().evidence.marks;
         marks.extend(storm.iter().map(|alert| (alert.id, Mark::Paged(START + secs(30)))));
         world.sidecar.checkpoint();
     }

@@ -13,7 +13,7 @@ use crate::engine::store::ledger::RecordedOutcome;
 use crate::engine::store::timeout_grace::Extension;
 use crate::lz4::Compressor;
 use crate::model::{
-    Alert, AlertId, Change, DeliveryId, DeliveryOutcome, Expiry, Outcome, Timestamp,
+    Alert, AlertId, Change, ChangeOutcome, DeliveryId, DeliveryOutcome, Expiry, Timestamp,
 };
 
 pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
@@ -87,7 +87,7 @@ fn alerts() -> Vec<u8> {
     record.push(AlertId(300), &stored, None);
     resends.iter().for_each(|resent| record.push(AlertId(7), resent, Some(&stored)));
     record.push_removed(AlertId(8), EVICTED);
-    record.push_removed(AlertId(9), Outcome::Unnoticed);
+    record.push_removed(AlertId(9), ChangeOutcome::Unnoticed);
     record.finish(&mut Compressor::default()).unwrap()
 }
 
@@ -108,15 +108,18 @@ fn compressed() -> Vec<u8> {
 }
 
 fn outcomes() -> Vec<(String, Vec<u8>)> {
-    let plain = variants!(Outcome:
+    let plain = variants!(ChangeOutcome:
         Delivered, Superseded, Suppressed(values::suppressions()[0].1), Expired(Expiry::TooLate), Rejected, Unnoticed);
-    let mut all: Vec<Outcome> = plain.into_iter().map(|(_, outcome)| outcome).collect();
+    let mut all: Vec<ChangeOutcome> = plain.into_iter().map(|(_, outcome)| outcome).collect();
     all.extend(
-        values::suppressions().into_iter().skip(1).map(|(_, reason)| Outcome::Suppressed(reason)),
+        values::suppressions()
+            .into_iter()
+            .skip(1)
+            .map(|(_, reason)| ChangeOutcome::Suppressed(reason)),
     );
     let expiries = variants!(Expiry: TooLate, DestinationGone, StoreFull);
-    all.extend(expiries.into_iter().skip(1).map(|(_, reason)| Outcome::Expired(reason)));
-    let sample = |outcome: Outcome| {
+    all.extend(expiries.into_iter().skip(1).map(|(_, reason)| ChangeOutcome::Expired(reason)));
+    let sample = |outcome: ChangeOutcome| {
         let changes = variants!(Change: Firing, Resolved).into_iter();
         let recorded: Vec<_> = changes
             .map(|(_, change)| RecordedOutcome { id: AlertId(7), change, outcome })

@@ -27,8 +27,8 @@ use crate::engine::{
     StoredAlert, alert_hash, group_key,
 };
 use crate::model::{
-    Alert, AlertId, Balance, DeliveryId, ForwardOutcome, NameValidation, NotificationReason,
-    Outcome, RelabelConfig, Timestamp,
+    Alert, AlertId, Balance, ChangeOutcome, DeliveryId, ForwardOutcome, NameValidation,
+    NotificationReason, RelabelConfig, Timestamp,
 };
 
 /// The length of `tocsin` and the version.
@@ -117,7 +117,7 @@ pub(super) fn engine() -> Engine {
         delivery.nflog.merge(key, entry, Timestamp::ZERO);
     }
     delivery.silences.restore_owners(silence_owners().into_iter().collect());
-    delivery.coverage = Some(coverage());
+    delivery.fallback = Some(fallback_state());
     delivery.direct = super::evidence::direct_path();
     delivery.firings.suspend();
     delivery.firings.resume(at(55));
@@ -141,7 +141,7 @@ fn forwarding() -> Engine {
         id: alert.id,
         sequence: alert.sequence,
         change: alert.change,
-        outcome: Outcome::Delivered,
+        outcome: ChangeOutcome::Delivered,
     });
     let outcomes = outcomes.collect();
     engine.handle(at(12), Event::Outcomes { destination: destination(), outcomes, notifies: true });
@@ -284,7 +284,7 @@ fn lanes() -> StoredScheduler {
 }
 
 /// The fields are private, so they are set by name.
-fn coverage() -> FallbackState {
+fn fallback_state() -> FallbackState {
     let fields = json!({
         "alertmanagers": [{"destination": destination(), "down_at": at(41), "is_tried": true}],
         "unaccepted": {"1": at(42)},
@@ -293,9 +293,9 @@ fn coverage() -> FallbackState {
         "forced_until": at(45),
         "held_until": at(46),
     });
-    let mut coverage: FallbackState = serde_json::from_value(fields).unwrap();
-    coverage.overdue.0.insert((AlertId(3), [1; 16]));
-    coverage.evidence = super::evidence::evidence();
-    coverage.spared = super::evidence::spared();
-    coverage
+    let mut fallback: FallbackState = serde_json::from_value(fields).unwrap();
+    fallback.overdue.0.insert((AlertId(3), [1; 16]));
+    fallback.evidence = super::evidence::evidence();
+    fallback.spared = super::evidence::spared();
+    fallback
 }

@@ -112,7 +112,7 @@ impl Sidecar {
         for _ in 0..2 {
             let (mut recovered, engine) = (self.recovered(), &self.engine);
             recovered.poll(self.now);
-            assert_eq!(recovered.delivery().coverage, engine.delivery().coverage);
+            assert_eq!(recovered.delivery().fallback, engine.delivery().fallback);
             assert_eq!(recovered.delivery().direct, engine.delivery().direct);
             assert_eq!(recovered.ledger().balance(), engine.ledger().balance());
             let recovered = (!engine.delivery().options().confirms).then(|| recovered.snapshot());

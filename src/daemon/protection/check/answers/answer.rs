@@ -15,7 +15,7 @@ pub(crate) struct RuleAnswer {
     /// The labels that all its alerts have, after relabeling.
     pub(crate) labels: BTreeMap<String, String>,
     pub(crate) templated_labels: BTreeSet<String>,
-    pub(crate) outcome: Outcome,
+    pub(crate) outcome: RuleOutcome,
     /// Where the known labels lead, in route order.
     pub(crate) receivers: Vec<Arc<Receiver>>,
     /// Where further labels could lead.
@@ -30,7 +30,7 @@ pub(crate) struct RuleAnswer {
 /// In the order in which the views list the rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) enum Outcome {
+pub(crate) enum RuleOutcome {
     /// No value of its unknown labels reaches an integration, and that does not look deliberate.
     NoOne,
     /// It must page, and cannot reach a pager.
@@ -126,7 +126,7 @@ impl RuleAnswer {
     }
 }
 
-impl Outcome {
+impl RuleOutcome {
     pub(crate) const fn as_str(self) -> &'static str {
         match self {
             Self::NoOne => "reaches no one",

@@ -10,7 +10,7 @@ mod table;
 mod tree;
 mod typos;
 
-pub(crate) use self::answer::{Level, Outcome, Receiver, RuleAnswer};
+pub(crate) use self::answer::{Level, Receiver, RuleAnswer, RuleOutcome};
 pub(crate) use self::mutes::Mutes;
 pub(crate) use self::problems::{Kind, MAX_NAMED, Problem, Problems};
 pub(crate) use self::routed::URGENT_SEVERITIES;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::answer::{Level, Outcome};
+use super::answer::{Level, RuleOutcome};
 use super::mutes::Mutes;
 use super::router::RoutingError;
 use crate::daemon::protection::check::verdict::{Finding, LinkStatus, list_up_to};
@@ -57,7 +57,7 @@ type Predicate = [&'static str; 2];
 #[derive(Clone, Default)]
 pub(crate) struct Problems {
     /// The rules and alerts that have a routing error.
-    lost: BTreeMap<String, Outcome>,
+    lost: BTreeMap<String, RuleOutcome>,
     general: Vec<Problem>,
     /// The names of rules, by their predicate and the rest of the message.
     of_rules: BTreeMap<(Level, Kind, Predicate, String), BTreeSet<String>>,
@@ -102,7 +102,7 @@ impl Problems {
 
     pub(crate) fn add_lost_rule(&mut self, name: &str, (outcome, cause): &RoutingError) {
         let what = match outcome {
-            Outcome::NoPager => {
+            RuleOutcome::NoPager => {
                 ["must page, but reaches no pager.", "must page, but reach no pager."]
             }
             _ => ["reaches no one.", "reach no one."],
@@ -116,7 +116,7 @@ impl Problems {
         let name = labels.get("alertname").unwrap_or("An unnamed alert");
         let what = match outcome {
             _ if self.is_lost(name) => return,
-            Outcome::NoPager => {
+            RuleOutcome::NoPager => {
                 ["is firing, and reaches no pager.", "are firing, and reach no pager."]
             }
             _ => ["is firing, and reaches no one.", "are firing, and reach no one."],
@@ -209,7 +209,7 @@ impl Problems {
         self.lost.contains_key(name)
     }
 
-    pub(crate) fn names(&self, outcome: Outcome) -> BTreeSet<String> {
+    pub(crate) fn names(&self, outcome: RuleOutcome) -> BTreeSet<String> {
         self.lost.iter().filter(|(_, it)| **it == outcome).map(|(name, _)| name.clone()).collect()
     }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
-use super::answer::{Level, OtherReceiver, Outcome, Receiver, RoutingProblem, RuleAnswer};
+use super::answer::{Level, OtherReceiver, Receiver, RoutingProblem, RuleAnswer, RuleOutcome};
 use super::problems::Problems;
 use super::routed::Routed;
 use super::tree::Tree;
@@ -15,9 +15,9 @@ use crate::daemon::protection::prometheus::{Rule, RuleHealth, RuleLabels};
 use crate::engine::{Pages, Paging, Plan};
 use crate::model::LabelSet;
 
-/// [`Outcome::NoOne`] or [`Outcome::NoPager`], and its cause.
-pub(crate) type RoutingError = (Outcome, String);
-type Judgment = (Outcome, Option<RoutingProblem>);
+/// [`RuleOutcome::NoOne`] or [`RuleOutcome::NoPager`], and its cause.
+pub(crate) type RoutingError = (RuleOutcome, String);
+type Judgment = (RuleOutcome, Option<RoutingProblem>);
 /// Thousands of rules may have the same hundreds of other receivers, so they share them.
 type Shared = HashSet<Arc<OtherReceiver>>;
 
@@ -78,7 +78,7 @@ impl<'a> Router<'a> {
         };
         if problem.level == Level::Error {
             problems.add_lost_rule(name, &(outcome, problem.cause));
-        } else if outcome == Outcome::NotNotified && self.paging.of(known) == Pages::Misrouted {
+        } else if outcome == RuleOutcome::NotNotified && self.paging.of(known) == Pages::Misrouted {
             problems.add_discarded_rule(name, &problem.cause);
         }
     }
@@ -148,48 +148,51 @@ impl<'a> Router<'a> {
     fn judge(&self, known: &LabelSet, routed: &[Routed<'_>], spread: &Spread) -> Judgment {
         let paging = self.paging;
         if !paging.is_understood() {
-            return (Outcome::Unknown, None);
+            return (RuleOutcome::Unknown, None);
         }
         let must_page = paging.must_page(known) && !paging.is_exempt(known);
         if must_page && !spread.may_reach_pager {
             if routed.is_empty() {
                 return error(
-                    Outcome::NoPager,
+                    RuleOutcome::NoPager,
                     "alert_relabel_configs drop the alerts.".to_owned(),
                 );
             }
             if paging.of(known) == Pages::Misrouted {
                 let receivers = list(paging.receivers(known));
-                return error(Outcome::NoPager, format!("The routes lead only to {receivers}."));
+                return error(
+                    RuleOutcome::NoPager,
+                    format!("The routes lead only to {receivers}."),
+                );
             }
         }
         let may_page = spread.may_page && paging.flags().pagers.flag().is_some();
         if routed.iter().any(Routed::notifies) {
             let outcome = match (may_page, spread.always_pages) {
-                (true, true) => Outcome::Pages,
-                (true, false) => Outcome::MayPage,
-                (false, _) => Outcome::Notifies,
+                (true, true) => RuleOutcome::Pages,
+                (true, false) => RuleOutcome::MayPage,
+                (false, _) => RuleOutcome::Notifies,
             };
             return warning(outcome, routed.iter().find_map(Routed::misspelled_severity));
         }
         if paging.is_quiet(known) {
-            return (Outcome::NotNotified, None);
+            return (RuleOutcome::NotNotified, None);
         }
-        let uncertain = if may_page { Outcome::MayPage } else { Outcome::MayNotify };
+        let uncertain = if may_page { RuleOutcome::MayPage } else { RuleOutcome::MayNotify };
         if spread.depends_on_relabeling {
             return (uncertain, None);
         }
         let Some(lost) = routed.iter().find(|one| !one.is_discarded()) else {
             let cause = routed.iter().find_map(|one| one.suspicious_discard(must_page));
             let cause = cause.or_else(|| routed.iter().find_map(Routed::misspelled_severity));
-            return warning(Outcome::NotNotified, cause);
+            return warning(RuleOutcome::NotNotified, cause);
         };
         match routed.iter().find(|one| one.may_notify()) {
             Some(open) => warning(uncertain, Some(open.dead_end())),
             None if routed.iter().all(Routed::may_be_discarded) => {
-                warning(Outcome::NotNotified, Some(lost.dead_end()))
+                warning(RuleOutcome::NotNotified, Some(lost.dead_end()))
             }
-            None => error(Outcome::NoOne, lost.dead_end()),
+            None => error(RuleOutcome::NoOne, lost.dead_end()),
         }
     }
 }
@@ -198,11 +201,11 @@ fn only_error((outcome, problem): Judgment) -> Option<RoutingError> {
     Some((outcome, problem.filter(|it| it.level == Level::Error)?.cause))
 }
 
-fn error(outcome: Outcome, cause: String) -> Judgment {
+fn error(outcome: RuleOutcome, cause: String) -> Judgment {
     (outcome, Some(RoutingProblem { level: Level::Error, cause }))
 }
 
-fn warning(outcome: Outcome, cause: Option<String>) -> Judgment {
+fn warning(outcome: RuleOutcome, cause: Option<String>) -> Judgment {
     (outcome, cause.map(|cause| RoutingProblem { level: Level::Warning, cause }))
 }
 

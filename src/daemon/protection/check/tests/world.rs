@@ -24,8 +24,9 @@ use crate::engine::{
     Reading, Scheduled, Series, SeriesCounts, StoreLimits, UnknownReason, VirtualRun, alert_hash,
 };
 use crate::model::{
-    Alert, DeliveryOutcome, Destination, FailureReason, ForwardOutcome, IntegrationId, LabelSet,
-    MatcherMode, NameValidation, Notification, Outcome, Refill, Timestamp, UpstreamMute,
+    Alert, ChangeOutcome, DeliveryOutcome, Destination, FailureReason, ForwardOutcome,
+    IntegrationId, LabelSet, MatcherMode, NameValidation, Notification, Refill, Timestamp,
+    UpstreamMute,
 };
 
 const START: Timestamp = Timestamp::from_unix(1_767_700_800, 0);
@@ -258,7 +259,7 @@ impl World {
                 id: state.id,
                 sequence: state.sequence,
                 change: state.change,
-                outcome: Outcome::Delivered,
+                outcome: ChangeOutcome::Delivered,
             });
             let (destination, outcomes) = (destination.clone(), outcomes.collect());
             self.submit(Event::Outcomes { destination, outcomes, notifies: true });

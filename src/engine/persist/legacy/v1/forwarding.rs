@@ -11,7 +11,7 @@ use crate::engine::engine::Engine;
 use crate::engine::persist::codec::VERSION;
 use crate::engine::persist::snapshot::Snapshot;
 use crate::engine::store::ledger::RecordedOutcome;
-use crate::model::{Balance, Change, Destination, Outcome, Sequence, Timestamp};
+use crate::model::{Balance, Change, ChangeOutcome, Destination, Sequence, Timestamp};
 
 /// Version 1 flags.
 const V1_FIRING: u8 = 1;
@@ -44,7 +44,7 @@ pub(super) fn take_store(state: &mut State) -> Snapshot {
         for (flags, (_, is_drained, balance)) in flags.iter_mut().zip(&mut destinations) {
             if stored.phase == Change::Firing && *flags & V1_RESOLVED != 0 {
                 // The resolve before this firing. Only the latest state is sent.
-                balance.outcomes[usize::from(Outcome::Superseded.index())] += 1;
+                balance.outcomes[usize::from(ChangeOutcome::Superseded.index())] += 1;
                 balance.pending = balance.pending.saturating_sub(1);
                 balance.accepted = balance.pending + balance.outcomes.iter().sum::<u64>();
             }
@@ -98,7 +98,7 @@ pub(super) fn record_outcome(
     destination: &Destination,
     recorded: RecordedOutcome,
 ) {
-    if recorded.change == Change::Resolved && recorded.outcome != Outcome::Superseded {
+    if recorded.change == Change::Resolved && recorded.outcome != ChangeOutcome::Superseded {
         // In version 1 a resolve superseded a pending firing without a record.
         let is_resolved = engine
             .alerts
@@ -107,8 +107,11 @@ pub(super) fn record_outcome(
         if !is_resolved {
             return;
         }
-        let firing =
-            RecordedOutcome { change: Change::Firing, outcome: Outcome::Superseded, ..recorded };
+        let firing = RecordedOutcome {
+            change: Change::Firing,
+            outcome: ChangeOutcome::Superseded,
+            ..recorded
+        };
         engine.ledger.record_outcome(destination, &firing, &engine.alerts);
     }
     engine.ledger.record_outcome(destination, &recorded, &engine.alerts);

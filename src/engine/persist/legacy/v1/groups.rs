@@ -15,7 +15,7 @@ use crate::engine::routing::plan::Plan;
 use crate::engine::routing::receiver::PlannedReceiver;
 use crate::engine::routing::route::{RouteOptions, group_key};
 use crate::model::{
-    AlertId, Balance, Change, LogEntry, LogKey, NotifiedBy, Outcome, Suppression, Timestamp,
+    AlertId, Balance, Change, ChangeOutcome, LogEntry, LogKey, NotifiedBy, Suppression, Timestamp,
 };
 
 /// What each integration was last sent about each alert hash.
@@ -58,8 +58,9 @@ impl Notified {
                 member.notified.set(bit, change == Change::Firing);
                 member.firing.delivered = member.notified;
                 if member.alert.is_resolved_at(now) == (change == Change::Resolved) {
-                    let by_peer = Outcome::Suppressed(Suppression::Peer);
-                    let outcome = if by == NotifiedBy::Us { Outcome::Delivered } else { by_peer };
+                    let by_peer = ChangeOutcome::Suppressed(Suppression::Peer);
+                    let outcome =
+                        if by == NotifiedBy::Us { ChangeOutcome::Delivered } else { by_peer };
                     record_outcome(balance, outcome, member.pending & IntegrationSet::single(bit));
                     member.pending.remove(bit);
                     member.unconfirmed.remove(bit);
@@ -85,7 +86,7 @@ fn remove_resolved(
         member.alert.is_resolved_at(now) && (member.known_to() & waiting).is_empty()
     });
     done.map(|member| {
-        record_outcome(balance, Outcome::Suppressed(Suppression::NothingNew), member.pending);
+        record_outcome(balance, ChangeOutcome::Suppressed(Suppression::NothingNew), member.pending);
         member.id
     })
     .collect()
