@@ -29,6 +29,7 @@
 mod backlog;
 mod discovery;
 pub(crate) mod recipient;
+mod refill;
 mod rejected;
 mod single_pushes;
 pub(crate) mod state;
@@ -45,7 +46,7 @@ use self::state::{
 use self::unnoticed::Unnoticed;
 use super::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::model::{
-    AlertId, Balance, Change, Destination, Expiry, ForwardOutcome, Outcome, RejectedAlert,
+    AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome, RejectedAlert,
     Timestamp,
 };
 
@@ -57,7 +58,7 @@ const LATE_RESPONSE_WINDOW: Duration = Duration::from_secs(60);
 pub(crate) struct RecordedOutcome {
     pub(crate) id: AlertId,
     pub(crate) change: Change,
-    pub(crate) outcome: Outcome,
+    pub(crate) outcome: ChangeOutcome,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -124,8 +125,13 @@ impl Ledger {
 
     /// The outcome of a firing that one Alertmanager missed: `noticed` if any Alertmanager of the
     /// entry accepted it, and otherwise unnoticed.
-    fn outcome_of_firing(&self, set: [u8; 16], slot: AlertSlot, noticed: Outcome) -> Outcome {
-        if self.acceptances(set, slot) > 0 { noticed } else { Outcome::Unnoticed }
+    fn outcome_of_firing(
+        &self,
+        set: [u8; 16],
+        slot: AlertSlot,
+        noticed: ChangeOutcome,
+    ) -> ChangeOutcome {
+        if self.acceptances(set, slot) > 0 { noticed } else { ChangeOutcome::Unnoticed }
     }
 
     /// How many Alertmanagers of an entry have accepted the alert as firing.
@@ -140,8 +146,8 @@ impl Ledger {
         alerts: &Alerts,
         slot: AlertSlot,
         changes: u8,
-        noticed: Outcome,
-        resolved: Outcome,
+        noticed: ChangeOutcome,
+        resolved: ChangeOutcome,
     ) {
         for index in 0..self.destinations.len() {
             let set = self.destinations[index].destination.set;
@@ -151,7 +157,7 @@ impl Ledger {
             {
                 let outcome = self.outcome_of_firing(set, slot, noticed);
                 self.destinations[index].record_outcome(slot, Change::Firing, outcome);
-                if outcome == Outcome::Unnoticed {
+                if outcome == ChangeOutcome::Unnoticed {
                     self.note_unnoticed(set, slot, alerts);
                 }
             }
@@ -171,9 +177,10 @@ impl Ledger {
         self.stop_keeping(slot);
         let mut is_kept = false;
         if change == Some(Change::Firing) {
-            self.close(alerts, slot, PENDING, Outcome::Superseded, Outcome::Superseded);
+            self.close(alerts, slot, PENDING, ChangeOutcome::Superseded, ChangeOutcome::Superseded);
             is_kept = alerts.at(slot).is_some_and(|stored| stored.alert.timeout);
         }
+
         for state in &mut self.destinations {
             state.accept(slot, change);
             if is_kept {
@@ -230,21 +237,20 @@ impl Ledger {
         let mut all = Vec::new();
         let Some(index) = self.index_of(destination) else { return all };
         for outcome in outcomes {
-            let Some((slot, stored)) =
-                alerts.slot_of_id(outcome.id).and_then(|slot| Some((slot, alerts.at(slot)?)))
-            else {
-                continue;
-            };
-            for (change, outcome) in
-                self.ended_changes(index, slot, stored, outcome).into_iter().flatten()
-            {
+            let Some(slot) = alerts.slot_of_id(outcome.id) else { continue };
+            let Some(stored) = alerts.at(slot) else { continue };
+
+            let ended = self.ended_changes(index, slot, stored, outcome);
+            for (change, outcome) in ended.into_iter().flatten() {
                 if self.destinations[index].record_outcome(slot, change, outcome) {
                     all.push(RecordedOutcome { id: stored.id, change, outcome });
-                    if outcome == Outcome::Unnoticed {
+                    if outcome == ChangeOutcome::Unnoticed {
                         self.note_unnoticed(self.destinations[index].destination.set, slot, alerts);
                     }
                 }
             }
+
+            // A push that arrived during the request must still be sent.
             let sent = if outcome.sequence >= stored.newest {
                 LOST_IN_RESTART | STATE_UNSENT
             } else {
@@ -263,9 +269,10 @@ impl Ledger {
         slot: AlertSlot,
         stored: &StoredAlert,
         reported: &ForwardOutcome,
-    ) -> [Option<(Change, Outcome)>; 2] {
+    ) -> [Option<(Change, ChangeOutcome)>; 2] {
         let outcome = reported.outcome;
         if reported.sequence < stored.changed {
+            // The alert changed during the request, so its latest change stays pending.
             let was_firing =
                 stored.phase == Change::Resolved && reported.change == Some(Change::Firing);
             return [was_firing.then_some((Change::Firing, outcome)), None];
@@ -273,12 +280,14 @@ impl Ledger {
         if stored.phase == Change::Firing {
             return [Some((Change::Firing, outcome)), None];
         }
+
+        // A firing that is still pending will never be sent after its resolve.
         let firing = match outcome {
-            Outcome::Suppressed(_) => outcome,
+            ChangeOutcome::Suppressed(_) => outcome,
             _ => self.outcome_of_firing(
                 self.destinations[index].destination.set,
                 slot,
-                Outcome::Superseded,
+                ChangeOutcome::Superseded,
             ),
         };
         [Some((Change::Firing, firing)), Some((Change::Resolved, outcome))]
@@ -309,17 +318,18 @@ impl Ledger {
         if self.destinations.iter().all(|state| state.balance.pending == 0) {
             return;
         }
-        let too_late = Outcome::Expired(Expiry::TooLate);
+
+        let too_late = ChangeOutcome::Expired(Expiry::TooLate);
         for (slot, stored) in alerts.slots().filter(|(_, stored)| stored.alert.is_resolved_at(now))
         {
             let resolved_for = now.since(stored.alert.ends_at);
             match stored.phase {
                 Change::Firing => self.close(alerts, slot, FIRING_PENDING, too_late, too_late),
                 Change::Resolved if resolved_for >= end_expiry => {
-                    self.close(alerts, slot, PENDING, Outcome::Superseded, too_late)
+                    self.close(alerts, slot, PENDING, ChangeOutcome::Superseded, too_late)
                 }
                 Change::Resolved if resolved_for >= LATE_RESPONSE_WINDOW => {
-                    self.close(alerts, slot, FIRING_PENDING, Outcome::Superseded, too_late);
+                    self.close(alerts, slot, FIRING_PENDING, ChangeOutcome::Superseded, too_late);
                 }
                 Change::Resolved => {}
             }
@@ -346,7 +356,7 @@ impl Ledger {
     pub(in crate::engine) fn release(
         &mut self,
         slot: AlertSlot,
-        outcome: Outcome,
+        outcome: ChangeOutcome,
         alerts: &Alerts,
     ) {
         self.stop_keeping(slot);

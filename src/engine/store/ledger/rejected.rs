@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use super::state::{CHANGE_ACCEPTED, FIRING_ACCEPTED, STATE_UNSENT};
 use super::{Ledger, RecordedOutcome};
 use crate::engine::store::alerts::{AlertSlot, Alerts};
-use crate::model::{AlertId, Change, Destination, LabelSet, Outcome, RejectedAlert, Timestamp};
+use crate::model::{
+    AlertId, Change, ChangeOutcome, Destination, LabelSet, RejectedAlert, Timestamp,
+};
 
 /// Size limit of the list of rejected alerts. The oldest is dropped first, but stays counted in the
 /// balance.
@@ -18,6 +20,7 @@ impl Ledger {
             let state = &mut self.destinations[index];
             state.set_flags(slot, state.flags(slot) & !CHANGE_ACCEPTED);
         }
+
         let same = |known: &RejectedAlert| {
             known.destination == rejected.destination && known.labels == rejected.labels
         };
@@ -40,15 +43,15 @@ impl Ledger {
         let Some(index) = self.index_of(destination).filter(|_| !self.rejected.is_empty()) else {
             return;
         };
+
         let state = &self.destinations[index];
         self.rejected.retain(|rejected| {
             let is_accepted = |id: AlertId| {
-                recorded
-                    .iter()
-                    .any(|recorded| recorded.id == id && recorded.outcome == Outcome::Delivered)
-                    && alerts
-                        .slot_of_id(id)
-                        .is_some_and(|slot| state.flags(slot) & FIRING_ACCEPTED != 0)
+                recorded.iter().any(|recorded| {
+                    recorded.id == id && recorded.outcome == ChangeOutcome::Delivered
+                }) && alerts
+                    .slot_of_id(id)
+                    .is_some_and(|slot| state.flags(slot) & FIRING_ACCEPTED != 0)
             };
             rejected.destination.url != state.destination.url
                 || !alerts.get(&rejected.labels).is_some_and(|stored| is_accepted(stored.id))
@@ -72,12 +75,14 @@ impl Ledger {
                 stored.is_firing_at(now) || (stored.phase == Change::Resolved && is_noticed);
             is_worth_it.then_some((index, slot, stored.id))
         };
+
         let rejected = self.rejected.iter().filter(|rejected| wanted.contains(&rejected.labels));
         let due: Vec<_> = rejected.filter_map(due).collect();
         for (index, slot, _) in &due {
             let state = &mut self.destinations[*index];
             state.set_flags(*slot, state.flags(*slot) | STATE_UNSENT);
         }
+
         let ids: BTreeSet<AlertId> = due.into_iter().map(|(.., id)| id).collect();
         ids.into_iter().collect()
     }

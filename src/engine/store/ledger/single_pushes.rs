@@ -11,7 +11,7 @@ use std::time::Duration;
 use super::state::{CHANGE_ACCEPTED, FIRING_PENDING};
 use super::{Ledger, RecordedOutcome};
 use crate::engine::store::alerts::{AlertSlot, Alerts};
-use crate::model::{Alert, Destination, Outcome, Timestamp};
+use crate::model::{Alert, ChangeOutcome, Destination, Timestamp};
 
 impl Ledger {
     /// Returns true if the alert is kept for any destination.
@@ -57,9 +57,10 @@ impl Ledger {
         if kept.is_empty() {
             return;
         }
+
         for RecordedOutcome { id, outcome, .. } in recorded {
             let Some(slot) = alerts.slot_of_id(*id) else { continue };
-            if *outcome != Outcome::Delivered {
+            if *outcome != ChangeOutcome::Delivered {
                 kept.remove(&slot);
             } else if let (Some(end), Some(stored)) = (kept.get_mut(&slot), alerts.at(slot)) {
                 *end = Some(now + stored.validity());
@@ -81,6 +82,7 @@ impl Ledger {
         if std::mem::replace(&mut state.seen_at, second) == second {
             return false;
         }
+
         let set = state.destination.set;
         let ended =
             state.single_pushes.iter().filter(|(_, end)| end.is_some_and(|at| at <= second));
@@ -101,6 +103,7 @@ impl Ledger {
         for end in state.single_pushes.values_mut() {
             has_lost |= end.take().is_some();
         }
+
         if has_lost {
             let set = state.destination.set;
             self.renew_single_pushes(set);

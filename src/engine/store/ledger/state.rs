@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::engine::store::alerts::AlertSlot;
-use crate::model::{AlertId, Balance, Change, Destination, Outcome, Timestamp};
+use crate::model::{AlertId, Balance, Change, ChangeOutcome, Destination, Timestamp};
 
 /// The alert's firing is pending.
 pub(crate) const FIRING_PENDING: u8 = 1;
@@ -130,36 +130,37 @@ impl DestinationState {
         &mut self,
         slot: AlertSlot,
         change: Change,
-        outcome: Outcome,
+        outcome: ChangeOutcome,
     ) -> bool {
         let flag = match change {
             Change::Firing => FIRING_PENDING,
             Change::Resolved => RESOLVED_PENDING,
         };
         let mut flags = self.flags(slot);
+        let is_delivered = outcome == ChangeOutcome::Delivered;
+        // A change that was counted as rejected can still be accepted on a retry.
+        let is_accepted_late = is_delivered && flags & (PENDING | CHANGE_ACCEPTED) == 0;
         if flags & flag != 0 {
             self.balance.pending -= 1;
             self.balance.outcomes[usize::from(outcome.index())] += 1;
             flags &= !flag;
-        } else if outcome != Outcome::Delivered || flags & (PENDING | CHANGE_ACCEPTED) != 0 {
+        } else if !is_accepted_late {
             return false;
         }
-        // This also applies to a change that was counted as rejected and has been accepted on a
-        // retry.
-        match outcome {
-            Outcome::Delivered if change == Change::Firing => {
-                flags |= FIRING_ACCEPTED
-                    | if flags & RESOLVED_PENDING == 0 { CHANGE_ACCEPTED } else { 0 };
-            }
-            Outcome::Delivered => flags |= CHANGE_ACCEPTED,
-            _ => {}
+
+        if is_delivered && change == Change::Firing {
+            flags |= FIRING_ACCEPTED;
+        }
+        // A firing is not the latest change while its resolve is pending.
+        if is_delivered && flags & RESOLVED_PENDING == 0 {
+            flags |= CHANGE_ACCEPTED;
         }
         self.set_flags(slot, flags);
         true
     }
 
     /// Ends all pending changes with `outcome` and returns the final balance.
-    pub(super) fn into_balance(mut self, outcome: Outcome) -> Balance {
+    pub(super) fn into_balance(mut self, outcome: ChangeOutcome) -> Balance {
         let pending = std::mem::take(&mut self.balance.pending);
         self.balance.outcomes[usize::from(outcome.index())] += pending;
         self.balance

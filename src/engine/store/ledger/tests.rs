@@ -10,8 +10,8 @@ use crate::engine::engine::Engine;
 use crate::engine::event::{DeliveryEvent, Event};
 use crate::engine::store::limits::StoreLimits;
 use crate::model::{
-    Accepted, Alert, AlertId, Balance, Change, Destination, Expiry, ForwardOutcome, LabelSet,
-    Outcome, Refill, Suppression, Timestamp,
+    Accepted, Alert, AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome,
+    LabelSet, Refill, Suppression, Timestamp,
 };
 use crate::seeds;
 
@@ -65,7 +65,7 @@ impl Fixture {
         backlog.ids.iter().map(name).collect()
     }
 
-    fn report(&mut self, now: i64, to: &Destination, states: &[Accepted], outcome: Outcome) {
+    fn report(&mut self, now: i64, to: &Destination, states: &[Accepted], outcome: ChangeOutcome) {
         let outcomes = states.iter().map(|state| ForwardOutcome {
             id: state.id,
             sequence: state.sequence,
@@ -91,7 +91,7 @@ impl Fixture {
         self.0.ledger().balance()
     }
 
-    fn count(&self, outcome: Outcome) -> u64 {
+    fn count(&self, outcome: ChangeOutcome) -> u64 {
         self.balance().count(outcome)
     }
 }
@@ -105,13 +105,13 @@ fn an_outcome_applies_to_the_state_that_was_sent() {
     fixture.push(1, alert("a", 0, 1));
     // The firing is accepted after the alert has resolved. It counts as delivered, and the resolve
     // stays pending.
-    fixture.report(2, &am, &firing, Outcome::Delivered);
-    assert_eq!((fixture.balance().pending, fixture.count(Outcome::Delivered)), (1, 1));
+    fixture.report(2, &am, &firing, ChangeOutcome::Delivered);
+    assert_eq!((fixture.balance().pending, fixture.count(ChangeOutcome::Delivered)), (1, 1));
     assert!(!fixture.is_accepted(firing[0].id));
     let resolved = fixture.due(3, &am);
-    fixture.report(3, &am, &resolved, Outcome::Delivered);
+    fixture.report(3, &am, &resolved, ChangeOutcome::Delivered);
     assert!(fixture.is_accepted(firing[0].id));
-    assert_eq!((fixture.balance().pending, fixture.count(Outcome::Delivered)), (0, 2));
+    assert_eq!((fixture.balance().pending, fixture.count(ChangeOutcome::Delivered)), (0, 2));
     assert!(fixture.due(4, &am).is_empty());
 }
 
@@ -121,7 +121,7 @@ fn a_retry_resends_only_rejected_alerts_that_still_matter() {
     let mut fixture = Fixture::with(std::slice::from_ref(&am));
     let ids = ["a", "b"].map(|name| fixture.push(0, alert(name, 0, 240)));
     let states = fixture.due(0, &am);
-    fixture.report(1, &am, &states, Outcome::Rejected);
+    fixture.report(1, &am, &states, ChangeOutcome::Rejected);
     for id in ids {
         fixture.0.handle(
             at(1),
@@ -130,7 +130,7 @@ fn a_retry_resends_only_rejected_alerts_that_still_matter() {
     }
     fixture.push(2, alert("b", 0, 1));
     let resolved = fixture.due(2, &am);
-    fixture.report(2, &am, &resolved, Outcome::Rejected);
+    fixture.report(2, &am, &resolved, ChangeOutcome::Rejected);
     assert!(fixture.due(3, &am).is_empty());
 
     let all: Vec<LabelSet> =
@@ -138,9 +138,9 @@ fn a_retry_resends_only_rejected_alerts_that_still_matter() {
     assert_eq!(fixture.0.retry_rejected(at(3), &all), [ids[0]], "b was never accepted as firing");
     let again = fixture.due(3, &am);
     assert_eq!(again.len(), 1);
-    fixture.report(4, &am, &again, Outcome::Delivered);
+    fixture.report(4, &am, &again, ChangeOutcome::Delivered);
     assert!(fixture.is_accepted(ids[0]) && fixture.due(5, &am).is_empty());
-    assert_eq!(fixture.count(Outcome::Delivered), 0, "the change was counted as rejected");
+    assert_eq!(fixture.count(ChangeOutcome::Delivered), 0, "the change was counted as rejected");
     assert_eq!(fixture.0.ledger().rejected().count(), 1);
     assert!(fixture.0.retry_rejected(at(241), &all).is_empty(), "a has timed out");
 }
@@ -153,21 +153,24 @@ fn a_firing_that_a_whole_entry_missed_is_unnoticed() {
     let mut fixture = Fixture::with(&[one.clone(), two.clone(), other]);
     fixture.push(0, alert("a", 0, 240));
     let firing = fixture.due(0, &one);
-    fixture.report(0, &one, &firing, Outcome::Delivered);
+    fixture.report(0, &one, &firing, ChangeOutcome::Delivered);
     fixture.push(10, alert("a", 0, 10));
     fixture.0.poll(at(130));
     // `two` missed the firing but `one` accepted it. No Alertmanager of the other entry did.
-    assert_eq!((fixture.count(Outcome::Superseded), fixture.count(Outcome::Unnoticed)), (1, 1));
+    assert_eq!(
+        (fixture.count(ChangeOutcome::Superseded), fixture.count(ChangeOutcome::Unnoticed)),
+        (1, 1)
+    );
     fixture.push(140, alert("b", 140, 200));
     fixture.0.poll(at(260));
-    assert_eq!(fixture.count(Outcome::Unnoticed), 4, "b timed out for all");
+    assert_eq!(fixture.count(ChangeOutcome::Unnoticed), 4, "b timed out for all");
     let unnoticed = fixture.0.take_unnoticed().unwrap();
     assert_eq!(unnoticed.count, 3, "once for each entry");
     assert_eq!(Vec::from_iter(unnoticed.names), ["a", "b"]);
     assert_eq!(fixture.balance().pending, 3, "the resolve of a is pending for all");
     fixture.0.poll(at(86_500));
     assert_eq!(
-        (fixture.balance().pending, fixture.count(Outcome::Expired(Expiry::TooLate))),
+        (fixture.balance().pending, fixture.count(ChangeOutcome::Expired(Expiry::TooLate))),
         (0, 3)
     );
 }
@@ -195,21 +198,21 @@ fn a_restarted_alertmanager_gets_the_alerts_received_since_startup() {
         fixture.push(0, alert(name, 0, 600));
     }
     let all = fixture.due(0, &am);
-    fixture.report(0, &am, &all, Outcome::Delivered);
+    fixture.report(0, &am, &all, ChangeOutcome::Delivered);
     assert!(fixture.0.backlog(at(5), &am, at(0), Refill::Nothing, 10).ids.is_empty());
     assert_eq!(fixture.0.backlog(at(5), &am, at(0), Refill::All, 10).ids.len(), 2);
-    fixture.report(5, &am, &all, Outcome::Delivered);
+    fixture.report(5, &am, &all, ChangeOutcome::Delivered);
     // A resolve that the Alertmanager may not have notified is resent after the firing alerts.
     fixture.push(6, alert("a", 0, 6));
     let resolved = fixture.due(6, &am);
-    fixture.report(6, &am, &resolved, Outcome::Delivered);
+    fixture.report(6, &am, &resolved, ChangeOutcome::Delivered);
     let first = fixture.0.backlog(at(7), &am, at(0), Refill::All, 10);
     assert_eq!((first.ids.len(), first.more, first.retry_after.is_some()), (1, false, true));
     assert_eq!(fixture.names(7, &am), ["b"]);
-    fixture.report(7, &am, &all[1..], Outcome::Delivered);
+    fixture.report(7, &am, &all[1..], ChangeOutcome::Delivered);
     assert!(fixture.names(7, &am).is_empty(), "resolves wait for GROUPING_DELAY");
     assert_eq!(fixture.names(8, &am), ["a"]);
-    fixture.report(8, &am, &resolved, Outcome::Delivered);
+    fixture.report(8, &am, &resolved, ChangeOutcome::Delivered);
     let cluster = Cluster::default();
     let stopped_at = at(60);
     fixture.0.handle(at(60), Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
@@ -226,7 +229,7 @@ fn resends_of_alerts_that_a_restarted_alertmanager_has_accepted_do_not_hold_reso
     fixture.push(0, alert("resolved", 0, 0));
     fixture.0.backlog(at(1), &am, at(0), Refill::All, 10);
     let refill = fixture.due(1, &am);
-    fixture.report(1, &am, &refill, Outcome::Delivered);
+    fixture.report(1, &am, &refill, ChangeOutcome::Delivered);
     fixture.push(2, alert("firing", 0, 700));
     assert_eq!(fixture.names(2, &am), ["firing"]);
     assert_eq!(fixture.names(3, &am), ["firing", "resolved"]);
@@ -247,7 +250,7 @@ fn accepted_changes_are_not_pending_after_a_restart() {
             id: state.id,
             sequence: state.sequence,
             change: state.change,
-            outcome: Outcome::Delivered,
+            outcome: ChangeOutcome::Delivered,
         });
         let outcomes = outcomes.filter(|_| now < 2).collect();
         records.push(
@@ -288,7 +291,7 @@ fn a_new_alertmanager_gets_what_its_entry_has_not_accepted() {
     let mut fixture = Fixture::with(std::slice::from_ref(&one));
     fixture.push(0, alert("had", 0, 600));
     let had = fixture.due(0, &one);
-    fixture.report(0, &one, &had, Outcome::Delivered);
+    fixture.report(0, &one, &had, ChangeOutcome::Delivered);
     fixture.push(1, alert("pending", 0, 600));
     fixture.destinations(2, &[one.clone(), two.clone(), new.clone()]);
     assert_eq!(fixture.names(3, &two), ["pending"]);
@@ -296,8 +299,8 @@ fn a_new_alertmanager_gets_what_its_entry_has_not_accepted() {
     // Pending changes expire with the last Alertmanager of an entry. If others remain, they are
     // superseded.
     fixture.destinations(4, &[one]);
-    let gone = Outcome::Expired(Expiry::DestinationGone);
-    assert_eq!((fixture.count(gone), fixture.count(Outcome::Superseded)), (2, 1));
+    let gone = ChangeOutcome::Expired(Expiry::DestinationGone);
+    assert_eq!((fixture.count(gone), fixture.count(ChangeOutcome::Superseded)), (2, 1));
 }
 
 #[test]
@@ -325,7 +328,7 @@ fn an_alertmanager_is_found_again_under_whatever_entry_it_is_discovered() {
         fixture.push(0, alert("x", 0, 600));
         for url in ["a", "b"] {
             let states = fixture.due(1, &to(1, url));
-            fixture.report(1, &to(1, url), &states, Outcome::Delivered);
+            fixture.report(1, &to(1, url), &states, ChangeOutcome::Delivered);
         }
         fixture.push(10, alert("x", 0, 5));
         fixture.push(10, alert("fires", 0, 600));
@@ -347,7 +350,7 @@ fn relabelling_that_drops_an_alert_is_an_outcome_of_both_changes() {
     let mut fixture = Fixture::with(std::slice::from_ref(&am));
     fixture.push(0, alert("a", 0, 240));
     fixture.push(1, alert("a", 0, 1));
-    let dropped = Outcome::Suppressed(Suppression::Relabel);
+    let dropped = ChangeOutcome::Suppressed(Suppression::Relabel);
     let states = fixture.due(2, &am);
     fixture.report(2, &am, &states, dropped);
     assert_eq!((fixture.balance().pending, fixture.count(dropped)), (0, 2));
@@ -370,7 +373,7 @@ fn a_full_store_evicts_resolved_alerts_even_if_pending() {
         }
     }
     assert!(engine.ledger().balance().is_balanced());
-    assert!(engine.ledger().balance().count(Outcome::Expired(Expiry::StoreFull)) >= 4000);
+    assert!(engine.ledger().balance().count(ChangeOutcome::Expired(Expiry::StoreFull)) >= 4000);
     assert!(engine.alerts().get(&alert("alert4999", 0, 0).labels).is_some());
     let mut recovered = Engine::restore(limits, &snapshot[..]).expect("the data is valid");
     for record in records.into_iter().flatten() {
@@ -455,7 +458,7 @@ impl Simulation {
         self.handle(Event::Alerts { alerts, path: None });
     }
 
-    fn report(&mut self, outcome: Outcome) {
+    fn report(&mut self, outcome: ChangeOutcome) {
         let outcomes = std::mem::take(&mut self.in_flight).into_iter().map(|state| {
             ForwardOutcome { id: state.id, sequence: state.sequence, change: state.change, outcome }
         });
@@ -496,7 +499,7 @@ impl Simulation {
             Step::Fire { alert } => self.push(alert, 100_000),
             Step::Resolve { alert } => self.push(alert, self.now),
             Step::Send { limit, arrives, responds } => {
-                self.report(Outcome::Delivered);
+                self.report(ChangeOutcome::Delivered);
                 self.send(limit, arrives);
                 if !responds {
                     self.in_flight.clear();
@@ -568,10 +571,10 @@ proptest! {
         }
         for _ in 0..stored.len() + 4 {
             simulation.now += 1;
-            simulation.report(Outcome::Delivered);
+            simulation.report(ChangeOutcome::Delivered);
             simulation.send(2, true);
         }
-        simulation.report(Outcome::Delivered);
+        simulation.report(ChangeOutcome::Delivered);
         prop_assert_eq!(simulation.send(100, true), 0, "nothing is left to send");
         for (name, phase) in stored {
             let fires = simulation.received.get(&name).is_some_and(|alert| !alert.is_resolved_at(at(simulation.now)));

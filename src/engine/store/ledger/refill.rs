@@ -1,0 +1,235 @@
+//! The *refill* of a restarted Alertmanager: the firing alerts that it is sent again, and the hold
+//! on resolves until it has them. `src/forward/restart.rs` drives the sequence.
+
+use std::time::Duration;
+
+use super::recipient::Recipient;
+use super::state::{FIRING_PENDING, LOST_IN_RESTART, PENDING, SKIPPED, STATE_UNSENT};
+use super::{Ledger, RecordedOutcome};
+use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
+use crate::engine::store::restart_grace::{GRACE_PERIOD, RestartGrace};
+use crate::model::{AlertId, Change, ChangeOutcome, Destination, Refill, Timestamp};
+
+/// How long rule engines keep resending a resolved alert.
+const RESOLVE_RESEND_WINDOW: Duration = Duration::from_mins(15);
+/// The longest that resolves are held back from a restarted Alertmanager.
+const MAX_HOLD: Duration = Duration::from_mins(15);
+/// A hold that runs out ends this much sooner. The refill starts the Alertmanager's flushes, and 15m is
+/// a multiple of the usual `group_interval`. A replica that flushed just before a resolve would reopen
+/// the incident that a peer closes while it waits for its turn.
+const FLUSH_MARGIN: Duration = Duration::from_secs(10);
+pub(super) const HOLD_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The time between an alert and those that must follow it. Alertmanager processes alerts
+/// concurrently and flushes an old alert's group at once, so an alert can overtake one that arrived
+/// just before it.
+pub(super) const GROUPING_DELAY: Duration = Duration::from_millis(300);
+/// A direct alert that is valid for no longer than this is about to be resent.
+const MAX_SKIPPED_VALIDITY: Duration = Duration::from_mins(10);
+
+/// What a restarted Alertmanager needs of one alert.
+#[derive(Clone, Copy)]
+enum Need {
+    Nothing,
+    /// The firing, from tocsin. Resolves wait for it.
+    Firing,
+    /// The firing, from its rule engine, because tocsin's copy may be stale. Resolves wait for it.
+    NextPush,
+    /// The resolve, which it may not have notified before it stopped.
+    Resolve,
+}
+
+/// Returns true if no sender will resend the alert. A rule engine sets `generatorURL`, or else shows
+/// itself by resending an alert that is valid for minutes.
+fn is_from_script(stored: &StoredAlert, is_restored: bool) -> bool {
+    let is_final = stored.phase == Change::Resolved
+        || stored.validity() > GRACE_PERIOD
+        || (stored.is_single_push() && !is_restored);
+    is_final && stored.alert.generator_url.is_empty() && !stored.alert.timeout
+}
+
+/// Returns true if an unaccepted firing with these flags can wait for its next push.
+fn may_skip(flags: u8, stored: &StoredAlert) -> bool {
+    flags & PENDING == FIRING_PENDING && stored.validity() <= MAX_SKIPPED_VALIDITY
+}
+
+impl Ledger {
+    /// Marks what a restarted Alertmanager has lost. The scripts' firing alerts are due again, and
+    /// so are the other firing alerts and recent resolves received since tocsin's startup. A rule
+    /// engine's restored and direct firing alerts are awaited from it.
+    ///
+    /// The Alertmanager has forgotten its alerts but not its notification log. A resolve that
+    /// reaches it before the other alerts of its group would close their incident, so resolves are
+    /// held back.
+    pub(in crate::engine) fn refill(
+        &mut self,
+        now: Timestamp,
+        to: Recipient<'_>,
+        refill: Refill,
+        grace: RestartGrace,
+        alerts: &Alerts,
+        has_ended: impl Fn(&StoredAlert) -> bool,
+    ) {
+        let Some(index) = self.index_of(to.destination) else { return };
+        let mut has_lost_firing = false;
+        for (slot, stored) in alerts.slots() {
+            let state = &self.destinations[index];
+            let flags = state.flags(slot);
+            let is_restored = stored.alert.updated_at < grace.started_at;
+            let is_script =
+                is_from_script(stored, is_restored) || state.single_pushes.contains_key(&slot);
+            if is_script && refill == Refill::RuleEngines {
+                // The first half of this refill has marked it.
+                has_lost_firing |= flags & LOST_IN_RESTART != 0;
+                continue;
+            }
+
+            let need = if has_ended(stored) {
+                // Sending it would reopen an incident that another rule engine has resolved.
+                Need::Nothing
+            } else if to.is_direct_firing(stored) {
+                Need::NextPush
+            } else {
+                self.need(state.destination.set, slot, stored, is_script, grace, now)
+            };
+
+            let resend = if is_script || refill != Refill::Scripts { STATE_UNSENT } else { 0 };
+            let marks = match need {
+                Need::Nothing => 0,
+                Need::Firing => LOST_IN_RESTART | resend,
+                Need::NextPush => LOST_IN_RESTART,
+                Need::Resolve => resend,
+            };
+            has_lost_firing |= marks & LOST_IN_RESTART != 0;
+            self.destinations[index].set_flags(slot, flags & !LOST_IN_RESTART | marks);
+        }
+
+        self.destinations[index].resolves_held_until =
+            has_lost_firing.then_some(now + MAX_HOLD - FLUSH_MARGIN);
+    }
+
+    fn need(
+        &self,
+        set: [u8; 16],
+        slot: AlertSlot,
+        stored: &StoredAlert,
+        is_script: bool,
+        grace: RestartGrace,
+        now: Timestamp,
+    ) -> Need {
+        let alert = &stored.alert;
+        let is_restored = alert.updated_at < grace.started_at;
+        if stored.phase == Change::Resolved {
+            // A restored alert may have fired again while tocsin was down.
+            let is_current = !is_restored && now.since(alert.ends_at) < RESOLVE_RESEND_WINDOW;
+            return if is_current { Need::Resolve } else { Need::Nothing };
+        }
+
+        // Likewise, it may have resolved, and tocsin's copy would page for nothing.
+        if is_restored && !is_script && grace.is_firing(alert, now) {
+            return Need::NextPush;
+        }
+        // Resending an alert without `endsAt` would extend it.
+        if alert.timeout && self.has_newest(set, slot) {
+            return Need::Nothing;
+        }
+
+        let is_kept = is_script && alert.timeout;
+        if stored.is_firing_at(now) || is_kept { Need::Firing } else { Need::Nothing }
+    }
+
+    /// Stops retrying the direct firing alerts that the rule engine is about to resend, or that an
+    /// Alertmanager of the entry has accepted before. Returns those that the fallback may count as
+    /// accepted, and the pending changes that this has ended.
+    ///
+    /// Prometheus may have restarted or lost the rule since their last push. At a restarted
+    /// Alertmanager, tocsin's copy would then page, or time out and close the incident. It could also
+    /// overtake its inhibitor.
+    pub(in crate::engine) fn skip_direct_resends(
+        &mut self,
+        to: Recipient<'_>,
+        alerts: &Alerts,
+    ) -> (Vec<AlertId>, Vec<RecordedOutcome>) {
+        let (mut skipped, mut recorded) = (Vec::new(), Vec::new());
+        let Some(index) = self.index_of(to.destination) else { return (skipped, recorded) };
+        let set = self.destinations[index].destination.set;
+
+        for (slot, stored) in alerts.slots().filter(|(_, stored)| to.is_direct_firing(stored)) {
+            let is_accepted = self.acceptances(set, slot) > 0;
+            let state = &mut self.destinations[index];
+            let flags = state.flags(slot);
+            if is_accepted {
+                state.set_flags(slot, flags & !STATE_UNSENT);
+                let (id, change, outcome) = (stored.id, Change::Firing, ChangeOutcome::Superseded);
+                if state.record_outcome(slot, change, outcome) {
+                    recorded.push(RecordedOutcome { id, change, outcome });
+                }
+                skipped.push(id);
+            } else if may_skip(flags, stored) && stored.alert.updated_at < to.works_since {
+                state.set_flags(slot, flags & !STATE_UNSENT | SKIPPED);
+                // Only once, or an Alertmanager in a crash loop would keep the backup from paging.
+                if flags & SKIPPED == 0 {
+                    skipped.push(stored.id);
+                }
+            }
+        }
+
+        skipped.sort_unstable();
+        recorded.sort_unstable_by_key(|ended| ended.id);
+        (skipped, recorded)
+    }
+
+    /// Replays [`Self::skip_direct_resends`]. Of the alerts that count as `accepted`, those that are
+    /// still pending were skipped.
+    pub(in crate::engine) fn replay_skips(
+        &mut self,
+        destination: &Destination,
+        accepted: &[AlertId],
+        alerts: &Alerts,
+    ) {
+        let Some(index) = self.index_of(destination) else { return };
+        let state = &mut self.destinations[index];
+        for slot in accepted.iter().filter_map(|id| alerts.slot_of_id(*id)) {
+            if alerts.at(slot).is_some_and(|stored| may_skip(state.flags(slot), stored)) {
+                state.set_flags(slot, state.flags(slot) | SKIPPED);
+            }
+        }
+    }
+
+    /// Ends the hold on resolves once every lost firing alert has been accepted or rejected, or has
+    /// timed out. A direct alert is awaited even after its timeout, because a restarted Prometheus
+    /// sends nothing for the rule's `for`. Returns how long the hold may still last.
+    pub(super) fn check_hold(
+        &mut self,
+        now: Timestamp,
+        index: usize,
+        to: Recipient<'_>,
+        grace: RestartGrace,
+        alerts: &Alerts,
+    ) -> Option<Duration> {
+        let state = &self.destinations[index];
+        let mut until = state.resolves_held_until?;
+        let is_awaited = |(slot, stored): (AlertSlot, &StoredAlert)| {
+            if state.flags(slot) & LOST_IN_RESTART == 0 {
+                return false;
+            }
+            let alert = &stored.alert;
+            let may_be_resent =
+                grace.is_restored(alert, now + FLUSH_MARGIN) && grace.is_firing(alert, now);
+            let is_valid = stored.is_firing_at(now) && !alert.timeout;
+            may_be_resent
+                || is_valid
+                || to.is_direct_firing(stored)
+                || self.is_due(index, to.works_since, slot, stored, now)
+        };
+        if !alerts.slots().any(is_awaited) {
+            until = until.min(now + GROUPING_DELAY);
+        }
+
+        if until <= now {
+            self.destinations[index].resolves_held_until = None;
+            return None;
+        }
+        self.destinations[index].resolves_held_until = Some(until);
+        Some(until.since(now))
+    }
+}
