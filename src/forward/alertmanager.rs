@@ -12,6 +12,7 @@ use super::chain::PeerInfo;
 use super::observed::Observed;
 use super::post::{Api, ForwardError, PostVerdict, StatusResponse};
 use super::queue::Queue;
+use super::restart::{Handshake, Restart, Traffic};
 use crate::backoff::Backoff;
 use crate::model::{
     AlertId, Destination, FailureReason, PendingAlerts, Refill, Sequence, Timestamp,
@@ -102,30 +103,27 @@ pub(super) enum Step {
     Post(Vec<AlertId>),
 }
 
+/// What the store must be told about an Alertmanager's health.
+#[derive(Debug)]
+pub(super) enum OutageChange {
+    Started {
+        error: String,
+    },
+    /// An outage has ended, or the first request has succeeded.
+    Ended,
+}
+
 #[derive(Debug)]
 pub(super) struct Alertmanager {
     pub(super) destination: Destination,
     pub(super) queue: Queue,
     pub(super) in_flight: Option<InFlight>,
-    /// The latest known start time of its process.
-    pub(super) started_at: Option<Timestamp>,
+    restart: Restart,
     pub(super) observed: Observed,
     /// When its last outage ended. States received before then are being sent late.
     pub(super) healthy_since: Timestamp,
-    /// Whether its start time must be read before the next request.
-    pub(super) needs_handshake: bool,
-    /// The daemon has seen a later start time than `started_at`.
-    has_new_process: bool,
     /// Whether its pending alerts have yet to be fetched from the store.
-    pub(super) needs_backlog: bool,
-    /// It has restarted, so these firing alerts must be sent first.
-    refill: Refill,
-    /// It has accepted everything that was pushed, so only a probe can find a restart.
-    is_idle: bool,
-    /// A probe has found a restart, and the rule engines' alerts wait for the next push.
-    awaits_push: bool,
-    /// When to check whether the store still holds back resolves.
-    hold_check_at: Option<Instant>,
+    needs_backlog: bool,
     bisector: Bisector,
     /// When the oldest failed batch that `bisector` still holds was queued. Its alerts are called
     /// suspects.
@@ -164,16 +162,10 @@ impl Alertmanager {
             destination,
             queue: Queue::new(capacity),
             in_flight: None,
-            started_at,
+            restart: Restart::new(started_at),
             observed,
             healthy_since: now,
-            needs_handshake: true,
-            has_new_process: false,
             needs_backlog: true,
-            refill: Refill::Nothing,
-            is_idle: false,
-            awaits_push: false,
-            hold_check_at: None,
             bisector: Bisector::default(),
             suspects_since: None,
             carries_suspects: false,
@@ -190,12 +182,18 @@ impl Alertmanager {
         }
     }
 
+    pub(super) fn restart(&self) -> &Restart {
+        &self.restart
+    }
+
+    /// The store may have pending alerts for it that no push has announced.
+    pub(super) fn refetch_backlog(&mut self) {
+        self.needs_backlog = true;
+    }
+
     /// Queues pushed alerts. Returns how many were left in the store.
     pub(super) fn push(&mut self, ids: &[AlertId], now: Timestamp) -> usize {
-        self.is_idle = false;
-        if std::mem::take(&mut self.awaits_push) {
-            self.refill = if self.refill.is_restart() { Refill::All } else { Refill::RuleEngines };
-        }
+        self.restart.on_push();
         self.queue.push(ids, now)
     }
 
@@ -214,13 +212,23 @@ impl Alertmanager {
         self.failures > 0
     }
 
-    /// After a request, returns the error if an outage has started, or `Some(None)` if none is
-    /// running. Returns `None` if nothing has changed since the last call.
-    pub(super) fn outage_change(&mut self) -> Option<Option<String>> {
+    /// Whether the last request failed, and left the connection open.
+    pub(super) fn is_failing_while_connected(&self) -> bool {
+        self.is_failing() && self.restart.handshake() == Handshake::Done
+    }
+
+    /// After a request, returns what has changed since the last call.
+    pub(super) fn outage_change(&mut self) -> Option<OutageChange> {
         let is_failing = self.is_failing();
-        let last = self.last_response.as_ref().filter(|_| is_failing);
-        (self.reported_failing.replace(is_failing) != Some(is_failing))
-            .then(|| last.map(|response| response.error.clone()))
+        if self.reported_failing == Some(is_failing) {
+            return None;
+        }
+
+        self.reported_failing = Some(is_failing);
+        match &self.last_response {
+            Some(last) if is_failing => Some(OutageChange::Started { error: last.error.clone() }),
+            _ => Some(OutageChange::Ended),
+        }
     }
 
     /// The end of the backoff, if one is running at `now`.
@@ -230,13 +238,16 @@ impl Alertmanager {
 
     /// When the next timer expires: backoff, suspect retry, hold check or probe.
     pub(super) fn next_timeout(&self, now: Instant, probe_interval: Duration) -> Option<Instant> {
-        let due = [
-            self.bisector.next_due(),
-            self.hold_check_at,
-            Some(self.probe_at(probe_interval, now)),
-        ];
-        self.backoff(now)
-            .or_else(|| due.into_iter().flatten().min().filter(|_| self.in_flight.is_none()))
+        if let Some(until) = self.backoff(now) {
+            return Some(until);
+        }
+        if self.in_flight.is_some() {
+            return None;
+        }
+
+        let probe_at = self.probe_at(probe_interval, now);
+        let timers = [self.bisector.next_due(), self.restart.hold_check_at(), Some(probe_at)];
+        timers.into_iter().flatten().min()
     }
 
     fn probe_at(&self, interval: Duration, now: Instant) -> Instant {
@@ -254,23 +265,27 @@ impl Alertmanager {
         if self.in_flight.is_some() || self.backoff(now).is_some() {
             return None;
         }
-        if self.needs_backlog && self.refill == Refill::Nothing {
+        if self.needs_backlog && !self.restart.is_resend_due() {
             return Some(self.fetch_backlog());
         }
-        // With alerts queued, `send_one` does the handshake after relabeling. That way a target
-        // whose alerts are all dropped is not contacted.
-        if (std::mem::take(&mut self.needs_handshake) && self.len() == 0)
-            | std::mem::take(&mut self.has_new_process)
-        {
-            return Some(Step::Handshake);
+
+        match self.restart.take_handshake() {
+            Handshake::Urgent => return Some(Step::Handshake),
+            Handshake::Due if self.len() == 0 => return Some(Step::Handshake),
+            // With alerts queued, `send_one` does the handshake after relabeling. That way a target
+            // whose alerts are all dropped is not contacted.
+            Handshake::Due | Handshake::Done => {}
         }
-        if self.refill != Refill::Nothing {
-            // The store returns the queued alerts too, ordered after the firing ones.
+
+        if self.restart.is_resend_due() {
+            // A queued resolve must not overtake the firing alerts. Nothing is lost, because the
+            // store returns the queued alerts too.
             self.queue.clear();
             self.bisector.reset();
             return Some(self.fetch_backlog());
         }
-        let is_hold_check_due = self.hold_check_at.is_some_and(|at| at <= now);
+
+        let is_hold_check_due = self.restart.hold_check_at().is_some_and(|at| at <= now);
         if self.queue.is_empty() && (is_hold_check_due || self.queue.is_behind()) {
             return Some(self.fetch_backlog());
         }
@@ -278,31 +293,49 @@ impl Alertmanager {
             // The queue keeps its order, so this only asks whether resolves are still held.
             return Some(Step::FetchBacklog { refill: Refill::Nothing, limit: 0 });
         }
-        // Probes alternate with alerts: an Alertmanager that fails on every queued alert may still
-        // be up.
+
         let is_probe_due =
             probe_interval.is_some_and(|interval| self.probe_at(interval, now) <= now);
-        let has_turn = !is_probe_due || self.was_probed || !self.is_failing();
-        let batch = has_turn.then(|| self.next_batch(max, now)).flatten();
-        self.was_probed = batch.is_none();
-        batch.map(Step::Post).or_else(|| is_probe_due.then_some(Step::Probe))
+        self.next_request(max, is_probe_due, now)
+    }
+
+    fn next_request(&mut self, max: usize, is_probe_due: bool, now: Instant) -> Option<Step> {
+        // Probes alternate with alerts: an Alertmanager that fails on every queued alert may still
+        // be up.
+        let probe_goes_first = is_probe_due && self.is_failing() && !self.was_probed;
+        if !probe_goes_first && let Some(batch) = self.next_batch(max, now) {
+            self.was_probed = false;
+            return Some(Step::Post(batch));
+        }
+
+        self.was_probed = true;
+        is_probe_due.then_some(Step::Probe)
     }
 
     /// Alerts that are pushed during the fetch are queued, because the store's response may lack them.
     fn fetch_backlog(&mut self) -> Step {
         self.needs_backlog = false;
-        self.hold_check_at = None;
         self.queue.set_behind(false);
-        let refill = std::mem::take(&mut self.refill);
+        let refill = self.restart.take_refill();
         Step::FetchBacklog { refill, limit: self.queue.capacity() }
     }
 
+    /// Suspects alternate with the other alerts and never share a request with them, so a bad alert
+    /// cannot hold up the rest.
     fn next_batch(&mut self, max: usize, now: Instant) -> Option<Vec<AlertId>> {
-        // Suspects alternate with the other alerts and never share a request with them.
-        let suspects = if self.carries_suspects { None } else { self.bisector.next(now) };
-        let others = if suspects.is_none() { self.next_others(max, now) } else { None };
-        self.carries_suspects = others.is_none();
-        others.or(suspects).or_else(|| self.bisector.next(now))
+        if !self.carries_suspects
+            && let Some(suspects) = self.bisector.next(now)
+        {
+            self.carries_suspects = true;
+            return Some(suspects);
+        }
+        if let Some(others) = self.next_others(max, now) {
+            self.carries_suspects = false;
+            return Some(others);
+        }
+
+        self.carries_suspects = true;
+        self.bisector.next(now)
     }
 
     /// The next batch from the queue, without suspects.
@@ -332,8 +365,9 @@ impl Alertmanager {
         now: Timestamp,
         instant: Instant,
     ) {
-        let was_hold_check = self.hold_check_at.is_some();
-        self.hold_check_at = backlog.retry_after.map(|pause| instant + pause);
+        let was_hold_check = self.restart.hold_check_at().is_some();
+        self.restart.on_backlog(backlog.retry_after, instant);
+
         if !was_hold_check {
             self.queue.fill(backlog, now);
         } else if backlog.retry_after.is_none() {
@@ -342,41 +376,33 @@ impl Alertmanager {
         }
     }
 
-    /// Records a status that was read outside the manager. That used another connection, so a
-    /// handshake verifies any change.
+    /// Records a status that was read outside the manager. Unless it shows the known process, the
+    /// next request reads its own.
     pub(super) fn note_status(&mut self, status: StatusResponse) {
         self.observed.record(&self.destination.url, status);
-        match status.api {
-            Api::V2 { started_at } if Some(started_at) == self.started_at => return,
-            Api::V2 { started_at } if Some(started_at) > self.started_at => {
-                self.has_new_process = true;
-                self.is_idle = false;
+        if let Api::V2 { started_at } = status.api {
+            if self.restart.started_at() == Some(started_at) {
+                return;
             }
-            Api::V2 { .. } | Api::Other | Api::Missing | Api::Unknown => {}
+            self.restart.on_status(started_at);
         }
         self.observed.expire();
     }
 
-    /// Records the start time of a process that has kept running while tocsin restarted.
-    pub(super) fn resumed(&mut self, at: Timestamp, now: Timestamp, refill: Refill) {
+    /// See [`Restart::on_process`].
+    pub(super) fn found_process(
+        &mut self,
+        started_at: Timestamp,
+        needs: Refill,
+        has_fallback: bool,
+        now: Timestamp,
+    ) {
         self.mark_healthy(now);
-        self.refill = refill;
-        self.started_at = Some(at);
-        self.has_new_process = false;
+        self.restart.on_process(started_at, needs, has_fallback);
     }
 
-    /// Records a restart. Queued alerts then wait until the firing alerts have been resent.
-    ///
-    /// If nothing has been pushed meanwhile, the rule engines may have restarted too, and their alerts
-    /// may be stale. A fallback needs them accepted, or it would page for them.
-    pub(super) fn restarted(&mut self, at: Timestamp, now: Timestamp, has_fallback: bool) {
-        self.awaits_push = self.is_idle && self.started_at.is_some() && !has_fallback;
-        self.resumed(at, now, if self.awaits_push { Refill::Scripts } else { Refill::All });
-    }
-
-    /// Whether resolves wait until a restarted process has the firing alerts again.
-    pub(super) fn holds_resolves(&self) -> bool {
-        self.refill != Refill::Nothing || self.hold_check_at.is_some()
+    pub(super) fn mark_unreachable(&mut self) {
+        self.restart.on_contact_lost();
     }
 
     /// Forgets alerts that no longer need to be sent.
@@ -387,7 +413,7 @@ impl Alertmanager {
         }
         if self.is_failing() {
             // The queue may be empty now, so only a handshake can show that it has recovered.
-            self.needs_handshake = true;
+            self.restart.on_contact_lost();
         }
     }
 
@@ -402,22 +428,14 @@ impl Alertmanager {
         instant: Instant,
     ) -> Option<RejectedAlert> {
         let sequence = batch.newest;
-        if verdict != PostVerdict::Delivered
-            && !self.carries_suspects
-            && self.bisector.waiting().next().is_none()
-        {
+        let has_suspects = self.carries_suspects || self.bisector.waiting().next().is_some();
+        if verdict != PostVerdict::Delivered && !has_suspects {
             self.suspects_since = self.queue.taken_since();
         }
+
         let (reason, rejected) = match verdict {
             PostVerdict::Delivered | PostVerdict::Looped => {
-                self.mark_healthy(now);
-                self.accepted_at = Some(instant);
-                self.is_idle = self.len() == 0 && !self.queue.is_behind();
-                if batch.ids.is_empty() {
-                    return None;
-                }
-                self.mark_unblocked();
-                self.bisector.record_success(&batch.ids, instant);
+                self.mark_accepted(&batch.ids, now, instant);
                 return None;
             }
             PostVerdict::Rejected { error, permanent } => {
@@ -430,8 +448,8 @@ impl Alertmanager {
                 }
                 (error.message, rejected)
             }
-            PostVerdict::Failed { error, is_server_error, retry_after } => {
-                let rejected = if is_server_error {
+            PostVerdict::Failed { error, blames_server, retry_after } => {
+                let rejected = if blames_server {
                     self.put_back(batch.ids, now, instant);
                     None
                 } else if (self.failures + 1).is_multiple_of(BISECT_RESET_FAILURES) {
@@ -442,17 +460,30 @@ impl Alertmanager {
                 } else {
                     self.bisector.record_failure(batch.ids, false, instant)
                 };
+
                 let requested = retry_after.unwrap_or_default().min(MAX_RETRY_AFTER);
-                self.mark_failed(
-                    &error.message,
-                    now,
-                    BACKOFF.delay(self.failures, jitter).max(requested),
-                    instant,
-                );
+                let pause = BACKOFF.delay(self.failures, jitter).max(requested);
+                self.mark_failed(&error.message, now, pause, instant);
                 (error.message, rejected)
             }
         };
-        rejected.map(|(id, is_repeat)| RejectedAlert { id, sequence, reason, is_repeat })
+
+        let (id, is_repeat) = rejected?;
+        Some(RejectedAlert { id, sequence, reason, is_repeat })
+    }
+
+    fn mark_accepted(&mut self, ids: &[AlertId], now: Timestamp, instant: Instant) {
+        self.mark_healthy(now);
+        self.accepted_at = Some(instant);
+
+        let has_more = self.len() > 0 || self.queue.is_behind();
+        self.restart.on_accepted(if has_more { Traffic::Busy } else { Traffic::Idle });
+
+        // An accepted probe does not show that alerts get through.
+        if !ids.is_empty() {
+            self.mark_unblocked();
+            self.bisector.record_success(ids, instant);
+        }
     }
 
     /// Ends the backoff after a response that shows the Alertmanager is up.
@@ -467,6 +498,7 @@ impl Alertmanager {
                 );
             }
         }
+
         self.failures = 0;
         self.backoff_until = None;
         self.outage_logged_at = None;
@@ -476,6 +508,7 @@ impl Alertmanager {
         if instant < *self.blocked_check_at.get_or_insert(instant + BLOCKED_AFTER) {
             return;
         }
+
         self.blocked_check_at = Some(instant + OUTAGE_LOG_INTERVAL);
         self.blocked = Some(LastResponse::new(now, Some(error)));
         error!(
@@ -497,6 +530,7 @@ impl Alertmanager {
         self.healthy_since = now;
         self.failures = self.failures.saturating_add(1);
         self.backoff_until = Some(instant + pause);
+
         if self.outage_logged_at.is_none_or(|at| instant >= at + OUTAGE_LOG_INTERVAL) {
             self.outage_logged_at = Some(instant);
             let (alertmanager, count) = (&self.destination.url, self.len());

@@ -142,11 +142,13 @@ impl Bisector {
         if self.failures > THROTTLE_AFTER {
             self.throttled_until = Some(now + THROTTLE_INTERVAL);
         }
+
         let [id] = ids[..] else {
             let second = ids.split_off(ids.len().div_ceil(2));
             self.parts.extend([ids, second]);
             return None;
         };
+
         if self.isolated.len() >= MAX_ISOLATED {
             self.isolated.retain(|_, isolated| !isolated.is_rejected);
         }
@@ -154,6 +156,8 @@ impl Bisector {
         let new = Isolated { attempts: 0, accepted_before, due: None, is_rejected: false };
         let isolated = self.isolated.entry(id).or_insert(new);
         isolated.attempts += 1;
+
+        // A rejection loses the page, so the alert must have failed while others got through.
         let is_trusted = self.distrusted_until.is_none_or(|until| until <= now);
         let is_culprit = isolated.attempts >= MAX_ATTEMPTS
             && self.accepted_batches > isolated.accepted_before
@@ -162,6 +166,7 @@ impl Bisector {
             isolated.due = None;
             return Some((id, std::mem::replace(&mut isolated.is_rejected, true)));
         }
+
         isolated.due = Some(now + RETRY_BACKOFF.delay(isolated.attempts - 1, 0.5));
         None
     }

@@ -77,12 +77,14 @@ impl Post for HttpPost {
             };
             let url = parse_url(&request.url).map_err(|error| failed(&error))?;
             let path = HeaderValue::from_str(&request.path).map_err(|error| failed(&error))?;
+
             let mut post = Request::new(Method::POST, url.clone(), request.timeout);
             post.body = request.body;
             post.may_connect = request.may_connect;
             post.body_is_optional = true;
             post.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
             post.headers.insert(TOCSIN_PATH, path);
+
             let response = client.send(post).await.map_err(|error| match error {
                 SendError::NoConnection => PostError::NoConnection,
                 error => {
@@ -90,6 +92,7 @@ impl Post for HttpPost {
                     PostError::Failed(error.into())
                 }
             })?;
+
             Ok(PostResponse {
                 status: response.status.as_u16(),
                 status_text: response.status_text(),
@@ -116,6 +119,7 @@ impl Post for HttpPost {
             let Some(status) = api.and_then(|api| parse_url(&format!("{api}/status")).ok()) else {
                 return Ok(StatusResponse::default());
             };
+
             let mut request = Request::new(Method::GET, status, timeout.min(STATUS_TIMEOUT));
             request.max_response_bytes = MAX_STATUS_BYTES;
             let mut sent =
@@ -127,6 +131,7 @@ impl Post for HttpPost {
                     return Ok(StatusResponse::default());
                 }
             }
+
             match sent {
                 Ok(response) => Ok(StatusResponse::of(&response, clock())),
                 Err(error) if error.is_unreachable() => Err(error.into()),
@@ -146,6 +151,7 @@ impl Post for HttpPost {
             request.max_response_bytes = MAX_ALERTS_BYTES;
             let response =
                 client.send(request).await.map(|response| response.body).unwrap_or_default();
+
             let labels = |alert: &GettableAlert| {
                 alert.labels.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect()
             };

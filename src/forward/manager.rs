@@ -4,6 +4,7 @@ mod drain;
 mod probe;
 mod publish;
 mod responses;
+mod send;
 mod sets;
 mod state;
 
@@ -13,30 +14,23 @@ mod tests;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
 use tracing::warn;
 
-use self::state::{Recipient, SendResult, State, TaskResult};
-use super::alertmanager::{Batch, InFlight, Step};
+use self::state::{Recipient, State};
+use super::alertmanager::{InFlight, Step};
 use super::json::JsonCache;
 use super::metrics::Metrics;
-use super::post::{
-    ForwardError, PostError, PostRequest, PostResponse, PostVerdict, StatusResponse,
-};
+use super::post::StatusResponse;
 use super::store::{Options, Prepared, Store};
 use super::view::{Discovered, QueueView};
 use crate::discovery::TargetSets;
-use crate::model::{
-    Accepted, AlertId, Destination, FailureReason, ForwardOutcome, Outcome, Suppression, Timestamp,
-};
+use crate::model::{AlertId, Destination};
 
 /// How many alerts may wait for the manager's task, which never blocks on an Alertmanager. Any
 /// overflow is fetched from the store later.
 const MAX_INBOX_ALERTS: usize = 65_536;
-/// Timeout of the empty request that diagnoses a failure.
-const EMPTY_POST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The handle of the notifier manager, cheap to clone; [`Manager::run`] is its task.
 #[derive(Clone)]
@@ -177,6 +171,7 @@ impl Manager {
         let mut state = State::new(self.0.options.seed, self.0.store.known_targets().await);
         let mut stopping = self.0.stopping.subscribe();
         let mut discovering = true;
+
         while !*stopping.borrow_and_update() {
             let wake = state.next_timeout(Instant::now(), self.probe_interval());
             tokio::select! {
@@ -190,11 +185,13 @@ impl Manager {
                 _ = more.recv() => {}
                 () = sleep_until(wake.unwrap_or_else(Instant::now)), if wake.is_some() => {}
             }
+
             self.take_inbox(&mut state);
             self.report_destinations(&mut state).await;
             self.send_all(&mut state);
             self.publish(&state);
         }
+
         self.drain(&mut state).await;
     }
 
@@ -216,6 +213,7 @@ impl Manager {
         if let Some(config) = inbox.config {
             self.apply(state, config);
         }
+
         let now = (self.0.options.clock)();
         let is_pushed = inbox.overflowed || !inbox.alerts.is_empty();
         for alertmanager in state.active_mut().filter(|_| is_pushed) {
@@ -233,11 +231,13 @@ impl Manager {
                 alertmanager.queue.set_behind(true);
             }
         }
+
         for (destination, status) in inbox.statuses {
             if let Some(alertmanager) = state.find(&destination) {
                 alertmanager.note_status(status);
             }
         }
+
         if !inbox.views.is_empty() {
             let views = state.views(Instant::now(), now);
             for sender in inbox.views {
@@ -260,16 +260,18 @@ impl Manager {
                 if state.leaving.values().any(|gone| gone.url == alertmanager.destination.url) {
                     continue;
                 }
-                let is_failing = alertmanager.is_failing() && !alertmanager.needs_handshake;
+
+                let is_failing = alertmanager.is_failing_while_connected();
                 let Some(step) = alertmanager.next_step(max, probe_interval, now) else { continue };
                 let to = Recipient {
                     destination: alertmanager.destination.clone(),
                     entry: Arc::clone(&entry),
-                    started_at: alertmanager.started_at,
+                    started_at: alertmanager.restart().started_at(),
                     observed: alertmanager.observed.clone(),
                     healthy_since: alertmanager.healthy_since,
                     is_failing,
                 };
+
                 let store = Arc::clone(&self.0.store);
                 let count = if let Step::Post(ids) = &step { ids.len() } else { 0 };
                 let (tasks, this) = (&mut state.tasks, self.clone());
@@ -290,199 +292,7 @@ impl Manager {
         }
     }
 
-    /// Sends the latest states of these alerts to one Alertmanager, and reports the outcomes to the
-    /// store.
-    async fn send_one(self, to: Recipient, ids: Vec<AlertId>) -> TaskResult {
-        let (store, destination) = (&self.0.store, &to.destination);
-        let states = store.batch(destination.clone(), ids.clone(), to.healthy_since).await;
-        let (states, dropped) = to.entry.relabel(states);
-        if !dropped.is_empty() {
-            let outcomes = outcomes(&dropped, Outcome::Suppressed(Suppression::Relabel));
-            store.report(destination.clone(), outcomes, true).await;
-        }
-        let states = match self.without_outdated(&to, states).await {
-            Ok(states) if !states.is_empty() => states,
-            nothing => {
-                let sent = nothing.err().unwrap_or(SendResult::Nothing);
-                let batch = Batch { ids, ..Batch::default() };
-                return TaskResult::Posted {
-                    destination: to.destination,
-                    batch,
-                    later: Vec::new(),
-                    sent,
-                };
-            }
-        };
-        // A request has one `Tocsin-Path` header, so alerts with another path are sent later.
-        let through = states.first().and_then(|first| first.path.clone());
-        let (states, others): (Vec<_>, Vec<_>) =
-            states.into_iter().partition(|state| state.path == through);
-        let later = others.iter().map(|state| state.id).collect();
-        let newest = states.last().map(|state| state.sequence).unwrap_or_default();
-        let batch = Batch { ids: states.iter().map(|state| state.id).collect(), newest };
-        let own = &self.0.options.id;
-        let path = through
-            .map_or_else(|| Arc::clone(own), |through| Arc::from(format!("{through},{own}")));
-        let body = self.body(&to, &states);
-        self.require_recent_status(&to, &states);
-        let timeout = to.entry.config.timeout;
-        let sent = self.post(&to, body, Arc::clone(&path), timeout, first_timeout(&states)).await;
-        let sent = self.diagnose_failure(&to, sent, path).await;
-        if let SendResult::Responded { verdict, tocsin, .. } = &sent {
-            let outcome = match verdict {
-                PostVerdict::Delivered => Some(Outcome::Delivered),
-                PostVerdict::Looped => Some(Outcome::Suppressed(Suppression::Peer)),
-                PostVerdict::Rejected { .. } | PostVerdict::Failed { .. } => None,
-            };
-            if let Some(outcome) = outcome {
-                let notifies = tocsin.as_ref().is_none_or(|tocsin| tocsin.notifies(own));
-                store.report(destination.clone(), outcomes(&states, outcome), notifies).await;
-            }
-        }
-        TaskResult::Posted { destination: to.destination, batch, later, sent }
-    }
-
-    /// Removes late resolves of alerts that are firing again. While the Alertmanager or tocsin was
-    /// down, another sender may have delivered a newer state, and the last write wins in
-    /// Alertmanager.
-    async fn without_outdated(
-        &self,
-        to: &Recipient,
-        states: Vec<Accepted>,
-    ) -> Result<Vec<Accepted>, SendResult> {
-        let now = (self.0.options.clock)();
-        let is_late = |state: &Accepted| {
-            state.alert.updated_at < to.healthy_since && state.alert.is_resolved_at(now)
-        };
-        if !states.iter().any(is_late) {
-            return Ok(states);
-        }
-        match to.handshake(&*self.0.store).await {
-            SendResult::Connected => {}
-            interrupted => return Err(interrupted),
-        }
-        let firing =
-            to.entry.client.firing(Arc::clone(&to.destination.url), to.entry.config.timeout).await;
-        let fires_again = |state: &Accepted| {
-            let updated_at = firing.get(&state.alert.labels);
-            is_late(state) && updated_at.is_some_and(|at| *at > state.alert.updated_at)
-        };
-        let (outdated, states): (Vec<_>, Vec<_>) = states.into_iter().partition(fires_again);
-        if !outdated.is_empty() {
-            let outcomes = outcomes(&outdated, Outcome::Superseded);
-            self.0.store.report(to.destination.clone(), outcomes, true).await;
-        }
-        Ok(states)
-    }
-
-    fn body(&self, to: &Recipient, states: &[Accepted]) -> Bytes {
-        let mut json_cache = self.0.json_cache.lock().unwrap_or_else(PoisonError::into_inner);
-        json_cache.body(states, to.entry.relabels())
-    }
-
-    /// Posts `body`. A handshake precedes each new connection and follows each failure, because a
-    /// restarted Alertmanager must get the firing alerts first. It is also repeated periodically,
-    /// because a connection to a proxy outlives the Alertmanager behind it.
-    ///
-    /// The handshake can take seconds, or hours if the machine sleeps. Nothing is sent from `until`
-    /// on, when a firing alert in the body would read as resolved.
-    async fn post(
-        &self,
-        to: &Recipient,
-        body: Bytes,
-        path: Arc<str>,
-        timeout: Duration,
-        until: Timestamp,
-    ) -> SendResult {
-        let is_outdated = || (self.0.options.clock)() >= until;
-        if is_outdated() {
-            return SendResult::Outdated;
-        }
-        let client = &to.entry.client;
-        let started = Instant::now();
-        let mut request = PostRequest {
-            url: Arc::clone(&to.destination.url),
-            body,
-            timeout,
-            path,
-            may_connect: false,
-        };
-        let mut response = if to.is_failing || to.observed.is_due(self.max_status_age()) {
-            Err(PostError::NoConnection)
-        } else {
-            client.post(request.clone()).await
-        };
-        if response.as_ref().is_err_and(|error| *error == PostError::NoConnection) {
-            response = match to.handshake(&*self.0.store).await {
-                SendResult::Connected if is_outdated() => return SendResult::Outdated,
-                SendResult::Connected => {
-                    request.may_connect = true;
-                    client.post(request).await
-                }
-                interrupted => return interrupted,
-            };
-        }
-        let response: Result<PostResponse, ForwardError> = response.map_err(|error| match error {
-            PostError::NoConnection => {
-                ForwardError::new(FailureReason::Unreachable, "no connection is open")
-            }
-            PostError::Failed(error) => error,
-        });
-        let verdict = PostVerdict::of(&response, to.observed.trust());
-        SendResult::Responded {
-            verdict,
-            tocsin: response.ok().and_then(|response| response.tocsin),
-            took: started.elapsed(),
-        }
-    }
-
-    /// Determines whether the Alertmanager or the batch caused an ambiguous failure. If the
-    /// Alertmanager accepts an empty list, the batch is to blame.
-    async fn diagnose_failure(
-        &self,
-        to: &Recipient,
-        sent: SendResult,
-        path: Arc<str>,
-    ) -> SendResult {
-        let SendResult::Responded {
-            verdict: PostVerdict::Failed { error, is_server_error: false, .. },
-            tocsin,
-            took,
-        } = sent
-        else {
-            return sent;
-        };
-        let timeout = to.entry.config.timeout.min(EMPTY_POST_TIMEOUT);
-        let probed = self.post(to, Bytes::from_static(b"[]"), path, timeout, Timestamp::MAX).await;
-        self.report_attempt(&to.destination, &probed).await;
-        let verdict = match probed {
-            SendResult::Responded {
-                verdict: PostVerdict::Failed { is_server_error, retry_after, .. },
-                ..
-            } => PostVerdict::Failed { error, is_server_error, retry_after },
-            SendResult::Responded { .. } => PostVerdict::Rejected { error, permanent: false },
-            // The Alertmanager is unreachable or has restarted.
-            other => return other,
-        };
-        SendResult::Responded { verdict, tocsin, took }
-    }
-
     fn inbox(&self) -> std::sync::MutexGuard<'_, Inbox> {
         self.0.inbox.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// The earliest `endsAt` among the firing alerts.
-fn first_timeout(states: &[Accepted]) -> Timestamp {
-    let firing =
-        states.iter().map(|state| &state.alert).filter(|alert| alert.ends_at > alert.updated_at);
-    firing.map(|alert| alert.ends_at).min().unwrap_or(Timestamp::MAX)
-}
-
-fn outcomes(states: &[Accepted], outcome: Outcome) -> Vec<ForwardOutcome> {
-    let report = |state: &Accepted| {
-        let Accepted { id, sequence, change, .. } = *state;
-        ForwardOutcome { id, sequence, change, outcome }
-    };
-    states.iter().map(report).collect()
 }

@@ -6,6 +6,9 @@
 //!
 //! A queue holds each alert ID at most once, and the alert's latest state is read from the store
 //! when it is sent. The store tracks which alerts are pending for each Alertmanager.
+//!
+//! A restarted Alertmanager gets the firing alerts again before any resolve. `restart.rs` describes
+//! that sequence, and why it is needed.
 
 mod alertmanager;
 mod bisect;
@@ -19,6 +22,7 @@ mod metrics;
 mod observed;
 mod post;
 mod queue;
+mod restart;
 mod set;
 mod store;
 mod target;

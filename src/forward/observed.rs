@@ -67,6 +67,7 @@ impl Observed {
     pub(super) fn record(&self, url: &str, status: StatusResponse) {
         let mut state = self.state();
         state.requested_at = Some(Instant::now());
+
         let was_balanced = state.is_balanced();
         if let Api::V2 { started_at } = status.api {
             state.expects_api = true;
@@ -78,11 +79,13 @@ impl Observed {
             Api::Missing => (true, false),
             Api::Unknown => return,
         };
+
         let offset =
             status.clock_offset.filter(|offset| offset.unsigned_abs() > MAX_CLOCK_OFFSET_SECONDS);
         let previous = std::mem::replace(&mut state.clock_offset, offset);
         let is_balanced = state.is_balanced();
         drop(state);
+
         if is_balanced && !was_balanced {
             warn!(component = "notifier", alertmanager = url, "{BALANCING_WARNING}");
         }

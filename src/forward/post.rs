@@ -94,6 +94,23 @@ impl ForwardError {
     pub fn new(reason: FailureReason, message: impl Into<String>) -> Self {
         Self { reason, message: message.into(), redirect: None }
     }
+
+    fn of_status(response: &PostResponse) -> Self {
+        let mut message = format!("bad response status {}", response.status_text);
+        if let Some(redirect) = &response.redirect {
+            // The body may repeat the target with its secrets.
+            message = format!("{message} to {}", redirect.target);
+        } else if response.status == 404 {
+            // Its body, like a proxy's error page, only repeats the status.
+            message.push_str("; if the Alertmanager has a route prefix, set path_prefix to it");
+        } else if !response.is_web_page && !response.body.trim().is_empty() {
+            message.push_str(": ");
+            message.extend(response.body.trim().chars().take(500));
+        }
+
+        let reason = FailureReason::of_status(response.status, response.retry_after.is_some());
+        Self { reason, message, redirect: response.redirect.clone().map(Box::new) }
+    }
 }
 
 impl From<SendError> for ForwardError {
@@ -142,8 +159,9 @@ pub(super) enum PostVerdict {
     Looped,
     /// The Alertmanager is up but rejects this batch. `permanent` if the status blames the alerts.
     Rejected { error: ForwardError, permanent: bool },
-    /// The request failed. Unless `is_server_error`, the batch may be the cause.
-    Failed { error: ForwardError, is_server_error: bool, retry_after: Option<Duration> },
+    /// The request failed. `blames_server` if the alerts cannot be the cause, as after a 429. One
+    /// bad alert can cause a plain 500.
+    Failed { error: ForwardError, blames_server: bool, retry_after: Option<Duration> },
 }
 
 impl PostVerdict {
@@ -151,30 +169,20 @@ impl PostVerdict {
     /// POST into a GET without the alerts, so those are failures. So is a 2xx from something
     /// that is not an Alertmanager.
     pub(super) fn of(response: &Result<PostResponse, ForwardError>, trust: Trust) -> Self {
-        let failed = |error| Self::Failed { error, is_server_error: false, retry_after: None };
+        let failed = |error| Self::Failed { error, blames_server: false, retry_after: None };
         let response = match response {
             Ok(response) => response,
             Err(error) => return failed(error.clone()),
         };
-        let mut message = format!("bad response status {}", response.status_text);
-        if let Some(redirect) = &response.redirect {
-            // The body may repeat the target with its secrets.
-            message = format!("{message} to {}", redirect.target);
-        } else if response.status == 404 {
-            // Its body, like a proxy's error page, only repeats the status.
-            message.push_str("; if the Alertmanager has a route prefix, set path_prefix to it");
-        } else if !response.is_web_page && !response.body.trim().is_empty() {
-            message.push_str(": ");
-            message.extend(response.body.trim().chars().take(500));
-        }
-        let reason = FailureReason::of_status(response.status, response.retry_after.is_some());
-        let error =
-            ForwardError { reason, message, redirect: response.redirect.clone().map(Box::new) };
+        let error = ForwardError::of_status(response);
+
         // A proxy may add a default type to an Alertmanager's empty response. A 204 has no content
         // for the type to describe.
         let is_web_page = response.is_web_page
             || (response.has_html_type && response.status != 204 && trust == Trust::Unverified);
+
         match response.status {
+            // Counting this as delivered would lose the page.
             200..300 if is_web_page || trust == Trust::Replaced => {
                 let message = if is_web_page {
                     "the response is a web page; is a proxy asking for a login?"
@@ -190,7 +198,7 @@ impl PostVerdict {
             400 | 413 | 422 => Self::Rejected { error, permanent: true },
             status => Self::Failed {
                 error,
-                is_server_error: status == 429 || response.retry_after.is_some(),
+                blames_server: status == 429 || response.retry_after.is_some(),
                 retry_after: response.retry_after,
             },
         }

@@ -2,7 +2,7 @@
 //!
 //! It holds each alert ID once, in the order first queued. States are read from the store when a
 //! batch is sent, so nothing in the queue goes stale. Alerts that do not fit stay pending in the
-//! store. The queue is then *behind*: it takes no more alerts, and is refilled from the store once it
+//! store. The queue is then *behind*: it takes no more alerts, and is filled from the store once it
 //! is empty. Evicting the oldest, as Prometheus does, would evict the same alerts at every resend.
 
 use std::collections::VecDeque;

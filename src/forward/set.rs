@@ -39,6 +39,7 @@ impl Entry {
         if !self.relabels() {
             return (states, Vec::new());
         }
+
         let (mut kept, mut dropped) = (Vec::with_capacity(states.len()), Vec::new());
         for mut state in states {
             match relabel(&self.config.alert_relabel_configs, &state.alert.labels) {
@@ -109,6 +110,7 @@ impl AlertmanagerSet {
         self.dropped.clear();
         self.dropped_by.clear();
         let known_errors = std::mem::take(&mut self.errors);
+
         for group in groups {
             let urls = alertmanagers_from_group(group, &self.entry.config);
             active.extend(urls.active);
@@ -122,14 +124,17 @@ impl AlertmanagerSet {
                 self.errors.push(Failure { source, error: error.to_string() });
             }
         }
+
         synced.errors.extend(self.errors.iter().filter(|it| !known_errors.contains(it)).cloned());
         if !active.is_empty() {
             self.dropped_by.clear();
         }
+
         let (own, active): (BTreeSet<_>, BTreeSet<_>) =
             active.into_iter().partition(|url| is_own(url, listeners));
         self.dropped.extend(own.iter().cloned());
         synced.own.extend(own);
+
         synced
             .appeared
             .extend(active.iter().filter(|url| !self.alertmanagers.contains_key(*url)).cloned());

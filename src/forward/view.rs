@@ -105,7 +105,7 @@ impl QueueView {
             in_flight: alertmanager.in_flight.map_or(0, |in_flight| in_flight.count),
             oldest: alertmanager.oldest().map(Timestamp::to_rfc3339_millis),
             behind: alertmanager.queue.is_behind(),
-            holds_resolves: alertmanager.holds_resolves(),
+            holds_resolves: alertmanager.restart().holds_resolves(),
             failing: alertmanager.is_failing() || alertmanager.blocked.is_some(),
             // An accepted probe must not hide that alerts are blocked.
             last_response: match (&alertmanager.last_response, &alertmanager.blocked) {

@@ -2,8 +2,8 @@
 
 pub use super::alert::{prefetch, summary};
 pub use super::change::{
-    Accepted, AlertId, Balance, Change, ChangeOutcome, ChangeOutcome as Outcome, Destination,
-    Expiry, ForwardOutcome, PendingAlerts, Refill, RejectedAlert, Sequence, Suppression, ui_url,
+    Accepted, AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome,
+    PendingAlerts, Refill, RejectedAlert, Sequence, Suppression, ui_url,
 };
 pub use super::confirmation::{
     Confirmation, ConfirmationState, ConfirmationSubject, Precedence, Unreceived, UpstreamMute,

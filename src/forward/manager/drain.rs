@@ -12,6 +12,7 @@ impl Manager {
     pub(super) async fn drain(&self, state: &mut State) {
         info!(component = "notifier", "Stopping notification manager...");
         self.take_inbox(state);
+
         let deadline = Instant::now() + self.0.options.drain_timeout;
         while self.0.options.drain_on_shutdown || state.active().any(|am| am.in_flight.is_some()) {
             if self.0.options.drain_on_shutdown {
@@ -25,6 +26,7 @@ impl Manager {
                 () = sleep_until(deadline) => break,
             }
         }
+
         for alertmanager in state.active() {
             let count =
                 alertmanager.len() + alertmanager.in_flight.map_or(0, |in_flight| in_flight.count);
@@ -37,6 +39,7 @@ impl Manager {
                 );
             }
         }
+
         state.tasks.shutdown().await;
         self.publish(state);
     }

@@ -57,11 +57,11 @@ impl Manager {
                 PostVerdict::Rejected { error, .. } => {
                     *verdict = PostVerdict::Failed {
                         error: error.clone(),
-                        is_server_error: true,
+                        blames_server: true,
                         retry_after: None,
                     };
                 }
-                PostVerdict::Failed { is_server_error, .. } => *is_server_error = true,
+                PostVerdict::Failed { blames_server, .. } => *blames_server = true,
                 PostVerdict::Delivered | PostVerdict::Looped => {}
             }
         }

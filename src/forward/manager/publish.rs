@@ -18,6 +18,7 @@ impl Manager {
             discovered.dropped_by.extend(set.dropped_by.iter().cloned());
             discovered.errors.extend(set.errors.iter().cloned());
         }
+
         let metrics = &self.0.metrics;
         if state.sets.is_empty() {
             metrics.discovered.reset();
@@ -25,6 +26,7 @@ impl Manager {
             let none: &[&str] = &[];
             metrics.discovered.with_label_values(none).set(discovered.active.len() as i64);
         }
+
         self.0.discovered.send_if_modified(|shown| {
             let changed = **shown != discovered;
             if changed {
@@ -32,6 +34,7 @@ impl Manager {
             }
             changed
         });
+
         for alertmanager in state.active() {
             let label = &[&*alertmanager.destination.url];
             metrics.queue_length.with_label_values(label).set(alertmanager.len() as f64);

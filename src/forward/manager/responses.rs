@@ -11,9 +11,11 @@ use super::Manager;
 use super::sets::log_own_address;
 use super::state::{SendResult, State, TaskResult};
 use crate::config::ConfigHash;
-use crate::forward::alertmanager::{Batch, LastResponse, RejectedAlert};
+use crate::forward::alertmanager::{Batch, LastResponse, OutageChange, RejectedAlert};
 use crate::forward::post::PostVerdict;
-use crate::model::{AlertId, Destination, ForwardOutcome, Outcome, Refill, Timestamp};
+use crate::model::{
+    AlertId, ChangeOutcome, Destination, ForwardOutcome, PendingAlerts, Refill, Timestamp,
+};
 
 impl Manager {
     /// Applies the result of a finished task to its Alertmanager.
@@ -24,22 +26,10 @@ impl Manager {
     ) {
         let (now, instant) = ((self.0.options.clock)(), Instant::now());
         state.leaving.remove(&done.as_ref().map_or_else(JoinError::id, |(task, _)| *task));
+
         match done.map(|(_, done)| done) {
             Ok(TaskResult::Backlog { destination, refill, backlog }) => {
-                if refill.is_restart() {
-                    state.refetch_backlogs(Some(&destination));
-                }
-                if let Some(alertmanager) = state.find(&destination) {
-                    alertmanager.in_flight = None;
-                    alertmanager.fill_backlog(&backlog, now, instant);
-                    let Some(at) = alertmanager.started_at else { return };
-                    // A crash during the hold must begin it again.
-                    if !alertmanager.holds_resolves() {
-                        state.update_known(|known| known.set_refilled(&destination.url, at));
-                    } else if refill.is_restart() {
-                        state.update_known(|known| known.set_refilling(&destination.url, at));
-                    }
-                }
+                finish_backlog(state, &destination, refill, &backlog, (now, instant));
             }
             Ok(TaskResult::Posted { destination, batch, later, sent }) => {
                 self.finish_post(state, destination, batch, later, sent, (now, instant)).await;
@@ -76,36 +66,40 @@ impl Manager {
             drop_self(state, &destination);
             self.0.metrics.remove(&destination.url);
         }
-        // The first status of a target also counts as a restart.
+
+        // The stored start times tell a restart of the Alertmanager from one of tocsin.
         let mut refill = Refill::Nothing;
         if let SendResult::Restarted(at) = sent {
             state.update_known(|known| known.set_served_api(&destination.url));
             refill = state.known.borrow().refill(&destination.url, at);
         }
+
         let jitter = state.random.f64();
         let Some(alertmanager) = state.find(&destination) else { return };
         let sent_at = alertmanager.in_flight.take().map_or(now, |it| now - (instant - it.since));
         alertmanager.put_back(later, now, instant);
+
         let mut rejected = None;
         match sent {
             SendResult::Nothing => return alertmanager.skip(&batch.ids),
             SendResult::Outdated => return alertmanager.put_back(batch.ids, now, instant),
             SendResult::Connected => alertmanager.mark_healthy(now),
-            SendResult::Restarted(at) if !refill.is_restart() => {
-                alertmanager.resumed(at, now, refill);
-                alertmanager.put_back(batch.ids, now, instant);
+            SendResult::Restarted(at) => {
+                alertmanager.found_process(at, refill, self.has_fallback(), now);
+                // After a restart, the store returns the batch with the refill.
+                if !refill.is_restart() {
+                    alertmanager.put_back(batch.ids, now, instant);
+                }
             }
-            SendResult::Restarted(at) => alertmanager.restarted(at, now, self.has_fallback()),
             SendResult::Unreachable(error) => {
-                let verdict =
-                    PostVerdict::Failed { error, is_server_error: true, retry_after: None };
+                let verdict = PostVerdict::Failed { error, blames_server: true, retry_after: None };
                 // Count the alerts that the request would have carried.
                 let count =
                     alertmanager.len().max(batch.ids.len()).min(self.0.options.max_batch_size);
                 let response = self.record_response(&destination, count, &verdict, Duration::ZERO);
                 alertmanager.last_response = Some(response);
                 alertmanager.handle_verdict(batch, verdict, jitter, now, instant);
-                alertmanager.needs_handshake = true;
+                alertmanager.mark_unreachable();
             }
             SendResult::Responded { verdict, tocsin, took } => {
                 alertmanager.tocsin = tocsin.or_else(|| alertmanager.tocsin.take());
@@ -115,10 +109,13 @@ impl Manager {
                 rejected = alertmanager.handle_verdict(batch, verdict, jitter, now, instant);
             }
         }
-        if let Some(error) = alertmanager.outage_change() {
+
+        let (store, url) = (&self.0.store, Arc::clone(&destination.url));
+        match alertmanager.outage_change() {
             // A hung Alertmanager was already down while the request waited for its timeout.
-            let at = if error.is_some() { sent_at } else { now };
-            self.0.store.outage(destination.url.clone(), error, at).await;
+            Some(OutageChange::Started { error }) => store.outage(url, Some(error), sent_at).await,
+            Some(OutageChange::Ended) => store.outage(url, None, now).await,
+            None => {}
         }
         if let Some(rejected) = rejected {
             self.reject(destination, rejected).await;
@@ -161,10 +158,37 @@ impl Manager {
                 "Alert rejected by Alertmanager; see `tocsin rejected`"
             );
         }
+
         let store = &self.0.store;
         store.reject(destination.clone(), id, reason).await;
-        let outcome = ForwardOutcome { id, sequence, change: None, outcome: Outcome::Rejected };
+        let outcome =
+            ForwardOutcome { id, sequence, change: None, outcome: ChangeOutcome::Rejected };
         store.report(destination, vec![outcome], true).await;
+    }
+}
+
+/// Queues the alerts that the store has returned, and saves how far a refill has come.
+fn finish_backlog(
+    state: &mut State,
+    destination: &Destination,
+    refill: Refill,
+    backlog: &PendingAlerts,
+    (now, instant): (Timestamp, Instant),
+) {
+    if refill.is_restart() {
+        state.refetch_backlogs(Some(destination));
+    }
+
+    let Some(alertmanager) = state.find(destination) else { return };
+    alertmanager.in_flight = None;
+    alertmanager.fill_backlog(backlog, now, instant);
+
+    // After a crash during the hold, it must begin again, or a resolve could arrive first.
+    let Some(at) = alertmanager.restart().started_at() else { return };
+    if !alertmanager.restart().holds_resolves() {
+        state.update_known(|known| known.set_refilled(&destination.url, at));
+    } else if refill.is_restart() {
+        state.update_known(|known| known.set_refilling(&destination.url, at));
     }
 }
 

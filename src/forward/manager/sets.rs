@@ -28,6 +28,7 @@ impl Manager {
             error!(component = "notifier", source, err, "Creating discovered Alertmanagers failed");
         }
         synced.own.iter().for_each(|url| log_own_address(url));
+
         let removed: Vec<Alertmanager> =
             synced.disappeared.iter().filter_map(|url| set.remove(url)).collect();
         if !synced.appeared.is_empty() {
@@ -39,6 +40,7 @@ impl Manager {
                 });
             });
         }
+
         for url in synced.appeared {
             let observed = Observed::new(state.known.borrow().expects_api(&url));
             self.0.metrics.add(&url, self.0.options.queue_capacity);
@@ -50,6 +52,7 @@ impl Manager {
                 Alertmanager::new(destination, options.queue_capacity, started_at, observed, now);
             state.sets.entry(hash).and_modify(|set| set.insert(alertmanager));
         }
+
         removed.into_iter().for_each(|alertmanager| self.retire(state, alertmanager));
     }
 
@@ -70,6 +73,7 @@ impl Manager {
                 continue;
             }
             positions.insert(hash, config.position.clone());
+
             // A changed entry inherits the old entry's targets until discovery reports on it.
             let alike = old.values().find(|set| set.entry.config.discovery == config.discovery);
             let known = alike
@@ -78,9 +82,11 @@ impl Manager {
             if let Some(known) = known {
                 state.targets.entry(hash.to_string()).or_insert(known);
             }
+
             let set = old.remove(&hash).unwrap_or_else(|| AlertmanagerSet::new(config, client));
             state.sets.insert(hash, set);
         }
+
         for set in old.into_values() {
             set.into_active().for_each(|alertmanager| self.retire(state, alertmanager));
         }
@@ -97,8 +103,10 @@ impl Manager {
     /// Removes an Alertmanager that is no longer discovered or configured. Its pending alerts stay
     /// in the store for a successor.
     fn retire(&self, state: &mut State, alertmanager: Alertmanager) {
-        let Alertmanager { destination, in_flight, started_at, .. } = alertmanager;
+        let started_at = alertmanager.restart().started_at();
+        let Alertmanager { destination, in_flight, .. } = alertmanager;
         self.0.metrics.remove(&destination.url);
+
         if let Some(started_at) = started_at {
             if state.started.len() >= MAX_START_TIMES {
                 state.started.clear();
@@ -121,12 +129,14 @@ impl Manager {
                 active.push(Destination { set: *hash.as_bytes(), url: Arc::from("") });
             }
         }
+
         let leaving = state
             .leaving
             .values()
             .filter(|gone| !state.active().any(|am| am.destination.url == gone.url));
         active.extend(leaving.cloned());
         active.sort_unstable();
+
         if state.reported != active {
             self.0.store.destinations(active.clone()).await;
             state.reported = active;

@@ -51,31 +51,30 @@ pub(super) struct Recipient {
 }
 
 impl Recipient {
-    /// Opens a connection. Returns the process's start time if it is later than the known one.
-    async fn has_restarted(&self) -> Result<Option<Timestamp>, ForwardError> {
-        let url = Arc::clone(&self.destination.url);
-        let status = self.entry.client.status(url, self.entry.config.timeout).await?;
-        self.observed.record(&self.destination.url, status);
-        let Api::V2 { started_at } = status.api else { return Ok(None) };
-        if self.started_at.is_some_and(|known| started_at > known) {
-            let alertmanager = &*self.destination.url;
-            tracing::info!(component = "notifier", alertmanager, "Alertmanager has restarted");
-        }
-        Ok(self.started_at.is_none_or(|known| started_at > known).then_some(started_at))
-    }
-
-    /// Checks for a restart, and lets the store hand over what the Alertmanager needs before
-    /// alerts.
+    /// Opens a connection and checks for a restart. Then lets the store hand over what the
+    /// Alertmanager needs before alerts.
     pub(super) async fn handshake(&self, store: &dyn Store) -> SendResult {
-        let has_restarted = self.has_restarted().await;
-        if has_restarted.is_ok() {
-            store.before_first_send(self.destination.clone()).await;
-        }
-        match has_restarted {
-            Ok(Some(at)) => SendResult::Restarted(at),
-            Ok(None) => SendResult::Connected,
-            Err(error) => SendResult::Unreachable(error),
-        }
+        let url = &self.destination.url;
+        let status =
+            match self.entry.client.status(Arc::clone(url), self.entry.config.timeout).await {
+                Ok(status) => status,
+                Err(error) => return SendResult::Unreachable(error),
+            };
+        self.observed.record(url, status);
+
+        let result = match (status.api, self.started_at) {
+            (Api::V2 { started_at }, None) => SendResult::Restarted(started_at),
+            (Api::V2 { started_at }, Some(known)) if started_at > known => {
+                let alertmanager = &**url;
+                tracing::info!(component = "notifier", alertmanager, "Alertmanager has restarted");
+                SendResult::Restarted(started_at)
+            }
+            // An earlier start is another process behind a load balancer.
+            _ => SendResult::Connected,
+        };
+
+        store.before_first_send(self.destination.clone()).await;
+        result
     }
 
     /// Fetches the Alertmanager's pending alerts from the store.
@@ -98,9 +97,14 @@ impl Recipient {
 
     /// The result of a request that carried no alerts.
     pub(super) fn without_alerts(self, sent: SendResult) -> TaskResult {
+        self.unsent(Vec::new(), sent)
+    }
+
+    /// The result for alerts that no request has carried.
+    pub(super) fn unsent(self, ids: Vec<AlertId>, sent: SendResult) -> TaskResult {
         TaskResult::Posted {
             destination: self.destination,
-            batch: Batch::default(),
+            batch: Batch { ids, ..Batch::default() },
             later: Vec::new(),
             sent,
         }
@@ -129,7 +133,7 @@ pub(super) enum TaskResult {
 pub(super) enum SendResult {
     /// No alert of the batch needed sending any more.
     Nothing,
-    /// Not sent: the Alertmanager restarted at this time.
+    /// Not sent: the Alertmanager restarted at this time, or this is its first known start.
     Restarted(Timestamp),
     /// Not sent: an alert timed out after the batch was read.
     Outdated,
@@ -169,7 +173,7 @@ impl State {
     /// An Alertmanager has restarted or left. An alert that only it had is pending for the others.
     pub(super) fn refetch_backlogs(&mut self, except: Option<&Destination>) {
         for other in self.active_mut().filter(|other| Some(&other.destination) != except) {
-            other.needs_backlog = true;
+            other.refetch_backlog();
         }
     }
 

@@ -21,11 +21,14 @@ use crate::discovery::TargetGroup;
 use crate::engine::{Engine, Event, StoreLimits};
 use crate::forward::chain::PeerInfo;
 use crate::forward::config::SetConfig;
-use crate::forward::post::{Api, BoxFuture, Post, StatusResponse};
+use crate::forward::post::{
+    Api, BoxFuture, ForwardError, Post, PostError, PostRequest, PostResponse, StatusResponse,
+};
 use crate::forward::store::Clock;
 use crate::model::{
-    Alert, Destination, FailureReason, LabelSet, NameValidation, PendingAlerts, Refill,
-    RelabelAction, RelabelConfig, RelabelRule, Timestamp,
+    Accepted, Alert, ChangeOutcome, Destination, FailureReason, ForwardOutcome, LabelSet,
+    NameValidation, PendingAlerts, Refill, RelabelAction, RelabelConfig, RelabelRule, Suppression,
+    Timestamp,
 };
 
 /// How a mock Alertmanager responds.

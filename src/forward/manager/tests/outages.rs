@@ -15,7 +15,7 @@ async fn alerts_arrive_once_after_an_outage_that_overflows_the_queue() {
     names.sort();
     assert_eq!(names, numbered(0..150));
     let (_, balance) = rig.stop().await;
-    assert_eq!((balance.pending, balance.count(Outcome::Delivered)), (0, 150));
+    assert_eq!((balance.pending, balance.count(ChangeOutcome::Delivered)), (0, 150));
 }
 
 #[tokio::test(start_paused = true)]
@@ -72,7 +72,7 @@ async fn a_minute_of_401_503_or_301_loses_nothing() {
         names.sort();
         assert_eq!(names, numbered(0..20), "{code}");
         let (_, balance) = rig.stop().await;
-        assert_eq!((balance.pending, balance.count(Outcome::Delivered)), (0, 20));
+        assert_eq!((balance.pending, balance.count(ChangeOutcome::Delivered)), (0, 20));
     }
 }
 
@@ -132,7 +132,11 @@ async fn alerts_that_end_during_an_outage_are_unnoticed() {
     );
     let (_, balance) = rig.stop().await;
     assert_eq!(
-        (balance.pending, balance.count(Outcome::Unnoticed), balance.count(Outcome::Delivered)),
+        (
+            balance.pending,
+            balance.count(ChangeOutcome::Unnoticed),
+            balance.count(ChangeOutcome::Delivered)
+        ),
         (0, 2, 2)
     );
 }

@@ -31,7 +31,11 @@ async fn all_but_one_arrive(behavior: Behavior, reason: &str) {
     assert_eq!(rig.network.names("am").last().map(String::as_str), Some("alert0100"));
     let (_, balance) = rig.stop().await;
     assert_eq!(
-        (balance.pending, balance.count(Outcome::Rejected), balance.count(Outcome::Delivered)),
+        (
+            balance.pending,
+            balance.count(ChangeOutcome::Rejected),
+            balance.count(ChangeOutcome::Delivered)
+        ),
         (0, 1, 600),
         "{behavior:?}"
     );
@@ -82,7 +86,11 @@ async fn many_rejected_alerts_do_not_delay_the_others() {
         assert_eq!(rig.rejected().len(), 30, "{code}");
         let (_, balance) = rig.stop().await;
         assert_eq!(
-            (balance.pending, balance.count(Outcome::Rejected), balance.count(Outcome::Delivered)),
+            (
+                balance.pending,
+                balance.count(ChangeOutcome::Rejected),
+                balance.count(ChangeOutcome::Delivered)
+            ),
             (0, 30, 594),
             "{code}"
         );
@@ -136,7 +144,11 @@ async fn an_alertmanager_that_returns_503_for_every_alert_is_not_flooded_and_los
         rig.network.set("am", Behavior::Up);
         tokio::time::sleep(Duration::from_secs(30)).await;
         let (_, balance) = rig.stop().await;
-        assert_eq!((balance.pending, balance.count(Outcome::Delivered)), (0, 2000), "{behavior:?}");
+        assert_eq!(
+            (balance.pending, balance.count(ChangeOutcome::Delivered)),
+            (0, 2000),
+            "{behavior:?}"
+        );
     }
 }
 

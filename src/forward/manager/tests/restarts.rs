@@ -78,7 +78,7 @@ async fn a_changed_entry_keeps_its_delivery_state() {
     names.sort();
     assert_eq!(names, numbered(0..3));
     let (_, balance) = rig.stop().await;
-    assert_eq!(balance.count(Outcome::Expired(crate::model::Expiry::DestinationGone)), 0);
+    assert_eq!(balance.count(ChangeOutcome::Expired(crate::model::Expiry::DestinationGone)), 0);
     assert_eq!(balance.pending, 0);
 }
 
@@ -96,7 +96,7 @@ async fn pending_alerts_go_to_the_next_alertmanager_of_the_entry() {
     tokio::time::sleep(Duration::from_secs(2)).await;
     assert_eq!(rig.network.names("new"), [numbered(1..2), numbered(0..1)].concat());
     let (_, balance) = rig.stop().await;
-    assert_eq!((balance.pending, balance.count(Outcome::Delivered)), (0, 3));
+    assert_eq!((balance.pending, balance.count(ChangeOutcome::Delivered)), (0, 3));
 }
 
 /// Two alerts resolve during an outage. Another sender then reports one of them as firing again.

@@ -75,7 +75,7 @@ async fn only_a_single_push_outlasts_its_timeout_and_only_for_the_retention() {
         wait(1).await;
         assert_eq!(rig.network.names("am"), expected);
         let (_, balance) = rig.stop().await;
-        assert_eq!(balance.count(Outcome::Unnoticed), 2 - expected.len() as u64);
+        assert_eq!(balance.count(ChangeOutcome::Unnoticed), 2 - expected.len() as u64);
     }
 }
 

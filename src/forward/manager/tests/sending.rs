@@ -25,7 +25,7 @@ async fn counters_follow_each_alertmanager_through_a_rolling_outage() {
         assert_eq!(count("dropped", down), 0.0);
     }
     let (_, balance) = rig.stop().await;
-    assert_eq!((balance.pending, balance.count(Outcome::Delivered)), (0, 24));
+    assert_eq!((balance.pending, balance.count(ChangeOutcome::Delivered)), (0, 24));
 }
 
 #[tokio::test(start_paused = true)]
@@ -49,8 +49,8 @@ async fn alert_relabeling_routes_alerts_by_team() {
     assert_eq!(rig.network.names("audit"), names);
     assert_eq!(rig.network.attempts("idle"), 0);
     let (_, balance) = rig.stop().await;
-    assert_eq!(balance.count(Outcome::Delivered), 6);
-    assert_eq!(balance.count(Outcome::Suppressed(Suppression::Relabel)), 6);
+    assert_eq!(balance.count(ChangeOutcome::Delivered), 6);
+    assert_eq!(balance.count(ChangeOutcome::Suppressed(Suppression::Relabel)), 6);
     assert_eq!(balance.pending, 3, "the fifth entry has no target yet");
 }
 
@@ -71,7 +71,7 @@ async fn a_full_queue_sends_the_rest_later() {
     let order = [vec!["first".to_owned()], numbered(0..150)].concat();
     assert_eq!(rig.network.names("am"), order);
     let (_, balance) = rig.stop().await;
-    assert_eq!((balance.pending, balance.count(Outcome::Delivered)), (0, 151));
+    assert_eq!((balance.pending, balance.count(ChangeOutcome::Delivered)), (0, 151));
 }
 
 #[tokio::test(start_paused = true)]
@@ -146,7 +146,7 @@ async fn alerts_from_a_tocsin_go_to_every_other_target() {
     let paths: BTreeSet<&str> = attempts.iter().map(|(_, _, path)| path.as_str()).collect();
     assert_eq!(paths, BTreeSet::from(["us", "them,us"]));
     let (_, balance) = rig.stop().await;
-    let peer = Outcome::Suppressed(Suppression::Peer);
+    let peer = ChangeOutcome::Suppressed(Suppression::Peer);
     assert_eq!((balance.pending, balance.count(peer)), (0, 1));
 }
 

@@ -99,9 +99,9 @@ async fn a_removed_entry_is_sent_nothing_more() {
     assert!(rig.manager.queues().await.is_empty());
     assert_eq!(rig.metric("prometheus_notifications_sent_total", "am"), None, "series removed");
     let (_, balance) = rig.stop().await;
-    let gone = Outcome::Expired(crate::model::Expiry::DestinationGone);
+    let gone = ChangeOutcome::Expired(crate::model::Expiry::DestinationGone);
     assert_eq!(
-        (balance.pending, balance.count(gone), balance.count(Outcome::Delivered)),
+        (balance.pending, balance.count(gone), balance.count(ChangeOutcome::Delivered)),
         (0, 10, 10)
     );
 }

@@ -1,0 +1,219 @@
+//! Sends one batch to one Alertmanager.
+
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::time::Instant;
+
+use super::Manager;
+use super::state::{Recipient, SendResult, TaskResult};
+use crate::forward::alertmanager::Batch;
+use crate::forward::post::{ForwardError, PostError, PostRequest, PostResponse, PostVerdict};
+use crate::model::{
+    Accepted, AlertId, ChangeOutcome, FailureReason, ForwardOutcome, Suppression, Timestamp,
+};
+
+/// Timeout of the empty request that diagnoses a failure.
+const EMPTY_POST_TIMEOUT: Duration = Duration::from_secs(2);
+
+impl Manager {
+    /// Sends the latest states of these alerts to one Alertmanager, and reports the outcomes to the
+    /// store.
+    pub(super) async fn send_one(self, to: Recipient, ids: Vec<AlertId>) -> TaskResult {
+        let (store, destination) = (&self.0.store, &to.destination);
+        let states = store.batch(destination.clone(), ids.clone(), to.healthy_since).await;
+        let (states, dropped) = to.entry.relabel(states);
+        if !dropped.is_empty() {
+            let outcomes = outcomes(&dropped, ChangeOutcome::Suppressed(Suppression::Relabel));
+            store.report(destination.clone(), outcomes, true).await;
+        }
+
+        let states = match self.without_outdated(&to, states).await {
+            Ok(states) if states.is_empty() => return to.unsent(ids, SendResult::Nothing),
+            Ok(states) => states,
+            Err(interrupted) => return to.unsent(ids, interrupted),
+        };
+
+        // A request has one `Tocsin-Path` header, so alerts with another path are sent later.
+        let through = states.first().and_then(|first| first.path.clone());
+        let (states, others): (Vec<_>, Vec<_>) =
+            states.into_iter().partition(|state| state.path == through);
+        let later = others.iter().map(|state| state.id).collect();
+        let newest = states.last().map(|state| state.sequence).unwrap_or_default();
+        let batch = Batch { ids: states.iter().map(|state| state.id).collect(), newest };
+        let own = &self.0.options.id;
+        let path = match through {
+            Some(through) => Arc::from(format!("{through},{own}")),
+            None => Arc::clone(own),
+        };
+
+        let body = self.body(&to, &states);
+        self.require_recent_status(&to, &states);
+        let timeout = to.entry.config.timeout;
+        let sent = self.post(&to, body, Arc::clone(&path), timeout, first_timeout(&states)).await;
+        let sent = self.diagnose_failure(&to, sent, path).await;
+
+        if let SendResult::Responded { verdict, tocsin, .. } = &sent {
+            let outcome = match verdict {
+                PostVerdict::Delivered => Some(ChangeOutcome::Delivered),
+                PostVerdict::Looped => Some(ChangeOutcome::Suppressed(Suppression::Peer)),
+                // Without an outcome, the changes stay pending in the store.
+                PostVerdict::Rejected { .. } | PostVerdict::Failed { .. } => None,
+            };
+            if let Some(outcome) = outcome {
+                let notifies = tocsin.as_ref().is_none_or(|tocsin| tocsin.notifies(own));
+                store.report(destination.clone(), outcomes(&states, outcome), notifies).await;
+            }
+        }
+        TaskResult::Posted { destination: to.destination, batch, later, sent }
+    }
+
+    /// Removes late resolves of alerts that are firing again. While the Alertmanager or tocsin was
+    /// down, another sender may have delivered a newer state, and the last write wins in
+    /// Alertmanager.
+    async fn without_outdated(
+        &self,
+        to: &Recipient,
+        states: Vec<Accepted>,
+    ) -> Result<Vec<Accepted>, SendResult> {
+        let now = (self.0.options.clock)();
+        let is_late = |state: &Accepted| {
+            state.alert.updated_at < to.healthy_since && state.alert.is_resolved_at(now)
+        };
+        if !states.iter().any(is_late) {
+            return Ok(states);
+        }
+
+        match to.handshake(&*self.0.store).await {
+            SendResult::Connected => {}
+            interrupted => return Err(interrupted),
+        }
+        let firing =
+            to.entry.client.firing(Arc::clone(&to.destination.url), to.entry.config.timeout).await;
+
+        let fires_again = |state: &Accepted| {
+            let updated_at = firing.get(&state.alert.labels);
+            is_late(state) && updated_at.is_some_and(|at| *at > state.alert.updated_at)
+        };
+        let (outdated, states): (Vec<_>, Vec<_>) = states.into_iter().partition(fires_again);
+        if !outdated.is_empty() {
+            let outcomes = outcomes(&outdated, ChangeOutcome::Superseded);
+            self.0.store.report(to.destination.clone(), outcomes, true).await;
+        }
+        Ok(states)
+    }
+
+    fn body(&self, to: &Recipient, states: &[Accepted]) -> Bytes {
+        let mut json_cache = self.0.json_cache.lock().unwrap_or_else(PoisonError::into_inner);
+        json_cache.body(states, to.entry.relabels())
+    }
+
+    /// Posts `body`. A handshake precedes each new connection and follows each failure, because a
+    /// restarted Alertmanager must get the firing alerts first. It is also repeated periodically,
+    /// because a connection to a proxy outlives the Alertmanager behind it.
+    ///
+    /// The handshake can take seconds, or hours if the machine sleeps. Nothing is sent from `until`
+    /// on, when a firing alert in the body would read as resolved.
+    pub(super) async fn post(
+        &self,
+        to: &Recipient,
+        body: Bytes,
+        path: Arc<str>,
+        timeout: Duration,
+        until: Timestamp,
+    ) -> SendResult {
+        let is_outdated = || (self.0.options.clock)() >= until;
+        if is_outdated() {
+            return SendResult::Outdated;
+        }
+
+        let client = &to.entry.client;
+        let started = Instant::now();
+        let mut request = PostRequest {
+            url: Arc::clone(&to.destination.url),
+            body,
+            timeout,
+            path,
+            may_connect: false,
+        };
+
+        let may_have_restarted = to.is_failing || to.observed.is_due(self.max_status_age());
+        let mut response = if may_have_restarted {
+            Err(PostError::NoConnection)
+        } else {
+            client.post(request.clone()).await
+        };
+        if matches!(response, Err(PostError::NoConnection)) {
+            response = match to.handshake(&*self.0.store).await {
+                SendResult::Connected if is_outdated() => return SendResult::Outdated,
+                SendResult::Connected => {
+                    request.may_connect = true;
+                    client.post(request).await
+                }
+                interrupted => return interrupted,
+            };
+        }
+
+        let response: Result<PostResponse, ForwardError> = response.map_err(|error| match error {
+            PostError::NoConnection => {
+                ForwardError::new(FailureReason::Unreachable, "no connection is open")
+            }
+            PostError::Failed(error) => error,
+        });
+        let verdict = PostVerdict::of(&response, to.observed.trust());
+        SendResult::Responded {
+            verdict,
+            tocsin: response.ok().and_then(|response| response.tocsin),
+            took: started.elapsed(),
+        }
+    }
+
+    /// Determines whether the Alertmanager or the batch caused an ambiguous failure. If the
+    /// Alertmanager accepts an empty list, the batch is to blame.
+    async fn diagnose_failure(
+        &self,
+        to: &Recipient,
+        sent: SendResult,
+        path: Arc<str>,
+    ) -> SendResult {
+        let SendResult::Responded {
+            verdict: PostVerdict::Failed { error, blames_server: false, .. },
+            tocsin,
+            took,
+        } = sent
+        else {
+            return sent;
+        };
+
+        let timeout = to.entry.config.timeout.min(EMPTY_POST_TIMEOUT);
+        let probed = self.post(to, Bytes::from_static(b"[]"), path, timeout, Timestamp::MAX).await;
+        self.report_attempt(&to.destination, &probed).await;
+
+        let verdict = match probed {
+            SendResult::Responded {
+                verdict: PostVerdict::Failed { blames_server, retry_after, .. },
+                ..
+            } => PostVerdict::Failed { error, blames_server, retry_after },
+            SendResult::Responded { .. } => PostVerdict::Rejected { error, permanent: false },
+            // The Alertmanager is unreachable or has restarted.
+            other => return other,
+        };
+        SendResult::Responded { verdict, tocsin, took }
+    }
+}
+
+/// The earliest `endsAt` among the firing alerts.
+fn first_timeout(states: &[Accepted]) -> Timestamp {
+    let firing =
+        states.iter().map(|state| &state.alert).filter(|alert| alert.ends_at > alert.updated_at);
+    firing.map(|alert| alert.ends_at).min().unwrap_or(Timestamp::MAX)
+}
+
+fn outcomes(states: &[Accepted], outcome: ChangeOutcome) -> Vec<ForwardOutcome> {
+    let report = |state: &Accepted| {
+        let Accepted { id, sequence, change, .. } = *state;
+        ForwardOutcome { id, sequence, change, outcome }
+    };
+    states.iter().map(report).collect()
+}

@@ -1,0 +1,196 @@
+//! What happens after an Alertmanager restarts. Pure: time is an argument.
+//!
+//! A restarted Alertmanager has lost its alerts, but not its notification log. Suppose that it had
+//! paged for `a` and `b` in one group, and first receives the resolve of `b`. It then reports the
+//! whole group as resolved, although `a` still fires. Three steps prevent that false resolve:
+//!
+//! 1. A [`Handshake`] reads the start time from `/api/v2/status`. A later one means a restart.
+//! 2. The [`Resend`] sends the firing alerts again. The store selects them, and calls that a
+//!    *refill*.
+//! 3. The store holds the [`Resolves`] back until the Alertmanager has those alerts, for at most
+//!    15m.
+//!
+//! Each step has its own phases, because they overlap: a second restart can come during a hold.
+//!
+//! | Step | From | When | To |
+//! |---|---|---|---|
+//! | Handshake | | The target is discovered | `Due` |
+//! | | `Done` | It is unreachable, or is failing and a batch needs no retry | `Due` |
+//! | | any | Another task reads a later start time | `Urgent` |
+//! | | `Due`, `Urgent` | The next request starts | `Done` |
+//! | Resend | any | A handshake finds a new process | `Due(All)` |
+//! | | any | The same, while idle and without a fallback | `Due(Scripts)` |
+//! | | any | It finds the process whose hold tocsin's own restart cut short | `Due(Interrupted)` |
+//! | | `Due(Scripts)` | A push arrives | `Due(All)` |
+//! | | `Due(Scripts)` | The store is asked for the alerts | `AwaitingPush` |
+//! | | `AwaitingPush` | A push arrives | `Due(RuleEngines)` |
+//! | | any other `Due` | The store is asked for the alerts | `Done` |
+//! | Resolves | any | The store reports that it holds them | `Held` |
+//! | | `Held` | The store is asked for the alerts, or reports no hold | `Released` |
+//!
+//! A request also does its own handshake if it needs a new connection, or if the status is old: see
+//! `Manager::post`. [`super::KnownTargets`] keeps the start times across a restart of tocsin.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::model::{Refill, Timestamp};
+
+/// Whether the start time must be read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Handshake {
+    Done,
+    /// There may be no connection. The next request reads it when it opens one.
+    Due,
+    /// There is probably a new process, perhaps behind an open connection to a proxy.
+    Urgent,
+}
+
+/// Which firing alerts have yet to be fetched from the store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Resend {
+    Done,
+    /// Nothing else is sent before these.
+    Due(Refill),
+    /// The rule engines' alerts follow when a push shows that a sender is running.
+    AwaitingPush,
+}
+
+/// What the store last reported about the resolves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Resolves {
+    Released,
+    /// The store does not announce the end of a hold, so it is asked again at `check_at`.
+    Held {
+        check_at: Instant,
+    },
+}
+
+/// Whether an Alertmanager has accepted everything that was pushed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Traffic {
+    /// It has, so only a probe can find a restart.
+    Idle,
+    Busy,
+}
+
+/// The restart state of one Alertmanager.
+#[derive(Debug)]
+pub(super) struct Restart {
+    started_at: Option<Timestamp>,
+    traffic: Traffic,
+    handshake: Handshake,
+    resend: Resend,
+    resolves: Resolves,
+}
+
+impl Restart {
+    pub(super) fn new(started_at: Option<Timestamp>) -> Self {
+        Self {
+            started_at,
+            traffic: Traffic::Busy,
+            handshake: Handshake::Due,
+            resend: Resend::Done,
+            resolves: Resolves::Released,
+        }
+    }
+
+    /// The latest known start time of the process.
+    pub(super) fn started_at(&self) -> Option<Timestamp> {
+        self.started_at
+    }
+
+    pub(super) fn handshake(&self) -> Handshake {
+        self.handshake
+    }
+
+    pub(super) fn is_resend_due(&self) -> bool {
+        matches!(self.resend, Resend::Due(_))
+    }
+
+    /// When to ask the store whether it still holds the resolves.
+    pub(super) fn hold_check_at(&self) -> Option<Instant> {
+        match self.resolves {
+            Resolves::Held { check_at } => Some(check_at),
+            Resolves::Released => None,
+        }
+    }
+
+    /// Whether resolves wait until a restarted process has the firing alerts again.
+    pub(super) fn holds_resolves(&self) -> bool {
+        self.is_resend_due() || self.resolves != Resolves::Released
+    }
+
+    pub(super) fn on_push(&mut self) {
+        self.traffic = Traffic::Busy;
+        match self.resend {
+            Resend::Due(Refill::Scripts) => self.resend = Resend::Due(Refill::All),
+            Resend::AwaitingPush => self.resend = Resend::Due(Refill::RuleEngines),
+            Resend::Due(_) | Resend::Done => {}
+        }
+    }
+
+    /// The Alertmanager has accepted a request.
+    pub(super) fn on_accepted(&mut self, traffic: Traffic) {
+        self.traffic = traffic;
+    }
+
+    pub(super) fn on_contact_lost(&mut self) {
+        if self.handshake == Handshake::Done {
+            self.handshake = Handshake::Due;
+        }
+    }
+
+    /// Another task has read a start time. It used another connection, so a handshake verifies a
+    /// restart.
+    pub(super) fn on_status(&mut self, started_at: Timestamp) {
+        if self.started_at.is_none_or(|known| started_at > known) {
+            self.handshake = Handshake::Urgent;
+            self.traffic = Traffic::Busy;
+        }
+    }
+
+    /// The next request starts. Returns the handshake that it must do.
+    pub(super) fn take_handshake(&mut self) -> Handshake {
+        std::mem::replace(&mut self.handshake, Handshake::Done)
+    }
+
+    /// A handshake has found a first or later start time. That process `needs` all firing alerts,
+    /// unless it got them before tocsin's own restart.
+    pub(super) fn on_process(&mut self, started_at: Timestamp, needs: Refill, has_fallback: bool) {
+        // If nothing has been pushed meanwhile, the rule engines may have restarted too, and their
+        // stale alerts would page. A fallback needs them accepted, or it would page for them itself.
+        let may_be_stale = self.traffic == Traffic::Idle && self.started_at.is_some();
+        match needs {
+            Refill::Nothing => {}
+            Refill::All if may_be_stale && !has_fallback => {
+                self.resend = Resend::Due(Refill::Scripts);
+            }
+            refill => self.resend = Resend::Due(refill),
+        }
+
+        self.started_at = Some(started_at);
+        if self.handshake == Handshake::Urgent {
+            self.handshake = Handshake::Done;
+        }
+    }
+
+    /// The store is asked for the pending alerts. Returns whose firing alerts it must add.
+    pub(super) fn take_refill(&mut self) -> Refill {
+        // Its response renews a hold that still lasts.
+        self.resolves = Resolves::Released;
+
+        let Resend::Due(refill) = self.resend else { return Refill::Nothing };
+        self.resend = if refill == Refill::Scripts { Resend::AwaitingPush } else { Resend::Done };
+        refill
+    }
+
+    /// The store has responded. While it holds resolves, it says when to ask again.
+    pub(super) fn on_backlog(&mut self, retry_after: Option<Duration>, now: Instant) {
+        self.resolves = match retry_after {
+            Some(pause) => Resolves::Held { check_at: now + pause },
+            None => Resolves::Released,
+        };
+    }
+}
