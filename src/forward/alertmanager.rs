@@ -120,7 +120,7 @@ pub(super) struct Alertmanager {
     pub(super) in_flight: Option<InFlight>,
     restart: Restart,
     pub(super) observed: Observed,
-    /// When its last outage ended. States received before then are being sent late.
+    /// No request has failed since this time. States received before then are being sent late.
     pub(super) healthy_since: Timestamp,
     /// Whether its pending alerts have yet to be fetched from the store.
     needs_backlog: bool,
@@ -212,7 +212,7 @@ impl Alertmanager {
         self.failures > 0
     }
 
-    /// Whether the last request failed, and left the connection open.
+    /// Whether the last request failed, and its connection may still be open.
     pub(super) fn is_failing_while_connected(&self) -> bool {
         self.is_failing() && self.restart.handshake() == Handshake::Done
     }
@@ -254,8 +254,8 @@ impl Alertmanager {
         self.accepted_at.map_or(now, |at| at + interval)
     }
 
-    /// Returns the next action, or `None` if it is busy, backing off or idle. There are no probes
-    /// during shutdown.
+    /// Returns the next action, or `None` if it is busy, backing off or idle. During shutdown,
+    /// `probe_interval` is `None` and there are no probes.
     pub(super) fn next_step(
         &mut self,
         max: usize,

@@ -10,23 +10,29 @@
 //! 3. The store holds the [`Resolves`] back until the Alertmanager has those alerts, for at most
 //!    15m.
 //!
+//! A script pushes an alert once, so only tocsin can resend it. A rule engine may have restarted with
+//! the Alertmanager, and tocsin's copies of its alerts may be stale. If nothing has been pushed
+//! meanwhile, those wait for the next push.
+//!
 //! Each step has its own phases, because they overlap: a second restart can come during a hold.
 //!
 //! | Step | From | When | To |
 //! |---|---|---|---|
 //! | Handshake | | The target is discovered | `Due` |
-//! | | `Done` | It is unreachable, or is failing and a batch needs no retry | `Due` |
-//! | | any | Another task reads a later start time | `Urgent` |
+//! | | `Done` | It is unreachable, or is failing and nothing is left of a batch | `Due` |
+//! | | any | Another task reads a first or later start time | `Urgent` |
 //! | | `Due`, `Urgent` | The next request starts | `Done` |
+//! | | `Urgent` | A running handshake finds that process | `Done` |
 //! | Resend | any | A handshake finds a new process | `Due(All)` |
-//! | | any | The same, while idle and without a fallback | `Due(Scripts)` |
-//! | | any | It finds the process whose hold tocsin's own restart cut short | `Due(Interrupted)` |
+//! | | any | It replaces a known one, with no push since and no fallback | `Due(Scripts)` |
+//! | | any | tocsin itself has restarted during the hold | `Due(Interrupted)` |
 //! | | `Due(Scripts)` | A push arrives | `Due(All)` |
 //! | | `Due(Scripts)` | The store is asked for the alerts | `AwaitingPush` |
 //! | | `AwaitingPush` | A push arrives | `Due(RuleEngines)` |
 //! | | any other `Due` | The store is asked for the alerts | `Done` |
 //! | Resolves | any | The store reports that it holds them | `Held` |
-//! | | `Held` | The store is asked for the alerts, or reports no hold | `Released` |
+//! | | `Held` | The store reports no hold | `Released` |
+//! | | `Held` | The queue is filled from the store | `Released`, until it responds |
 //!
 //! A request also does its own handshake if it needs a new connection, or if the status is old: see
 //! `Manager::post`. [`super::KnownTargets`] keeps the start times across a restart of tocsin.
@@ -57,7 +63,7 @@ enum Resend {
     AwaitingPush,
 }
 
-/// What the store last reported about the resolves.
+/// Whether the store must be asked for resolves that it holds back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Resolves {
     Released,
@@ -70,7 +76,7 @@ enum Resolves {
 /// Whether an Alertmanager has accepted everything that was pushed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Traffic {
-    /// It has, so only a probe can find a restart.
+    /// It has, so nothing shows that the rule engines still run.
     Idle,
     Busy,
 }
@@ -160,7 +166,7 @@ impl Restart {
     /// unless it got them before tocsin's own restart.
     pub(super) fn on_process(&mut self, started_at: Timestamp, needs: Refill, has_fallback: bool) {
         // If nothing has been pushed meanwhile, the rule engines may have restarted too, and their
-        // stale alerts would page. A fallback needs them accepted, or it would page for them itself.
+        // stale alerts would page. But a fallback pages the backup for alerts that are not accepted.
         let may_be_stale = self.traffic == Traffic::Idle && self.started_at.is_some();
         match needs {
             Refill::Nothing => {}
@@ -178,7 +184,7 @@ impl Restart {
 
     /// The store is asked for the pending alerts. Returns whose firing alerts it must add.
     pub(super) fn take_refill(&mut self) -> Refill {
-        // Its response renews a hold that still lasts.
+        // If the hold still lasts, `on_backlog` sets it again.
         self.resolves = Resolves::Released;
 
         let Resend::Due(refill) = self.resend else { return Refill::Nothing };
