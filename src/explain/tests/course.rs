@@ -167,6 +167,6 @@ fn a_notified_alert_that_expired_during_downtime_says_so() {
     tocsin.push("Disk", at(0), at(90));
     tocsin.run_until(at(60));
     tocsin.restart(Duration::from_mins(1));
-    let text = "has not been resent. It counts as firing until 12:17:00 UTC.";
+    let text = "has not been resent since tocsin was down. It counts as firing until 12:17:00 UTC.";
     assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
 }
