@@ -6,7 +6,7 @@ use std::sync::Arc;
 use url::{Host, Url};
 
 use crate::daemon::Options;
-use crate::net::host_name;
+use crate::net::{ListenAddress, host_name};
 use crate::template::{FallbackAccess, UiLinks};
 
 /// The default of `--tocsin.url`.
@@ -60,7 +60,7 @@ fn local_url(options: &Options, external: Option<&Url>, tcp: &[SocketAddr]) -> O
     }
     let Some(mut address) = tcp.first().copied() else {
         let socket = options.listen_addresses.first().filter(|_| !options.systemd_socket);
-        return socket.map(ToString::to_string);
+        return socket.map(socket_url);
     };
     if address.ip().is_unspecified() {
         address.set_ip(Ipv4Addr::LOCALHOST.into());
@@ -72,9 +72,31 @@ fn local_url(options: &Options, external: Option<&Url>, tcp: &[SocketAddr]) -> O
     })
 }
 
+/// The reader of a page runs the command in a shell, and not in the server's directory.
+fn socket_url(address: &ListenAddress) -> String {
+    let ListenAddress::Unix(path) = address else { return address.to_string() };
+    let path = std::path::absolute(path).unwrap_or_else(|_| path.clone());
+    let url = ListenAddress::Unix(path).to_string();
+
+    let is_plain = url.chars().all(|letter| letter.is_alphanumeric() || ":/._-".contains(letter));
+    if is_plain { url } else { format!("'{}'", url.replace('\'', r"'\''")) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_ack_command_finds_the_socket_from_any_directory() {
+        let command = |address: &str| {
+            let listen_addresses = vec![address.parse().unwrap()];
+            let options = Options { listen_addresses, ..Options::default() };
+            ExternalUrl::new("", &options, &[]).access.ack_command
+        };
+        assert!(command("unix:tocsin.sock").contains("unix:/"));
+        assert_eq!(command("unix:/run/a.sock"), "tocsin ack --tocsin.url=unix:/run/a.sock");
+        assert_eq!(command("unix:/a b.sock"), "tocsin ack --tocsin.url='unix:/a b.sock'");
+    }
 
     #[test]
     fn a_phone_cannot_open_a_local_address() {
