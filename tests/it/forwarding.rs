@@ -209,7 +209,10 @@ async fn a_rejected_alert_does_not_block_the_others() {
         listed.contains("Alert77{job=\"test\",n=\"77\"}") && listed.contains("start time must be"),
         "{listed}"
     );
-    assert_eq!(tocsin.printed(&["rejected", "Alert78"]).await, "No rejected alerts.\n");
+    assert_eq!(
+        tocsin.printed(&["rejected", "Alert78"]).await,
+        "No rejected alerts match {alertname=\"Alert78\"}.\n"
+    );
     sink.set_reply(Reply::Ok);
     let retried = tocsin.printed(&["rejected", "retry", "n=77"]).await;
     assert!(retried.starts_with("1 resent."), "{retried}");
