@@ -112,7 +112,9 @@ async fn an_alert_with_any_link_reaches_old_and_new_alertmanagers() {
     let addresses = peers.each_ref().map(Alertmanager::address);
     let tocsin = TocsinBuilder::forwarding_to(&addresses).start().await;
 
-    let alert = |url| json!({ "labels": { "url": url }, "generatorURL": url });
+    // Without an end, an alert from before the discovery need only reach one of them.
+    let end = "2100-01-01T00:00:00Z";
+    let alert = |url| json!({ "labels": { "url": url }, "generatorURL": url, "endsAt": end });
     let alerts: Value = kept.iter().chain(&dropped).map(alert).collect();
     assert_eq!(push(&tocsin, &[FORM], &alerts.to_string()).await.0, 200);
 
