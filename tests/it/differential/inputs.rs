@@ -109,9 +109,13 @@ impl Comparison {
 
 async fn compare_pushes(generator: &mut Generator, theirs: &Server, ours: &Server) {
     let (mut comparison, count) = (Comparison::default(), scaled(3000));
+    let empty_time = regex::bytes::Regex::new(r#"(?i)("(?:starts|ends|\\u0065nds)At"\s*:\s*)"""#)
+        .expect("a regex");
     for number in 0..count {
         let body = generator.push(number);
-        if theirs.push(&body).await.is_ok() {
+        // In tocsin, an empty time means what the zero time means in Alertmanager: not given.
+        let equivalent = empty_time.replace_all(&body, br#"${1}"0001-01-01T00:00:00Z""#.as_slice());
+        if theirs.push(&equivalent).await.is_ok() {
             let request = format!("GET /api/v2/alerts?filter=n%3D{number} HTTP/1.0\r\n\r\n");
             let expected = json!(theirs.list(&request).await.expect("a list"));
             let found = ours.push(&body).await.and(ours.list(&request).await);
