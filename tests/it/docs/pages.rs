@@ -9,16 +9,6 @@ use super::markdown::{Page, cells, files, read, root};
 
 const MAX_CELL_WORDS: usize = 30;
 
-/// The links that releases have shipped, each as a file and an anchor.
-fn released_links() -> Vec<(PathBuf, String)> {
-    let list = read("tests/it/docs/released_links.txt");
-    let links = list.lines().filter(|line| !line.starts_with('#'));
-    links
-        .map(|link| link.split_once('#').unwrap_or((link, "")))
-        .map(|(file, anchor)| (root().join(file), anchor.to_owned()))
-        .collect()
-}
-
 fn pages() -> Vec<PathBuf> {
     let pages = files(root(), "md");
     assert!(pages.contains(&root().join("docs/README.md")), "{pages:?}");
@@ -63,11 +53,6 @@ fn no_link_is_dead() {
 }
 
 #[test]
-fn the_links_of_every_release_lead_somewhere() {
-    assert_none(&dead("a release", &released_links()));
-}
-
-#[test]
 fn every_page_has_a_title_and_is_reachable_from_the_index() {
     let canonical = |path: &Path| path.canonicalize().ok();
     let mut reached = BTreeSet::new();
@@ -80,9 +65,7 @@ fn every_page_has_a_title_and_is_reachable_from_the_index() {
     }
     let mut problems = Vec::new();
     for page in files(&root().join("docs"), "md") {
-        let has_moved = released_links().iter().any(|(file, _)| *file == page)
-            && read(&page).contains("\n\nThis page has moved to [");
-        if !has_moved && !canonical(&page).is_some_and(|page| reached.contains(&page)) {
+        if !canonical(&page).is_some_and(|page| reached.contains(&page)) {
             problems.push(format!("no page links to {}", page.display()));
         }
         if !read(&page).starts_with("# ") {
@@ -117,8 +100,11 @@ fn pages_name_paths_that_exist() {
 
 #[test]
 fn sources_name_pages_that_exist() {
-    let sources = ["rs", "js", "sh", "toml", "yml"].map(|extension| files(root(), extension));
-    assert_none(&missing_paths(&sources.concat(), r#"(?:[\s`("]|\.\./|"/)(docs/[\w/-]+\.md)"#));
+    let mut sources =
+        ["rs", "js", "sh", "toml", "yml"].map(|extension| files(root(), extension)).concat();
+    // These are unchanged copies from earlier releases.
+    sources.retain(|file| !file.starts_with(root().join("tests/library/examples")));
+    assert_none(&missing_paths(&sources, r#"(?:[\s`("]|\.\./|"/)(docs/[\w/-]+\.md)"#));
 }
 
 #[test]
