@@ -60,71 +60,42 @@ fn visible_arguments(command: &Command) -> impl Iterator<Item = &Arg> {
     command.get_arguments().filter(|argument| !argument.is_hide_set())
 }
 
-/// Flags that many commands take. They are listed once, under `title`.
-struct Shared {
-    title: &'static str,
-    items: Vec<String>,
+/// A table of the commands. Their own flags are left to `--help`.
+fn commands(server: &Command) -> String {
+    let mut rows = vec!["| Command | Purpose |\n|---|---|".to_owned()];
+    for command in server.get_subcommands().filter(|command| !command.is_hide_set()) {
+        let about = command.get_about().expect("a summary").to_string();
+        rows.push(format!("| `{}` | {} |", command.get_name(), escape(&about)));
+    }
+    rows.join("\n")
 }
 
-impl Shared {
-    /// The flags of a command that has none of its own.
-    fn of(title: &'static str, root: &Command, path: &[&str]) -> Self {
-        let command = path.iter().try_fold(root, |command, name| command.find_subcommand(name));
-        let flags = visible_arguments(command.expect("a command")).filter(|it| !it.is_positional());
-        Self { title, items: flags.map(list_item).collect() }
-    }
-
-    /// A command may override a shared flag, for example with another default.
-    fn applies_to(&self, items: &[String]) -> bool {
-        let syntax = |item: &str| item.split(": ").next().map(String::from);
-        self.items.iter().all(|shared| items.iter().any(|item| syntax(item) == syntax(shared)))
-    }
-}
-
-/// Appends the paragraphs for `command` and its subcommands. `name` includes the parent commands.
-fn describe(command: &Command, name: &str, shared: &[Shared], paragraphs: &mut Vec<String>) {
-    paragraphs.push(format!("## {name}"));
-    paragraphs.extend(command.get_long_about().or_else(|| command.get_about()).map(sentences));
-    let items: Vec<String> = visible_arguments(command).map(list_item).collect();
-    let taken = shared.iter().find(|shared| shared.applies_to(&items));
-    let mut groups: Vec<(Option<&str>, Vec<String>)> = Vec::new();
-    groups.extend(taken.map(|Shared { title, .. }| {
-        (None, vec![format!("- [{title}](#{})", title.to_lowercase().replace(' ', "-"))])
-    }));
-    for (argument, item) in visible_arguments(command).zip(items) {
-        if taken.is_some_and(|shared| shared.items.contains(&item)) {
-            continue;
-        }
-        let heading = argument.get_help_heading();
+/// The server's flags, under the headings of `--help`.
+fn flags(server: &Command) -> String {
+    let mut groups: Vec<(&str, Vec<String>)> = Vec::new();
+    for argument in visible_arguments(server) {
+        let heading = argument.get_help_heading().expect("a heading");
         match groups.iter_mut().find(|(other, _)| *other == heading) {
-            Some((_, items)) => items.push(item),
-            None => groups.push((heading, vec![item])),
+            Some((_, items)) => items.push(list_item(argument)),
+            None => groups.push((heading, vec![list_item(argument)])),
         }
     }
-    for (heading, items) in groups {
-        paragraphs.extend(heading.map(|heading| format!("### {heading}")));
-        paragraphs.push(items.join("\n"));
-    }
-    for subcommand in command.get_subcommands().filter(|sub| !sub.is_hide_set()) {
-        describe(subcommand, &format!("{name} {}", subcommand.get_name()), shared, paragraphs);
-    }
+
+    let sections =
+        groups.iter().map(|(heading, items)| format!("### {heading}\n\n{}", items.join("\n")));
+    sections.collect::<Vec<_>>().join("\n\n")
 }
 
 #[test]
 fn the_cli_reference_is_current() {
     let page = read(PAGE);
     let (introduction, _) = page.split_once(MARKER).expect("the end of the introduction");
-    let mut paragraphs = Vec::new();
-    let command = tocsin::command();
-    let shared = [
-        Shared::of("Connection flags", &command, &["unack"]),
-        Shared::of("amtool flags", &command, &["cluster", "show"]),
-    ];
-    describe(&command, "tocsin", &shared, &mut paragraphs);
-    for Shared { title, items } in &shared {
-        paragraphs.extend([format!("## {title}"), items.join("\n")]);
-    }
-    let expected = format!("{introduction}{MARKER}\n{}\n", paragraphs.join("\n\n"));
+    let server = tocsin::command();
+    let expected = format!(
+        "{introduction}{MARKER}\n## Commands\n\n{}\n\n## Server flags\n\n{}\n",
+        commands(&server),
+        flags(&server)
+    );
     if std::env::var_os("TOCSIN_RENEW_DOCS").is_some() {
         std::fs::write(root().join(PAGE), &expected).expect("a writable page");
     }
