@@ -12,7 +12,7 @@
 #
 #   kubectl create secret generic tocsin-fallback -n YOUR-NAMESPACE --from-file=fallback.yml --from-file=tocsin.yml --from-file=heartbeat.url
 #
-# These values do not change Alertmanager. If you applied those of tocsin 0.5.0 or earlier, read the steps for 0.6.0 in CHANGELOG.md first.
+# These values do not change Alertmanager. If you applied those of tocsin 0.5.0 or earlier, read docs/upgrading.md first.
 #
 # Your own values need prometheus.prometheusSpec.storageSpec, or the data volume is an emptyDir.
 #
