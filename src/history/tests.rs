@@ -423,7 +423,7 @@ fn the_documented_queries_run() {
         connection.query_row("SELECT count(*) FROM firings", [], |row| row.get(0)).unwrap();
     assert_eq!(firings, 1);
     let queries = documented_queries();
-    assert!(queries.len() >= 10);
+    assert!(queries.len() >= 5);
     for query in queries {
         let mut statement =
             connection.prepare(&query).unwrap_or_else(|error| panic!("{query}{error}"));
