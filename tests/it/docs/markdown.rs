@@ -41,15 +41,17 @@ pub(crate) fn is_test(file: &Path) -> bool {
 }
 
 /// A fenced code block.
-pub(super) struct Block {
+pub(crate) struct Block {
+    /// The last line of prose before it.
+    pub(super) introduction: String,
     pub(super) language: String,
-    pub(super) text: String,
+    pub(crate) text: String,
 }
 
 pub(crate) struct Page {
     /// The lines outside code blocks.
     pub(super) prose: Vec<String>,
-    pub(super) blocks: Vec<Block>,
+    pub(crate) blocks: Vec<Block>,
 }
 
 impl Page {
@@ -59,7 +61,12 @@ impl Page {
         for line in read(path).lines() {
             match (line.trim_start().strip_prefix("```"), &mut open) {
                 (Some(language), None) => {
-                    open = Some(Block { language: language.to_owned(), text: String::new() });
+                    let introduction = page.prose.iter().rfind(|text| !text.is_empty());
+                    open = Some(Block {
+                        introduction: introduction.cloned().unwrap_or_default(),
+                        language: language.to_owned(),
+                        text: String::new(),
+                    });
                 }
                 (Some(_), Some(_)) => page.blocks.extend(open.take()),
                 (None, Some(block)) => block.text.extend([line, "\n"]),

@@ -6,6 +6,7 @@ mod cli;
 pub(crate) mod markdown;
 mod metrics;
 mod pages;
+mod queries;
 mod recipe;
 mod runbooks;
 mod walkthroughs;
