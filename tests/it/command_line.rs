@@ -108,9 +108,9 @@ async fn the_demo_exits_after_notifying_and_leaves_no_files() {
     assert!(status.success() && errors.is_empty(), "{stdout_text}{errors}");
     for arrived in [
         "dropped  http://127.0.0.1:19193/api/v2/alerts",
-        "alertmanager  failed    BackupFailed",
+        "alertmanager  failed    ExportFailed",
         "queued   1 of",
-        "alertmanager  firing    BackupFailed",
+        "alertmanager  firing    ExportFailed",
         "queued   0 of",
         "5. PROTECTED  If Alertmanager does not page, tocsin does.",
         "pager         failed    ShopDown",
@@ -121,6 +121,11 @@ async fn the_demo_exits_after_notifying_and_leaves_no_files() {
         " explain ShopDown --tocsin.url=",
     ] {
         assert!(stdout_text.contains(arrived), "{arrived:?} is not in {stdout_text}");
+    }
+    let readme = crate::docs::markdown::Page::read("README.md").blocks;
+    let mut from_demo = readme.iter().skip_while(|block| block.text != "cargo run -- demo\n");
+    for shown in from_demo.nth(1).expect("the demo's output").text.split(['\n', '…']) {
+        assert!(stdout_text.contains(shown), "the README's {shown:?} is not in {stdout_text}");
     }
     assert_eq!(std::fs::read_dir(temporary.path()).expect("a directory").count(), 0);
 

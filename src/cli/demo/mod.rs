@@ -78,7 +78,11 @@ async fn run_stand_ins(stop: CancellationToken) -> anyhow::Result<ExitCode> {
     let listener = TcpListener::bind(STAND_INS).await.with_context(|| STAND_INS.to_string())?;
     let stand_ins = StandIns::new();
     tokio::spawn(Arc::clone(&stand_ins).serve(listener));
-    simulate(TOCSIN, &stand_ins, &stop, async { Ok(()) }).await
+    let notified = async {
+        stand_ins.notified().await;
+        Ok(())
+    };
+    simulate(TOCSIN, &stand_ins, &stop, notified).await
 }
 
 /// Runs the simulation and tocsin.
@@ -174,8 +178,7 @@ async fn listen(options: &mut Options, port: u16) -> anyhow::Result<(Vec<Listene
     Ok((listeners, address))
 }
 
-/// Plays the day and `steps`. On a terminal it runs until `stop`; otherwise until they are done, and
-/// an alert has been notified as firing and as resolved.
+/// Plays the day and `steps`. On a terminal it runs until `stop`; otherwise until they are done.
 async fn simulate(
     tocsin: SocketAddr,
     stand_ins: &StandIns,
@@ -188,7 +191,6 @@ async fn simulate(
         if is_interactive {
             return std::future::pending().await;
         }
-        stand_ins.notified().await;
         request(&endpoint(tocsin)?, Method::GET, "/").await
     };
     let deadline = if is_interactive { Duration::MAX } else { DEADLINE };
@@ -197,7 +199,7 @@ async fn simulate(
         () = stop.cancelled() => Ok(interrupted()),
         seen = tokio::time::timeout(deadline, seen) => {
             seen.context("timed out waiting for the notifications")??;
-            print_line("An alert was notified as firing and as resolved. In a terminal, the demo runs until Ctrl-C.");
+            print_line("Done. In a terminal, the demo runs until Ctrl-C.");
             Ok(ExitCode::SUCCESS)
         }
     }

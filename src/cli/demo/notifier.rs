@@ -60,11 +60,11 @@ async fn tell(tocsin: &Endpoint, stand_ins: &StandIns) -> anyhow::Result<()> {
     }
 
     print_line(
-        "\n2. The Alertmanager goes down, and a script pushes BackupFailed over the Unix socket.",
+        "\n2. The Alertmanager goes down, and a script pushes ExportFailed over the Unix socket.",
     );
     stand_ins.set_failing(ALERTMANAGER, true);
-    let labels = LabelSet::from_iter([("alertname", "BackupFailed")]);
-    client.push(&[alert(labels, "Last night's backup failed", clock::now())]).await?;
+    let labels = LabelSet::from_iter([("alertname", "ExportFailed")]);
+    client.push(&[alert(labels, "Last night's export failed", clock::now())]).await?;
     // An empty probe can fail before the alert is first sent.
     let is_kept = |queue: &QueueView| {
         queue.failing && queue.length > 0 && stand_ins.has_failed_alert(ALERTMANAGER)

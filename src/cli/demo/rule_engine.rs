@@ -113,11 +113,11 @@ const INCIDENTS: [Incident; 14] = [
         hours: 18.0..23.0,
     },
     Incident {
-        name: "BackupFailed",
+        name: "DatabaseDown",
         severity: "critical",
         labels: &[("service", "database"), ("node", "db-1")],
-        expression: "time() - backup_last_success_timestamp_seconds > 86400",
-        summary: "The last good backup of db-1 is more than a day old",
+        expression: "pg_up == 0",
+        summary: "db-1 does not accept connections",
         hours: 22.0..23.5,
     },
 ];

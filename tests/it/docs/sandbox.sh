@@ -10,6 +10,8 @@ package=${ALERTMANAGER%/usr/bin/*}
 unit=prometheus-alertmanager
 service_user=65534
 tocsin_pid=''
+servers=()
+replaces_server=true
 service_pid=''
 prometheus_pid=''
 timers=(--delivery.confirm-interval=1s)
@@ -85,16 +87,24 @@ stop() {
   wait "$1"
 }
 
-# Runs the server in the background, after stopping the previous one as a reader would with Ctrl-C. A reader would also
-# wait for the next read of the notification logs.
+# Runs the server in the background. It replaces the previous one where a guide shows variants of one command. A reader
+# would also wait for the next read of the notification logs.
 tocsin() {
   [[ $1 == --* ]] || { command tocsin "$@"; return; }
   [[ $* != *--delivery.@(confirm|pagers)* ]] || set -- "$@" "${timers[@]}"
-  [ -z "$tocsin_pid" ] || stop "$tocsin_pid"
+  if $replaces_server && [ -n "$tocsin_pid" ]; then stop "$tocsin_pid"; fi
   : >"$work/tocsin.log"
   /usr/local/bin/tocsin "$@" 2>>"$work/tocsin.log" &
   tocsin_pid=$!
+  $replaces_server || servers+=("$tocsin_pid")
   retry grep -q 'Server is ready' "$work/tocsin.log"
+}
+
+# Stops the servers that run side by side. It fails if one has already exited.
+press_ctrl_c() {
+  local server
+  for server in "${servers[@]}"; do stop "$server"; done
+  servers=()
 }
 
 sudo() {
@@ -291,11 +301,22 @@ without_root() {
 # The walkthrough leaves no files behind.
 after_notifier() { rmdir /var/lib/home; }
 
-before_readme() { before_getting_started; }
+before_readme() {
+  before_getting_started
+  replaces_server=false
+  read -ra timers <<<"$SHORT_TIMERS"
+}
 
 after_readme() {
   after_getting_started
   retry grep -q ExportFailed "$work/webhook.log"
+
+  # The last server does both jobs, and has not inherited the first one's alert.
+  tocsin check --wait=1m
+  if shows localhost:9095/api/v2/alerts ExportFailed; then return 1; fi
+  tocsin alert add ImportFailed severity=critical --start=-1m --alertmanager.url=unix:tocsin.sock
+  retry shows alertmanager-0:9093/api/v2/alerts ImportFailed
+  retry paged ImportFailed 'on-call (pagerduty)'
 }
 
 # A checkout, and the binary from `cargo install`.
@@ -343,6 +364,10 @@ before_deployment() {
   with_checkout
   packaging/install.sh .cargo/bin/tocsin
   save /etc/prometheus/alertmanager.password secret
+  save /etc/tocsin/fallback.yml '
+route: {receiver: backup}
+receivers: [{name: backup, webhook_configs: [{url: "http://hooks.example.org/backup"}]}]
+'
 }
 
 after_deployment() {

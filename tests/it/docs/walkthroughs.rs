@@ -38,6 +38,9 @@ fn console_script(text: &str) -> String {
 fn script(page: &Page) -> String {
     let steps = page.blocks.iter().map(|block| match block.language.as_str() {
         "yaml" | "ini" => format!("save {} {}\n", quote(file_name(block)), quote(&block.text)),
+        "bash" if block.introduction.contains("with Ctrl-C") => {
+            format!("press_ctrl_c\n{}", block.text)
+        }
         "bash" => block.text.clone(),
         "console" => console_script(&block.text),
         // Build commands, and diagrams.
