@@ -316,7 +316,7 @@ pub struct Options {
         default_value = "10s", value_parser = parse_duration)]
     pub drain_deadline: Duration,
 
-    /// How long to retry a resolved alert, or one that was pushed once without endsAt.
+    /// How long to retry a resolved alert, or an event without endsAt.
     #[arg(long = "alertmanager.resolved-retention", help_heading = FORWARDING,
         value_name = "DURATION", default_value = "1d", value_parser = parse_duration)]
     pub resolved_retention: Duration,
@@ -554,6 +554,7 @@ impl Options {
                 .unwrap_or_else(|| StoreLimits::default().resolved_retention),
             timeout_grace: self.timeout_grace,
             timeout_grace_except: except.cloned().chain(switches).collect(),
+            switches: flags.switch_names().map(str::to_owned).collect(),
         }
     }
 

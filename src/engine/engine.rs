@@ -5,6 +5,7 @@ use super::action::Action;
 use super::dispatch::local_delivery::LocalDelivery;
 use super::mute::budget::WorkBudget;
 use super::protection::confirm::acceptances::Acceptances;
+use super::protection::fallback::awaited::AwaitedEvents;
 use super::protection::fallback::stranding::Followed;
 use super::report::{Report, ReportLevel};
 use super::stopwatch::Stopwatch;
@@ -43,6 +44,9 @@ pub struct Engine {
     pub(super) last_accepted_at: Option<Timestamp>,
     /// `None` without `--delivery.pagers`. It is derived from durable state.
     pub(super) followed: Option<Followed>,
+    pub(super) awaited: AwaitedEvents,
+    /// Whether a record of version 9 or older is being replayed: see `persist::legacy::v9`.
+    pub(super) replays_v9: bool,
     pub(super) delivery: LocalDelivery,
     pub(super) rule_engines: RuleEngines,
     pub(super) disagreements: Disagreements,
@@ -76,6 +80,8 @@ impl Engine {
             acceptances: Acceptances::default(),
             last_accepted_at: None,
             followed: None,
+            awaited: AwaitedEvents::default(),
+            replays_v9: false,
             delivery: LocalDelivery::default(),
             rule_engines: RuleEngines::default(),
             disagreements: Disagreements::default(),

@@ -52,6 +52,8 @@ pub enum Event {
         /// Whether the request was accepted by something that notifies.
         accepted: bool,
     },
+    /// An Alertmanager is failing while events time out there: see `Engine::is_losing_events`.
+    Unreachable(Destination),
     /// Requests to an Alertmanager have started to fail with this error, or succeed. It is only
     /// reported.
     Outage {

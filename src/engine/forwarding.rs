@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::engine::Engine;
 use super::persist::record;
 use super::report::Report;
-use super::store::alerts::StoredAlert;
+use super::store::alerts::{AlertSlot, StoredAlert};
 use super::store::ledger::RecordedOutcome;
 use super::store::ledger::recipient::Recipient;
 use crate::model::{
@@ -42,7 +42,7 @@ impl Engine {
     ) {
         // A replay fires the timers before it applies a record.
         self.poll(now);
-        if refill.is_restart() && self.ledger.lose_single_pushes(destination) {
+        if refill.is_restart() && self.ledger.lose_events(destination) {
             self.revision += 1;
             self.unwritten_records.push(record::restarted(now, destination));
         }
@@ -85,6 +85,29 @@ impl Engine {
     ) -> bool {
         let has_finished = accepted && self.ledger.finish_timeouts(now, to);
         self.track_attempt(now, to, accepted) || has_finished
+    }
+
+    /// Returns true if [`Event::Unreachable`](super::Event::Unreachable) would change anything.
+    #[must_use]
+    pub fn is_losing_events(&self, now: Timestamp, failing: &Destination) -> bool {
+        !self.events_in_doubt(now, failing).is_empty()
+    }
+
+    /// The events that time out at a failing Alertmanager, which may have been stalled since it
+    /// accepted them. With confirmation, tocsin knows which of them need no second page.
+    fn events_in_doubt(&self, now: Timestamp, failing: &Destination) -> Vec<AlertSlot> {
+        let mut events = self.ledger.timing_out(now, failing, &self.alerts);
+        if self.evidence().is_some() {
+            events.retain(|(_, stored)| self.is_awaited(stored));
+        }
+        events.into_iter().map(|(slot, _)| slot).collect()
+    }
+
+    /// Returns true if an event has become doubtful.
+    pub(super) fn note_unreachable(&mut self, now: Timestamp, failing: &Destination) -> bool {
+        let slots = self.events_in_doubt(now, failing);
+        self.ledger.doubt_events(failing, &slots);
+        !slots.is_empty()
     }
 
     /// Returns true if the set of Alertmanagers changed.

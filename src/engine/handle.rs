@@ -34,6 +34,8 @@ impl Engine {
             event,
             Event::Alerts { .. } | Event::Outcomes { .. } | Event::Attempted { .. }
         );
+        let ends_downtime =
+            matches!(event, Event::Delivery(DeliveryEvent::Started { .. } | DeliveryEvent::Gap(_)));
         let mut handled = self.apply(now, event);
         self.review_outcomes(now);
         let has_change = handled.accepted.iter().any(|accepted| accepted.change.is_some());
@@ -42,6 +44,11 @@ impl Engine {
             self.recorded_requests = Some(self.delivery.requests());
             self.unwritten_records.push(record);
             handled.record = record::joined(std::mem::take(&mut self.unwritten_records));
+        }
+        if ends_downtime && !self.awaited.0.is_empty() {
+            // Before a flush drops the events that have timed out meanwhile.
+            self.fire_timers(now);
+            self.review_events(now);
         }
         self.debug_assert_invariants();
         handled
@@ -97,6 +104,11 @@ impl Engine {
                 }
                 let changed = self.note_attempt(now, &destination, accepted);
                 let record = changed.then(|| record::attempted(now, &destination, accepted));
+                Handled { record, ..Handled::default() }
+            }
+            Event::Unreachable(destination) => {
+                let changed = self.note_unreachable(now, &destination);
+                let record = changed.then(|| record::unreachable(now, &destination));
                 Handled { record, ..Handled::default() }
             }
             Event::Outage { url, error, at } => {
@@ -165,8 +177,11 @@ impl Engine {
             DeliveryEvent::Gap(length) => Some(now - length),
             _ => None,
         };
-        if matches!(event, DeliveryEvent::Started { .. }) {
+        if let DeliveryEvent::Started { stopped_at, .. } = *event {
             self.reset_outcome_counts();
+            if !self.replays_v9 {
+                self.ledger.adopt_events(&self.alerts, stopped_at);
+            }
         }
         if let Some(stop) = stop {
             let alerts = self.alerts.iter().map(|stored| &*stored.alert);
@@ -196,6 +211,7 @@ impl Engine {
             DeliveryEvent::ClockSetBack(by) => {
                 self.rule_engines.forget();
                 self.alerts.set_back(now, *by);
+                self.awaited.set_clock_back(*by);
                 // Otherwise the next startup would see a later time in the journal and assume
                 // another step back.
                 self.swept_at = self.swept_at.min(now);
@@ -224,7 +240,10 @@ impl Engine {
         let mut alerts: Vec<(AlertId, Arc<Alert>)> =
             self.alerts.iter().map(|stored| (stored.id, Arc::clone(&stored.alert))).collect();
         alerts.sort_unstable_by_key(|(id, _)| *id);
-        self.delivery.apply_plan(now, plan, &alerts);
+        self.delivery.apply_plan(now, Arc::clone(&plan), &alerts);
+        for stored in self.alerts.iter().filter(|stored| stored.outlives_timeout()) {
+            self.delivery.inhibitor.update(&plan, stored.id, &stored.as_pushed());
+        }
         self.configure_fallback(now);
     }
 

@@ -9,6 +9,7 @@ use super::persist::alerts_record::AlertsRecord;
 use super::report::Report;
 use super::store::alerts::{Capacity, HashedAlert};
 use super::store::eviction::Exhausted;
+use super::store::origin::{Origins, lacks_start};
 use super::store::rule_engines;
 use crate::model::{Accepted, Alert, AlertId, Change, Sequence, Timestamp};
 
@@ -26,7 +27,11 @@ impl Engine {
         let mut handled =
             Handled { accepted: Vec::with_capacity(alerts.len()), ..Handled::default() };
         let mut exhausted = Exhausted::default();
-        let hashed = |alert| self.alerts.hashed(Alert { updated_at: now, ..alert });
+        let hashed = |alert: Alert| {
+            let starts_at =
+                if lacks_start(&alert) { now.min(alert.ends_at) } else { alert.starts_at };
+            self.alerts.hashed(Alert { starts_at, updated_at: now, ..alert })
+        };
         let mut alerts: Vec<HashedAlert> = alerts.into_iter().map(hashed).collect();
         alerts.iter_mut().for_each(|new| new.extension = self.limits.extend(&mut new.alert));
         self.alerts.prefetch(&alerts);
@@ -122,11 +127,22 @@ impl Engine {
         let hash = hashed.hash;
         let put = self.alerts.put(hashed, sequence, path.clone(), id, capacity).ok()?;
         self.sequence = sequence;
+        let polled = self.delivery.direct.sender.as_deref();
+        Origins { polled, switches: &self.limits.switches }.classify(&mut self.alerts, &put);
         self.ledger.accept(put.slot, put.change, &self.alerts);
+        if self.replays_v9 && put.change.is_none() {
+            self.ledger.stop_keeping(put.slot);
+        }
+
         let stored = self.alerts.at(put.slot)?;
         if let Some(fallback) = &mut self.delivery.fallback {
             fallback.timeouts.record_push(now, stored, put.change, &self.alerts);
+            if stored.is_event() && !self.replays_v9 {
+                fallback.timeouts.record_event(stored);
+            }
+            self.awaited.record_push(stored);
         }
+
         let id = stored.id;
         let stored = Arc::clone(&stored.alert);
         if self.limits.per_alertname > 0
@@ -158,7 +174,14 @@ impl Engine {
         if put.change == Some(Change::Firing) {
             self.open_firing(now, id, &stored, None);
         }
-        let accepted = Accepted { id, sequence, alert: put.received, change: put.change, path };
+        let accepted = Accepted {
+            id,
+            sequence,
+            alert: put.received,
+            change: put.change,
+            path,
+            is_late_event: false,
+        };
         Some((accepted, put.previous))
     }
 }

@@ -45,6 +45,7 @@ impl Engine {
             self.delivery.next_timeout(),
             self.coverage_timeout(),
             self.rule_engines.next_check(),
+            self.next_event_review(),
         ];
         timeouts.into_iter().flatten().min()
     }
@@ -54,6 +55,14 @@ impl Engine {
     /// A group is postponed if its alerts cannot be compared with all silences within the work
     /// budget. That way no silenced alert is notified, and other work is not blocked.
     pub fn poll(&mut self, now: Timestamp) {
+        while let Some(at) = self.next_event_review().filter(|at| *at <= now) {
+            self.fire_timers(at);
+            self.review_events(at);
+        }
+        self.fire_timers(now);
+    }
+
+    pub(super) fn fire_timers(&mut self, now: Timestamp) {
         let mut slice = self.delivery.silences.budget.next_poll_slice();
         let mut until = now;
         // Recovery repeats timers only up to the last record, so these effects need one.

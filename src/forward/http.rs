@@ -10,7 +10,8 @@ use tokio::time::Instant;
 
 use super::chain::{PeerInfo, TOCSIN_PATH};
 use super::post::{
-    Api, BoxFuture, ForwardError, Post, PostError, PostRequest, PostResponse, StatusResponse,
+    Api, BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, PostResponse,
+    StatusResponse,
 };
 use crate::blocking::run_sized;
 use crate::config::{AlertmanagerConfig, parse_url};
@@ -143,7 +144,7 @@ impl Post for HttpPost {
         })
     }
 
-    fn firing(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<HashMap<LabelSet, Timestamp>> {
+    fn firing(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>> {
         let client = self.client.clone();
         Box::pin(async move {
             let Ok(url) = parse_url(&url) else { return HashMap::new() };
@@ -155,9 +156,13 @@ impl Post for HttpPost {
             let labels = |alert: &GettableAlert| {
                 alert.labels.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect()
             };
+            let listed = |alert: &GettableAlert| Listed {
+                starts_at: alert.starts_at.at,
+                updated_at: alert.updated_at.at,
+            };
             run_sized(response.len(), || {
                 let alerts: Vec<_> = serde_json::from_slice(&response).unwrap_or_default();
-                alerts.iter().map(|alert| (labels(alert), alert.updated_at.at)).collect()
+                alerts.iter().map(|alert| (labels(alert), listed(alert))).collect()
             })
         })
     }

@@ -38,7 +38,7 @@ pub use manager::Manager;
 pub use metrics::Metrics;
 pub use post::{Api, BoxFuture, Post, StatusResponse};
 #[cfg(test)]
-pub use post::{ForwardError, PostError, PostRequest, PostResponse};
+pub use post::{ForwardError, Listed, PostError, PostRequest, PostResponse};
 pub use store::{Options, Prepared, Store};
 pub use target::{AddressError, alertmanagers_from_group, is_own};
 pub use view::QueueView;

@@ -58,6 +58,13 @@ pub struct StatusResponse {
     pub clock_offset: Option<i64>,
 }
 
+/// An alert that an Alertmanager lists as firing.
+#[derive(Debug, Clone, Copy)]
+pub struct Listed {
+    pub starts_at: Timestamp,
+    pub updated_at: Timestamp,
+}
+
 /// What serves `/api/v2/status`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Api {
@@ -140,8 +147,8 @@ pub trait Post: Send + Sync {
         timeout: Duration,
     ) -> BoxFuture<Result<StatusResponse, ForwardError>>;
 
-    /// Reads the Alertmanager's firing alerts and the `updatedAt` of each. Empty on any error.
-    fn firing(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<HashMap<LabelSet, Timestamp>>;
+    /// Reads the Alertmanager's firing alerts. Empty on any error.
+    fn firing(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>>;
 }
 
 impl fmt::Debug for dyn Post {

@@ -24,10 +24,10 @@
 //! | | `Due`, `Urgent` | The next request starts | `Done` |
 //! | | `Urgent` | A running handshake finds that process | `Done` |
 //! | Resend | any | A handshake finds a new process | `Due(All)` |
-//! | | any | It replaces a known one, with no push since and no fallback | `Due(Scripts)` |
+//! | | any | It replaces a known one, with no push since and no fallback | `Due(Events)` |
 //! | | any | tocsin itself has restarted during the hold | `Due(Interrupted)` |
-//! | | `Due(Scripts)` | A push arrives | `Due(All)` |
-//! | | `Due(Scripts)` | The store is asked for the alerts | `AwaitingPush` |
+//! | | `Due(Events)` | A push arrives | `Due(All)` |
+//! | | `Due(Events)` | The store is asked for the alerts | `AwaitingPush` |
 //! | | `AwaitingPush` | A push arrives | `Due(RuleEngines)` |
 //! | | any other `Due` | The store is asked for the alerts | `Done` |
 //! | Resolves | any | The store reports that it holds them | `Held` |
@@ -131,7 +131,7 @@ impl Restart {
     pub(super) fn on_push(&mut self) {
         self.traffic = Traffic::Busy;
         match self.resend {
-            Resend::Due(Refill::Scripts) => self.resend = Resend::Due(Refill::All),
+            Resend::Due(Refill::Events) => self.resend = Resend::Due(Refill::All),
             Resend::AwaitingPush => self.resend = Resend::Due(Refill::RuleEngines),
             Resend::Due(_) | Resend::Done => {}
         }
@@ -171,7 +171,7 @@ impl Restart {
         match needs {
             Refill::Nothing => {}
             Refill::All if may_be_stale && !has_fallback => {
-                self.resend = Resend::Due(Refill::Scripts);
+                self.resend = Resend::Due(Refill::Events);
             }
             refill => self.resend = Resend::Due(refill),
         }
@@ -188,7 +188,7 @@ impl Restart {
         self.resolves = Resolves::Released;
 
         let Resend::Due(refill) = self.resend else { return Refill::Nothing };
-        self.resend = if refill == Refill::Scripts { Resend::AwaitingPush } else { Resend::Done };
+        self.resend = if refill == Refill::Events { Resend::AwaitingPush } else { Resend::Done };
         refill
     }
 

@@ -58,6 +58,9 @@ pub trait Store: Send + Sync {
     /// Reports the end of a request, after its outcomes. `accepted` is true if it succeeded and the
     /// destination notifies receivers.
     fn attempted(&self, destination: Destination, accepted: bool) -> BoxFuture<()>;
+    /// Reports that an Alertmanager is still failing. Returns true if events that it had accepted may
+    /// be pending again.
+    fn unreachable(&self, destination: Destination) -> BoxFuture<bool>;
     /// Reports the result of the first request to an Alertmanager, and each start and end of an outage.
     fn outage(&self, url: Arc<str>, error: Option<String>, at: Timestamp) -> BoxFuture<()>;
     /// Reports that `destination` rejected an alert permanently.

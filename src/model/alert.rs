@@ -112,11 +112,12 @@ impl Alert {
     }
 
     /// Adjusts the state after the clock stepped back to `now`. Its age is preserved, and a
-    /// resolved alert stays resolved. A firing alert keeps its end, because the rule engine's clock
+    /// resolved alert stays resolved. A firing alert keeps the end that its sender gave, whose clock
     /// may have been right all along.
     #[must_use]
     pub(crate) fn after_clock_step_back(&self, now: Timestamp, by: Duration) -> Arc<Self> {
-        let ends_at = if self.is_resolved_at(now + by) { self.ends_at - by } else { self.ends_at };
+        let is_by_our_clock = self.timeout || self.is_resolved_at(now + by);
+        let ends_at = if is_by_our_clock { self.ends_at - by } else { self.ends_at };
         Arc::new(Self {
             starts_at: self.starts_at.min(ends_at),
             ends_at,

@@ -223,6 +223,8 @@ pub struct Accepted {
     /// The comma-separated IDs of the tocsins that relayed the alert. `None` if a rule engine sent
     /// it.
     pub path: Option<Arc<str>>,
+    /// In a batch: whether it is an event that tocsin retries or resends.
+    pub is_late_event: bool,
 }
 
 /// The outcome of one state at one destination.
@@ -241,9 +243,9 @@ pub enum Refill {
     /// It has not restarted.
     #[default]
     Nothing,
-    /// Those that no sender will resend. The rule engines may have restarted too.
-    Scripts,
-    /// The others. This follows [`Self::Scripts`] at the next push.
+    /// Only the events. The rule engines may have restarted too.
+    Events,
+    /// The others. This follows [`Self::Events`] at the next push.
     RuleEngines,
     All,
     /// Likewise, but tocsin's own restart has interrupted the refill. The Alertmanager still has
@@ -255,7 +257,7 @@ impl Refill {
     /// Returns true if the Alertmanager has just been found empty.
     #[must_use]
     pub fn is_restart(self) -> bool {
-        matches!(self, Self::Scripts | Self::All)
+        matches!(self, Self::Events | Self::All)
     }
 }
 

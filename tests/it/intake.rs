@@ -207,14 +207,19 @@ async fn missing_times_get_defaults_and_given_times_are_kept() {
         { "labels": { "n": "4", "empty": "" }, "annotations": { "a": "<&>", "b": "" }, "startsAt": began,
           "endsAt": "2100-01-01T02:00:00.123456789+02:00", "generatorURL": "http://x/graph?a=1&b=2" },
     ]);
+    // An event that has to wait for discovery is late, and loses its start.
+    assert_eq!(tocsin.push(&json!([{ "labels": { "n": "first" } }])).await, Ok(200));
+    sink.wait_for(1).await;
+
     let before = ago(1);
     assert_eq!(tocsin.push(&alerts).await, Ok(200));
-    let accepted = sink.wait_for(5).await;
+    let accepted = sink.wait_for(6).await;
     let alert = |number: &str| {
         accepted.iter().find(|alert| alert["labels"]["n"] == *number).expect("the alert")
     };
-    let set = alert("0")["startsAt"].as_str().expect("a time").to_owned();
-    assert!(set >= before, "{set}");
+    assert_eq!(alert("0").get("startsAt"), None);
+    let stored = tocsin.json("/api/v2/alerts?filter=n=0").await;
+    assert!(stored[0]["startsAt"].as_str() >= Some(before.as_str()), "{stored}");
     // Alertmanager treats Go's zero time as missing, and applies its `resolve_timeout`.
     let missing = json!("0001-01-01T00:00:00.000Z");
     assert_eq!(alert("0")["endsAt"], missing);

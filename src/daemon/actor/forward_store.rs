@@ -95,6 +95,19 @@ impl Store for ForwardStore {
         self.send(Event::Attempted { destination, accepted })
     }
 
+    fn unreachable(&self, destination: Destination) -> BoxFuture<bool> {
+        let (engine, failing) = (self.engine.clone(), destination.clone());
+        Box::pin(async move {
+            let asked =
+                engine.read(move |state| state.engine.is_losing_events(state.now, &failing));
+            let is_losing = asked.await == Some(true);
+            if is_losing {
+                engine.send_event(Event::Unreachable(destination)).await;
+            }
+            is_losing
+        })
+    }
+
     fn outage(&self, url: Arc<str>, error: Option<String>, at: Timestamp) -> BoxFuture<()> {
         self.send(Event::Outage { url, error, at })
     }

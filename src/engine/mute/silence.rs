@@ -382,7 +382,6 @@ impl Silences {
     }
 
     /// The ids of the active silences that match `labels`.
-    #[cfg(test)]
     #[must_use]
     pub fn muting(&self, labels: &LabelSet, now: Timestamp) -> Vec<SmolStr> {
         self.table.muting(labels, &Default::default(), now)

@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::event::DeliveryEvent;
-use crate::model::{DeliveryId, DeliveryOutcome, LogEntry, LogKey, Silence, Timestamp};
+use crate::engine::protection::fallback::awaited::Step;
+use crate::model::{AlertId, DeliveryId, DeliveryOutcome, LogEntry, LogKey, Silence, Timestamp};
 
 /// Longer error messages are truncated before they are recorded.
 const MAX_ERROR_BYTES: usize = 512;
@@ -25,6 +26,8 @@ pub(crate) enum DeliveryRecord {
     /// The group with this serial was postponed to this time, because its alerts had not been
     /// compared with all silences.
     Waits(u64, Timestamp),
+    /// What a review has decided about the events that may need the backup.
+    Awaited(Vec<(AlertId, Step)>),
 }
 
 impl LocalDelivery {

@@ -163,7 +163,7 @@ fn read_plan(delivery: &mut LocalDelivery, definition: &[u8], alerts: &Alerts) {
     delivery.silences.set_entries(&plan);
     delivery.inhibitor = Inhibitor::new(&plan, delivery.grace);
     for stored in alerts.iter() {
-        delivery.inhibitor.update(&plan, stored.id, &stored.alert);
+        delivery.inhibitor.update(&plan, stored.id, &stored.as_pushed());
     }
     delivery.plan = Some(Arc::new(plan));
     v2::suspend_gate(delivery);

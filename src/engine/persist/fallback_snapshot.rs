@@ -17,6 +17,7 @@ pub(super) const DIRECT_PATH: u8 = 27;
 /// Follows `EVIDENCE` too.
 pub(super) const AT_PAGERS: u8 = 28;
 pub(super) const OPEN_FIRINGS: u8 = 29;
+pub(super) const AWAITED_EVENTS: u8 = 31;
 
 pub(super) fn sections(delivery: &LocalDelivery) -> impl Iterator<Item = (u8, Vec<u8>)> {
     let sections = delivery.fallback.iter().flat_map(|fallback| {
@@ -36,7 +37,10 @@ pub(super) fn sections(delivery: &LocalDelivery) -> impl Iterator<Item = (u8, Ve
         .chain(section(OPEN_FIRINGS, &firings))
 }
 
-fn section<T: Serialize + Default + PartialEq>(number: u8, value: &T) -> Option<(u8, Vec<u8>)> {
+pub(super) fn section<T: Serialize + Default + PartialEq>(
+    number: u8,
+    value: &T,
+) -> Option<(u8, Vec<u8>)> {
     (*value != T::default()).then(|| {
         let mut writer = Writer::default();
         writer.value(value);

@@ -3,7 +3,7 @@
 use std::io::BufRead;
 
 use super::codec::{DecodeError, VERSION};
-use super::legacy::v1;
+use super::legacy::{v1, v9};
 use super::replay::Replayed;
 use super::snapshot::MAGIC;
 use crate::engine::engine::Engine;
@@ -80,7 +80,8 @@ impl Loader {
     fn finish_v1(&mut self) {
         if let Some(migration) = self.v1.take() {
             migration.finish(&mut self.engine);
-            self.engine.ledger.forget_single_pushes();
+            v9::upgrade(&mut self.engine);
+            self.engine.ledger.forget_events();
         }
     }
 }

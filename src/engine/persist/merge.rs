@@ -54,7 +54,7 @@ impl Engine {
             }
             // The alert keeps its `updated_at`, so that it counts as restored and not as just
             // received.
-            let alert = self.alerts.hashed(Alert::clone(&stored.alert));
+            let alert = self.alerts.hashed(Alert::clone(&stored.as_pushed()));
             if let Some((accepted, _)) =
                 self.accept(alert, stored.path.clone(), None, Capacity::UNLIMITED)
             {

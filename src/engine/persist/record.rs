@@ -10,7 +10,8 @@
 //! - 4 delivery: a `DeliveryRecord`, as a value.
 //! - 5 attempted: the destination, then 1 if it accepted the request.
 //! - 11 rejected: the destination, the alert's id and the reason.
-//! - 14 restarted: the destination, if it had an alert that was pushed only once.
+//! - 14 restarted: the destination, if it had a kept event.
+//! - 15 unreachable: the destination, if a kept event timed out there meanwhile.
 //!
 //! Two kinds wrap other records, and have no time:
 //!
@@ -24,17 +25,17 @@ use super::codec::{
     DecodeError, Reader, VERSION, Writer, read_destination, read_id, write_destination, write_id,
 };
 use super::delivery_record::DeliveryRecord;
-use super::legacy::{v2, v3, v4, v5, v6, v7, v8};
+use super::legacy::{v2, v3, v4, v5, v6, v7, v8, v9};
 use super::record_kind::{
     ALERTS, ATTEMPTED, COMPRESSED, DELIVERY, DESTINATIONS, JOINED, OUTCOMES, REJECTED, RESTARTED,
-    begin_record,
+    UNREACHABLE, begin_record,
 };
 use crate::engine::store::ledger::RecordedOutcome;
 use crate::lz4::decompress_block;
 use crate::model::{AlertId, Change, ChangeOutcome, Destination, Timestamp};
 
 /// The versions that share this layout. Version 1 has a reader of its own.
-pub(super) const READABLE: [u8; 8] = [
+pub(super) const READABLE: [u8; 9] = [
     v2::VERSION,
     v3::VERSION,
     v4::VERSION,
@@ -42,6 +43,7 @@ pub(super) const READABLE: [u8; 8] = [
     v6::VERSION,
     v7::VERSION,
     v8::VERSION,
+    v9::VERSION,
     VERSION,
 ];
 
@@ -54,6 +56,7 @@ pub(crate) enum Record {
     Outcomes { destination: Destination, recorded: Vec<RecordedOutcome>, accepted: Vec<AlertId> },
     Attempted { destination: Destination, accepted: bool },
     Restarted(Destination),
+    Unreachable(Destination),
     Delivery(DeliveryRecord),
 }
 
@@ -103,6 +106,12 @@ pub(crate) fn attempted(now: Timestamp, destination: &Destination, accepted: boo
 
 pub(crate) fn restarted(now: Timestamp, destination: &Destination) -> Vec<u8> {
     let mut writer = begin_record(RESTARTED, now);
+    write_destination(&mut writer, destination);
+    writer.bytes
+}
+
+pub(crate) fn unreachable(now: Timestamp, destination: &Destination) -> Vec<u8> {
+    let mut writer = begin_record(UNREACHABLE, now);
     write_destination(&mut writer, destination);
     writer.bytes
 }
@@ -189,6 +198,7 @@ pub(crate) fn decode(record: &[u8]) -> Result<(Timestamp, Record), DecodeError> 
             Record::Attempted { destination, accepted: reader.byte("flag")? == 1 }
         }
         RESTARTED => Record::Restarted(read_destination(&mut reader)?),
+        UNREACHABLE => Record::Unreachable(read_destination(&mut reader)?),
         REJECTED => {
             let destination = read_destination(&mut reader)?;
             let id = AlertId(reader.number("id")?);

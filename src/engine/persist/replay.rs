@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::alerts_record::AlertEntry;
 use super::codec::DecodeError;
 use super::delivery_record::DeliveryRecord;
-use super::legacy::{v2, v3, v4, v5, v8};
+use super::legacy::{v2, v3, v4, v5, v8, v9};
 use super::record;
 use super::record::Record;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
@@ -30,11 +30,15 @@ impl Engine {
     pub fn replay(&mut self, record: &[u8]) -> Result<Replayed, DecodeError> {
         let mut all = Replayed::default();
         for part in record::parts(record)? {
-            let replayed = self.replay_part(part)?;
+            self.replays_v9 = part.first().is_some_and(|version| *version <= v9::VERSION);
+            let replayed = self.replay_part(part);
+            self.replays_v9 = false;
+
+            let replayed = replayed?;
             all.applied += replayed.applied;
             all.skipped += replayed.skipped;
             if part.first().is_some_and(|version| *version <= v8::VERSION) {
-                self.ledger.forget_single_pushes();
+                self.ledger.forget_events();
             }
         }
         Ok(all)
@@ -83,7 +87,12 @@ impl Engine {
             Record::Attempted { destination, accepted } => {
                 count(self.note_attempt(now, &destination, accepted))
             }
-            Record::Restarted(destination) => count(self.ledger.lose_single_pushes(&destination)),
+            Record::Restarted(destination) => count(self.ledger.lose_events(&destination)),
+            Record::Unreachable(destination) => count(self.note_unreachable(now, &destination)),
+            Record::Delivery(DeliveryRecord::Awaited(steps)) => {
+                self.apply_event_steps(now, &steps);
+                count(true);
+            }
             Record::Rejected { destination, id, reason } => {
                 count(self.reject(now, &destination, id, &reason));
             }
@@ -181,8 +190,8 @@ impl LocalDelivery {
     /// Applies a record. Returns false if it had no effect.
     pub(in crate::engine) fn replay(&mut self, now: Timestamp, record: DeliveryRecord) -> bool {
         match record {
-            // The engine applies plans itself, because they need the store.
-            DeliveryRecord::Plan(_) => false,
+            // The engine applies these itself, because they need the store.
+            DeliveryRecord::Plan(_) | DeliveryRecord::Awaited(_) => false,
             DeliveryRecord::Silences(versions) => {
                 versions.into_iter().fold(false, |changed, (silence, expires_at)| {
                     self.outbox.reports.note(now, || Report::Silence(Arc::new(silence.clone())));

@@ -9,14 +9,15 @@
 //!   balance.
 //! - 3 alerts: compressed with LZ4, sorted by id, and repeated as needed. Each alert is its id,
 //!   changed, newest, tag (1: resolved, 2: pushed without endsAt, 4: followed by the milliseconds that
-//!   `--alerts.timeout-grace` has added), path, labels, annotations, generator URL, startsAt,
-//!   endsAt, updatedAt, and one byte of durable flags per destination.
+//!   tocsin has added to endsAt, 8: an event, followed by the time of its first push, 16: an event
+//!   with a startsAt, 32: an event that feeds a switch), path, labels, annotations, generator URL,
+//!   startsAt, endsAt, updatedAt, and one byte of durable flags per destination.
 //! - 4 to 16: local delivery, including silences, the notification log and groups. See
 //!   `delivery_snapshot`.
 //! - 20 rejected: oldest first, each with its destination, labels, reason, time and count.
 //! - 21 timeouts, 23 overdue alerts, 24 evidence and 25 spared alerts: see `fallback_snapshot`.
-//! - 27 the direct path: likewise.
-//! - 30 single pushes: a value that lists for each destination the ids of the kept alerts, each with
+//! - 27 the direct path and 31 the awaited events: likewise.
+//! - 30 kept events: a value that lists for each destination the ids of the kept alerts, each with
 //!   the time at which it times out there. It is absent if there are none.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -32,13 +33,15 @@ use super::codec::{
 };
 use super::delivery_snapshot;
 use super::delivery_snapshot::SILENCE_OWNERS;
+use super::legacy::v9;
 use super::record::READABLE;
 use super::record_kind::DELIVERY;
 use crate::engine::engine::Engine;
 use crate::engine::persist::fallback_snapshot::{
-    self, AT_PAGERS, DIRECT_PATH, EVIDENCE, FAILING_PAGERS, OPEN_FIRINGS, OVERDUE, SPARED, TIMEOUTS,
+    self, AT_PAGERS, AWAITED_EVENTS, DIRECT_PATH, EVIDENCE, FAILING_PAGERS, OPEN_FIRINGS, OVERDUE,
+    SPARED, TIMEOUTS,
 };
-use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
+use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::ledger::Ledger;
 use crate::engine::store::ledger::state::{DURABLE, DestinationState};
 use crate::engine::store::limits::{StoreLimits, count_alertnames};
@@ -58,7 +61,7 @@ const ALERTS: u8 = 3;
 /// An alerts section ends once it reaches this size.
 const ALERTS_SECTION_BYTES: usize = 256 << 10;
 const REJECTED: u8 = 20;
-const SINGLE_PUSHES: u8 = 30;
+const KEPT_EVENTS: u8 = 30;
 /// The maximum size of a section's number and length.
 const MAX_HEADER_BYTES: usize = 11;
 /// How many decoded alerts sections may wait to be inserted into the store.
@@ -67,6 +70,9 @@ const QUEUED_SECTIONS: usize = 8;
 const RESOLVED: u8 = 1;
 const TIMEOUT: u8 = 2;
 const EXTENDED: u8 = 4;
+const EVENT: u8 = 8;
+const HAS_START: u8 = 16;
+const SWITCH: u8 = 32;
 
 /// Alerts, each with its durable flags for every destination.
 type FlaggedAlerts = Vec<(StoredAlert, Vec<u8>)>;
@@ -84,7 +90,7 @@ pub struct Snapshot {
     pub(in crate::engine) gone: Balance,
     pub(in crate::engine) destinations: Vec<(Destination, Balance)>,
     pub(in crate::engine) rejected: VecDeque<RejectedAlert>,
-    pub(in crate::engine) single_pushes: Vec<BTreeMap<AlertId, Option<Timestamp>>>,
+    pub(in crate::engine) kept_events: Vec<BTreeMap<AlertId, Option<Timestamp>>>,
     pub(in crate::engine) alerts: FlaggedAlerts,
     pub(in crate::engine) delivery: Vec<(u8, Vec<u8>)>,
 }
@@ -97,12 +103,13 @@ impl Snapshot {
                 ledger.destinations().iter().map(|state| state.durable_flags(slot)).collect();
             (stored.clone(), flags)
         });
-        let single_pushes = ledger.destinations().iter().map(|state| {
-            let kept = state.single_pushes.iter();
+        let kept_events = ledger.destinations().iter().map(|state| {
+            let kept = state.kept_events.iter();
             kept.filter_map(|(slot, end)| Some((alerts.at(*slot)?.id, *end))).collect()
         });
         let mut sections = delivery_snapshot::sections(delivery);
         sections.extend(fallback_snapshot::sections(delivery));
+        sections.extend(fallback_snapshot::section(AWAITED_EVENTS, &engine.awaited));
         Self {
             version: VERSION,
             swept_at: engine.swept_at,
@@ -116,7 +123,7 @@ impl Snapshot {
                 .map(|state| (state.destination.clone(), state.balance))
                 .collect(),
             rejected: ledger.rejected().cloned().collect(),
-            single_pushes: single_pushes.collect(),
+            kept_events: kept_events.collect(),
             alerts: stored.collect(),
             delivery: sections,
         }
@@ -160,10 +167,10 @@ impl Snapshot {
                 section.bytes.clear();
             }
         }
-        if self.single_pushes.iter().any(|kept| !kept.is_empty()) {
-            let mut single_pushes = Writer::default();
-            single_pushes.value(&self.single_pushes);
-            write_section(out, SINGLE_PUSHES, &single_pushes.bytes)?;
+        if self.kept_events.iter().any(|kept| !kept.is_empty()) {
+            let mut kept_events = Writer::default();
+            kept_events.value(&self.kept_events);
+            write_section(out, KEPT_EVENTS, &kept_events.bytes)?;
         }
         for (section, content) in &self.delivery {
             write_section(out, *section, content)?;
@@ -206,7 +213,7 @@ impl Snapshot {
             gone: Balance::default(),
             destinations: Vec::new(),
             rejected: VecDeque::new(),
-            single_pushes: Vec::new(),
+            kept_events: Vec::new(),
             alerts: Vec::new(),
             delivery: Vec::new(),
         };
@@ -222,8 +229,8 @@ impl Snapshot {
                 // error.
                 ALERTS => drop(alerts.send(read_alerts(&bytes, snapshot.destinations.len())?)),
                 REJECTED => snapshot.read_rejected(&mut content)?,
-                SINGLE_PUSHES => snapshot.single_pushes = content.value("single pushes")?,
-                DELIVERY..=SILENCE_OWNERS | DIRECT_PATH | OPEN_FIRINGS => {
+                KEPT_EVENTS => snapshot.kept_events = content.value("kept events")?,
+                DELIVERY..=SILENCE_OWNERS | DIRECT_PATH | OPEN_FIRINGS | AWAITED_EVENTS => {
                     snapshot.delivery.push((section, bytes))
                 }
                 _ => {}
@@ -307,9 +314,9 @@ impl Snapshot {
                 .zip(flags)
                 .for_each(|(state, flags)| state.set_flags(slot, flags));
         }
-        for (state, kept) in destinations.iter_mut().zip(self.single_pushes) {
+        for (state, kept) in destinations.iter_mut().zip(self.kept_events) {
             let kept = kept.into_iter().filter_map(|(id, end)| Some((alerts.slot_of_id(id)?, end)));
-            state.single_pushes.extend(kept);
+            state.kept_events.extend(kept);
         }
         destinations.iter_mut().for_each(DestinationState::recount);
         let newest = alerts.iter().map(|stored| stored.newest).max().unwrap_or_default();
@@ -327,6 +334,13 @@ impl Snapshot {
             ..Engine::new(limits)
         };
         engine.follow_copies();
+
+        if let Some((_, content)) = self.delivery.iter().find(|(it, _)| *it == AWAITED_EVENTS) {
+            engine.awaited = Reader::new(content).value("awaited events")?;
+        }
+        if self.version <= v9::VERSION {
+            v9::upgrade(&mut engine);
+        }
         Ok(engine)
     }
 }
@@ -391,12 +405,21 @@ fn write_alert(writer: &mut Writer, stored: &StoredAlert, flags: &[u8]) {
     writer.number(stored.changed.0);
     writer.number(stored.newest.0);
     let resolved = if stored.phase == Change::Resolved { RESOLVED } else { 0 };
-    let tag = resolved | if alert.timeout { TIMEOUT } else { 0 };
+    let origin = match stored.origin {
+        Origin::RuleEngine => 0,
+        Origin::Event { has_start: false, .. } => EVENT,
+        Origin::Event { has_start: true, .. } => EVENT | HAS_START,
+        Origin::Switch => SWITCH,
+    };
+    let tag = resolved | origin | if alert.timeout { TIMEOUT } else { 0 };
     if stored.extension == Extension::NONE {
         writer.byte(tag);
     } else {
         writer.byte(tag | EXTENDED);
         writer.number(stored.extension.millis.into());
+    }
+    if let Origin::Event { fired_at, .. } = stored.origin {
+        writer.time(fired_at);
     }
     writer.text(stored.path.as_deref().unwrap_or_default());
     writer.labels(&alert.labels);
@@ -420,6 +443,13 @@ pub(super) fn read_alert(
     }
     let tag = reader.byte("tag")?;
     let extension = if tag & EXTENDED == 0 { Extension::NONE } else { read_extension(reader)? };
+    let origin = if tag & EVENT != 0 {
+        Origin::Event { fired_at: reader.time("first push")?, has_start: tag & HAS_START != 0 }
+    } else if tag & SWITCH != 0 {
+        Origin::Switch
+    } else {
+        Origin::RuleEngine
+    };
     let path = reader.text("path")?;
     let alert = Alert {
         labels: reader.labels("label set")?,
@@ -432,7 +462,7 @@ pub(super) fn read_alert(
     };
     let phase = if tag & RESOLVED != 0 { Change::Resolved } else { Change::Firing };
     let path = (!path.is_empty()).then(|| path.into());
-    Ok(StoredAlert { id, alert: Arc::new(alert), phase, changed, newest, path, extension })
+    Ok(StoredAlert { id, alert: Arc::new(alert), phase, changed, newest, path, extension, origin })
 }
 
 impl Engine {

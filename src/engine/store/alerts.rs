@@ -30,8 +30,24 @@ pub struct StoredAlert {
     pub newest: Sequence,
     /// The tocsin instances that the latest state passed through.
     pub path: Option<Arc<str>>,
-    /// The part of `endsAt` that `--alerts.timeout-grace` has added.
+    /// The part of `endsAt` that `--alerts.timeout-grace` has added, or the wait for the backup.
     pub extension: Extension,
+    pub origin: Origin,
+}
+
+/// Who resends an alert. `origin` decides that.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Origin {
+    RuleEngine,
+    /// tocsin's own alerts have this origin too, because no one else would resend them.
+    Event {
+        /// The first push of this firing.
+        fired_at: Timestamp,
+        /// Whether the sender gave a `startsAt`.
+        has_start: bool,
+    },
+    /// An event that feeds a dead man's switch. A replay would hide that its sender has died.
+    Switch,
 }
 
 impl StoredAlert {
@@ -41,7 +57,7 @@ impl StoredAlert {
         self.phase == Change::Firing && !self.alert.is_resolved_at(now)
     }
 
-    /// The `endsAt` that the rule engine sent.
+    /// The `endsAt` that the sender gave, or the timeout if it gave none.
     #[must_use]
     pub fn valid_until(&self) -> Timestamp {
         match self.extension {
@@ -55,9 +71,17 @@ impl StoredAlert {
         self.valid_until().since(self.alert.updated_at)
     }
 
-    /// Returns true if this firing was pushed only once.
-    pub(in crate::engine) fn is_single_push(&self) -> bool {
-        self.phase == Change::Firing && self.changed == self.newest
+    /// Returns true if the alert is an event that fires beyond its timeout, for the backup.
+    pub(in crate::engine) fn outlives_timeout(&self) -> bool {
+        self.alert.timeout && self.extension != Extension::NONE
+    }
+
+    /// The alert without the wait for the backup, during which an event inhibits nothing.
+    pub(in crate::engine) fn as_pushed(&self) -> Arc<Alert> {
+        if !self.outlives_timeout() {
+            return Arc::clone(&self.alert);
+        }
+        Arc::new(Alert { ends_at: self.valid_until(), ..Alert::clone(&self.alert) })
     }
 }
 
@@ -252,7 +276,7 @@ impl Alerts {
 
     /// Stores a state. A new alert gets `id`, or else the next free id, and is rejected if it does
     /// not fit. A known alert is always accepted, but keeps its old annotations and URL if the new
-    /// ones do not fit.
+    /// ones do not fit. `Origins::classify` must follow.
     pub(in crate::engine) fn put(
         &mut self,
         HashedAlert { alert: mut received, hash, extension }: HashedAlert,
@@ -279,6 +303,7 @@ impl Alerts {
                 newest: sequence,
                 path,
                 extension,
+                origin: Origin::RuleEngine,
             };
             let slot = self.insert_unknown(stored, hash);
             return Ok(PutResult { slot, received, change: Some(phase), previous: None });
@@ -314,6 +339,18 @@ impl Alerts {
             stored.changed = sequence;
         }
         Ok(PutResult { slot, received, change, previous: Some(old) })
+    }
+
+    pub(super) fn origin_mut(&mut self, slot: AlertSlot) -> Option<&mut Origin> {
+        Some(&mut self.slots.get_mut(slot as usize)?.as_mut()?.origin)
+    }
+
+    /// Lets an event fire until `ends_at`, but at least until its timeout.
+    pub(in crate::engine) fn set_end(&mut self, slot: AlertSlot, ends_at: Timestamp) {
+        let Some(Some(stored)) = self.slots.get_mut(slot as usize) else { return };
+        let timeout = stored.valid_until();
+        stored.extension = Extension::of(ends_at.since(timeout));
+        Arc::make_mut(&mut stored.alert).ends_at = timeout + stored.extension.length();
     }
 
     /// Reuses the previous alert's allocation if the URLs are equal.

@@ -98,6 +98,7 @@ impl Engine {
             self.delivery.evict(now, id, &stored.alert.labels, outcome);
         }
         self.forget_source(slot);
+        self.awaited.0.remove(&id);
         self.ledger.release(slot, outcome, &self.alerts);
         self.alerts.remove(slot);
         true
@@ -117,7 +118,7 @@ impl Engine {
         }
         self.report_timed_out(due);
         self.swept_at = due;
-        self.ledger.expire(&self.alerts, self.limits.end_expiry, due);
+        self.ledger.expire(&self.alerts, self.limits.end_expiry, self.delivery.grace, due);
         self.sweep_stranded(due);
         self.review_all_outcomes();
         self.alertname_limit.sweep(&self.alerts);

@@ -14,7 +14,7 @@ pub struct StoreLimits {
     pub max_bytes: usize,
     /// `--alerts.per-alertname-limit`. New alerts beyond it are dropped. 0 means no limit.
     pub per_alertname: usize,
-    /// How long a resolve, or an alert without `endsAt` that was pushed only once, is still sent.
+    /// How long a resolve, or an event without `endsAt`, is still sent.
     pub end_expiry: Duration,
     /// How long after its `endsAt` a resolved alert is kept once nothing is pending. Rule engines
     /// resend a resolve for 15 minutes, and the resend of a removed alert would count as a new
@@ -24,6 +24,8 @@ pub struct StoreLimits {
     pub timeout_grace: Duration,
     /// `--alerts.timeout-grace-except`
     pub timeout_grace_except: Vec<Matchers>,
+    /// The names of the alerts that feed a dead man's switch.
+    pub switches: Vec<String>,
 }
 
 impl Default for StoreLimits {
@@ -36,6 +38,7 @@ impl Default for StoreLimits {
             resolved_retention: Duration::from_secs(20 * 60),
             timeout_grace: Duration::ZERO,
             timeout_grace_except: Vec::new(),
+            switches: Vec::new(),
         }
     }
 }

@@ -9,6 +9,7 @@ pub(super) mod disagreements;
 pub(super) mod eviction;
 pub(super) mod ledger;
 pub(super) mod limits;
+pub(super) mod origin;
 pub(super) mod restart_grace;
 pub(super) mod rule_engines;
 pub(super) mod timeout_grace;

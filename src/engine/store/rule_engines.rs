@@ -11,6 +11,7 @@
 //! - the one that `--prometheus.url` polls, for which the daemon has better evidence;
 //! - beside a polled one, those without a dead man's switch, which may just have restarted;
 //! - those that have pushed only once;
+//! - senders of events, unless an alert that timed out [shows resends](StoredAlert::shows_resends);
 //! - those whose alerts another sender has taken over, as a replaced pod does.
 //!
 //! Only pushes since startup count, so none of this state is journaled.
@@ -19,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::alerts::Alerts;
+use super::alerts::{Alerts, StoredAlert};
 use crate::model::{Alert, Change, LabelSet, Timestamp};
 
 /// The name of tocsin's alert about a dead rule engine.
@@ -182,11 +183,7 @@ impl RuleEngines {
                 let (count, last) = fired.entry(name).or_insert((0, Timestamp::ZERO));
                 *count += 1;
                 *last = valid_until.max(*last);
-                if self
-                    .switches
-                    .as_ref()
-                    .is_none_or(|all| all.iter().any(|it| it == stored.alert.name()))
-                {
+                if self.is_watched_by(stored) {
                     watched.insert(name);
                 }
             }
@@ -221,6 +218,14 @@ impl RuleEngines {
             true
         });
         silent
+    }
+
+    /// Returns true if the timeout of this alert can mean that its sender has died.
+    fn is_watched_by(&self, stored: &StoredAlert) -> bool {
+        match &self.switches {
+            Some(names) => names.iter().any(|name| name == stored.alert.name()),
+            None => stored.shows_resends(),
+        }
     }
 
     /// The silent rule engines, sorted by name.

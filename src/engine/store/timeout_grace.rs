@@ -26,7 +26,7 @@ impl StoreLimits {
     }
 }
 
-/// How much the grace has added to an alert's `endsAt`. It fits into the padding of a stored alert.
+/// How much tocsin has added to an alert's `endsAt`. It fits into the padding of a stored alert.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Extension {
     pub(in crate::engine) millis: u32,

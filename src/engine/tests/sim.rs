@@ -19,6 +19,8 @@ use crate::model::{
 
 /// The start of every test: Tuesday, 2026-01-06T12:00:00Z.
 pub(super) const START: Timestamp = Timestamp::from_unix(1_767_700_800, 0);
+/// The link of a rule engine that has no name, and so is not watched.
+pub(super) const RULE_LINK: &str = "http:///graph?g0.expr=";
 
 pub(super) fn labels(pairs: &[(&str, &str)]) -> LabelSet {
     pairs.iter().copied().collect()
@@ -163,7 +165,7 @@ impl Sim {
             clock_offset: Duration::ZERO,
             sent: Vec::new(),
             failed: Vec::new(),
-            sender: "",
+            sender: RULE_LINK,
             notices: Vec::new(),
             answers: BTreeMap::new(),
             latency: Duration::ZERO,

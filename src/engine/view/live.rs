@@ -32,7 +32,7 @@ pub struct StatusView {
     pub held: Vec<Arc<Alert>>,
     /// The alerts that have timed out and are still retried, each with a push URL. That is empty for
     /// an entry without Alertmanagers.
-    pub late_single_pushes: Vec<(Arc<Alert>, Arc<str>)>,
+    pub late_events: Vec<(Arc<Alert>, Arc<str>)>,
     /// The push URLs of the restarted Alertmanagers whose resolves are held back.
     pub holding_resolves: Vec<Arc<str>>,
     pub disagreements: Vec<Disagreement>,
@@ -137,7 +137,7 @@ impl Engine {
             alerts,
             timed_out,
             held: self.delivery.held_alerts(now),
-            late_single_pushes: self.ledger.late_single_pushes(&self.alerts, now),
+            late_events: self.ledger.late_events(&self.alerts, now),
             holding_resolves: self.ledger.holding_resolves(),
             disagreements: self.disagreements.recent(now),
             groups,

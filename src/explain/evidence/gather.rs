@@ -259,7 +259,7 @@ fn predates_history(past: &AlertHistory, began: Timestamp, first: Option<Timesta
 }
 
 fn alertmanagers(sources: &Sources, question: &Question<'_>, labels: &LabelSet) -> Alertmanagers {
-    let late = sources.live.late_single_pushes.iter();
+    let late = sources.live.late_events.iter();
     let kept = late.filter(|(alert, _)| question.at.is_none() && alert.labels == *labels);
     let errors = question.at.is_none().then(|| sources.forwarding_errors.clone());
     Alertmanagers {

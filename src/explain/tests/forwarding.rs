@@ -62,7 +62,7 @@ fn an_unreachable_alertmanager_may_have_the_alert_from_prometheus() {
 }
 
 #[test]
-fn a_single_push_is_pending_past_its_timeout() {
+fn an_event_is_pending_past_its_timeout() {
     for is_restarted in [false, true] {
         let mut tocsin = sidecar(&["down"]);
         let alert = Alert {

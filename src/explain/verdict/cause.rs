@@ -239,7 +239,7 @@ pub(super) fn upstream_mute(
 
 /// Returns why no Alertmanager has accepted the alert.
 fn not_forwarded(evidence: &AlertEvidence) -> Option<Cause<'_>> {
-    // An alert whose `endsAt` has passed is not forwarded, unless it is a single push.
+    // An alert whose `endsAt` has passed is not forwarded, unless it is a kept event.
     let current = evidence.current.as_ref().filter(|current| current.restored_until.is_none());
     let are_missing = evidence.alertmanagers.are_missing;
     let kept_for = &evidence.alertmanagers.kept_for;

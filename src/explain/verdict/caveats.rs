@@ -28,14 +28,14 @@ pub(super) fn caveats<'a>(evidence: &'a AlertEvidence, cause: &Cause<'a>) -> Vec
     let timed_out = timed_out.filter(|_| !matches!(cause, Cause::ExpiredDuringDowntime(_)));
     let mut caveats = Vec::from_iter(timed_out.map(Caveat::TimedOut));
     if !evidence.alertmanagers.kept_for.is_empty() {
-        caveats.push(Caveat::SinglePush);
+        caveats.push(Caveat::KeptEvent);
     }
     caveats.extend(evidence.disagreement.as_ref().map(Caveat::Disagreement));
-    let in_grace = evidence.current.as_ref().filter(|current| current.is_in_grace);
-    caveats.extend(in_grace.map(|current| Caveat::InGrace {
-        pushed_at: current.alert.updated_at,
-        until: current.alert.ends_at,
-    }));
+    if let Some(current) = evidence.current.as_ref().filter(|current| current.is_in_grace) {
+        let alert = &current.alert;
+        let in_grace = Caveat::InGrace { pushed_at: alert.updated_at, until: alert.ends_at };
+        caveats.push(if alert.timeout { Caveat::OutlivesTimeout } else { in_grace });
+    }
     match cause {
         Cause::Delivered(delivery) | Cause::Withheld(delivery) => {
             caveats.extend(after_delivery(evidence, delivery));

@@ -236,8 +236,10 @@ pub(crate) enum Impact {
 /// A fact that does not change the result, but that the reader needs.
 #[derive(Debug)]
 pub(crate) enum Caveat<'a> {
-    /// It was pushed once without `endsAt`, and is retried past its timeout.
-    SinglePush,
+    /// It was pushed without `endsAt`, and is retried past its timeout.
+    KeptEvent,
+    /// It has no `endsAt`, and fires past its timeout for the backup.
+    OutlivesTimeout,
     /// The alert was not resent.
     TimedOut(Timestamp),
     /// The alert expired during downtime, and counts as firing until this time.

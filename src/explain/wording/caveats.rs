@@ -17,9 +17,13 @@ impl Sentences<'_> {
                  problem may persist.",
                 self.zone.date_time(*at)
             ),
-            Caveat::SinglePush => String::from(
-                "tocsin keeps retrying the alert past its timeout, because it was pushed once \
+            Caveat::KeptEvent => String::from(
+                "tocsin keeps retrying the alert past its timeout, because it was pushed \
                  without endsAt.",
+            ),
+            Caveat::OutlivesTimeout => String::from(
+                "tocsin keeps the alert firing past its timeout, because no page was confirmed. \
+                 Its timeout starts again when the backup has it.",
             ),
             Caveat::UnsentResolve(receivers, why) => self.unsent_resolve(receivers, why),
             Caveat::ForwardPending { urls, error, is_resolve } => {

@@ -110,6 +110,21 @@ impl Manager {
             }
         }
 
+        self.report_health(state, &destination, sent_at, now).await;
+        if let Some(rejected) = rejected {
+            self.reject(destination, rejected).await;
+        }
+    }
+
+    /// Tells the store whether the Alertmanager is failing, after a request that was `sent_at`.
+    async fn report_health(
+        &self,
+        state: &mut State,
+        destination: &Destination,
+        sent_at: Timestamp,
+        now: Timestamp,
+    ) {
+        let Some(alertmanager) = state.find(destination) else { return };
         let (store, url) = (&self.0.store, Arc::clone(&destination.url));
         match alertmanager.outage_change() {
             // A hung Alertmanager was already down while the request waited for its timeout.
@@ -117,8 +132,9 @@ impl Manager {
             Some(OutageChange::Ended) => store.outage(url, None, now).await,
             None => {}
         }
-        if let Some(rejected) = rejected {
-            self.reject(destination, rejected).await;
+
+        if alertmanager.is_failing() && store.unreachable(destination.clone()).await {
+            state.refetch_backlogs(None);
         }
     }
 

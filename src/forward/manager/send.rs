@@ -35,11 +35,8 @@ impl Manager {
             Err(interrupted) => return to.unsent(ids, interrupted),
         };
 
-        // A request has one `Tocsin-Path` header, so alerts with another path are sent later.
+        let (states, later) = first_request(states);
         let through = states.first().and_then(|first| first.path.clone());
-        let (states, others): (Vec<_>, Vec<_>) =
-            states.into_iter().partition(|state| state.path == through);
-        let later = others.iter().map(|state| state.id).collect();
         let newest = states.last().map(|state| state.sequence).unwrap_or_default();
         let batch = Batch { ids: states.iter().map(|state| state.id).collect(), newest };
         let own = &self.0.options.id;
@@ -78,8 +75,10 @@ impl Manager {
         states: Vec<Accepted>,
     ) -> Result<Vec<Accepted>, SendResult> {
         let now = (self.0.options.clock)();
+        let is_repeat = |state: &Accepted| state.is_late_event && state.change.is_none();
         let is_late = |state: &Accepted| {
-            state.alert.updated_at < to.healthy_since && state.alert.is_resolved_at(now)
+            (state.alert.updated_at < to.healthy_since || is_repeat(state))
+                && state.alert.is_resolved_at(now)
         };
         if !states.iter().any(is_late) {
             return Ok(states);
@@ -93,8 +92,14 @@ impl Manager {
             to.entry.client.firing(Arc::clone(&to.destination.url), to.entry.config.timeout).await;
 
         let fires_again = |state: &Accepted| {
-            let updated_at = firing.get(&state.alert.labels);
-            is_late(state) && updated_at.is_some_and(|at| *at > state.alert.updated_at)
+            let Some(listed) = firing.get(&state.alert.labels) else { return false };
+            // After a restart, another tocsin may have resent the very firing that this resolve ends.
+            let is_newer = if is_repeat(state) {
+                listed.starts_at > state.alert.starts_at
+            } else {
+                listed.updated_at > state.alert.updated_at
+            };
+            is_late(state) && is_newer
         };
         let (outdated, states): (Vec<_>, Vec<_>) = states.into_iter().partition(fires_again);
         if !outdated.is_empty() {
@@ -201,6 +206,23 @@ impl Manager {
         };
         SendResult::Responded { verdict, tocsin, took }
     }
+}
+
+/// Splits off the alerts that cannot share the first request.
+fn first_request(states: Vec<Accepted>) -> (Vec<Accepted>, Vec<AlertId>) {
+    // An old alert flushes its group at once. A late event that came just after it would time out
+    // before the next flush.
+    let goes_first = |state: &Accepted| state.is_late_event && state.alert.timeout;
+    let Some(leader) = states.iter().find(|state| goes_first(state)).or_else(|| states.first())
+    else {
+        return (states, Vec::new());
+    };
+
+    // A request has one `Tocsin-Path` header.
+    let (path, are_late) = (leader.path.clone(), goes_first(leader));
+    let (first, others): (Vec<_>, Vec<_>) =
+        states.into_iter().partition(|state| state.path == path && goes_first(state) == are_late);
+    (first, others.iter().map(|state| state.id).collect())
 }
 
 /// The earliest `endsAt` among the firing alerts.

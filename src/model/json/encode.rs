@@ -4,7 +4,8 @@ use super::go::{push_labels, push_text};
 use crate::model::{Alert, Timestamp};
 
 /// Appends an alert in the format of Prometheus's notifier. An alert without an explicit end gets
-/// the zero time, so that the Alertmanager applies its own `resolve_timeout`.
+/// the zero time, so that the Alertmanager applies its own `resolve_timeout`. A zero start is
+/// left out.
 pub fn push_alert(alert: &Alert, json: &mut Vec<u8>) {
     json.push(b'{');
     if !alert.annotations.is_empty() {
@@ -16,8 +17,10 @@ pub fn push_alert(alert: &Alert, json: &mut Vec<u8>) {
     json.extend_from_slice(
         &if alert.timeout { Timestamp::ZERO } else { alert.ends_at }.rfc3339_millis(),
     );
-    json.extend_from_slice(br#"","startsAt":""#);
-    json.extend_from_slice(&alert.starts_at.rfc3339_millis());
+    if !alert.starts_at.is_zero() {
+        json.extend_from_slice(br#"","startsAt":""#);
+        json.extend_from_slice(&alert.starts_at.rfc3339_millis());
+    }
     json.push(b'"');
     push_alert_end(alert, json);
 }

@@ -1,7 +1,7 @@
 //! Alerts without `endsAt`, in virtual time. An upgrade pages for no old one, and loses no pending
 //! one. Each is named after its state and its number of pushes.
 
-use tocsin::model::{ChangeOutcome, Destination, Refill};
+use tocsin::model::{Destination, Refill};
 
 use super::virtual_time::{MINUTE, Running, SETTLED, firing, recovered};
 use super::{Fixture, sorted};
@@ -19,7 +19,7 @@ fn due(running: &mut Running, refill: Refill) -> Vec<String> {
 }
 
 #[test]
-fn pending_alerts_time_out_only_if_their_release_would_have_dropped_them() {
+fn pending_alerts_outlast_their_timeout() {
     for fixture in Fixture::all("once") {
         let mut running = Running::start(recovered(fixture));
         assert_eq!(firing(&running.engine), ["First", "Second"]);
@@ -27,11 +27,7 @@ fn pending_alerts_time_out_only_if_their_release_would_have_dropped_them() {
         assert_eq!(running.engine.ledger().balance().pending, 2);
 
         running.run_for(3 * MINUTE);
-        if fixture.release == "0b48b744" {
-            assert_eq!(running.engine.ledger().balance().count(ChangeOutcome::Unnoticed), 2);
-        } else {
-            assert_eq!(due(&mut running, Refill::Nothing), ["First", "Second"]);
-        }
+        assert_eq!(due(&mut running, Refill::Nothing), ["First", "Second"]);
     }
 }
 
@@ -45,6 +41,9 @@ fn the_alertmanager_gets_the_pending_alerts_and_no_old_one() {
         // A restart may have lost the page for AcceptedOnce.
         let after_restart = ["AcceptedOnce", "OldPendingOnce", "PendingOnce", "PendingTwice"];
         assert_eq!(due(&mut running, Refill::All), after_restart);
+
+        running.run_for(30 * MINUTE);
+        assert_eq!(due(&mut running, Refill::Nothing), after_restart);
     }
 }
 

@@ -8,3 +8,4 @@ pub(crate) mod v5;
 pub(crate) mod v6;
 pub(crate) mod v7;
 pub(crate) mod v8;
+pub(crate) mod v9;

@@ -308,7 +308,8 @@ impl Entry {
             if needs_groups {
                 firing.occupy_groups(stage);
             }
-            if !self.unlisted.is_empty() && firing.is_firing() {
+            let has_timed_out = firing.forwarded.alert.timeout && !firing.forwarded.is_valid;
+            if !self.unlisted.is_empty() && firing.is_firing() && !has_timed_out {
                 stage.copied.add_source(id, &firing.forwarded.alert, &firing.labels);
             }
         }

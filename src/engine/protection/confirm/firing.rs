@@ -213,6 +213,10 @@ impl ForwardedFiring {
 
     /// Returns true if a log lists the alert as resolved since its last push was accepted.
     pub(super) fn is_logged_as_resolved(&self) -> bool {
+        if self.forwarded.is_awaited {
+            return false;
+        }
+
         let pushed_at = self.forwarded.alert.updated_at.max(self.forwarded.accepted_at);
         self.subjects.iter().filter_map(Tracked::resolved_at).any(|at| at > pushed_at)
     }

@@ -54,6 +54,8 @@ pub(super) struct ForwardedAlert {
     pub(super) is_direct: bool,
     /// Whether its own validity, without the timeout grace, still lasts.
     pub(super) is_valid: bool,
+    /// Whether it is an event whose page is due. Its timeout at the Alertmanagers does not end it.
+    pub(super) is_awaited: bool,
     /// Whether it has ended by an explicit resolve, or by a timeout that the fallback would report.
     pub(super) has_ended: bool,
     /// What the fallback has stored about the firing.
@@ -169,6 +171,7 @@ impl Engine {
                 is_overdue: fallback.is_some_and(|fallback| fallback.overdue.is_at(stored.id, set)),
                 is_direct,
                 is_valid: now < stored.valid_until(),
+                is_awaited: self.is_awaited(stored),
                 has_ended,
                 mark: fallback.and_then(|fallback| fallback.evidence.mark(stored.id)),
                 at_pagers: at_pagers.cloned().unwrap_or_default(),

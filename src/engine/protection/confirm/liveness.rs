@@ -47,6 +47,10 @@ impl Presence {
         resolved_at: Option<Timestamp>,
         deadline_starts_at: Timestamp,
     ) -> Liveness {
+        if forwarded.is_awaited {
+            return Liveness::Live;
+        }
+
         let pushed_at = forwarded.alert.updated_at;
         let is_listed = self.listed_at.is_some();
 

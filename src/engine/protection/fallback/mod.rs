@@ -13,11 +13,14 @@
 //! | What is left to Prometheus while it restarts, or tocsin is locked out? | `direct` |
 //! | When is an outage's page repeated? | `reminder` |
 //! | Has an alert that timed out really ended? | `timeouts` |
+//! | How long does an event without `endsAt` wait for the backup? | `awaited`, `event_review` |
 //! | Which reason does a page give? | `reason` |
 //! | What outlasts a restart? | `evidence`, `overdue`, `spared` |
 
+pub(in crate::engine) mod awaited;
 pub(in crate::engine) mod coverage;
 mod direct;
+mod event_review;
 pub(in crate::engine) mod events;
 pub(in crate::engine) mod evidence;
 mod following;

@@ -14,6 +14,7 @@ use crate::model::{
 
 /// How many different reasons, or failing pagers, one string names.
 const MAX_LISTED: usize = 3;
+const ONLY_TIMED_OUT: &str = "An alert has only timed out, so the problem may persist";
 /// An older report comes from a replay of the journal, and the present state may not explain it.
 const MAX_REPORT_AGE: Duration = Duration::from_secs(10);
 
@@ -21,7 +22,11 @@ impl Engine {
     /// Annotates the stranded alerts, or all alerts of a resolve. The stored alerts do not change.
     pub(in crate::engine) fn add_fallback_reasons(&self, notification: &mut Notification) {
         let is_resolve = notification.alerts.iter().all(|alert| notification.is_resolved(alert));
-        let status = if is_resolve { self.status_after(&notification.alerts) } else { None };
+        let mut status = if is_resolve { self.status_after(&notification.alerts) } else { None };
+        if notification.alerts.iter().any(|alert| alert.timeout) {
+            status = status.map(|status| format!("{ONLY_TIMED_OUT}. {status}"));
+        }
+
         let annotate = |alert: &Arc<Alert>| {
             let (name, text) = if notification.is_resolved(alert) {
                 (Notification::FALLBACK_STATUS, status.clone())

@@ -178,6 +178,10 @@ impl Stranding<'_> {
     }
 
     fn has_ended(&self, stored: &StoredAlert) -> bool {
+        if stored.outlives_timeout() {
+            return false;
+        }
+
         let has_expired = !stored.alert.ends_at.is_zero() && stored.valid_until() <= self.now;
         self.fallback.unaccepted_push(stored.id).is_none()
             && (has_expired || self.fallback.evidence.has_ended(stored))

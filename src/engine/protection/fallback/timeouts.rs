@@ -5,6 +5,8 @@
 //! without it, or after a day. A pause that is longer than the validity restarts the count, and so
 //! does such a downtime of tocsin. The daemon may also confirm it from the polled Prometheus's rules.
 //!
+//! An event's timeout needs no confirmation, unless its sender has shown that it resends.
+//!
 //! Snapshots store these types, so the order of their fields is part of the journal format.
 
 use std::collections::BTreeSet;
@@ -42,6 +44,9 @@ struct Sender {
     /// The length and the end of each pause that no longer one has followed, oldest first. What
     /// counts as an interruption depends on the alert.
     pauses: Vec<(Duration, Timestamp)>,
+    /// Whether its resends have kept an event firing for three validities.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    resends_events: bool,
 }
 
 impl Sender {
@@ -97,6 +102,19 @@ impl Timeouts {
         }
     }
 
+    /// Follows [`Self::record_push`] for an event.
+    pub(in crate::engine) fn record_event(&mut self, stored: &StoredAlert) {
+        let Some(sender) = self.senders.first_mut() else { return };
+        if !is_resent(&stored.alert) || !has_name(&stored.alert, &sender.name) {
+            return;
+        }
+
+        sender.resends_events |= stored.shows_resends();
+        if !sender.resends_events {
+            self.confirmed.insert(stored.id);
+        }
+    }
+
     /// Confirms the timeouts of these alerts, unless they have been pushed again meanwhile.
     pub(in crate::engine) fn confirm(&mut self, now: Timestamp, ids: &[AlertId], alerts: &Alerts) {
         self.confirmed.retain(|id| alerts.get_by_id(*id).is_some());
@@ -113,8 +131,13 @@ impl Timeouts {
             self.senders[..=index].rotate_right(1);
         } else {
             let (first_push_at, last_push_at) = (now, now);
-            let sender =
-                Sender { name: name.into(), first_push_at, last_push_at, pauses: Vec::new() };
+            let sender = Sender {
+                name: name.into(),
+                first_push_at,
+                last_push_at,
+                pauses: Vec::new(),
+                resends_events: false,
+            };
             self.senders.insert(0, sender);
             self.senders.truncate(MAX_RULE_ENGINES);
         }

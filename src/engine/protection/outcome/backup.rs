@@ -18,7 +18,33 @@ use crate::model::{
 
 type Member<'a> = (&'a AggregationGroup, &'a GroupMember);
 
+/// Whether the backup has the page of a stranded alert.
+pub(in crate::engine) enum Receipt {
+    Delivered,
+    /// It is acknowledged, or the fallback's routes discard it.
+    Unwanted,
+    Pending,
+}
+
 impl Engine {
+    pub(in crate::engine) fn backup_receipt(&self, now: Timestamp, id: AlertId) -> Receipt {
+        let mut members = self.members(id);
+        members.retain(|(group, _)| !group.receiver.integrations.is_empty());
+
+        let has_page = |(group, member): &Member<'_>| member.has_paged(group.receiver.all());
+        let is_done = |it: &Member<'_>| has_page(it) || self.is_left_out(*it, now);
+        let is_acknowledged = |(_, member): &Member<'_>| {
+            member.firing.is_acknowledged(id, &self.delivery.silences, now)
+        };
+        if members.iter().any(has_page) && members.iter().all(is_done) {
+            Receipt::Delivered
+        } else if members.is_empty() || members.iter().any(is_acknowledged) {
+            Receipt::Unwanted
+        } else {
+            Receipt::Pending
+        }
+    }
+
     /// The firing alerts that are missed or stranded, or whose pager's requests fail, with their
     /// facts. A fallback that does not confirm knows only the backup's side.
     #[must_use]

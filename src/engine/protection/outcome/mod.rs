@@ -8,7 +8,7 @@
 //! | Is only tocsin locked out? | `lockout` |
 //! | What has become of it at a pager? | `confirm::facts` |
 
-mod backup;
+pub(super) mod backup;
 mod events;
 mod lockout;
 pub(in crate::engine) mod open;

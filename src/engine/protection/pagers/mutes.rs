@@ -49,11 +49,16 @@ impl CopiedMutes {
         let (id, alert) = (stored.id, &stored.alert);
         // When Prometheus dies, a source can time out one resend before its targets. Those must not
         // page in between. A resolve has no validity, so it applies at once.
-        let validity = stored.valid_until().since(alert.updated_at);
-        let ends_at = alert.ends_at + (validity / 2).min(MAX_LINGERING);
+        let mut ends_at = alert.ends_at + (stored.validity() / 2).min(MAX_LINGERING);
+        let mut updated_at = alert.updated_at;
+        if stored.is_open_ended() {
+            // No resend is on its way, not even after a restart, so it ends like a resolve.
+            (ends_at, updated_at) = (stored.valid_until(), stored.valid_until());
+        }
+
         for entry in paging.entries() {
             let Some(labels) = entry.receives(&alert.labels) else { continue };
-            let received = Arc::new(Alert { labels, ends_at, ..Alert::clone(alert) });
+            let received = Arc::new(Alert { labels, ends_at, updated_at, ..Alert::clone(alert) });
             let inhibitors = self.inhibitors.get_mut(&entry.rules.set).into_iter().flatten();
             for (inhibitor, plan) in inhibitors.zip(entry.plans()) {
                 inhibitor.update(plan, id, &received);

@@ -8,7 +8,7 @@ use crate::engine::routing::plan::Plan;
 use crate::engine::routing::route::RouteOptions;
 use crate::model::{LabelSet, Timestamp};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(in crate::engine) struct RouteTimers {
     /// The shortest, after which the first notification goes out.
     pub(in crate::engine) group_wait: Duration,

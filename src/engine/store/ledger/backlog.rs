@@ -1,16 +1,20 @@
 //! Selects what to send to an Alertmanager.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::Ledger;
 use super::recipient::Recipient;
 use super::refill::{GROUPING_DELAY, HOLD_CHECK_INTERVAL};
-use super::state::{CHANGE_ACCEPTED, PENDING, SKIPPED, STATE_UNSENT};
-use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
+use super::state::{CHANGE_ACCEPTED, FIRING_ACCEPTED, PENDING, SKIPPED, STATE_UNSENT};
+use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{
     Accepted, Alert, AlertId, Change, Destination, PendingAlerts, Refill, Sequence, Timestamp,
 };
+
+/// An event that has waited this long in a queue counts as late.
+const MAX_QUEUE_TIME: Duration = Duration::from_secs(10);
 
 /// The order in which alerts get a place in a queue that cannot hold all.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,9 +47,9 @@ impl Ledger {
         }
 
         // A timeout is never sent. The Alertmanager either has the same `endsAt` or does not know
-        // the alert. The timeout of a single push starts only at the Alertmanager.
-        if alert.is_resolved_at(now) {
-            return state.single_pushes.contains_key(&slot)
+        // the alert. The timeout of a kept event starts only at the Alertmanager.
+        if alert.is_resolved_at(now) || (alert.timeout && stored.valid_until() <= now) {
+            return state.kept_events.contains_key(&slot)
                 && !self.has_newest(state.destination.set, slot);
         }
 
@@ -54,6 +58,21 @@ impl Ledger {
         // alert.
         let would_extend = alert.timeout && alert.updated_at < works_since;
         !(would_extend && self.has_newest(state.destination.set, slot))
+    }
+
+    /// Returns true if the latest state is retried or resent, and not passed on as it came.
+    fn is_late(
+        &self,
+        index: usize,
+        works_since: Timestamp,
+        slot: AlertSlot,
+        stored: &StoredAlert,
+        now: Timestamp,
+    ) -> bool {
+        let (state, pushed_at) = (&self.destinations[index], stored.alert.updated_at);
+        let was_sent = state.flags(slot) & (FIRING_ACCEPTED | CHANGE_ACCEPTED) != 0;
+        let is_resent = was_sent && pushed_at < state.refilled_at;
+        is_resent || pushed_at < works_since || now.since(pushed_at) > MAX_QUEUE_TIME
     }
 
     /// Returns true if any Alertmanager of the entry has accepted the alert's latest state.
@@ -133,15 +152,13 @@ impl Ledger {
                 continue;
             }
 
-            let mut alert = Arc::clone(&stored.alert);
-            if stored.phase == Change::Firing && alert.is_resolved_at(now) {
-                // A single push, which has timed out only in tocsin.
-                alert = Arc::new(Alert { ends_at: Timestamp::MAX, ..Alert::clone(&alert) });
-            }
+            let is_late_event =
+                stored.is_event() && self.is_late(index, works_since, slot, stored, now);
             batch.push(Accepted {
                 id: stored.id,
                 sequence: stored.newest,
-                alert,
+                alert: forwarded(stored, is_late_event),
+                is_late_event,
                 change: self.destinations[index].is_pending(slot).then_some(stored.phase),
                 path: stored.path.clone(),
             });
@@ -151,4 +168,17 @@ impl Ledger {
         batch.dedup_by_key(|state| state.sequence);
         batch
     }
+}
+
+/// The state to send. An event without `endsAt` gets its timeout from the Alertmanager, and usually
+/// its start too. With an old start, its group would be flushed before the other events arrive, and
+/// those would time out before the next flush.
+fn forwarded(stored: &StoredAlert, is_late: bool) -> Arc<Alert> {
+    if !stored.is_open_ended() {
+        return Arc::clone(&stored.alert);
+    }
+
+    let keeps_start = !is_late && matches!(stored.origin, Origin::Event { has_start: true, .. });
+    let starts_at = if keeps_start { stored.alert.starts_at } else { Timestamp::ZERO };
+    Arc::new(Alert { starts_at, ends_at: Timestamp::MAX, ..Alert::clone(&stored.alert) })
 }

@@ -63,7 +63,7 @@ impl Ledger {
         }
 
         for state in gone {
-            self.renew_single_pushes(state.destination.set);
+            self.renew_events(state.destination.set);
             let remains = self.of_entry(state.destination.set).next().is_some();
             let outcome = if remains {
                 ChangeOutcome::Superseded
@@ -115,15 +115,15 @@ impl Ledger {
             let (pending, is_kept);
             if is_first {
                 pending = if stored.is_firing_at(now) { FIRING_PENDING } else { 0 };
-                is_kept = pending != 0 && stored.alert.timeout && stored.is_single_push();
+                is_kept = pending != 0 && stored.is_open_ended();
             } else {
                 pending = self.of_entry(new.set).fold(PENDING, |all, it| all & it.flags(slot));
-                is_kept = self.of_entry(new.set).any(|it| it.single_pushes.contains_key(&slot));
+                is_kept = self.of_entry(new.set).any(|it| it.kept_events.contains_key(&slot));
             }
 
             state.add_pending(slot, pending);
             if is_kept {
-                state.single_pushes.insert(slot, None);
+                state.kept_events.insert(slot, None);
             }
         }
         state

@@ -13,7 +13,7 @@
 //! | the alert fires again | superseded or unnoticed |
 //! | the alert resolved a minute ago | a firing is superseded or unnoticed |
 //! | a firing alert's `endsAt` passes | expired (too late) or unnoticed |
-//! | the same, but `single_pushes` keeps it | none yet |
+//! | the same, but `kept_events` keeps it | none yet |
 //! | a resolve is older than `StoreLimits::end_expiry` | expired (too late) |
 //! | the Alertmanager is removed, and its entry has others | superseded |
 //! | the Alertmanager restarts, and another has accepted the direct firing | superseded |
@@ -28,10 +28,10 @@
 
 mod backlog;
 mod discovery;
+mod kept_events;
 pub(crate) mod recipient;
 mod refill;
 mod rejected;
-mod single_pushes;
 pub(crate) mod state;
 mod unnoticed;
 
@@ -45,6 +45,7 @@ use self::state::{
 };
 use self::unnoticed::Unnoticed;
 use super::alerts::{AlertSlot, Alerts, StoredAlert};
+use super::restart_grace::RestartGrace;
 use crate::model::{
     AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome, RejectedAlert,
     Timestamp,
@@ -153,7 +154,7 @@ impl Ledger {
             let set = self.destinations[index].destination.set;
             let flags = self.destinations[index].flags(slot) & changes;
             if flags & FIRING_PENDING != 0
-                && !self.destinations[index].single_pushes.contains_key(&slot)
+                && !self.destinations[index].kept_events.contains_key(&slot)
             {
                 let outcome = self.outcome_of_firing(set, slot, noticed);
                 self.destinations[index].record_outcome(slot, Change::Firing, outcome);
@@ -174,18 +175,22 @@ impl Ledger {
         change: Option<Change>,
         alerts: &Alerts,
     ) {
-        self.stop_keeping(slot);
-        let mut is_kept = false;
         if change == Some(Change::Firing) {
+            // A kept firing is not lost, because the new one takes its place.
+            for state in &mut self.destinations {
+                if state.kept_events.remove(&slot).is_some() {
+                    state.record_outcome(slot, Change::Firing, ChangeOutcome::Superseded);
+                }
+            }
             self.close(alerts, slot, PENDING, ChangeOutcome::Superseded, ChangeOutcome::Superseded);
-            is_kept = alerts.at(slot).is_some_and(|stored| stored.alert.timeout);
         }
 
         for state in &mut self.destinations {
             state.accept(slot, change);
-            if is_kept {
-                state.single_pushes.insert(slot, None);
-            }
+        }
+        match alerts.at(slot) {
+            Some(stored) if stored.is_open_ended() => self.keep(slot, stored),
+            _ => self.stop_keeping(slot),
         }
     }
 
@@ -312,9 +317,10 @@ impl Ledger {
         &mut self,
         alerts: &Alerts,
         end_expiry: Duration,
+        grace: RestartGrace,
         now: Timestamp,
     ) {
-        self.expire_single_pushes(alerts, end_expiry, now);
+        self.expire_events(alerts, end_expiry, grace, now);
         if self.destinations.iter().all(|state| state.balance.pending == 0) {
             return;
         }

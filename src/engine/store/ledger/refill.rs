@@ -6,8 +6,8 @@ use std::time::Duration;
 use super::recipient::Recipient;
 use super::state::{FIRING_PENDING, LOST_IN_RESTART, PENDING, SKIPPED, STATE_UNSENT};
 use super::{Ledger, RecordedOutcome};
-use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
-use crate::engine::store::restart_grace::{GRACE_PERIOD, RestartGrace};
+use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
+use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{AlertId, Change, ChangeOutcome, Destination, Refill, Timestamp};
 
 /// How long rule engines keep resending a resolved alert.
@@ -23,8 +23,9 @@ pub(super) const HOLD_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// concurrently and flushes an old alert's group at once, so an alert can overtake one that arrived
 /// just before it.
 pub(super) const GROUPING_DELAY: Duration = Duration::from_millis(300);
-/// A direct alert that is valid for no longer than this is about to be resent.
-const MAX_SKIPPED_VALIDITY: Duration = Duration::from_mins(10);
+/// A direct alert that is valid for no longer than this is about to be resent. That covers rules
+/// with intervals of up to 5m, whose alerts would otherwise overtake their inhibitors.
+const MAX_SKIPPED_VALIDITY: Duration = Duration::from_mins(21);
 
 /// What a restarted Alertmanager needs of one alert.
 #[derive(Clone, Copy)]
@@ -38,13 +39,19 @@ enum Need {
     Resolve,
 }
 
-/// Returns true if no sender will resend the alert. A rule engine sets `generatorURL`, or else shows
-/// itself by resending an alert that is valid for minutes.
-fn is_from_script(stored: &StoredAlert, is_restored: bool) -> bool {
-    let is_final = stored.phase == Change::Resolved
-        || stored.validity() > GRACE_PERIOD
-        || (stored.is_single_push() && !is_restored);
-    is_final && stored.alert.generator_url.is_empty() && !stored.alert.timeout
+impl Need {
+    fn of_rule(stored: &StoredAlert, grace: RestartGrace, now: Timestamp) -> Self {
+        let alert = &stored.alert;
+        // A restored alert may have resolved, or fired again, while tocsin was down.
+        let is_restored = alert.updated_at < grace.started_at;
+        match stored.phase {
+            Change::Firing if is_restored && grace.is_firing(alert, now) => Self::NextPush,
+            _ if is_restored => Self::Nothing,
+            Change::Firing if stored.is_firing_at(now) => Self::Firing,
+            Change::Resolved if now.since(alert.ends_at) < RESOLVE_RESEND_WINDOW => Self::Resolve,
+            Change::Firing | Change::Resolved => Self::Nothing,
+        }
+    }
 }
 
 /// Returns true if an unaccepted firing with these flags can wait for its next push.
@@ -53,9 +60,9 @@ fn may_skip(flags: u8, stored: &StoredAlert) -> bool {
 }
 
 impl Ledger {
-    /// Marks what a restarted Alertmanager has lost. The scripts' firing alerts are due again, and
-    /// so are the other firing alerts and recent resolves received since tocsin's startup. A rule
-    /// engine's restored and direct firing alerts are awaited from it.
+    /// Marks what a restarted Alertmanager has lost. The events and their recent resolves are due
+    /// again. So are a rule engine's, if they were received since tocsin's startup. Its restored and
+    /// direct firing alerts are awaited from it.
     ///
     /// The Alertmanager has forgotten its alerts but not its notification log. A resolve that
     /// reaches it before the other alerts of its group would close their incident, so resolves are
@@ -74,10 +81,7 @@ impl Ledger {
         for (slot, stored) in alerts.slots() {
             let state = &self.destinations[index];
             let flags = state.flags(slot);
-            let is_restored = stored.alert.updated_at < grace.started_at;
-            let is_script =
-                is_from_script(stored, is_restored) || state.single_pushes.contains_key(&slot);
-            if is_script && refill == Refill::RuleEngines {
+            if stored.is_event() && refill == Refill::RuleEngines {
                 // The first half of this refill has marked it.
                 has_lost_firing |= flags & LOST_IN_RESTART != 0;
                 continue;
@@ -89,10 +93,15 @@ impl Ledger {
             } else if to.is_direct_firing(stored) {
                 Need::NextPush
             } else {
-                self.need(state.destination.set, slot, stored, is_script, grace, now)
+                match stored.origin {
+                    Origin::RuleEngine => Need::of_rule(stored, grace, now),
+                    Origin::Event { .. } => self.need_of_event(index, slot, stored, now),
+                    Origin::Switch => Need::Nothing,
+                }
             };
 
-            let resend = if is_script || refill != Refill::Scripts { STATE_UNSENT } else { 0 };
+            let resend =
+                if stored.is_event() || refill != Refill::Events { STATE_UNSENT } else { 0 };
             let marks = match need {
                 Need::Nothing => 0,
                 Need::Firing => LOST_IN_RESTART | resend,
@@ -103,37 +112,31 @@ impl Ledger {
             self.destinations[index].set_flags(slot, flags & !LOST_IN_RESTART | marks);
         }
 
+        self.destinations[index].refilled_at = now;
         self.destinations[index].resolves_held_until =
             has_lost_firing.then_some(now + MAX_HOLD - FLUSH_MARGIN);
     }
 
-    fn need(
+    fn need_of_event(
         &self,
-        set: [u8; 16],
+        index: usize,
         slot: AlertSlot,
         stored: &StoredAlert,
-        is_script: bool,
-        grace: RestartGrace,
         now: Timestamp,
     ) -> Need {
-        let alert = &stored.alert;
-        let is_restored = alert.updated_at < grace.started_at;
         if stored.phase == Change::Resolved {
-            // A restored alert may have fired again while tocsin was down.
-            let is_current = !is_restored && now.since(alert.ends_at) < RESOLVE_RESEND_WINDOW;
-            return if is_current { Need::Resolve } else { Need::Nothing };
+            // If its log still lists the event as firing, the job's next failure pages no one.
+            let is_recent = now.since(stored.alert.updated_at) < RESOLVE_RESEND_WINDOW;
+            return if is_recent { Need::Resolve } else { Need::Nothing };
         }
 
-        // Likewise, it may have resolved, and tocsin's copy would page for nothing.
-        if is_restored && !is_script && grace.is_firing(alert, now) {
-            return Need::NextPush;
-        }
-        // Resending an alert without `endsAt` would extend it.
-        if alert.timeout && self.has_newest(set, slot) {
+        // It would time out later here than at a peer, and reopen the incident that the peer closes.
+        let state = &self.destinations[index];
+        if stored.alert.timeout && self.has_newest(state.destination.set, slot) {
             return Need::Nothing;
         }
 
-        let is_kept = is_script && alert.timeout;
+        let is_kept = state.kept_events.contains_key(&slot);
         if stored.is_firing_at(now) || is_kept { Need::Firing } else { Need::Nothing }
     }
 
@@ -213,8 +216,9 @@ impl Ledger {
                 return false;
             }
             let alert = &stored.alert;
-            let may_be_resent =
-                grace.is_restored(alert, now + FLUSH_MARGIN) && grace.is_firing(alert, now);
+            let may_be_resent = !stored.is_event()
+                && grace.is_restored(alert, now + FLUSH_MARGIN)
+                && grace.is_firing(alert, now);
             let is_valid = stored.is_firing_at(now) && !alert.timeout;
             may_be_resent
                 || is_valid

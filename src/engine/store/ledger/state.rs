@@ -32,11 +32,13 @@ pub(crate) struct DestinationState {
     pub(crate) destination: Destination,
     pub(crate) balance: Balance,
     pub(crate) flags: Vec<u8>,
-    /// The alerts that `single_pushes` keeps. One that the running Alertmanager has accepted has the
+    /// See `kept_events`. One that the running Alertmanager has accepted has the
     /// time at which it times out there.
-    pub(crate) single_pushes: BTreeMap<AlertSlot, Option<Timestamp>>,
+    pub(crate) kept_events: BTreeMap<AlertSlot, Option<Timestamp>>,
     /// The second in which it last accepted a request. Not durable.
     pub(super) seen_at: Timestamp,
+    /// When it was last found to have restarted. Not durable.
+    pub(super) refilled_at: Timestamp,
     /// The last resend that a full queue had room for. The next ones follow it. Not durable.
     pub(super) turn: AlertId,
     /// Set while resolves wait for the alerts that are `LOST_IN_RESTART`. Not durable.
@@ -49,8 +51,9 @@ impl DestinationState {
             destination,
             balance,
             flags: Vec::new(),
-            single_pushes: BTreeMap::new(),
+            kept_events: BTreeMap::new(),
             seen_at: Timestamp::ZERO,
+            refilled_at: Timestamp::ZERO,
             turn: AlertId(0),
             resolves_held_until: None,
         }

@@ -26,7 +26,7 @@ fn alert(name: &str, starts: i64, ends: i64) -> Alert {
         starts_at: at(starts),
         ends_at: at(ends),
         updated_at: Timestamp::ZERO,
-        generator_url: Arc::from(""),
+        generator_url: Arc::from("http://prometheus/graph"),
         timeout: false,
     }
 }

@@ -39,6 +39,20 @@ fn an_hourly_rule_that_fires_during_a_restart_pages_after_it() {
     assert_eq!(world.pages(), NOTHING);
 }
 
+/// tocsin's copy could overtake the alert's inhibitor.
+#[test]
+fn a_rule_that_runs_every_five_minutes_is_left_to_prometheus_after_a_restart() {
+    let mut world = polled();
+    world.prometheus.intervals.insert("a", 5 * MINUTE);
+    world.kill_alertmanagers();
+    world.fire("a");
+    world.wait(100);
+    world.restart_alertmanagers();
+    world.run_to_second(6 * MINUTE);
+    assert_eq!(pager(&mut world), ["5:00 a"]);
+    assert_eq!(world.pages(), NOTHING);
+}
+
 #[test]
 fn a_restart_of_100_seconds_pages_no_backup_but_a_longer_one_does() {
     for (outage, pages) in [(100, vec![]), (200, vec!["2:00 a"])] {

@@ -8,6 +8,7 @@ use crate::engine::persist::alerts_record::{AlertEntry, AlertsRecord, EVICTED};
 use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record;
 use crate::engine::persist::record::Record;
+use crate::engine::protection::fallback::awaited::{Page, Step};
 use crate::engine::protection::fallback::overdue::OverdueChanges;
 use crate::engine::store::ledger::RecordedOutcome;
 use crate::engine::store::timeout_grace::Extension;
@@ -30,6 +31,7 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
         ("destinations".to_owned(), destinations),
         ("rejected".to_owned(), rejected),
         ("attempted".to_owned(), record::attempted(at(10), &destination(), true)),
+        ("unreachable".to_owned(), record::unreachable(at(10), &destination())),
         ("restarted".to_owned(), record::restarted(at(10), &destination())),
     ];
     samples.extend(outcomes());
@@ -48,7 +50,7 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
 /// above.
 #[test]
 fn every_record_kind_and_entry_has_a_sample() {
-    let mut seen = [false; 10];
+    let mut seen = [false; 11];
     for (_, bytes) in samples() {
         match record::decode(record::parts(&bytes).unwrap()[0]).unwrap().1 {
             Record::Alerts { entries, .. } => entries.iter().for_each(|entry| match entry {
@@ -63,9 +65,10 @@ fn every_record_kind_and_entry_has_a_sample() {
             Record::Delivery(_) => seen[7] = true,
             Record::Attempted { .. } => seen[8] = true,
             Record::Restarted(_) => seen[9] = true,
+            Record::Unreachable(_) => seen[10] = true,
         }
     }
-    assert_eq!(seen, [true; 10]);
+    assert_eq!(seen, [true; 11]);
 }
 
 /// Sets each bit of an entry's tag on its own, then all changes together.
@@ -140,6 +143,7 @@ fn delivery_records() -> Vec<(String, DeliveryRecord)> {
         Event(DeliveryEvent::Stopping),
         Polled,
         Waits(12, at(13)),
+        Awaited(event_steps()),
     );
     let mut all: Vec<_> = variants
         .into_iter()
@@ -175,6 +179,13 @@ fn delivery_records() -> Vec<(String, DeliveryRecord)> {
         }
     }
     all
+}
+
+fn event_steps() -> Vec<(AlertId, Step)> {
+    let pages = variants!(Page: GroupWait { since: at(1) }, Muted { at: at(2) }, Due);
+    let mut steps = variants!(Step: Advance(Page::Due), Hold, Release(at(3)), Discard);
+    steps.extend(pages.into_iter().map(|(name, page)| (name, Step::Advance(page))));
+    steps.into_iter().map(|(_, step)| (AlertId(7), step)).collect()
 }
 
 fn events() -> Named<DeliveryEvent> {

@@ -124,6 +124,7 @@ pub(super) fn engine() -> Engine {
     delivery.firings.end("{}:{}", 7, at(56), &delivery.nflog);
     delivery.filled_at = at(57);
     delivery.dispatcher.scheduler.restore(lanes());
+    engine.awaited.record_push(alerts[2]);
     engine
 }
 

@@ -146,6 +146,13 @@ impl Store for Process {
         self.handle(Event::Outcomes { destination, outcomes, notifies })
     }
 
+    fn unreachable(&self, to: Destination) -> BoxFuture<bool> {
+        self.call(|sim| {
+            sim.engine.is_losing_events(sim.now, &to)
+                && sim.handle(Event::Unreachable(to)).record.is_some()
+        })
+    }
+
     fn outage(&self, _url: Arc<str>, _error: Option<String>, _at: Timestamp) -> BoxFuture<()> {
         Box::pin(async {})
     }

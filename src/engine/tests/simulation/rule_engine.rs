@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::super::sim::{labels, secs};
+use super::super::sim::{RULE_LINK, labels, secs};
 use super::{ALERTS, NAMES};
 use crate::model::{Alert, Timestamp};
 
@@ -69,7 +69,7 @@ pub(super) fn alert(
         starts_at,
         ends_at,
         updated_at: now,
-        generator_url: Arc::from(""),
+        generator_url: Arc::from(RULE_LINK),
         timeout: false,
     }
 }

@@ -17,7 +17,7 @@ use super::world::merge_entries;
 use super::{ALERTS, NAMES, definition, long_seeds};
 use crate::engine::Event;
 use crate::forward::{
-    BoxFuture, ForwardError, Post, PostError, PostRequest, PostResponse, StatusResponse,
+    BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, PostResponse, StatusResponse,
 };
 use crate::model::{Alert, LabelSet, MatcherMode, Timestamp, decode_alerts};
 use crate::seeds;
@@ -50,14 +50,14 @@ struct Replica {
 #[derive(Default)]
 struct Observed {
     replicas: Vec<Replica>,
-    /// When tocsin last accepted a push, and one of [`REPEATED`].
+    /// When tocsin last accepted a push.
     pushed_at: Timestamp,
-    repeated_at: Vec<Timestamp>,
+    has_repeated: bool,
     errors: Vec<String>,
 }
 
 impl Observed {
-    /// Checks that an Alertmanager is sent nothing stale.
+    /// Checks that an Alertmanager is sent no stale alert of the rule engine.
     fn accept(&mut self, index: usize, alerts: &[Alert], now: Timestamp, load: Load) {
         let replica = &mut self.replicas[index];
         replica.served_at = now;
@@ -65,11 +65,7 @@ impl Observed {
             let name = name(alert);
             let is_copy = replica.ends.insert(name.clone(), alert.ends_at) == Some(alert.ends_at);
             let is_unprompted = is_copy && self.pushed_at < replica.previously_served_at;
-            let has_stopped = matches!(self.repeated_at[..], [.., before, last]
-                if last < before + RESOLVE_TIMEOUT && last + RESOLVE_TIMEOUT + TICK < now);
-            if (name == REPEATED && has_stopped)
-                || (NAMES.contains(&&*name) && is_unprompted && load != Load::Overflow)
-            {
+            if NAMES.contains(&&*name) && is_unprompted && load != Load::Overflow {
                 self.errors.push(format!("a stale {name} was sent at {:?}", now.since(START)));
             }
         }
@@ -114,7 +110,7 @@ impl Post for Network {
         self.clients[index_of(&url)].status(url, timeout)
     }
 
-    fn firing(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<HashMap<LabelSet, Timestamp>> {
+    fn firing(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>> {
         self.clients[index_of(&url)].firing(url, timeout)
     }
 }
@@ -334,7 +330,7 @@ impl Run {
     fn resend(&mut self) {
         let second = self.now.since(START).as_secs();
         if self.repeats && second % 60 == 30 && self.push(vec![self.script_alert(REPEATED, None)]) {
-            self.observed.lock().unwrap().repeated_at.push(self.now);
+            self.observed.lock().unwrap().has_repeated = true;
         }
         let interval = if self.load == Load::Overflow { 30 } else { 60 };
         let is_up = self.rule_engine.down_until.is_none_or(|until| until <= self.now);
@@ -354,6 +350,12 @@ impl Run {
         let mut errors = self.observed.lock().unwrap().errors.clone();
         let mut lasting: Vec<(String, bool)> =
             NAMES.map(str::to_owned).into_iter().zip(self.fires).collect();
+        let has_repeated = self.observed.lock().unwrap().has_repeated;
+        if has_repeated && !self.notified(REPEATED).iter().any(|(_, fires)| *fires) {
+            errors.push(format!("{REPEATED} paged no one"));
+        }
+        lasting.push((REPEATED.to_owned(), false));
+
         for Pushed { alert, is_resolved } in &self.scripts {
             let name = name(alert);
             let notified = self.notified(&name);

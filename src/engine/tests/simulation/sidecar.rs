@@ -13,7 +13,7 @@ use super::notifier::{Downtime, Message, Notifier, name};
 use super::process::{Daemon, Process, Time, set_config};
 use crate::engine::{Cluster, Event, Options, PlanDefinition};
 use crate::forward::{
-    self, Api, BoxFuture, ForwardError, Post, PostError, PostRequest, StatusResponse,
+    self, Api, BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, StatusResponse,
 };
 use crate::model::{
     Alert, FailureReason, LabelSet, LogEntry, LogKey, MatcherMode, Timestamp, decode_alerts,
@@ -175,14 +175,17 @@ impl Post for Client {
         })
     }
 
-    fn firing(
-        &self,
-        _url: Arc<str>,
-        _timeout: Duration,
-    ) -> BoxFuture<HashMap<LabelSet, Timestamp>> {
+    fn firing(&self, _url: Arc<str>, _timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>> {
         let upstream = self.upstream.lock().unwrap();
         let firing = upstream.alertmanager.active().filter(|_| upstream.is_responding());
-        let firing = firing.map(|alert| (alert.labels.clone(), alert.updated_at)).collect();
+        let firing = firing
+            .map(|alert| {
+                (
+                    alert.labels.clone(),
+                    Listed { starts_at: alert.starts_at, updated_at: alert.updated_at },
+                )
+            })
+            .collect();
         Box::pin(std::future::ready(firing))
     }
 }

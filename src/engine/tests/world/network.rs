@@ -10,7 +10,8 @@ use super::{Alertmanager, Link};
 use crate::engine::tests::sim::secs;
 use crate::engine::tests::simulation::process::Process;
 use crate::forward::{
-    Api, BoxFuture, ForwardError, Post, PostError, PostRequest, PostResponse, StatusResponse,
+    Api, BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, PostResponse,
+    StatusResponse,
 };
 use crate::model::{Alert, FailureReason, LabelSet, MatcherMode, Timestamp, decode_alerts};
 
@@ -151,13 +152,20 @@ impl Post for Client {
         })
     }
 
-    fn firing(&self, url: Arc<str>, _timeout: Duration) -> BoxFuture<HashMap<LabelSet, Timestamp>> {
+    fn firing(&self, url: Arc<str>, _timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>> {
         let now = self.process.now();
         let is_reachable = matches!(self.look_up(&url), (None, Some(_)));
         let firing = self.at(&url, |it| {
             let stored = it.sim.engine.alerts().iter();
             let firing = stored.filter(|stored| is_reachable && stored.is_firing_at(now));
-            firing.map(|it| (it.alert.labels.clone(), it.alert.updated_at)).collect()
+            firing
+                .map(|it| {
+                    (
+                        it.alert.labels.clone(),
+                        Listed { starts_at: it.alert.starts_at, updated_at: it.alert.updated_at },
+                    )
+                })
+                .collect()
         });
         Box::pin(std::future::ready(firing))
     }

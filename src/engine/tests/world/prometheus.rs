@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Link, MINUTE, STEP, World};
 use crate::daemon::{PushCounters, SimulatedPolls};
-use crate::engine::tests::sim::{labels, secs};
+use crate::engine::tests::sim::{RULE_LINK, labels, secs};
 use crate::engine::{DeliveryEvent, Event};
 use crate::model::{Alert, LabelSet, Timestamp};
 
@@ -133,7 +133,7 @@ impl World {
     /// A firing alert is valid for four of its rule's intervals.
     fn evaluated(&self, name: &str, starts_at: Timestamp, ended_at: Option<Timestamp>) -> Alert {
         let (now, validity) = (self.now(), secs(4 * self.prometheus.interval(name)));
-        let sender = if self.prometheus.polls.is_some() { PROMETHEUS } else { "" };
+        let sender = if self.prometheus.polls.is_some() { PROMETHEUS } else { RULE_LINK };
         alert(name, sender, (starts_at, ended_at.unwrap_or(now + validity)), now)
     }
 

@@ -22,7 +22,8 @@ use crate::engine::{Engine, Event, StoreLimits};
 use crate::forward::chain::PeerInfo;
 use crate::forward::config::SetConfig;
 use crate::forward::post::{
-    Api, BoxFuture, ForwardError, Post, PostError, PostRequest, PostResponse, StatusResponse,
+    Api, BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, PostResponse,
+    StatusResponse,
 };
 use crate::forward::store::Clock;
 use crate::model::{
@@ -62,7 +63,7 @@ struct Network {
     open: Mutex<BTreeSet<String>>,
     /// Process start times in seconds; zero by default.
     started: Mutex<BTreeMap<String, i64>>,
-    /// The `updatedAt` of each alert that the Alertmanagers list as firing, by name.
+    /// The `startsAt` and `updatedAt` of each alert that the Alertmanagers list as firing, by name.
     firing: Mutex<BTreeMap<String, Timestamp>>,
     /// The URL of each status request.
     status_requests: Mutex<Vec<String>>,
@@ -230,14 +231,13 @@ impl Post for Client {
         Box::pin(std::future::ready(Ok(StatusResponse { api, clock_offset: None })))
     }
 
-    fn firing(
-        &self,
-        _url: Arc<str>,
-        _timeout: Duration,
-    ) -> BoxFuture<HashMap<LabelSet, Timestamp>> {
+    fn firing(&self, _url: Arc<str>, _timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>> {
         let firing = self.0.firing.lock().expect("lock is not poisoned");
         let labels = |name: &str| LabelSet::from_iter([("alertname", name)]);
-        let firing = firing.iter().map(|(name, at)| (labels(name), *at)).collect();
+        let firing = firing
+            .iter()
+            .map(|(name, at)| (labels(name), Listed { starts_at: *at, updated_at: *at }))
+            .collect();
         Box::pin(std::future::ready(firing))
     }
 }
@@ -297,6 +297,12 @@ impl Store for EngineStore {
         notifies: bool,
     ) -> BoxFuture<()> {
         self.handle(Event::Outcomes { destination, outcomes, notifies })
+    }
+
+    fn unreachable(&self, destination: Destination) -> BoxFuture<bool> {
+        let mut engine = self.engine.lock().expect("lock is not poisoned");
+        let handled = engine.handle((self.clock)(), Event::Unreachable(destination));
+        Box::pin(std::future::ready(handled.record.is_some()))
     }
 
     fn outage(&self, _url: Arc<str>, error: Option<String>, at: Timestamp) -> BoxFuture<()> {
@@ -464,7 +470,7 @@ fn alert(name: &str, starts_at: Timestamp, ends_at: Timestamp) -> Alert {
         starts_at,
         ends_at,
         updated_at: Timestamp::ZERO,
-        generator_url: Arc::from(""),
+        generator_url: Arc::from("http://prometheus/graph"),
         timeout: false,
     }
 }

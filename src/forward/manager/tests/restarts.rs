@@ -51,7 +51,6 @@ async fn a_repeated_alert_without_ends_at_is_not_retried_once_accepted_elsewhere
     rig.push([endless("a"), endless("a")].concat());
     tokio::time::sleep(Duration::from_secs(60)).await;
     rig.network.set("two", Behavior::Up);
-    rig.network.restart("one");
     rig.push(rig.firing(["b".to_owned()]));
     tokio::time::sleep(Duration::from_secs(10)).await;
     assert_eq!(rig.network.names("two"), ["b"]);

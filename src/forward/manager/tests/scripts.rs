@@ -11,7 +11,8 @@ async fn wait(minutes: u32) {
 
 fn valid_for(rig: &Rig, name: &str, minutes: u32) -> Alert {
     let now = (rig.clock)();
-    alert(name, now, now + MINUTE * minutes)
+    let generator_url = Arc::from("https://ci.example.org/jobs/1");
+    Alert { generator_url, ..alert(name, now, now + MINUTE * minutes) }
 }
 
 fn without_end(rig: &Rig, name: &str) -> Alert {
@@ -43,7 +44,7 @@ async fn a_probe_that_finds_a_restart_resends_only_the_alerts_of_scripts() {
     rig.settle().await;
     rig.network.restart("am");
     wait(1).await;
-    assert_eq!(rig.network.names("am").split_off(4), ["day", "short", "bare"]);
+    assert_eq!(rig.network.names("am").split_off(4), ["bare", "day", "short"]);
     rig.push(vec![from_rule(&rig, "next")]);
     wait(1).await;
     assert_eq!(rig.network.names("am").split_off(7), ["rule", "next"]);
@@ -62,8 +63,8 @@ async fn resolves_follow_a_restored_alert_of_a_script_at_once() {
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
-async fn only_a_single_push_outlasts_its_timeout_and_only_for_the_retention() {
-    for (outage, expected) in [(60, vec!["once"]), (1442, vec![])] {
+async fn an_event_outlasts_its_timeout_for_the_retention() {
+    for (outage, expected) in [(60, vec!["once", "repeated"]), (1442, vec![])] {
         let rig = Rig::with(&["am"], |_| {}).await;
         rig.network.set("am", Behavior::Status(503));
         rig.push(vec![without_end(&rig, "once"), without_end(&rig, "repeated")]);
@@ -81,7 +82,7 @@ async fn only_a_single_push_outlasts_its_timeout_and_only_for_the_retention() {
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
-async fn a_single_push_is_resent_once_every_alertmanager_has_lost_it_within_its_timeout() {
+async fn an_event_is_resent_once_every_alertmanager_has_lost_it_within_its_timeout() {
     for (minutes, copies) in [(1, 2), (5, 1)] {
         let rig = Rig::with(&["one", "two"], |_| {}).await;
         rig.push(vec![without_end(&rig, "once")]);
@@ -102,7 +103,7 @@ async fn a_single_push_is_resent_once_every_alertmanager_has_lost_it_within_its_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_replica_gets_a_single_push_only_if_no_other_has_it() {
+async fn a_new_replica_gets_an_event_only_if_no_other_has_it() {
     let rig = Rig::with(&["old"], |_| {}).await;
     rig.push(vec![without_end(&rig, "once")]);
     rig.settle().await;
@@ -112,4 +113,18 @@ async fn a_new_replica_gets_a_single_push_only_if_no_other_has_it() {
     rig.discover(&[(1, &["new"])]).await;
     wait(1).await;
     assert_eq!(rig.network.names("new"), ["once"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_recent_resolve_is_repeated_unless_the_alert_has_fired_again_elsewhere() {
+    let rig = Rig::with(&["am"], |_| {}).await;
+    rig.push(vec![valid_for(&rig, "old", 0)]);
+    wait(15).await;
+    rig.push(vec![valid_for(&rig, "recent", 0), valid_for(&rig, "again", 0)]);
+    restart_tocsin(&rig).await;
+
+    rig.network.restart("am");
+    rig.network.firing.lock().unwrap().insert("again".to_owned(), (rig.clock)());
+    wait(1).await;
+    assert_eq!(rig.network.names("am").split_off(3), ["recent"]);
 }

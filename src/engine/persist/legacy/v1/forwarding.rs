@@ -63,7 +63,7 @@ pub(super) fn take_store(state: &mut State) -> Snapshot {
             .into_iter()
             .map(|(destination, _, balance)| (destination, balance))
             .collect(),
-        single_pushes: Vec::new(),
+        kept_events: Vec::new(),
         rejected: VecDeque::new(),
         alerts,
         delivery: Vec::new(),

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::service::{Load, Service};
-use crate::engine::tests::sim::{START, labels, matcher, plan, receiver, root, secs};
+use crate::engine::tests::sim::{RULE_LINK, START, labels, matcher, plan, receiver, root, secs};
 use crate::engine::tests::stages::silence;
 use crate::engine::{
     Action, Cluster, DeliveryEvent, Engine, Event, Plan, RouteDefinition, Scheduled, StoreLimits,
@@ -235,7 +235,7 @@ impl Scenario {
                     starts_at: START + secs(from),
                     ends_at: START + secs(ends),
                     updated_at: START + secs(at),
-                    generator_url: Arc::from(""),
+                    generator_url: Arc::from(RULE_LINK),
                     timeout: false,
                 };
                 let alerts: Vec<Alert> = names.iter().map(alert).collect();

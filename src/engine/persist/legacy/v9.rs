@@ -1,0 +1,22 @@
+//! Journal version 9 is a subset of version 10. It has no origins, and its backup waits for no event.
+//!
+//! Its records are replayed under two old rules. A repeated event is not kept, because no record
+//! shows when the Alertmanagers were done with it, and it could page again long after. An event's
+//! timeout needs confirmation, as the recorded notifications assume.
+
+use crate::engine::engine::Engine;
+use crate::engine::store::origin::Origins;
+
+pub(in crate::engine) const VERSION: u8 = 9;
+
+/// Adds what a snapshot of this or an older version lacks.
+pub(in crate::engine) fn upgrade(engine: &mut Engine) {
+    let polled = engine.delivery.direct.sender.as_deref();
+    Origins { polled, switches: &engine.limits.switches }.classify_all(&mut engine.alerts);
+
+    if engine.delivery.fallback.is_some() {
+        for stored in engine.alerts.iter() {
+            engine.awaited.record_push(stored);
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! The events without `endsAt` that may yet need the backup. `event_review` decides about them.
+//!
+//! Records and snapshots store these types, so the names of their variants are part of the journal
+//! format.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::engine::store::alerts::StoredAlert;
+use crate::model::{AlertId, Timestamp};
+
+/// Whether an Alertmanager that works would have paged for an event yet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Page {
+    GroupWait {
+        since: Timestamp,
+    },
+    /// It was muted at each flush so far, the last `at` this time.
+    Muted {
+        at: Timestamp,
+    },
+    Due,
+}
+
+/// What a review has decided about an event.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Step {
+    Advance(Page),
+    /// It is due and undelivered, and fires beyond its timeout.
+    Hold,
+    /// The backup waits no longer, and the event fires until this time.
+    Release(Timestamp),
+    /// It was muted until its timeout. A late copy could page after the mute, so none is sent.
+    Discard,
+}
+
+/// The events that may yet need the backup.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct AwaitedEvents(pub(in crate::engine) BTreeMap<AlertId, Page>);
+
+impl AwaitedEvents {
+    pub(in crate::engine) fn record_push(&mut self, stored: &StoredAlert) {
+        if stored.is_open_ended() {
+            self.0.entry(stored.id).or_insert(Page::GroupWait { since: stored.alert.updated_at });
+        } else {
+            self.0.remove(&stored.id);
+        }
+    }
+
+    pub(in crate::engine) fn set_clock_back(&mut self, by: Duration) {
+        for page in self.0.values_mut() {
+            if let Page::GroupWait { since: at } | Page::Muted { at } = page {
+                *at = *at - by;
+            }
+        }
+    }
+}

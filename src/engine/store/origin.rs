@@ -1,0 +1,124 @@
+//! Tells a rule engine's alerts, which their sender resends, from events, which only tocsin can.
+
+use super::alerts::{Alerts, Origin, PutResult, StoredAlert};
+use super::rule_engines::{SILENT_AFTER_PERIODS, has_name, is_resent};
+use crate::model::{Alert, Change};
+
+/// What the origin of an alert depends on, besides the alert.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::engine) struct Origins<'a> {
+    /// The name of the polled rule engine.
+    pub(in crate::engine) polled: Option<&'a str>,
+    pub(in crate::engine) switches: &'a [String],
+}
+
+impl Origins<'_> {
+    /// Sets the origin of an alert that has just been put.
+    pub(in crate::engine) fn classify(self, alerts: &mut Alerts, put: &PutResult) {
+        let Some(origin) = alerts.origin_mut(put.slot) else { return };
+        let previous = put.previous.as_ref().map(|_| *origin);
+        *origin = self.of(&put.received, put.change, previous);
+    }
+
+    /// Sets the origins that an older release has not stored.
+    pub(in crate::engine) fn classify_all(self, alerts: &mut Alerts) {
+        let all = alerts.slots().map(|(slot, stored)| (slot, self.of(&stored.alert, None, None)));
+        for (slot, found) in Vec::from_iter(all) {
+            if let Some(origin) = alerts.origin_mut(slot) {
+                *origin = found;
+            }
+        }
+    }
+
+    /// The origin of an alert after a push, which caused this `change` to a `previous` state.
+    fn of(self, alert: &Alert, change: Option<Change>, previous: Option<Origin>) -> Origin {
+        if let Some(of_firing) = previous
+            && alert.is_resolved_at(alert.updated_at)
+        {
+            return of_firing;
+        }
+
+        let is_polled = self.polled.is_some_and(|name| has_name(alert, name));
+        if is_resent(alert) && (is_polled || links_to_rule(&alert.generator_url)) {
+            return Origin::RuleEngine;
+        }
+        if self.switches.iter().any(|name| name == alert.name()) {
+            return Origin::Switch;
+        }
+
+        let fired_at = match (previous, change) {
+            (Some(Origin::Event { fired_at, .. }), None) => fired_at,
+            _ => alert.updated_at,
+        };
+        Origin::Event { fired_at, has_start: !lacks_start(alert) }
+    }
+}
+
+/// Returns true if a pushed alert has neither time. Validation starts such an alert on arrival.
+pub(in crate::engine) fn lacks_start(alert: &Alert) -> bool {
+    alert.timeout && alert.starts_at == alert.updated_at
+}
+
+pub(crate) fn links_to_rule(url: &str) -> bool {
+    let (path, query) = url.split_at(memchr::memchr(b'?', url.as_bytes()).unwrap_or(url.len()));
+    if let Some(server) = path.strip_suffix("/graph") {
+        // Prometheus, Thanos and Loki. A job scheduler's graph has a longer path or another query.
+        return query.starts_with("?g0.expr=")
+            || (query.is_empty() && Alert::sender_of(url) == Some(server));
+    }
+
+    let is_loki = path.ends_with("/explore") && query.starts_with("?left=");
+    let is_vmalert = path.ends_with("/vmalert/alert");
+    let is_grafana = path.ends_with("/view") && path.contains("/alerting/grafana/");
+    is_loki || is_vmalert || is_grafana
+}
+
+impl StoredAlert {
+    pub(in crate::engine) fn is_event(&self) -> bool {
+        matches!(self.origin, Origin::Event { .. })
+    }
+
+    /// Returns true for an event that its sender has given no end, and has not resolved.
+    pub(in crate::engine) fn is_open_ended(&self) -> bool {
+        self.alert.timeout && self.phase == Change::Firing && self.is_event()
+    }
+
+    /// Returns true if the alert shows that its sender resends what fires, so that its silence means
+    /// something. A script that pushes twice must not pass for a rule engine that has died.
+    pub(in crate::engine) fn shows_resends(&self) -> bool {
+        let Origin::Event { fired_at, .. } = self.origin else { return is_resent(&self.alert) };
+        let needed = self.validity().saturating_mul(SILENT_AFTER_PERIODS);
+        self.phase == Change::Firing
+            && is_resent(&self.alert)
+            && self.alert.updated_at.since(fired_at) >= needed
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_links_of_rule_engines_lead_to_a_rule() {
+        for url in [
+            "https://example.org/prometheus/graph?g0.expr=up+%3D%3D+0&g0.tab=1",
+            "/graph?g0.expr=up&g0.tab=1",
+            "http://prometheus:9090/graph",
+            "/explore?left=%7B%22queries%22%3A%5B%5D%7D",
+            "http://vmalert:8880/vmalert/alert?group_id=1&alert_id=2",
+            "https://grafana.example.org/alerting/grafana/a1b2/view?orgId=1",
+        ] {
+            assert!(links_to_rule(url), "{url}");
+        }
+        for url in [
+            "",
+            "https://ci.example.org/jobs/1",
+            "https://ci.example.org/jobs/1/view?next=/graph?g0.expr=up",
+            "https://scheduler.example.org/graph?job=export",
+            "https://scheduler.example.org/jobs/export/graph",
+            "https://grafana.example.org/alerting/list",
+        ] {
+            assert!(!links_to_rule(url), "{url}");
+        }
+    }
+}
