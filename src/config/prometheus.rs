@@ -1,10 +1,11 @@
 //! The parts of `prometheus.yml` that concern sending alerts.
 //!
 //! Any file that Prometheus runs with loads unchanged. tocsin validates the top-level keys, the
-//! `alerting` section and two keys of `global`. It ignores the rest, which changes with every
+//! `alerting` section and three keys of `global`. It ignores the rest, which changes with every
 //! Prometheus release.
 
 use std::path::Path;
+use std::time::Duration;
 
 use super::alerting::AlertingConfig;
 use super::error::ConfigError;
@@ -22,6 +23,8 @@ pub struct PrometheusConfig {
     pub external_labels: LabelSet,
     /// `global.metric_name_validation_scheme`: which label names are valid in relabeling.
     pub name_validation: NameValidation,
+    /// `global.resolve_timeout`, which only a forwarder's own file can have.
+    pub resolve_timeout: Option<Duration>,
     /// `alerting`.
     pub alerting: AlertingConfig,
     pub remarks: Remarks,
@@ -77,6 +80,7 @@ impl PrometheusConfig {
                 ("metric_name_validation_scheme", _) => {
                     self.name_validation = NameValidation::decode(&value).unwrap_or_default();
                 }
+                ("resolve_timeout", _) => self.resolve_timeout = value.try_decode(Duration::decode),
                 ("external_labels", _) | (_, None) => {}
                 (_, Some(near)) => {
                     let message = format!("field {key} not found");

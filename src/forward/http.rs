@@ -15,7 +15,7 @@ use super::post::{
 };
 use crate::blocking::run_sized;
 use crate::config::{AlertmanagerConfig, parse_url};
-use crate::model::{FailureReason, GettableAlert, LabelSet, Timestamp};
+use crate::model::{FailureReason, GettableAlert, LabelSet, Timestamp, parse_duration};
 use crate::net::{ClientOptions, HttpClient, NetError, Redirect, Request, Response, SendError};
 
 /// Timeout of a status request. A target that does not respond to it may still accept alerts.
@@ -175,18 +175,31 @@ const MAX_ALERTS_BYTES: usize = 64 << 20;
 #[derive(Deserialize)]
 struct Status {
     uptime: String,
+    #[serde(default)]
+    config: serde_json::Value,
+}
+
+impl Status {
+    /// Alertmanager prints `global` first, so the rest of a large configuration need not be parsed.
+    fn resolve_timeout(&self) -> Option<Duration> {
+        let global = self.config["original"].as_str()?.strip_prefix("global:\n")?;
+        let mut lines = global.lines().take_while(|line| line.starts_with(' '));
+        let value = lines.find_map(|line| line.trim_start().strip_prefix("resolve_timeout: "))?;
+        parse_duration(value.trim_matches('"')).ok().filter(|timeout| !timeout.is_zero())
+    }
 }
 
 impl StatusResponse {
     /// Reads a response to `GET /api/v2/status` that arrived at `now`.
     pub(crate) fn of(response: &Response, now: Timestamp) -> Self {
         let clock_offset = response.date().map(|date| date.unix_seconds() - now.unix_seconds());
-        Self { api: api_of(response), clock_offset }
+        let status: Option<Status> = serde_json::from_slice(&response.body).ok();
+        let resolve_timeout = status.as_ref().and_then(Status::resolve_timeout);
+        Self { api: api_of(response, status), clock_offset, resolve_timeout }
     }
 }
 
-fn api_of(response: &Response) -> Api {
-    let status: Option<Status> = serde_json::from_slice(&response.body).ok();
+fn api_of(response: &Response, status: Option<Status>) -> Api {
     if let Some(started_at) = status.and_then(|status| Timestamp::parse(&status.uptime).ok()) {
         return Api::V2 { started_at };
     }

@@ -3,6 +3,7 @@
 //! times outlive it too, so that a restart of tocsin does not pass for one of theirs.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -29,6 +30,9 @@ struct Target {
     /// The start time of a later process, while resolves wait for its firing alerts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     refilling_start: Option<String>,
+    /// The longest of its entry, for the events that arrive before the first status.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    resolve_timeout: Option<Duration>,
 }
 
 impl KnownTargets {
@@ -80,6 +84,18 @@ impl KnownTargets {
         if let Some(target) = self.0.iter_mut().find(|target| *target.url == *url) {
             target.refilled_start = Some(started_at.to_rfc3339_millis());
             target.refilling_start = None;
+        }
+    }
+
+    pub(super) fn resolve_timeout(&self, entry: ConfigHash) -> Option<Duration> {
+        let entry = entry.to_string();
+        self.0.iter().filter(|target| target.entry == entry).find_map(|it| it.resolve_timeout)
+    }
+
+    pub(super) fn set_resolve_timeout(&mut self, entry: ConfigHash, timeout: Duration) {
+        let entry = entry.to_string();
+        for target in self.0.iter_mut().filter(|target| target.entry == entry) {
+            target.resolve_timeout = Some(timeout);
         }
     }
 

@@ -189,6 +189,7 @@ impl Manager {
             self.take_inbox(&mut state);
             self.report_destinations(&mut state).await;
             self.send_all(&mut state);
+            state.update_resolve_timeouts();
             self.publish(&state);
         }
 

@@ -33,6 +33,7 @@ struct State {
     is_replaced: bool,
     /// How many seconds its clock is ahead, if the difference is too large.
     clock_offset: Option<i64>,
+    resolve_timeout: Option<Duration>,
     /// The start times of the processes that have responded, the latest response last.
     processes: Vec<Timestamp>,
     /// When an earlier process last responded again, which no restart explains.
@@ -71,6 +72,7 @@ impl Observed {
         let was_balanced = state.is_balanced();
         if let Api::V2 { started_at } = status.api {
             state.expects_api = true;
+            state.resolve_timeout = status.resolve_timeout;
             state.record_process(started_at);
         }
         (state.lacks_api, state.is_replaced) = match status.api {
@@ -103,6 +105,10 @@ impl Observed {
     /// Makes the next request wait for a new status.
     pub(super) fn expire(&self) {
         self.state().requested_at = None;
+    }
+
+    pub(super) fn resolve_timeout(&self) -> Option<Duration> {
+        self.state().resolve_timeout
     }
 
     pub(super) fn trust(&self) -> Trust {
@@ -156,7 +162,7 @@ mod tests {
         let observed = Observed::new(true);
         let warns = |seconds| {
             let api = Api::V2 { started_at: Timestamp::from_unix(seconds, 0) };
-            observed.record("am", StatusResponse { api, clock_offset: None });
+            observed.record("am", StatusResponse { api, ..StatusResponse::default() });
             !observed.warnings().is_empty()
         };
         assert_eq!(

@@ -56,6 +56,8 @@ pub struct StatusResponse {
     pub api: Api,
     /// How many seconds the `Date` header is ahead of tocsin's clock.
     pub clock_offset: Option<i64>,
+    /// `global.resolve_timeout` of its configuration.
+    pub resolve_timeout: Option<Duration>,
 }
 
 /// An alert that an Alertmanager lists as firing.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::alertmanager::Alertmanager;
 use super::config::SetConfig;
@@ -71,6 +72,8 @@ pub(super) struct AlertmanagerSet {
     pub(super) dropped_by: BTreeSet<TargetRule>,
     /// The targets that are not addresses.
     pub(super) errors: Vec<Failure>,
+    /// The longest `resolve_timeout` of its Alertmanagers, as last read.
+    pub(super) resolve_timeout: Option<Duration>,
 }
 
 impl AlertmanagerSet {
@@ -81,6 +84,7 @@ impl AlertmanagerSet {
             dropped: Vec::new(),
             dropped_by: BTreeSet::new(),
             errors: Vec::new(),
+            resolve_timeout: None,
         }
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
@@ -25,6 +26,8 @@ pub struct Discovered {
     pub errors: Vec<Failure>,
     /// One element per active target that is not failing; `Some` if it is a tocsin.
     pub healthy: Vec<Option<PeerInfo>>,
+    /// The longest `resolve_timeout` of any Alertmanager.
+    pub resolve_timeout: Option<Duration>,
 }
 
 /// One of an entry's `relabel_configs`.

@@ -1,6 +1,7 @@
 //! Pushes as shell scripts write them.
 
 mod api_v1;
+mod events;
 
 use reqwest::Method;
 

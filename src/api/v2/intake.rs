@@ -6,6 +6,7 @@
 //! one.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use http::header::USER_AGENT;
 use http::{Request, StatusCode};
@@ -102,7 +103,9 @@ impl Intake {
         }
         let now = clock::now();
         let rules = Arc::clone(&self.rules.borrow());
-        let decode = || accept(api, body.as_ref(), push, &rules, now, metrics, &self.drops);
+        let timeout = daemon.resolve_timeout();
+        let decode =
+            || accept(api, body.as_ref(), push, (&rules, timeout), now, metrics, &self.drops);
         let batch = match run_sized(body.as_ref().len(), decode) {
             Ok(batch) => batch,
             Err(error) => {
@@ -187,7 +190,7 @@ fn accept(
     api: PushApi,
     body: &[u8],
     push: PushOrigin,
-    rules: &IntakeRules,
+    (rules, resolve_timeout): (&IntakeRules, Duration),
     now: Timestamp,
     metrics: &ApiMetrics,
     drops: &RelabelDrops,
@@ -207,7 +210,7 @@ fn accept(
             resolved += 1;
         }
         let before = posted.labels.clone();
-        let mut alert = match posted.validate(now, rules.resolve_timeout, rules.names) {
+        let mut alert = match posted.validate(now, resolve_timeout, rules.names) {
             Ok(alert) => alert,
             Err(error) => {
                 batch.invalid.push((before, error.to_string()));

@@ -24,6 +24,8 @@ use crate::model::{MatcherMode, NamedTimeInterval, RegexBudget};
 pub struct AlertmanagerFile {
     /// `global` with its defaults.
     pub global: GlobalConfig,
+    #[serde(skip)]
+    pub sets_resolve_timeout: bool,
     /// `route`: the root of the routing tree.
     pub route: RouteConfig,
     /// `inhibit_rules`.
@@ -178,8 +180,11 @@ impl AlertmanagerFile {
     }
 
     pub(in crate::config) fn decode(fields: &mut Fields<'_>, mode: MatcherMode) -> Option<Self> {
+        let global = fields.non_null("global");
+        let sets_resolve_timeout =
+            global.as_ref().is_some_and(|it| it.get("resolve_timeout").is_some());
         // A missing block has the same defaults as an empty one.
-        let global = match fields.non_null("global") {
+        let global = match global {
             Some(value) => value.fields(GlobalConfig::decode_checked),
             None => fields.empty_block(GlobalConfig::decode_checked),
         };
@@ -216,6 +221,7 @@ impl AlertmanagerFile {
         let event_recorder = fields.block("event_recorder", EventRecorderConfig::decode_supported);
         Some(Self {
             global,
+            sets_resolve_timeout,
             route: route?,
             inhibit_rules,
             receivers,

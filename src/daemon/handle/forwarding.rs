@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::Handle;
 use crate::daemon::protection::alertmanagers::UpstreamStatus;
@@ -13,7 +14,19 @@ use crate::model::{LabelSet, Silence};
 /// How many dropped targets are listed. A Kubernetes cluster can have thousands.
 const MAX_DROPPED: usize = 20;
 
+/// Alertmanager's default.
+const DEFAULT_RESOLVE_TIMEOUT: Duration = Duration::from_secs(300);
+
 impl Handle {
+    /// How long an alert without `endsAt` fires. A shorter time than the Alertmanagers' would send
+    /// the backup a false resolve.
+    #[must_use]
+    pub fn resolve_timeout(&self) -> Duration {
+        let own = self.intake_rules().borrow().resolve_timeout;
+        own.or_else(|| self.manager.alertmanagers().resolve_timeout)
+            .unwrap_or(DEFAULT_RESOLVE_TIMEOUT)
+    }
+
     /// The chain of tocsin IDs, starting with this one, that leads to something that notifies.
     /// `asking` is the tocsin that sends alerts here. If two fallbacks forward to each other, only
     /// the one with the lower ID claims to notify.

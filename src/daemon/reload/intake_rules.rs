@@ -8,9 +8,6 @@ use tokio::sync::watch;
 use crate::config::{Config, Coordinator, Position};
 use crate::model::{LabelSet, LabelSetBuilder, MatcherMode, RelabelRule, relabel_builder};
 
-/// Alertmanager's default for `resolve_timeout`.
-const DEFAULT_RESOLVE_TIMEOUT: Duration = Duration::from_secs(300);
-
 /// The rules for accepting pushed alerts. A reload replaces them as a whole.
 #[derive(Debug, Clone, Default)]
 pub struct IntakeRules {
@@ -20,8 +17,8 @@ pub struct IntakeRules {
     pub relabel: Vec<RelabelRule>,
     /// The file position of each relabelling rule.
     pub positions: Vec<Position>,
-    /// How long an alert without `endsAt` keeps firing.
-    pub resolve_timeout: Duration,
+    /// How long an alert without `endsAt` keeps firing, if tocsin's own files say so.
+    pub resolve_timeout: Option<Duration>,
     /// Which label names are valid.
     pub names: MatcherMode,
 }
@@ -65,14 +62,11 @@ pub(crate) fn subscribe(
 ) -> watch::Receiver<Arc<IntakeRules>> {
     let (publish, rules) = watch::channel(Arc::default());
     coordinator.subscribe(move |config: &Arc<Config>| {
-        let mut rules = IntakeRules {
-            resolve_timeout: config
-                .alertmanager
-                .as_ref()
-                .map_or(DEFAULT_RESOLVE_TIMEOUT, |file| file.global.resolve_timeout),
-            names,
-            ..IntakeRules::default()
+        let resolve_timeout = match &config.alertmanager {
+            Some(file) if file.sets_resolve_timeout => Some(file.global.resolve_timeout),
+            _ => config.prometheus.as_ref().and_then(|file| file.resolve_timeout),
         };
+        let mut rules = IntakeRules { resolve_timeout, names, ..IntakeRules::default() };
         if relabels && let Some(prometheus) = &config.prometheus {
             rules.external_labels = prometheus.external_labels.clone();
             rules.relabel = prometheus.alerting.alert_relabel_configs.rules().to_vec();

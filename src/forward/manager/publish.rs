@@ -16,6 +16,7 @@ impl Manager {
             discovered.active.extend(set.active().map(|am| Arc::clone(&am.destination.url)));
             discovered.dropped.extend(set.dropped().iter().cloned());
             discovered.dropped_by.extend(set.dropped_by.iter().cloned());
+            discovered.resolve_timeout = discovered.resolve_timeout.max(set.resolve_timeout);
             discovered.errors.extend(set.errors.iter().cloned());
         }
 

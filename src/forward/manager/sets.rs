@@ -41,6 +41,9 @@ impl Manager {
             });
         }
 
+        let stored = state.known.borrow().resolve_timeout(hash);
+        state.sets.entry(hash).and_modify(|set| set.resolve_timeout = stored);
+
         for url in synced.appeared {
             let observed = Observed::new(state.known.borrow().expects_api(&url));
             self.0.metrics.add(&url, self.0.options.queue_capacity);

@@ -186,6 +186,19 @@ impl State {
         });
     }
 
+    /// Takes each entry's `resolve_timeout` from the statuses that have been read.
+    pub(super) fn update_resolve_timeouts(&mut self) {
+        for (hash, set) in &mut self.sets {
+            let longest = set.active().filter_map(|it| it.observed.resolve_timeout()).max();
+            if let Some(timeout) = longest
+                && set.resolve_timeout != longest
+            {
+                set.resolve_timeout = longest;
+                self.known.send_modify(|known| known.set_resolve_timeout(*hash, timeout));
+            }
+        }
+    }
+
     pub(super) fn find(&mut self, destination: &Destination) -> Option<&mut Alertmanager> {
         self.sets.get_mut(&ConfigHash::from_bytes(destination.set))?.get_mut(&destination.url)
     }

@@ -171,7 +171,7 @@ impl Post for Client {
                 this.process.runs().await;
                 return Ok(StatusResponse::default());
             }
-            Ok(StatusResponse { api: Api::V2 { started_at }, clock_offset: None })
+            Ok(StatusResponse { api: Api::V2 { started_at }, ..StatusResponse::default() })
         })
     }
 

@@ -148,7 +148,7 @@ impl Post for Client {
                 (_, Some(started_at)) => Api::V2 { started_at },
             };
             this.note_status(url, api);
-            Ok(StatusResponse { api, clock_offset: None })
+            Ok(StatusResponse { api, ..StatusResponse::default() })
         })
     }
 

@@ -228,7 +228,7 @@ impl Post for Client {
         let started = network.started.lock().expect("lock is not poisoned");
         let at = started.iter().find(|(host, _)| url.contains(*host)).map_or(0, |(_, at)| *at);
         let api = Api::V2 { started_at: Timestamp::from_unix(at, 0) };
-        Box::pin(std::future::ready(Ok(StatusResponse { api, clock_offset: None })))
+        Box::pin(std::future::ready(Ok(StatusResponse { api, ..StatusResponse::default() })))
     }
 
     fn firing(&self, _url: Arc<str>, _timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>> {

@@ -71,7 +71,7 @@ async fn probes_do_not_repeat_a_status_that_another_task_reads() {
     let api = Api::V2 { started_at: Timestamp::from_unix(0, 0) };
     for _ in 0..5 {
         tokio::time::sleep(Duration::from_mins(1)).await;
-        rig.manager.note_status(to.clone(), StatusResponse { api, clock_offset: None });
+        rig.manager.note_status(to.clone(), StatusResponse { api, ..StatusResponse::default() });
     }
     assert_eq!(requests(), before);
     tokio::time::sleep(Duration::from_secs(90)).await;
@@ -97,7 +97,7 @@ async fn an_older_process_in_another_tasks_status_shows_a_load_balancer() {
     let to = Destination { set: [1; 16], url: "http://am:9093/api/v2/alerts".into() };
     for second in [-60, 0] {
         let api = Api::V2 { started_at: Timestamp::from_unix(second, 0) };
-        rig.manager.note_status(to.clone(), StatusResponse { api, clock_offset: None });
+        rig.manager.note_status(to.clone(), StatusResponse { api, ..StatusResponse::default() });
     }
     let warnings = rig.manager.queues().await.remove(0).warnings.concat();
     assert!(warnings.contains("balances over several Alertmanagers"), "{warnings}");
