@@ -3,6 +3,7 @@
 mod confirm;
 mod dispatcher;
 mod escalation;
+mod events;
 mod failing;
 mod fallback;
 mod golden;

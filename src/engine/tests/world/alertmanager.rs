@@ -3,6 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::Condition;
 use crate::engine::store::restart_grace::RestartGrace;
@@ -42,6 +43,11 @@ pub(crate) struct Alertmanager {
     pub(crate) destination: Destination,
     /// `None` while it is down.
     pub(crate) started_at: Option<Timestamp>,
+    /// Whether its timers stand still, until [`Self::thaw`].
+    pub(crate) is_frozen: bool,
+    /// Whether an old alert's group is flushed before the next alert of the request arrives. In a
+    /// real Alertmanager, that is a race.
+    pub(crate) flushes_at_once: bool,
     pub(crate) broken: BTreeSet<Link>,
     /// For each sidecar, what else is wrong with its forwarder's link.
     pub(crate) conditions: [Option<Condition>; 2],
@@ -81,6 +87,8 @@ impl Alertmanager {
             sim: Sim::starting(definition, cluster, now),
             destination: Destination { set: ENTRY, url },
             started_at: Some(now),
+            is_frozen: false,
+            flushes_at_once: false,
             broken: BTreeSet::new(),
             conditions: [None; 2],
             has_served_api: [false; 2],
@@ -104,6 +112,10 @@ impl Alertmanager {
     /// Alertmanager knows only its log, and does not tell one firing from the next. The engine
     /// begins to at each event, so that is turned off again and again.
     pub(crate) fn advance_to(&mut self, now: Timestamp) {
+        if self.is_frozen {
+            return;
+        }
+
         // Otherwise an alert that arrives 15m after startup counts as new.
         self.sim.engine.delivery.grace = RestartGrace::default();
         self.sim.engine.delivery.firings.suspend();
@@ -116,7 +128,30 @@ impl Alertmanager {
 
     pub(crate) fn receive(&mut self, alerts: Vec<Alert>, now: Timestamp) {
         self.advance_to(now);
-        self.sim.handle(Event::Alerts { alerts, path: None });
+        if !self.flushes_at_once {
+            self.sim.handle(Event::Alerts { alerts, path: None });
+            return;
+        }
+
+        self.sim.engine.delivery.filled_at = Timestamp::ZERO;
+        for alert in alerts {
+            self.sim.handle(Event::Alerts { alerts: vec![alert], path: None });
+            self.advance_to(now);
+        }
+    }
+
+    /// Resumes after `length`. The flushes that came due meanwhile happen now.
+    pub(crate) fn thaw(&mut self, length: Duration) {
+        self.is_frozen = false;
+        self.sim.freeze(length);
+
+        let (now, dispatcher) = (self.sim.now, &mut self.sim.engine.delivery.dispatcher);
+        for slot in dispatcher.slots() {
+            if dispatcher.group_mut(slot).is_some_and(|it| std::mem::take(&mut it.awaits_change)) {
+                dispatcher.schedule(slot, Some(now));
+            }
+        }
+        self.advance_to(now);
     }
 
     /// Takes a forwarder's request, and returns the status of the response.

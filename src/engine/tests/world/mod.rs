@@ -60,8 +60,10 @@ pub(super) struct World {
     /// The same for another replica, which sends only to the Alertmanagers.
     pub(super) elsewhere: BTreeMap<&'static str, Timestamp>,
 
-    /// tocsin's flags. They and the next four fields take effect at [`Self::start`].
+    /// tocsin's flags. They and the next five fields take effect at [`Self::start`].
     pub(super) flags: daemon::Options,
+    /// Without a backup, tocsin only forwards.
+    pub(super) has_backup: bool,
     /// `fallback.yml`
     pub(super) fallback: PlanDefinition,
     /// The `alert_relabel_configs` of the entries that have none in `entry_rules`.
@@ -118,6 +120,7 @@ impl World {
             firing: BTreeMap::new(),
             elsewhere: BTreeMap::new(),
             flags,
+            has_backup: true,
             // Each alert has its own group, so that no page waits for `group_interval`.
             fallback: plan(vec![root(&["name"])]),
             relabel: Vec::new(),

@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock};
 
 use super::alertmanager::from_peer;
 use super::network::Client;
-use super::{ENTRY, World, rounds, upstream};
+use super::{ENTRY, STEP, World, rounds, upstream};
 use crate::daemon::{self, unproven_entry};
 use crate::engine::tests::sim::{Sim, matcher, secs};
 use crate::engine::tests::simulation::notifier::{Downtime, Notifier};
@@ -182,6 +182,18 @@ impl World {
         self.kill_sidecar();
     }
 
+    /// Likewise, while the other programs run and gossip step by step.
+    pub(crate) fn run_without_sidecar(&mut self, how: Downtime, seconds: u64) {
+        self.sidecar.go_down(how);
+        for _ in 0..seconds / STEP {
+            self.advance(secs(STEP));
+        }
+
+        let now = self.now();
+        self.sidecar.come_up(now);
+        self.start();
+    }
+
     pub(crate) fn start_without_data(&mut self) {
         self.sidecar.stop_forwarder();
         self.sidecar = Sidecar::new(&self.time, &self.sidecar.name, self.now());
@@ -229,7 +241,9 @@ impl World {
 
     /// Configures a sidecar, and starts its forwarder unless that was only suspended.
     pub(crate) fn start_sidecar(&mut self, index: usize) {
-        self.configure_sidecar(index);
+        if self.has_backup {
+            self.configure_sidecar(index);
+        }
         let (entries, destinations) = (self.entries(), self.destinations());
         let (network, timeout) = (Arc::clone(&self.network), self.timeout);
         let entries = |process: &Process| {
@@ -242,8 +256,8 @@ impl World {
             };
             entries.into_iter().map(entry).collect()
         };
-        let after = self.flags.fallback_after;
-        self.sidecar_at(index).daemon.start(Some(after), entries);
+        let after = self.has_backup.then_some(self.flags.fallback_after);
+        self.sidecar_at(index).daemon.start(after, entries);
     }
 
     /// Discovery finds these Alertmanagers.

@@ -1,0 +1,6 @@
+//! Events: the alerts of senders that push only when something happens.
+
+mod checker;
+mod scenarios;
+mod sender;
+mod simulation;

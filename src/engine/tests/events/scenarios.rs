@@ -1,0 +1,122 @@
+//! What the simulation's checker does not see: times, texts, and the limits of the promise.
+
+use super::sender::DAY;
+use super::simulation::world;
+use crate::engine::tests::sim::{Answer, labels, secs};
+use crate::engine::tests::world::{MINUTE, NOTHING, World, alert, transcript};
+use crate::model::Alert;
+
+fn event(world: &World, name: &str) -> Alert {
+    let now = world.now();
+    let labels = labels(&[("alertname", name), ("name", name)]);
+    Alert { labels, timeout: true, ..alert(name, "", (now, now + secs(5 * MINUTE)), now) }
+}
+
+fn with_link(world: &World, name: &str, validity: u64) -> Alert {
+    let now = world.now();
+    alert(name, "https://ci.example.org/jobs/1", (now, now + secs(validity)), now)
+}
+
+#[test]
+fn the_backup_gets_an_event_at_a_hanging_pager_and_its_timeout_starts_again() {
+    let mut world = world(true, 1);
+    world.answer("team", Answer::Never);
+    world.run(1);
+    world.push(vec![event(&world, "a")]);
+    world.run(7);
+    world.kill_sidecar();
+    world.run(40);
+
+    let [page, resolve] = &world.sidecar.sent[..] else { panic!("{:?}", world.pages()) };
+    assert_eq!([page.names(), resolve.names()], [["a"], ["-a"]]);
+    assert!(resolve.at >= page.at + secs(5 * MINUTE));
+    let status = resolve.notification.alerts[0].annotations.get("fallback_status").unwrap();
+    assert!(status.contains("only timed out"), "{status}");
+}
+
+#[test]
+fn an_event_inhibits_nothing_beyond_its_timeout() {
+    let mut world = world(true, 1);
+    world.run(1);
+    world.kill_alertmanagers();
+    world.sidecar.answers.insert("team".to_owned(), Answer::Refuse);
+    world.push(vec![event(&world, "Maintenance")]);
+    world.run(7);
+    world.push(vec![event(&world, "a")]);
+    world.run(20);
+    world.sidecar.answers.clear();
+    world.run(22);
+
+    let mut paged = Vec::from_iter(world.sidecar.sent.iter().flat_map(|sent| sent.names()));
+    paged.sort();
+    assert_eq!(paged, ["Maintenance", "a"]);
+}
+
+#[test]
+fn an_event_that_is_silenced_before_its_groups_next_flush_pages_no_one() {
+    let mut world = world(true, 1);
+    world.run(1);
+    world.push(vec![event(&world, "a")]);
+    world.run(2);
+    let labels = labels(&[("alertname", "a"), ("name", "b")]);
+    world.push(vec![Alert { labels, ..event(&world, "b") }]);
+    world.run(4);
+    world.copy_silence("b", 10 * MINUTE);
+    world.run(25);
+    assert_eq!(world.pages(), NOTHING);
+}
+
+#[test]
+fn a_switch_is_neither_replayed_nor_kept() {
+    for (is_accepted, outage) in [(true, 10), (false, 7 * MINUTE)] {
+        let mut world = world(false, 1);
+        world.sidecar.engine.limits = world.flags.store();
+        if !is_accepted {
+            world.kill_alertmanagers();
+        }
+        world.push(vec![event(&world, "Watchdog"), event(&world, "a")]);
+        world.kill_alertmanagers();
+        world.wait(outage);
+        world.restart_alertmanagers();
+        world.wait(2 * MINUTE);
+
+        let pages = transcript(&mut world.alertmanagers[0].sim);
+        assert!(matches!(&pages[..], [only] if only.ends_with(" a")), "{pages:?}");
+    }
+}
+
+#[test]
+fn a_sender_of_events_is_silent_only_after_three_validities_of_resends() {
+    for (pushes, silent) in [(2, 0), (6, 0), (7, 1)] {
+        let mut world = world(true, 1);
+        for _ in 0..pushes {
+            world.push(vec![with_link(&world, "a", 2 * MINUTE)]);
+            world.wait(MINUTE);
+        }
+        world.wait(7 * MINUTE);
+        assert_eq!(world.sidecar.engine.silent_rule_engines().count(), silent, "{pushes} pushes");
+    }
+}
+
+#[test]
+fn the_end_of_a_scripts_alert_closes_the_backups_incident() {
+    let mut world = world(true, 1);
+    world.run(1);
+    world.kill_alertmanagers();
+    world.push(vec![with_link(&world, "a", 4 * MINUTE)]);
+    world.run(8);
+    assert_eq!(world.sidecar.sent.last().unwrap().names(), ["-a"]);
+}
+
+#[test]
+fn a_pending_event_survives_the_correction_of_a_clock_that_was_behind() {
+    let mut world = world(false, 1);
+    world.kill_alertmanagers();
+    world.push(vec![event(&world, "a")]);
+    world.sidecar.freeze(secs(2 * DAY));
+    world.reconnect();
+    world.wait(3 * MINUTE);
+    world.restart_alertmanagers();
+    world.wait(2 * MINUTE);
+    assert_eq!(world.alertmanagers[0].sim.sent[0].names(), ["a"]);
+}
