@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::text::{Event, capitalize, event, host, list, seconds};
 use super::{period, reasons, upstream_events};
-use crate::engine::NotifyStatus;
+use crate::engine::{NotifyStatus, links_to_rule};
 use crate::explain::evidence::{AlertEvidence, Mode, Routing};
 use crate::explain::response::{self, Next, Position};
 use crate::history::{
@@ -114,7 +114,9 @@ fn changes(evidence: &AlertEvidence) -> Vec<Event> {
             changes.push(event(firing.accepted_at, "accepted", "Accepted by tocsin", &detail));
         }
     }
-    let source = Some(host(&evidence.content.generator_url)).filter(|host| !host.is_empty());
+    // An event's link need not lead to its sender.
+    let link = &evidence.content.generator_url;
+    let source = Some(host(link)).filter(|host| !host.is_empty() && links_to_rule(link));
     let ahead = Some(last.starts_at.since(last.began())).filter(|ahead| ahead.as_secs() > 0);
     let parts = [
         source.map(|host| format!("Pushed by {host}")),
