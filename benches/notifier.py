@@ -2,7 +2,7 @@
 """Compare tocsin with Prometheus's own notifier: notifier.py TOCSIN DIRECTORY.
 
 Each case runs at two sites at once. Prometheus sends to three clustered Alertmanagers,
-at one site directly, and at the other only through tocsin. It takes about 15m, and leaves
+at one site directly, and at the other only through tocsin. It takes about 25m, and leaves
 each site's logs and messages in DIRECTORY.
 Needs root, and TOCSIN_PEERS=$(tests/peers.sh).
 """
@@ -18,16 +18,15 @@ from counter_proxy import copy
 from deployment import Deployment, minutes, next_start, peer, timed_rule
 from processes import Response, free_address, listen_at, read_request
 
-# Each has its start and its end. Half last 45s, and half 3m.
-FIRINGS = {f"f{n}": (n * 10, n * 10 + (180 if n % 2 else 45)) for n in range(28)}
-FAULT_AT, END = 60, 780
+# Each has its start and its end. The durations vary from 1m to 5m57s. If they were
+# multiples of group_interval, every resolve would race with a flush.
+FIRINGS = {f"f{n}": (n * 10, n * 10 + 60 + n * 11 % 28 * 11) for n in range(28)}
+FAULT_AT, END = 60, 1380
 STANDING = "".join(f'standing{{n="{n}"}} 1\n' for n in range(1000))
 ALERTMANAGER = """
 route:
   receiver: pager
   group_by: [alertname]
-  group_wait: 10s
-  group_interval: 1m
   routes: [{receiver: none, matchers: [alertname=Standing]}]
 receivers: [{name: none}, {name: pager, webhook_configs: [{url: 'http://URL/pager'}]}]
 """
@@ -84,6 +83,8 @@ class Site(Deployment):
             *peer("prometheus-alertmanager", "0.33"),
             "--config.file=alertmanager.yml",
             f"--storage.path=alertmanager{number}",
+            # The name decides the position. The proxied replica waits longest.
+            f"--cluster.peer-name=replica{2 - number}",
             f"--cluster.listen-address={self.peers[number]}",
             *(f"--cluster.peer={it}" for n, it in self.peers.items() if n != number),
         )
