@@ -84,7 +84,12 @@ async fn check_main_scenario(fixture: Fixture) {
 
     // The receiver `database` has been sent nothing but the release's drill.
     let check = site.tocsin.printed(&["check"]).await;
-    assert!(check.contains("✓ Receivers") && check.contains("database (webhook)"), "{check}");
+    // That becomes a warning when the fixture is 30 days old.
+    let proofs = [("✓ Receivers", "delivered"), ("! Receivers", "last delivered")];
+    let is_proven = proofs.iter().any(|(link, words)| {
+        check.contains(link) && check.contains(&format!("database (webhook) {words}"))
+    });
+    assert!(is_proven, "{check}");
 
     assert_eq!(site.tocsin.stop().await, Some(0));
     let mut expected: Vec<String> =
