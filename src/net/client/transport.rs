@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use ::http::HeaderValue;
+use tokio::time::Instant;
 use url::{Host, Origin, Position, Url};
 
 use super::connect_guard::ConnectGuard;
@@ -53,8 +54,15 @@ pub(in crate::net) struct ConnectOptions {
 struct Current {
     material: TlsMaterial,
     rustls: rustls::ClientConfig,
-    /// A server's clients share a resolver, so that they share lookups.
-    servers: HashMap<Origin, (Pool, Arc<Resolver>)>,
+    servers: HashMap<Origin, Server>,
+}
+
+#[derive(Debug)]
+struct Server {
+    pool: Pool,
+    /// Its clients share a resolver, so that they share lookups.
+    resolver: Arc<Resolver>,
+    used_at: Instant,
 }
 
 /// The client to use for a request, and the URL to give it.
@@ -117,11 +125,18 @@ impl Transport {
     fn checkout(&self, url: &Url) -> reqwest::Result<Arc<PooledClient>> {
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
         let Current { rustls, servers, .. } = &mut *current;
+        let (origin, now) = (url.origin(), Instant::now());
+        if !servers.contains_key(&origin) {
+            // A new address usually replaces another, whose connections close when they are idle.
+            servers.retain(|_, server| now < server.used_at + IDLE_TIMEOUT);
+        }
         if servers.len() > MAX_SERVERS {
             servers.clear();
         }
-        let (pool, resolver) =
-            servers.entry(url.origin()).or_insert_with(|| (Pool::default(), self.resolver(url)));
+
+        let new = || Server { pool: Pool::default(), resolver: self.resolver(url), used_at: now };
+        let Server { pool, resolver, used_at } = servers.entry(origin).or_insert_with(new);
+        *used_at = now;
         // With HTTP/1.1, a client opens a connection for each concurrent request by itself. The
         // forwarder sends few, and must find the connection that it has checked.
         let may_multiplex =
@@ -262,4 +277,26 @@ pub(crate) fn authority(url: &Url) -> String {
 fn idle_per_host() -> usize {
     let files = rlimit::Resource::NOFILE.get_hard().unwrap_or(1024);
     (files / 128).clamp(2, 512) as usize
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_clients_of_replaced_addresses_are_freed() {
+        let transport =
+            Transport::new(&TlsConfig::default(), None, ConnectOptions::default()).unwrap();
+        let client = |port: u16| {
+            let url = Url::parse(&format!("http://127.0.0.1:{port}")).unwrap();
+            Arc::downgrade(&transport.checkout(&url).unwrap())
+        };
+        let (lasting, replaced) = (client(1), client(2));
+        for port in 3..6 {
+            tokio::time::advance(IDLE_TIMEOUT / 2).await;
+            client(1);
+            client(port);
+        }
+        assert_eq!((lasting.strong_count(), replaced.strong_count()), (1, 0));
+    }
 }
