@@ -12,6 +12,7 @@ mod time;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
@@ -40,6 +41,9 @@ use crate::notify::{AttemptResult, Runner};
 
 /// The most finished notification attempts that are handled in one turn of the loop.
 const MAX_FINISHED_PER_TURN: usize = 64;
+/// With few resends, the log takes months to reach its size limit. Until the next snapshot, recovery
+/// gets slower, and retention can delete nothing.
+const SNAPSHOT_INTERVAL: Duration = Duration::from_hours(24);
 
 pub(crate) struct Dependencies {
     /// The engine as recovered from the journal.
@@ -80,6 +84,7 @@ pub(crate) fn start(deps: Dependencies, mailbox: Mailbox) {
         clock,
         caught_up_at: None,
         last_ran: Instant::now(),
+        snapshot_at: Timestamp::ZERO,
         counters: TaskCounters::default(),
         drained: None,
         silent: mailbox.silent,
@@ -108,6 +113,8 @@ struct EngineTask {
     caught_up_at: Option<Instant>,
     /// When the task last read the clock.
     last_ran: Instant,
+    /// The time of the last snapshot, or of the startup.
+    snapshot_at: Timestamp,
     counters: TaskCounters,
     /// During shutdown, signalled once no notification is in flight.
     drained: Option<oneshot::Sender<()>>,
@@ -136,7 +143,7 @@ impl EngineTask {
         loop {
             self.poll_heartbeats();
             self.run_actions();
-            if self.deps.engine.take_snapshot_request() {
+            if self.is_snapshot_due() {
                 self.snapshot();
             }
             if self.deps.runner.is_empty()
@@ -215,6 +222,7 @@ impl EngineTask {
             record(&self.deps.journal, self.deps.engine.handle(now, Event::Delivery(step)));
         });
         let cluster = *self.deps.cluster.borrow_and_update();
+        self.snapshot_at = now;
         let stopped_at = self.deps.engine.ran_until();
         self.handle_at(now, Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
         self.deps.heartbeats.resume(now);
@@ -307,8 +315,14 @@ impl EngineTask {
         self.changes.store(self.deps.engine.revision(), Ordering::Release);
     }
 
+    fn is_snapshot_due(&mut self) -> bool {
+        let age = self.deps.engine.ran_until().since(self.snapshot_at);
+        self.deps.engine.take_snapshot_request() || age >= SNAPSHOT_INTERVAL
+    }
+
     fn snapshot(&mut self) {
         let state = self.state();
+        self.snapshot_at = self.deps.engine.ran_until();
         self.deps.journal.snapshot(state);
     }
 

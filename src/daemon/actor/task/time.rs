@@ -39,6 +39,8 @@ impl EngineTask {
             deps.heartbeats.resume(now);
             record(&deps.journal, deps.engine.handle(now, Event::Delivery(step)));
         });
+        // The clock may have been set back.
+        self.snapshot_at = self.snapshot_at.min(now);
         if let Some(peers) = self.deps.broadcaster.as_ref().filter(|_| had_gap) {
             peers.rejoin();
             // A wait that the gap interrupted continues, or a process that only runs for seconds at
