@@ -169,6 +169,34 @@ fn retention_removes_old_rows_and_frees_disk_space() {
 }
 
 #[test]
+fn a_clock_that_is_ahead_expires_nothing_for_a_day_and_does_not_block_later_expiry() {
+    const DAY: i64 = 86_400_000;
+    let directory = tempfile::tempdir().unwrap();
+    let history = start(directory.path());
+    history.record((0..4).map(|number| notified(number, 30, "Disk", RequestStatus::Accepted)));
+    history.stop_within(Duration::from_mins(1));
+    let connection = file::open(&directory.path().join(FILE_NAME)).unwrap();
+    let mut retention = Retention { time: Duration::from_hours(1), bytes: u64::MAX, checked_at: 0 };
+    let mut kept_at = |now: i64| {
+        retention.enforce(&connection, now).unwrap();
+        connection
+            .query_row("SELECT count(*) FROM notifications", [], |row| row.get::<_, i64>(0))
+            .unwrap()
+    };
+
+    let (now, ahead) = (millis(NOW), millis(NOW) + 365 * DAY);
+    assert_eq!(kept_at(ahead), 4, "the gap is not recorded yet");
+    gaps::write(&connection, gaps::AWAY, [now, ahead], 0).unwrap();
+    connection.execute("UPDATE recorded SET until = ? * 1000000", [ahead]).unwrap();
+    assert_eq!(kept_at(ahead + DAY - 1), 4);
+
+    connection
+        .execute("UPDATE notifications SET at = ? WHERE id = 1", [ahead + 365 * DAY])
+        .unwrap();
+    assert_eq!(kept_at(ahead + DAY), 2, "the row from the future and the last row");
+}
+
+#[test]
 fn long_labels_are_limited_on_disk_and_in_memory() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());

@@ -3,6 +3,7 @@
 use rusqlite::params;
 
 use super::cache::LastRows;
+use super::clock_steps;
 use super::insert::RowWriter;
 use crate::engine::{Report, RequestStatus};
 use crate::history::event::HistoryEvent;
@@ -112,7 +113,9 @@ impl RowWriter<'_> {
             Report::Configured => self.configured(event),
             Report::Started => self.fail_in_flight(event.at),
             Report::Downtime(since) => {
-                gaps::write(self.transaction, gaps::AWAY, [*since, event.at].map(millis), 0)
+                let period = [*since, event.at].map(millis);
+                let period = clock_steps::unrecorded_part(self.transaction, period)?;
+                gaps::write(self.transaction, gaps::AWAY, period, 0)
             }
             Report::Dropped { labels, by } => self.dropped(event.at, labels, by, None),
             Report::PushRejected { labels, status, reason } => {

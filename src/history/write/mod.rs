@@ -2,6 +2,7 @@
 
 mod batch;
 mod cache;
+mod clock_steps;
 mod configs;
 mod forwarded;
 mod insert;

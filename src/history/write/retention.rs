@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use rusqlite::Connection;
 
+use super::clock_steps;
 use crate::history::format::{file, gaps};
 
 /// `--history.retention.time` and `--history.retention.size`.
@@ -32,7 +33,10 @@ impl Retention {
     pub(crate) fn enforce(&mut self, connection: &Connection, now: i64) -> rusqlite::Result<bool> {
         let retention = i64::try_from(self.time.as_millis()).unwrap_or(i64::MAX);
         let cutoff = now.saturating_sub(retention);
-        let is_due = now.saturating_sub(self.checked_at) >= retention / CHECKS_PER_PERIOD;
+        // The clock may have been set back.
+        self.checked_at = self.checked_at.min(now);
+        let is_due = now.saturating_sub(self.checked_at) >= retention / CHECKS_PER_PERIOD
+            && !clock_steps::may_be_ahead(connection, now)?;
         if is_due {
             self.checked_at = now;
             remove_before(connection, cutoff, DAY_MILLIS)?;
@@ -131,11 +135,14 @@ fn remove_some(
             .execute(&statement, [cutoff])
             .inspect(|&count| has_more |= count as u64 == limit)
     };
-    // There is no index on time, so delete by ID up to the first row that is recent enough. Always
-    // keep the last row, or SQLite would reuse its ID.
-    let notifications = "notifications WHERE id < ifnull(\
-        (SELECT id FROM notifications WHERE at >= ?1 ORDER BY id LIMIT 1), (SELECT max(id) FROM notifications))";
-    let removed = remove("notifications", notifications, cutoff, rows)?
+    // There is no index on time, so the scan ends at the first row just after the cutoff. A much
+    // later one may have a wrong time. Always keep the last row, or SQLite would reuse its ID.
+    let notifications = format!(
+        "notifications WHERE at < ?1 AND id < ifnull(\
+         (SELECT id FROM notifications WHERE at BETWEEN ?1 AND ?1 + {DAY_MILLIS} ORDER BY id LIMIT 1), \
+         (SELECT max(id) FROM notifications))"
+    );
+    let removed = remove("notifications", &notifications, cutoff, rows)?
         + remove("forwarded", "forwarded WHERE until < ?1", cutoff, pages)?
         + remove("notified", "notified WHERE until < ?1", cutoff, pages)?;
     // Firings outlive their notifications, so a gap must tell readers that those were removed.

@@ -8,6 +8,7 @@ use rusqlite::{Connection, TransactionBehavior};
 use tokio::time::Instant;
 
 use super::cache::RowCache;
+use super::clock_steps;
 use super::insert::RowWriter;
 use super::queue::Queue;
 use super::retention::Retention;
@@ -103,6 +104,7 @@ impl Writer {
         let mut enforced_at = Instant::now();
         while let Some((events, dropped)) = self.queue.next_batch(room::CHECK_INTERVAL) {
             self.write_until_done(events, dropped);
+            self.trim_future_gaps();
             if enforced_at.elapsed() >= RETENTION_INTERVAL {
                 enforced_at = Instant::now();
                 self.enforce_retention();
@@ -361,6 +363,12 @@ impl Writer {
             self.cache.by_peers.clear();
         }
         Ok(())
+    }
+
+    fn trim_future_gaps(&self) {
+        let Some(connection) = &self.connection else { return };
+        // The next batch retries this, and reports an unwritable file.
+        drop(clock_steps::trim_future_gaps(connection, millis((self.settings.clock)())));
     }
 
     fn enforce_retention(&mut self) {
