@@ -44,6 +44,7 @@ impl Upstream {
                         destination: destination.clone(),
                         retention,
                         versions: HashMap::new(),
+                        rejected: HashSet::new(),
                         missing: HashSet::new(),
                     };
                     (
@@ -115,6 +116,8 @@ struct Poller {
     retention: Duration,
     /// The `updatedAt` of each silence in the last listing.
     versions: HashMap<SmolStr, Timestamp>,
+    /// The unexpired silences in the last listing that the engine did not accept.
+    rejected: HashSet<SmolStr>,
     /// The local copies that the last listing lacked.
     missing: HashSet<SmolStr>,
 }
@@ -165,14 +168,29 @@ impl Poller {
 
     async fn copy_changed(&mut self, listed: Vec<Silence>) {
         let known = std::mem::take(&mut self.versions);
-        for silence in listed {
+        // A clock that was ahead deletes copies.
+        let gone = &self.find_uncopied(&listed).await - &self.rejected;
+        for silence in &listed {
             self.versions.insert(silence.id.clone(), silence.updated_at);
-            if known.get(&silence.id) != Some(&silence.updated_at) {
+            if gone.contains(&silence.id) || known.get(&silence.id) != Some(&silence.updated_at) {
                 let expires_at = silence.ends_at + self.retention;
-                let event = DeliveryEvent::PeerSilence { silence: Box::new(silence), expires_at };
+                let event =
+                    DeliveryEvent::PeerSilence { silence: Box::new(silence.clone()), expires_at };
                 self.upstream.engine.send_event(Event::Delivery(event)).await;
             }
         }
+        self.rejected = self.find_uncopied(&listed).await;
+    }
+
+    /// The unexpired silences in a listing that have no local copy.
+    async fn find_uncopied(&self, listed: &[Silence]) -> HashSet<SmolStr> {
+        let Some(view) = self.upstream.engine.delivery().await else { return HashSet::new() };
+        let now = clock::now();
+        let uncopied = listed.iter().filter(|silence| {
+            silence.state_at(now) != SilenceState::Expired
+                && view.silences().get(&silence.id).is_none()
+        });
+        uncopied.map(|silence| silence.id.clone()).collect()
     }
 
     /// The unexpired local copies that the last listing lacks. A shadow has silences of its own, so
