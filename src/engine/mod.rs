@@ -56,6 +56,7 @@ pub use protection::failing::counters::{Counters, Series};
 pub use protection::fallback::policy::probe_interval;
 pub use protection::fallback::spared::Spared;
 pub use protection::pagers::flags::{Pagers, PagingFlags};
+pub(crate) use protection::pagers::mutes::muting_interval;
 pub use protection::pagers::paging::{PROTECTION_LOST, Pages, Paging};
 pub use report::{
     GroupOrigin, MutedAlert, MutedBy, NotifyRequest, PeerNotification, RecordedFacts, Report,

@@ -50,6 +50,13 @@ async fn start(release: Release, clustering: Clustering) -> Site {
         // Its only failure exposes FORBIDDEN if the round that sees it began after the acceptance.
         config["route"]["routes"][6]["group_wait"] = "8s".into();
     }
+    if release == Release::Newest {
+        // The test alert that the check suggests must avoid this route.
+        let muted = json!({ "matchers": ["to=muted"], "receiver": "revoked", "mute_time_intervals": ["always"] });
+        config["route"]["routes"].as_array_mut().expect("routes").insert(0, muted);
+        config["time_intervals"] =
+            json!([{ "name": "always", "time_intervals": [{ "months": ["1:12"] }] }]);
+    }
     start_alertmanagers(&mut site, &config, release, clustering, "1s").await;
     site
 }

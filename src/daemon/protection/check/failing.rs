@@ -6,7 +6,7 @@ use super::common::RECEIVER_NAMES;
 use super::facts::Facts;
 use super::routes::cases;
 use super::verdict::{Finding, ago, integration_name, list};
-use crate::engine::{NoLog, PagerHealth, Plan, Series};
+use crate::engine::{NoLog, PagerHealth, Plan, Series, muting_interval};
 use crate::model::{IntegrationId, LabelSet, LabelSetBuilder, Timestamp, ui_url};
 
 const TEST_ALERT: &str = "PagerTest";
@@ -98,7 +98,7 @@ fn test_command(pager: &IntegrationId, facts: &Facts) -> Option<String> {
     let mut up = all.iter().filter(|one| facts.up.iter().any(|url| **url == *one.destination.url));
     up.find_map(|alertmanager| {
         let url = alertmanager.destination.url.strip_suffix("/api/v2/alerts")?;
-        let labels = test_labels(&alertmanager.plan, pager)?;
+        let labels = test_labels(&alertmanager.plan, pager, facts.now)?;
         let mut words =
             Vec::from_iter(labels.iter().map(|(name, value)| format!("{name}={value}")));
         words.push(format!("--alertmanager.url={url}"));
@@ -110,14 +110,17 @@ fn test_command(pager: &IntegrationId, facts: &Facts) -> Option<String> {
     })
 }
 
-fn test_labels(plan: &Plan, pager: &IntegrationId) -> Option<LabelSet> {
-    let routes = plan.routes.iter().enumerate();
-    for (index, _) in routes.filter(|(_, route)| route.options.receiver == pager.receiver) {
+fn test_labels(plan: &Plan, pager: &IntegrationId, now: Timestamp) -> Option<LabelSet> {
+    let pages = |index: &usize| {
+        plan.routes.get(*index).is_some_and(|route| route.options.receiver == pager.receiver)
+            && muting_interval(plan, *index, now).is_none()
+    };
+    for index in (0..plan.routes.iter().count()).filter(pages) {
         for fixed in cases(&plan.matchers_to(index).cloned().collect()) {
             let mut labels = LabelSetBuilder::new(&fixed);
             labels.set("alertname", fixed.get("alertname").unwrap_or(TEST_ALERT));
             let labels = labels.build();
-            if plan.receivers_of(&labels).contains(&pager.receiver) {
+            if plan.routes.matching(&labels).iter().any(pages) {
                 return Some(labels);
             }
         }

@@ -128,11 +128,7 @@ impl CopiedMutes {
 }
 
 /// The time interval that mutes a route. One that was copied without times mutes nothing.
-pub(in crate::engine) fn muting_interval(
-    plan: &Plan,
-    route: usize,
-    now: Timestamp,
-) -> Option<Arc<str>> {
+pub(crate) fn muting_interval(plan: &Plan, route: usize, now: Timestamp) -> Option<Arc<str>> {
     let options = &plan.routes.get(route)?.options;
     let intervals = &plan.time_intervals;
     if let Some(name) = intervals.containing(&options.mute_time_intervals, now).pop() {
