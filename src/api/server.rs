@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::header::{ACCEPT, ALLOW, CONNECTION, ORIGIN};
+use http::header::{ACCEPT, ALLOW, CONNECTION, ORIGIN, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode, Version};
 use hyper::body::{Body, Incoming};
 use hyper::service::service_fn;
@@ -33,14 +33,14 @@ use super::metrics::{self, ApiMetrics};
 use super::ui_files::UiFiles;
 use super::v1::alert_table::AlertTableCache;
 use super::v1::{self, operations};
-use super::v2::intake::Intake;
+use super::v2::intake::{Intake, describe_client};
 use super::v2::push_api::PushApi;
 use super::v2::{alerts, groups, openapi, receivers, silences, status};
 use crate::blocking::run_blocking;
 use crate::daemon::Handle;
 use crate::forward::{TOCSIN_ID, TOCSIN_PATH, tocsin_path};
 use crate::model::Matchers;
-use crate::net::{Activity, Connection, Listener, UserSource};
+use crate::net::{Activity, Connection, Listener, Peer, UserSource};
 
 /// How long a client may take to send the headers of its first request. Also the HTTP/2 ping
 /// interval.
@@ -433,7 +433,7 @@ async fn serve_requests(
             request.extensions_mut().insert(peer);
             uppercase_method(request.method_mut());
             let is_http1 = request.version() <= Version::HTTP_11;
-            let mut response = web.guard(request, peer, |request| api.handle(request)).await;
+            let mut response = handle_guarded(&api, &web, request, peer).await;
             if response.status() == StatusCode::UNAUTHORIZED {
                 // A tocsin that finds this one in Prometheus's list has no credentials for it.
                 response.headers_mut().insert(HeaderName::from_static(TOCSIN_ID), api.id.clone());
@@ -461,4 +461,25 @@ async fn serve_requests(
             serving.await
         }
     }
+}
+
+/// Handles a request, unless the users or the rate limit in `--web.config.file` reject it.
+async fn handle_guarded(
+    api: &Api,
+    web: &WebConfig,
+    request: Request<Incoming>,
+    peer: Peer,
+) -> Response {
+    // Another tocsin probes with an empty list, which loses no alert.
+    let has_alerts = is_push(request.method(), request.uri().path())
+        && request.body().size_hint().upper().is_none_or(|bytes| bytes > "[]".len() as u64);
+    let agent = request.headers().get(USER_AGENT).cloned();
+
+    let response = web.guard(request, peer, |request| api.handle(request)).await;
+    let status = response.status();
+    if has_alerts && matches!(status, StatusCode::UNAUTHORIZED | StatusCode::TOO_MANY_REQUESTS) {
+        let client = describe_client(agent.as_ref(), Some(&peer));
+        api.config.daemon.warn_of_rejected_push(&client, &format!("{status} (--web.config.file)"));
+    }
+    response
 }

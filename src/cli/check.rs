@@ -40,7 +40,7 @@ pub(super) struct Check {
     #[arg(long, value_name = "NAME", requires = "drill")]
     receiver: Option<String>,
     /// Check only forwarding. Exits 0 if each entry of alerting.alertmanagers has an Alertmanager
-    /// that accepts alerts.
+    /// that accepts alerts, and tocsin can write its journal.
     #[arg(long, conflicts_with = "drill")]
     forwarding: bool,
     /// Repeat the check for this long, until it passes.
@@ -217,10 +217,11 @@ fn render(verdict: &Verdict, is_forwarding_only: bool) -> String {
         _ => verdict.headlines(),
     };
     lines.push(String::new());
-    let links = verdict.shown_links();
-    lines.extend(
-        links.filter(|it| !is_forwarding_only || it.id == "alertmanagers").flat_map(link_lines),
-    );
+    if is_forwarding_only {
+        lines.extend(verdict.forwarding_links().flat_map(link_lines));
+    } else {
+        lines.extend(verdict.shown_links().flat_map(link_lines));
+    }
     if verdict.only_forwards() && !is_forwarding_only {
         lines.extend([String::new(), NO_BACKUP.to_owned()]);
     }

@@ -68,6 +68,9 @@ impl Rejected {
         } else {
             print!("{}", render(&rejected));
         }
+        if !self.json {
+            eprintln!("Note: For pushes that tocsin itself has rejected, run `tocsin check`.");
+        }
         Ok(ExitCode::SUCCESS)
     }
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::header::USER_AGENT;
-use http::{Request, StatusCode};
+use http::{HeaderValue, Request, StatusCode};
 use tokio::sync::watch;
 
 use super::push_api::PushApi;
@@ -160,15 +160,15 @@ fn reject_loop(api: PushApi, metrics: &ApiMetrics, path: &str) -> Response {
     api.error(StatusCode::LOOP_DETECTED, message)
 }
 
-/// Describes the client, as in `Prometheus/3.5.3 at 127.0.0.1`.
 fn sender<B>(request: &Request<B>) -> String {
-    let agent = request
-        .headers()
-        .get(USER_AGENT)
-        .and_then(|agent| agent.to_str().ok())
-        .unwrap_or("a client");
+    describe_client(request.headers().get(USER_AGENT), request.extensions().get())
+}
+
+/// Such as `Prometheus/3.5.3 at 127.0.0.1`.
+pub(crate) fn describe_client(agent: Option<&HeaderValue>, peer: Option<&Peer>) -> String {
+    let agent = agent.and_then(|agent| agent.to_str().ok()).unwrap_or("a client");
     // Truncate the user agent, so that the address is always visible.
-    match request.extensions().get() {
+    match peer {
         Some(Peer::Tcp(address)) => format!("{agent:.100} at {}", address.ip().to_canonical()),
         Some(peer) => format!("{agent:.100} at {peer}"),
         None => String::new(),

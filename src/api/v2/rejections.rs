@@ -1,5 +1,5 @@
-//! Makes rejected pushes visible in the log, the metrics and the history. Rule engines log the
-//! response, but their logs are rarely where anyone looks for a missing page.
+//! Makes rejected pushes visible in the log, the metrics, the check and the history. Rule engines
+//! log the response, but their logs are rarely where anyone looks for a missing page.
 
 use std::collections::BTreeMap;
 
@@ -66,6 +66,7 @@ impl RejectionLog {
         let Rejection { status, alerts } = rejection;
         let Some((labels, reason)) = alerts.first() else { return };
         metrics.rejected.with_label_values(&[status.as_str()]).inc();
+        daemon.warn_of_rejected_push(client, reason);
         if let Some(suppressed) = self.0.admit(status, Instant::now()) {
             tracing::warn!(
                 component = "intake",

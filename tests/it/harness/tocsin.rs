@@ -19,6 +19,7 @@ struct Launch {
     /// A wrapper command that executes tocsin, with its own arguments.
     launcher: Vec<String>,
     stdin: Option<OwnedFd>,
+    is_socket_only: bool,
 }
 
 /// Prepares the files and flags of a [`Tocsin`].
@@ -78,6 +79,12 @@ impl TocsinBuilder {
         self.port = listener.local_addr().expect("a local address").port();
         self.api = Api::new(self.port);
         self.launch.stdin = Some(listener.into());
+        self
+    }
+
+    /// Makes tocsin listen only on its Unix socket.
+    pub(crate) fn without_tcp(mut self) -> Self {
+        self.launch.is_socket_only = true;
         self
     }
 
@@ -192,12 +199,14 @@ impl Tocsin {
         // port.
         let in_cluster = self.launch.flags.iter().any(|flag| flag.starts_with("--cluster."));
         let cluster = (!in_cluster).then_some("--cluster.listen-address=");
+        let has_storage = self.launch.flags.iter().any(|flag| flag.starts_with("--storage.path="));
+        let tcp = format!("--web.listen-address=127.0.0.1:{}", self.port);
         let child = Command::new(words.next().expect("a program"))
             .args(words)
             .current_dir(self.directory.path())
             .arg("--config.file=prometheus.yml")
-            .arg("--storage.path=data")
-            .arg(format!("--web.listen-address=127.0.0.1:{}", self.port))
+            .args((!has_storage).then_some("--storage.path=data"))
+            .args((!self.launch.is_socket_only).then_some(tcp))
             .arg("--web.listen-address=unix:tocsin.sock")
             .args(cluster)
             .args(&self.launch.flags)

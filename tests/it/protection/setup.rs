@@ -3,8 +3,8 @@
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 
-use super::paging;
-use crate::harness::{Sink, TocsinBuilder, firing, wait_for_check};
+use super::{mock_prometheus, paging};
+use crate::harness::{Sink, TocsinBuilder, eventually, firing, plain_client, wait_for_check};
 
 #[tokio::test]
 async fn quotes_in_a_flag_are_named_and_tocsin_still_starts() {
@@ -45,21 +45,58 @@ async fn a_failed_reload_is_a_warning_about_the_configuration() {
     assert!(printed.contains("prometheus.yml:1:") && printed.contains("missing"), "{printed}");
 }
 
-#[tokio::test]
-async fn a_data_directory_without_write_permission_gets_its_own_advice() {
-    let sink = Sink::start().await;
-    let mut builder = TocsinBuilder::new(&paging(&sink, "/pager"));
+fn with_read_only_data(builder: TocsinBuilder) -> TocsinBuilder {
     let data = builder.directory().join("data");
     fs::create_dir_all(&data).expect("a directory");
     fs::set_permissions(&data, fs::Permissions::from_mode(0o555)).expect("a mode");
-    if fs::metadata(&data).expect("its owner").uid() == 0 {
-        let without_override = "-dac_override";
-        let launcher =
-            ["setpriv", "--bounding-set", without_override, "--inh-caps", without_override];
-        builder = builder.launched_by(&launcher);
+    if fs::metadata(&data).expect("its owner").uid() != 0 {
+        return builder;
     }
-    let tocsin = builder.start().await;
+    builder.launched_by(&["setpriv", "--bounding-set=-dac_override", "--inh-caps=-dac_override"])
+}
+
+#[tokio::test]
+async fn a_data_directory_without_write_permission_gets_its_own_advice() {
+    let sink = Sink::start().await;
+    let tocsin = with_read_only_data(TocsinBuilder::new(&paging(&sink, "/pager"))).start().await;
     let advice = "/data, or change --storage.path.";
     let printed = wait_for_check(&tocsin, 1, &["✗ Storage", "Let tocsin's user", advice]).await;
     assert!(!printed.contains("Free space"), "{printed}");
+}
+
+#[tokio::test]
+async fn a_forwarder_that_cannot_create_its_directory_fails_the_check() {
+    let alertmanager = Sink::start().await;
+    let builder = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]);
+    let tocsin = with_read_only_data(builder).flag("--storage.path=data/tocsin").start().await;
+    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+    wait_for_check(&tocsin, 1, &["✓ Alertmanagers", "✗ Storage"]).await;
+
+    let output = tocsin.command(&["check", "--forwarding"]).await;
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(output.status.code(), Some(1), "{text}");
+    for part in
+        ["Forwarding fails to store alerts", "✗ Storage", "/data/tocsin and let tocsin's user"]
+    {
+        assert!(text.contains(part), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn a_sidecar_with_only_a_socket_is_asked_for_a_tcp_address() {
+    let sink = Sink::start().await;
+    let rules = r#"{"data": {"groups": []}}"#.to_owned();
+    let prometheus = mock_prometheus(sink.address().to_string(), rules).await;
+    let builder = TocsinBuilder::new(&paging(&sink, "/fallback"))
+        .flag(format!("--prometheus.url=http://{}", prometheus.address()));
+    let mut tocsin = builder.without_tcp().build();
+    tocsin.spawn();
+
+    let client = plain_client().unix_socket(tocsin.socket()).build().expect("a client");
+    let check = eventually("the failure", || async {
+        let response = client.get("http://tocsin/api/v1/check").send().await.ok()?;
+        response.text().await.ok().filter(|text| text.contains("not among its Alertmanagers"))
+    })
+    .await;
+    assert!(check.contains("needs a TCP address. Also pass --web.listen-address="), "{check}");
 }

@@ -173,6 +173,7 @@ async fn leaving_prometheus_s_list_raises_protection_lost_and_pages_no_one() {
     );
     let summary = alert["annotations"]["summary"].as_str().expect("a summary");
     assert!(summary.starts_with("NOT PROTECTED  Prometheus: "), "{summary}");
+    assert!(alert["annotations"].to_string().contains("to the pager or to the backup"), "{alert}");
 
     site.tocsin.stop().await;
     site.tocsin.start().await;

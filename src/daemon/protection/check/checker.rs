@@ -60,6 +60,7 @@ impl Checker {
             ("mode", "Mode", setup::mode(&facts.prepared)),
             ("configuration", "Configuration", observed.configuration.clone()),
             ("ruleEngine", engine, observed.rule_engine.clone()),
+            ("pushes", "Pushes", observed.pushes.clone()),
             ("alertmanagers", "Alertmanagers", observed.alertmanagers.clone()),
             ("pagers", "Pagers", pager_findings(&watched, facts)),
             ("confirmation", "Confirmation", self.confirmation(facts)),

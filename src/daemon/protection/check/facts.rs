@@ -81,6 +81,7 @@ impl Rules {
 pub(super) struct Observed {
     pub(super) configuration: Vec<Finding>,
     pub(super) rule_engine: Vec<Finding>,
+    pub(super) pushes: Vec<Finding>,
     pub(super) alertmanagers: Vec<Finding>,
     pub(super) peers: Vec<Finding>,
     pub(super) storage: Vec<Finding>,
@@ -124,6 +125,7 @@ impl Facts {
         let observed = Observed {
             configuration: setup::configuration(daemon, options),
             rule_engine: rule_engine::findings(daemon, polled, address, has_pushed, now),
+            pushes: daemon.check.rejected.findings(now),
             alertmanagers,
             peers: setup::peers(daemon, options),
             ..Observed::default()

@@ -19,6 +19,7 @@ mod heartbeat;
 mod lapse;
 mod pagers;
 mod protection_lost;
+mod pushes;
 mod receivers;
 mod routes;
 mod rule_engine;

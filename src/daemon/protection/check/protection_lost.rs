@@ -81,7 +81,7 @@ impl Loss {
             .raised
             .get_or_insert_with(|| Raised::new(&own_labels(daemon, PROTECTION_LOST, "warning")));
         let description =
-            "If a pager fails now, tocsin may not page in its place. Run `tocsin check`.";
+            "The path to the pager or to the backup is broken or untested. Run `tocsin check`.";
         let annotations =
             [("summary", verdict.headline()), ("description", description.to_owned())];
         raised.send(&daemon.engine, LabelSet::from_iter(annotations)).await;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::settings::Hashes;
 use super::verdict::{Finding, LinkStatus, Risk, ago, integration_name, list};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::engine::{IntegrationCounts, LastFailure};
@@ -16,20 +17,22 @@ const DRILL: &str = "Run `tocsin check --drill`.";
 const REPAIR: &str = "Repair it, and run `tocsin check --drill`.";
 /// For how long a failure that may pass by itself fails the check.
 const FAILURE_PERIOD: Duration = Duration::from_hours(1);
+/// An older delivery is weak evidence, because the key may have been revoked since.
+const MAX_DELIVERY_AGE: Duration = Duration::from_hours(30 * 24);
 
 /// An integration of a receiver that a route names.
 #[derive(Debug)]
 pub(super) struct RoutedIntegration {
     pub(super) id: IntegrationId,
-    /// The hash of its settings and secret files, or why it is unusable.
-    pub(super) settings: Result<String, String>,
+    /// The hashes of its settings and secret files, or why it is unusable.
+    pub(super) settings: Result<Hashes, String>,
 }
 
 /// When an integration's present settings were first seen. This is a stored format; times are Unix
 /// milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct SettingsVersion {
+struct SettingsVersion {
     hash: String,
     since: i64,
     /// The last delivery before that. After the clock is set back, it may be later than `since`.
@@ -38,13 +41,35 @@ pub(super) struct SettingsVersion {
 }
 
 impl SettingsVersion {
+    fn new(hash: &str, since: i64, delivered_at: Option<Timestamp>) -> Self {
+        let earlier_delivery = delivered_at.map(Timestamp::unix_millis);
+        Self { hash: hash.to_owned(), since, earlier_delivery }
+    }
+
+    fn update(&mut self, hash: &str, now: i64, delivered_at: Option<Timestamp>) {
+        if self.hash != hash {
+            *self = Self::new(hash, now, delivered_at);
+        }
+        // The clock may have been set back.
+        self.since = self.since.min(now);
+    }
+
     fn has_delivered_at(&self, at: Timestamp) -> bool {
         at.unix_millis() >= self.since && Some(at.unix_millis()) != self.earlier_delivery
     }
 }
 
+/// This is a stored format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct IntegrationVersion {
+    #[serde(flatten)]
+    settings: SettingsVersion,
+    /// Absent in the files of 0.8.0 and earlier.
+    tokens: Option<SettingsVersion>,
+}
+
 /// By integration name.
-pub(super) type Versions = BTreeMap<String, SettingsVersion>;
+pub(super) type Versions = BTreeMap<String, IntegrationVersion>;
 
 /// The integrations of the receivers that a route names.
 pub(super) fn routed(prepared: &PreparedDelivery) -> impl Iterator<Item = &Arc<Integration>> {
@@ -67,17 +92,19 @@ impl Receivers<'_> {
         let now = self.now.unix_millis();
         for RoutedIntegration { id, settings } in self.integrations {
             let mut version = old.remove(&id.name());
-            if let Ok(hash) = settings
-                && version.as_ref().is_none_or(|known| known.hash != *hash)
-            {
+            if let Ok(hashes) = settings {
                 let delivered_at = self.counts.get(id).and_then(|counts| counts.succeeded_at);
-                let earlier_delivery = delivered_at.map(Timestamp::unix_millis);
-                version =
-                    Some(SettingsVersion { hash: hash.clone(), since: now, earlier_delivery });
+                let known = version.get_or_insert_with(|| IntegrationVersion {
+                    settings: SettingsVersion::new(&hashes.settings, now, delivered_at),
+                    tokens: None,
+                });
+                known.settings.update(&hashes.settings, now, delivered_at);
+
+                // Nothing shows that the first tokens differ from those of an earlier delivery.
+                let first = || SettingsVersion::new(&hashes.tokens, 0, None);
+                known.tokens.get_or_insert_with(first).update(&hashes.tokens, now, delivered_at);
             }
-            if let Some(mut version) = version {
-                // The clock may have been set back.
-                version.since = version.since.min(now);
+            if let Some(version) = version {
                 versions.insert(id.name(), version);
             }
         }
@@ -137,12 +164,36 @@ impl Receivers<'_> {
             let finding = Finding::unknown(format!("{name} has never delivered"), DRILL);
             return if self.was_protected { finding.keeping_heartbeat() } else { finding };
         };
-        if !versions.get(&id.name()).is_some_and(|version| version.has_delivered_at(at)) {
+        let proven = versions.get(&id.name()).filter(|it| it.settings.has_delivered_at(at));
+        let Some(version) = proven else {
             let message = format!("{name} is not yet proven with its present settings");
             let fix = format!("{DRILL} A delivery during the change may have used the old ones.");
             return Finding::unknown(message, &fix).keeping_heartbeat();
+        };
+        failure.or_else(|| self.stale_proof(&name, version, at)).unwrap_or_else(|| delivered(at))
+    }
+
+    /// Warns if the last delivery, `at` this time, may not show that the next one would succeed.
+    fn stale_proof(
+        &self,
+        name: &str,
+        version: &IntegrationVersion,
+        at: Timestamp,
+    ) -> Option<Finding> {
+        if self.now.since(at) >= MAX_DELIVERY_AGE {
+            return Some(Finding::warning(
+                format!(
+                    "{name} last delivered {}, and may have stopped working",
+                    ago(self.now, at)
+                ),
+                &format!("{DRILL} To test it regularly, add receiver_tests to a tocsin.yml."),
+            ));
         }
-        failure.unwrap_or_else(|| delivered(at))
+        if version.tokens.as_ref()?.has_delivered_at(at) {
+            return None;
+        }
+        let message = format!("{name} has not delivered since its token or password file changed");
+        Some(Finding::warning(message, DRILL))
     }
 
     /// Nothing may be sent for weeks, so the last result counts until the next one.

@@ -18,6 +18,9 @@ const CANNOT_REACH: &str = "Check that Prometheus can reach tocsin at the listed
                             right scheme, path_prefix and credentials. Its log has the error.";
 const NO_LIST: &str =
     "Check that tocsin is among its Alertmanagers, as in vmalert's -notifier.url.";
+const NO_TCP: &str = "tocsin listens only on a Unix socket, and Prometheus needs a TCP address. \
+                      Also pass --web.listen-address=127.0.0.1:9095, and add that address to \
+                      Prometheus's alerting.alertmanagers.";
 const WATCHDOG: &str = "Add a rule named Watchdog with `expr: vector(1)`, and route it to an empty \
                         receiver in Alertmanager.";
 
@@ -39,6 +42,7 @@ pub(super) fn findings(
         findings.push(match daemon.pushes.latest("") {
             Some(push) => Finding::ok(format!("last pushed {}", ago(now, push.at))),
             None if has_pushed => Finding::ok("has pushed before"),
+            None if address.is_none() => Finding::unknown("no rule engine has ever pushed", NO_TCP),
             None => Finding::unknown(
                 "no rule engine has ever pushed",
                 &format!(
@@ -102,7 +106,11 @@ fn polled(observed: &Observation, address: Option<SocketAddr>, now: Timestamp) -
     if observed.lists_tocsin() == Some(false) {
         return not_listed(observed, address);
     }
-    let fix = if observed.list == List::Unsupported { NO_LIST } else { CANNOT_REACH };
+    let fix = match observed.list {
+        _ if address.is_none() => NO_TCP,
+        List::Unsupported => NO_LIST,
+        _ => CANNOT_REACH,
+    };
     if let Some(expected) = &observed.expected_push
         && observed.last_push_at < expected.due_since
         && !observed.may_resend_after(now)
@@ -139,7 +147,7 @@ fn not_listed(observed: &Observation, address: Option<SocketAddr>) -> Finding {
         )
     };
     let Some(address) = address else {
-        return Finding::failed("tocsin is not among its Alertmanagers", &add("tocsin"));
+        return Finding::failed("tocsin is not among its Alertmanagers", NO_TCP);
     };
     let port = address.port();
     if address.ip().is_loopback() {

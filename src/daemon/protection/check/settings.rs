@@ -3,12 +3,21 @@
 use std::collections::HashMap;
 
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::config::alertmanager::ReceiverConfig;
+use crate::config::alertmanager::{self, IntegrationConfig, ReceiverConfig};
 use crate::config::{Config, ConfigHash, FileReference, FileRole, text_file};
 use crate::daemon::reload::referenced_files;
 use crate::notify::Integration;
+
+#[derive(Debug)]
+pub(super) struct Hashes {
+    /// Includes the secret files, apart from the tokens. Every release must compute the same hash,
+    /// or an upgrade would need a drill.
+    pub(super) settings: String,
+    /// The files of HTTP authentication and OAuth 2, which some sites rotate hourly.
+    pub(super) tokens: String,
+}
 
 pub(super) struct SettingsHasher<'a> {
     config: &'a Config,
@@ -29,7 +38,7 @@ impl<'a> SettingsHasher<'a> {
 
     /// Hashes the settings and the secrets in their files, which blocks. The error says why the
     /// integration is unusable.
-    pub(super) fn hash(&self, integration: &Integration) -> Result<String, String> {
+    pub(super) fn hash(&self, integration: &Integration) -> Result<Hashes, String> {
         if let Some(reason) = integration.broken_reason() {
             return Err(reason.to_owned());
         }
@@ -38,35 +47,81 @@ impl<'a> SettingsHasher<'a> {
         let mut configs = receiver.flat_map(|receiver| &receiver.integrations);
         let config = configs.find(|it| *it.kind == *id.kind && it.index == id.index);
         let settings = config.map(|it| it.all_settings());
-        let mut secrets = Vec::new();
-        for file in self.files_of(&settings) {
-            if let Some(warning) = referenced_files::check(file).pop() {
-                return Err(self.config.redact(&warning.message));
+
+        let mut files = self.files_of(&settings);
+        let mut tokens = Vec::new();
+        for token in self.files_of(&config.map(token_settings)) {
+            if let Some(index) = files.iter().position(|file| file.path == token.path) {
+                files.remove(index);
             }
-            // Reading a pipe could block.
-            if matches!(file.role, FileRole::Secret | FileRole::Url) && file.path.is_file() {
-                secrets.push(text_file::read(&file.path).unwrap_or_default().trim().to_owned());
+            // Any content may be valid. For example, some services expect an empty password.
+            let content = read(token);
+            if content.is_none() {
+                self.check(token)?;
+            }
+            tokens.push(content);
+        }
+
+        let mut secrets = Vec::new();
+        for file in files {
+            self.check(file)?;
+            if matches!(file.role, FileRole::Secret | FileRole::Url) {
+                secrets.extend(read(file));
             }
         }
-        Ok(ConfigHash::of(&(settings, secrets)).to_string())
+        Ok(Hashes {
+            settings: ConfigHash::of(&(settings, secrets)).to_string(),
+            tokens: ConfigHash::of(&tokens).to_string(),
+        })
     }
 
-    /// An integration can inherit a file from `global`, so its files are found by their paths.
+    fn check(&self, file: &FileReference) -> Result<(), String> {
+        match referenced_files::check(file).pop() {
+            Some(warning) => Err(self.config.redact(&warning.message)),
+            None => Ok(()),
+        }
+    }
+
+    /// Each use of a file, in the order of their first uses. An integration can inherit a file
+    /// from `global`, so its files are found by their paths.
     fn files_of(&self, settings: &impl Serialize) -> Vec<&'a FileReference> {
-        let mut found = Vec::new();
-        self.add_files(&serde_json::to_value(settings).unwrap_or_default(), &mut found);
-        // `Value` sorts the keys, but stored hashes have the secrets in the order of the fields.
+        // A `Value` would keep only the last of the fields that share a name.
         let text = serde_json::to_string(settings).unwrap_or_default();
+        let mut found = Vec::new();
+        let mut rest = text.as_str();
+        while let Some((string, after)) = next_string(rest) {
+            rest = after;
+            let is_key = rest.starts_with(':');
+            if !is_key {
+                found.extend(self.files.get(string.as_str()).copied());
+            }
+        }
+
         found.sort_by_key(|file| text.find(&json!(file.path.to_str()).to_string()));
         found
     }
+}
 
-    fn add_files(&self, value: &Value, found: &mut Vec<&'a FileReference>) {
-        match value {
-            Value::String(text) => found.extend(self.files.get(text.as_str()).copied()),
-            Value::Array(items) => items.iter().for_each(|item| self.add_files(item, found)),
-            Value::Object(fields) => fields.values().for_each(|item| self.add_files(item, found)),
-            Value::Null | Value::Bool(_) | Value::Number(_) => {}
-        }
+/// The first string in this JSON, and the text that follows it.
+fn next_string(json: &str) -> Option<(String, &str)> {
+    let json = &json[json.find('"')?..];
+    let mut strings = serde_json::Deserializer::from_str(json).into_iter::<String>();
+    let string = strings.next()?.ok()?;
+    Some((string, &json[strings.byte_offset()..]))
+}
+
+fn token_settings(config: &IntegrationConfig) -> impl Serialize {
+    let smtp = match &config.settings {
+        alertmanager::Integration::Email(email) => email.auth_xoauth2.as_ref(),
+        _ => None,
+    };
+    (config.http_config.as_ref().map(|http| &http.authentication), smtp.map(|oauth2| &oauth2.grant))
+}
+
+fn read(file: &FileReference) -> Option<String> {
+    // Reading a pipe could block.
+    if !file.path.is_file() {
+        return None;
     }
+    Some(text_file::read(&file.path).ok()?.trim().to_owned())
 }

@@ -57,6 +57,13 @@ fn advice(directory: &Path) -> String {
             Err(Errno::ACCESS) if !path.exists() => {}
             Err(Errno::ACCESS | Errno::PERM) => {
                 let user = rustix::process::getuid().as_raw();
+                if !directory.exists() {
+                    return format!(
+                        "Create {} and let tocsin's user (UID {user}) write to it, or change \
+                         --storage.path.",
+                        directory.display()
+                    );
+                }
                 return format!(
                     "Let tocsin's user (UID {user}) write to {path_text}, or change --storage.path."
                 );

@@ -13,6 +13,7 @@ use super::answers::TableCache;
 use super::checker::{CheckMemory, Checker};
 use super::facts::Facts;
 use super::heartbeat::Heartbeat;
+use super::pushes::RejectedPushes;
 use super::verdict::{Finding, Link, Risk, Verdict};
 use super::{flags, setup};
 use crate::daemon::storage::json_file::JsonFile;
@@ -33,6 +34,7 @@ pub(crate) struct CheckHandle {
     untested: IntGauge,
     risks: IntGaugeVec,
     pub(super) rule_table: TableCache,
+    pub(super) rejected: RejectedPushes,
     /// Held by the drill that is running.
     pub(super) drill: Arc<Semaphore>,
     /// Notified when the engine has a result of a drill, so that it is stored.
@@ -42,6 +44,11 @@ pub(crate) struct CheckHandle {
 }
 
 impl Handle {
+    /// Makes the check warn of a push that was rejected in whole or in part.
+    pub(crate) fn warn_of_rejected_push(&self, client: &str, reason: &str) {
+        self.check.rejected.record(client, reason, clock::now());
+    }
+
     /// Checks every link. With `refresh`, rereads Prometheus first.
     pub async fn check(&self, refresh: bool) -> Arc<Verdict> {
         if let Some(prometheus) = self.prometheus.as_ref().filter(|_| refresh) {
@@ -95,12 +102,13 @@ impl CheckTask {
                 "tocsin_backup_untested",
                 "1 for up to a day while `tocsin check` fails only because a changed backup is untested.",
             )?,
-risks: Instruments(registry).gauges(
-"tocsin_pages_at_risk",
-"1 while `tocsin check` warns of a problem that can lose a page.",
-&["reason"],
-)?,
+            risks: Instruments(registry).gauges(
+                "tocsin_pages_at_risk",
+                "1 while `tocsin check` warns of a problem that can lose a page.",
+                &["reason"],
+            )?,
             rule_table: TableCache::default(),
+            rejected: RejectedPushes::default(),
             drill: Arc::new(Semaphore::new(1)),
             drilled: Arc::default(),
             poll_interval: options.prometheus_interval,

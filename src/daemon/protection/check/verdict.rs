@@ -223,23 +223,40 @@ impl Verdict {
         self.links.iter().find(|link| link.id == id)
     }
 
-    /// Returns true if each entry of `alerting.alertmanagers` has an Alertmanager that accepts alerts.
+    /// Returns true if each entry of `alerting.alertmanagers` has an Alertmanager that accepts
+    /// alerts, and tocsin can store them.
     #[must_use]
     pub fn is_forwarding(&self) -> bool {
-        self.link("alertmanagers").is_some_and(|link| link.status.passes())
+        self.link("alertmanagers").is_some()
+            && self.forwarding_links().all(|link| link.status.passes())
+    }
+
+    /// The Alertmanagers link, and the others that have a problem with forwarding.
+    pub(crate) fn forwarding_links(&self) -> impl Iterator<Item = &Link> {
+        self.links.iter().filter(|link| match link.id.as_str() {
+            "alertmanagers" => true,
+            "pushes" | "storage" | "server" => link.status != LinkStatus::Ok,
+            _ => false,
+        })
     }
 
     #[must_use]
     pub fn forwarding_headline(&self) -> String {
-        let link = self.link("alertmanagers").or_else(|| self.link("server"));
-        let Some(worst) = link.and_then(|link| link.findings.first()) else {
+        let is_on = self.link("alertmanagers").is_some() || self.link("server").is_some();
+        let worst = self.forwarding_links().min_by_key(|link| std::cmp::Reverse(link.status));
+        let Some(worst) = worst.filter(|_| is_on) else {
             return "Forwarding is off: no Alertmanager is configured".to_owned();
         };
+
+        let reason = worst.findings.first().map_or("", |finding| &finding.message);
         match worst.status {
             LinkStatus::Ok => "Forwarding works".to_owned(),
             LinkStatus::Warning => "Forwarding works, with warnings".to_owned(),
-            LinkStatus::Unknown => format!("Forwarding is untested: {}", worst.message),
-            LinkStatus::Failed => format!("Forwarding fails: {}", worst.message),
+            LinkStatus::Unknown => format!("Forwarding is untested: {reason}"),
+            LinkStatus::Failed if worst.id == "storage" => {
+                format!("Forwarding fails to store alerts: {reason}")
+            }
+            LinkStatus::Failed => format!("Forwarding fails: {reason}"),
         }
     }
 

@@ -15,6 +15,7 @@ use crate::daemon::protection::alertmanagers::logs::Summary;
 use crate::daemon::protection::check::checker::{CheckMemory, Checker};
 use crate::daemon::protection::check::facts::{Facts, Rules};
 use crate::daemon::protection::check::receivers::RoutedIntegration;
+use crate::daemon::protection::check::settings::Hashes;
 use crate::daemon::protection::check::verdict::Verdict;
 use crate::daemon::protection::prometheus::Rule;
 use crate::daemon::reload::delivery::PreparedDelivery;
@@ -368,7 +369,7 @@ impl World {
             prepared: Arc::clone(&self.prepared),
             integrations: vec![RoutedIntegration {
                 id: backup(),
-                settings: Ok(self.key.to_owned()),
+                settings: Ok(Hashes { settings: self.key.to_owned(), tokens: String::new() }),
             }],
             counts: self.engine.delivery().counts().integrations.clone(),
             up: if self.alertmanager.is_up { vec![URL.to_owned()] } else { Vec::new() },

@@ -1,0 +1,51 @@
+//! The Pushes link: warns of recently rejected pushes, because many scripts ignore the response.
+
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use super::verdict::{Finding, ago};
+use crate::model::{Timestamp, truncate_for_display};
+
+/// Long enough for a nightly job's rejection to be seen on the next day.
+const WARNING_PERIOD: Duration = Duration::from_hours(24);
+const MAX_CLIENTS: usize = 5;
+const FIX: &str = "Correct the cause, and push the alert again. tocsin's log has earlier \
+                   rejections. This warning ends after a day, or at a restart.";
+
+/// The last rejection of each client, newest first.
+#[derive(Debug, Default)]
+pub(super) struct RejectedPushes(Mutex<Vec<RejectedPush>>);
+
+#[derive(Debug)]
+struct RejectedPush {
+    client: String,
+    reason: String,
+    at: Timestamp,
+}
+
+impl RejectedPushes {
+    pub(super) fn record(&self, client: &str, reason: &str, at: Timestamp) {
+        let reason = truncate_for_display(reason).into_owned();
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.retain(|push| push.client != client);
+        all.insert(0, RejectedPush { client: client.to_owned(), reason, at });
+        all.truncate(MAX_CLIENTS);
+    }
+
+    pub(super) fn findings(&self, now: Timestamp) -> Vec<Finding> {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.retain(|push| now.since(push.at) < WARNING_PERIOD);
+
+        let mut findings = Vec::new();
+        let count = all.len();
+        for RejectedPush { client, reason, at } in all.iter_mut() {
+            // The clock may have been set back.
+            *at = now.min(*at);
+            let message =
+                format!("{}, tocsin rejected a push from {client}: {reason}", ago(now, *at));
+            let is_last = findings.len() + 1 == count;
+            findings.push(Finding::warning(message, if is_last { FIX } else { "" }));
+        }
+        findings
+    }
+}

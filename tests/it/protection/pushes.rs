@@ -1,0 +1,51 @@
+//! The check's warning of rejected pushes.
+
+use reqwest::Method;
+use serde_json::json;
+
+use crate::harness::{Sink, TocsinBuilder, eventually, firing, wait_for_check};
+
+#[tokio::test]
+async fn both_checks_name_the_client_and_the_reason() {
+    let alertmanager = Sink::start().await;
+    let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
+    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+    let push = |client| tocsin.request(Method::POST, "/api/v2/alerts").header("user-agent", client);
+    let number = json!([{ "labels": { "alertname": "ExportFailed", "exit_code": 2 } }]);
+    for request in [push("export").json(&number), push("cron").body("[]"), push("cron").body("[]")]
+    {
+        assert!(request.send().await.expect("a response").status().is_client_error());
+    }
+
+    let warnings = [
+        "Forwarding works, with warnings",
+        "! Pushes",
+        "rejected a push from export at 127.0.0.1: ",
+        "rejected a push from cron at 127.0.0.1: the Content-Type is not application/json",
+    ];
+    wait_for_check(&tocsin, 1, &warnings).await;
+    let output = tocsin.command(&["check", "--forwarding"]).await;
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{text}");
+    assert_eq!(warnings.map(|warning| text.matches(warning).count()), [1; 4], "{text}");
+
+    let note = tocsin.command(&["rejected"]).await.stderr;
+    assert!(String::from_utf8_lossy(&note).contains("run `tocsin check`"));
+}
+
+#[tokio::test]
+async fn a_push_without_the_password_counts_unless_it_is_empty() {
+    let users =
+        format!("basic_auth_users: {{me: '{}'}}", bcrypt::hash("secret", 4).expect("a hash"));
+    let builder = TocsinBuilder::forwarding_to(&[]).file("web.yml", users);
+    let mut tocsin = builder.flag("--web.config.file=web.yml").build();
+    tocsin.spawn();
+    eventually("the port", || tocsin.get("/-/ready")).await;
+
+    for (alerts, is_warned) in [(json!([]), false), (firing(0..1), true)] {
+        assert_eq!(tocsin.push(&alerts).await, Ok(401));
+        let check = tocsin.request(Method::GET, "/api/v1/check").basic_auth("me", Some("secret"));
+        let text = check.send().await.expect("a response").text().await.expect("a body");
+        assert_eq!(text.contains("at 127.0.0.1: 401 Unauthorized"), is_warned, "{text}");
+    }
+}
