@@ -14,6 +14,7 @@ mod amtool;
 mod api_v2;
 mod attacks;
 mod audit;
+mod clock;
 mod cluster_flags;
 mod cluster_tls;
 mod command_line;
