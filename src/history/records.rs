@@ -280,6 +280,10 @@ impl NotificationRecord {
     }
 }
 
+/// The longest response to a delivered notification that a list shows, with its latency. Some
+/// services return the whole message.
+pub(crate) const MAX_RESPONSE_CHARS: usize = 50;
+
 /// Why an alert's page waited, or was sent again.
 #[derive(Debug, Clone, Copy)]
 pub struct DecisionRecord {

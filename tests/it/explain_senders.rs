@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use crate::harness::{Sink, Tocsin, TocsinBuilder, ago, eventually};
+use crate::harness::{Reply, Sink, Tocsin, TocsinBuilder, ago, eventually};
 
 async fn standalone(sink: &Sink) -> Tocsin {
     let config = format!(
@@ -92,4 +92,24 @@ async fn only_a_restart_of_the_alertmanager_holds_a_resolve() {
     })
     .await;
     assert!(!is_resolved("Second"));
+}
+
+#[tokio::test]
+async fn a_scripts_alert_is_not_attributed_to_prometheus() {
+    let alertmanager = Sink::start().await;
+    alertmanager.set_reply(Reply::Status(503));
+    let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
+    for (name, agent, sender) in
+        [("Export", "curl/8.14.1", "The client"), ("Disk", "Prometheus/3.5.3", "Prometheus")]
+    {
+        let request =
+            tocsin.request(reqwest::Method::POST, "/api/v2/alerts").header("user-agent", agent);
+        let alerts = json!([{ "labels": { "alertname": name } }]);
+        request.json(&alerts).send().await.expect("a response");
+        let doubt = format!("{sender} may have sent the alert");
+        eventually(&doubt, || async {
+            explain(&tocsin, name).await.contains(&doubt).then_some(())
+        })
+        .await;
+    }
 }

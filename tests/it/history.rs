@@ -404,7 +404,7 @@ async fn follow(tocsin: &Tocsin) {
     assert_eq!(next().await, "No notifications.");
     tocsin.push(&firing("New")).await.expect("a response");
     let line = next().await;
-    assert!(line.contains("team  New ×1  first notification  "), "{line}");
+    assert!(line.contains(r#"team  New ×1 {instance="db1"}  first notification  "#), "{line}");
 }
 
 /// The history is completed from the journal after a kill.

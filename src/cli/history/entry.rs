@@ -3,11 +3,8 @@
 use serde_json::Value;
 
 use super::json::{list, text};
-use crate::history::describe_attempts;
+use crate::history::{MAX_RESPONSE_CHARS, describe_attempts};
 use crate::model::{Timestamp, ui_url};
-
-/// The longest response to a delivered notification that the list shows, with its latency.
-const MAX_RESPONSE_CHARS: usize = 50;
 
 /// Returns when the notification was delivered, or else when its group was flushed.
 pub(super) fn shown_time(entry: &Value) -> &str {

@@ -7,6 +7,7 @@ mod names;
 mod show;
 
 use std::collections::HashSet;
+use std::io::IsTerminal as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -32,6 +33,8 @@ const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
 const FOLLOW_WINDOW: Duration = Duration::from_mins(15);
 /// The most events that `--follow` requests per poll.
 const MAX_FOLLOW_EVENTS: usize = 1000;
+/// On a terminal, a longer row has its result on a line of its own.
+const MAX_ROW_CHARS: usize = 120;
 
 /// List past notifications and their results.
 #[derive(Debug, Args)]
@@ -121,6 +124,7 @@ impl History {
         }
         query.extend(self.receiver.clone().map(|receiver| ("receiver", receiver)));
         query.extend(self.failed.then(|| ("failures", "true".to_owned())));
+        query.extend((!self.json).then(|| ("labels", "true".to_owned())));
         // Events older than the first printed line must not be printed as new later.
         let before = self
             .follow
@@ -254,12 +258,30 @@ fn print_notes(response: &Value) {
     }
 }
 
-fn render(response: &Value, only_failed: bool) -> String {
-    let mut table =
-        Table::new(&["ID", &format!("Time ({})", zone()), "To", "Alerts", "Why", "Result"]);
+fn table(response: &Value) -> String {
+    let mut table = Table::new(&["ID", &format!("Time ({})", zone()), "To", "Alerts", "Why"]);
+    let mut results = vec!["Result".to_owned()];
     for event in events(response) {
-        table.row(row(event));
+        let [cells @ .., result] = row(event);
+        table.row(cells);
+        results.push(result);
     }
+
+    // Programs expect one line for each entry.
+    let may_fold = std::io::stdout().is_terminal();
+    let mut lines = Vec::new();
+    for (cells, result) in table.text().lines().zip(results) {
+        let line = format!("{cells}{result}\n");
+        if may_fold && line.trim_end().chars().count() > MAX_ROW_CHARS {
+            lines.push(format!("{}\n    {result}\n", cells.trim_end()));
+        } else {
+            lines.push(line);
+        }
+    }
+    lines.concat()
+}
+
+fn render(response: &Value, only_failed: bool) -> String {
     let counts = response["counts"].as_object().into_iter().flatten();
     // The server counts an unconfirmed notification as failed, although it may have arrived.
     let has_unconfirmed = events(response).any(|event| event["unconfirmed"] == true);
@@ -285,7 +307,7 @@ fn render(response: &Value, only_failed: bool) -> String {
     };
     let is_merged = events(response).any(|event| list(&event["integrations"]).count() > 1);
     let unit = if is_merged { ", counting each integration" } else { "" };
-    format!("{}{counts}{unit}.{more}\n", table.text())
+    format!("{}{counts}{unit}.{more}\n", table(response))
 }
 
 #[cfg(test)]

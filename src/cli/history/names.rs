@@ -9,7 +9,8 @@ use super::json::{list, text};
 const MAX_NAMES: usize = 3;
 const MAX_LABELS_CHARS: usize = 60;
 
-/// Formats an entry as `PostgresDown ×1 (new), HighLoad ×2 {namespace="db"}`.
+/// Formats an entry as `PostgresDown ×1 (new), HighLoad ×2 {namespace="db"}`. A single alert
+/// also shows its `instance`.
 pub(super) fn names(entry: &Value) -> String {
     let total = entry["count"].as_u64().unwrap_or_default();
     let shown: Vec<&Value> = list(&entry["names"]).take(MAX_NAMES).collect();
@@ -20,8 +21,13 @@ pub(super) fn names(entry: &Value) -> String {
     let mut parts: Vec<String> = shown.iter().map(|alerts| name(alerts, total)).collect();
     let listed: u64 = shown.iter().filter_map(|alerts| alerts["count"].as_u64()).sum();
     parts.extend((listed < total).then(|| format!("and {} more", total - listed)));
-    let labels = entry["groupLabels"].as_object().into_iter().flatten();
-    let labels = labels.filter(|(name, _)| *name != "alertname");
+    let mut labels = entry["groupLabels"].as_object().cloned().unwrap_or_default();
+    if total == 1
+        && let Some(instance) = entry["labels"].get("instance")
+    {
+        labels.insert("instance".to_owned(), instance.clone());
+    }
+    let labels = labels.iter().filter(|(name, _)| *name != "alertname");
     let labels: Vec<String> = labels.map(|(name, value)| format!("{name}={value}")).collect();
     if labels.is_empty() {
         return parts.join(", ");

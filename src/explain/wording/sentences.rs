@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::confirmation::{Upstream, muted};
-use super::text::{host, list, seconds, sentence, subject};
+use super::text::{capitalize, host, list, seconds, sentence, subject};
 use crate::explain::evidence::{AlertEvidence, Mode, Mute};
 use crate::explain::verdict::{
     Attempts, Cause, Caveat, Delivery, Doubt, Failure, Hold, Impact, Kind, NotEscalated, Verdict,
@@ -19,8 +19,6 @@ const MAX_FAILURES: usize = 3;
 const MAX_DELAYS: usize = 4;
 /// The fallback may notify of an overdue alert before the history receives that state.
 const OVERDUE_TOLERANCE: Duration = Duration::from_secs(10);
-const UNLESS_DIRECT: &str =
-    "No one was notified, unless Prometheus sent the alert to an Alertmanager directly.";
 const PAGED_AGAIN: &str =
     "The backup is paged too, because an Alertmanager that is cut off may close its incident.";
 
@@ -63,7 +61,7 @@ impl Sentences<'_> {
         match cause {
             Cause::Delivered(delivery) => parts.extend(self.delivered(delivery, upstream)),
             _ if is_doubt_first => {
-                parts.push(UNLESS_DIRECT.to_owned());
+                parts.push(self.unless_direct());
                 parts.push(self.cause(cause));
             }
             _ => {
@@ -481,6 +479,21 @@ impl Sentences<'_> {
         parts.join(" ")
     }
 
+    /// Assumes Prometheus, unless another client is recorded.
+    fn sender(&self) -> &'static str {
+        let client = &self.evidence.content.origin.sender;
+        if client.is_empty() || client.starts_with("Prometheus/") {
+            "Prometheus"
+        } else {
+            "the client"
+        }
+    }
+
+    fn unless_direct(&self) -> String {
+        let sender = self.sender();
+        format!("No one was notified, unless {sender} sent the alert to an Alertmanager directly.")
+    }
+
     fn doubt(&self, doubt: &Doubt<'_>) -> String {
         let unknown = |why: &str| sentence(&format!("The history is incomplete: {why}"));
         match doubt {
@@ -497,10 +510,11 @@ impl Sentences<'_> {
             Doubt::Unconfirmed => "A request got no response, so it may have arrived.".to_owned(),
             Doubt::Peers => "A cluster peer may have notified; run explain there too.".to_owned(),
             Doubt::DirectDelivery if matches!(self.verdict.cause, Cause::Failed) => {
-                UNLESS_DIRECT.to_owned()
+                self.unless_direct()
             }
             Doubt::DirectDelivery => {
-                "Prometheus may have sent the alert to an Alertmanager directly.".to_owned()
+                let sender = capitalize(self.sender());
+                format!("{sender} may have sent the alert to an Alertmanager directly.")
             }
             // The Alertmanagers' side has said it.
             Doubt::Unlogged => String::new(),

@@ -10,8 +10,8 @@ use crate::engine::{NotifyStatus, links_to_rule};
 use crate::explain::evidence::{AlertEvidence, Mode, Routing};
 use crate::explain::response::{self, Next, Position};
 use crate::history::{
-    AlertContent, ForwardRecord, NotificationOutcome, NotificationRecord, Origin, RecordedFiring,
-    Zone, describe_attempts,
+    AlertContent, ForwardRecord, MAX_RESPONSE_CHARS, NotificationOutcome, NotificationRecord,
+    Origin, RecordedFiring, Zone, describe_attempts,
 };
 use crate::model::{
     ChangeOutcome, EscalateWhen, Escalation, Silence, Suppression, Timestamp, quote,
@@ -350,7 +350,11 @@ fn detail(
     if record.integration.is_empty() {
         return if record.comment.is_empty() { &record.rule.text } else { &record.comment }.clone();
     }
-    let mut parts = vec![format!("{}: {}", record.integration, record.reason)];
+    let is_long_success = record.outcome.is_delivered()
+        && !record.is_by_peer()
+        && record.reason.chars().count() > MAX_RESPONSE_CHARS;
+    let response = if is_long_success { "accepted" } else { &record.reason };
+    let mut parts = vec![format!("{}: {response}", record.integration)];
     if record.outcome == NotificationOutcome::Failed {
         let (count, first) = (record.attempts, zone.time(record.flushed_at));
         parts.extend((count > 1).then(|| format!("{count} attempts since {first}")));

@@ -1,9 +1,12 @@
 //! What `explain` and `history` show about retries, truncation and rejected pushes.
 
+use std::process::Stdio;
+
 use serde_json::{Value, json};
+use tokio::process::Command;
 
 use super::{explain, firing};
-use crate::harness::{MockServer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually};
+use crate::harness::{MockServer, Reply, Sink, Tocsin, TocsinBuilder, ago, binary, eventually, ok};
 
 async fn with_webhook(sink: &Sink, settings: &str) -> Tocsin {
     let yaml = format!(
@@ -118,9 +121,40 @@ async fn a_404_from_the_alertmanager_suggests_path_prefix() {
     .await;
     let (text, code) = wait_for_headline(&tocsin, "Disk", "UNKNOWN").await;
     assert!(
-        text.contains("path_prefix") && text.contains("Prometheus may have") && code == Some(3),
+        text.contains("path_prefix") && text.contains("The client may have") && code == Some(3),
         "{text}"
     );
     assert!(tocsin.printed(&["queues"]).await.contains("path_prefix"));
     tocsin.wait_for_log(&["404", "path_prefix"]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs script"]
+async fn the_timeline_omits_a_long_response_and_a_terminal_gets_narrow_rows() {
+    let service = MockServer::start(|_| ok("echo ".repeat(30))).await;
+    let config = format!(
+        "route: {{receiver: team, group_wait: 0s}}\n\
+         receivers: [{{name: team, webhook_configs: [{{url: 'http://{}/'}}]}}]",
+        service.address()
+    );
+    let tocsin = TocsinBuilder::new(&config).start().await;
+    let name = "PostgresReplicationLagIsAboveTheLimit";
+    tocsin.push(&firing(name)).await.expect("a response");
+    let text = eventually("the delivery", || async {
+        let text = tocsin.printed(&["explain", name]).await;
+        text.contains("webhook[0]: accepted").then_some(text)
+    })
+    .await;
+    assert!(!text.contains("echo"), "{text}");
+
+    let command = format!("'{}' history {}", binary(), tocsin.connection_flags().join(" "));
+    let on_terminal = Command::new("script")
+        .args(["-qc", &command, "/dev/null"])
+        .stdin(Stdio::null())
+        .output()
+        .await;
+    let shown = String::from_utf8(on_terminal.expect("script").stdout).expect("UTF-8");
+    assert!(shown.contains("\n    accepted in "), "{shown}");
+    let piped = tocsin.printed(&["history"]).await;
+    assert!(piped.contains("first notification  accepted in "), "{piped}");
 }
