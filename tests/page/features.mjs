@@ -522,7 +522,8 @@ const tests = {
     await page.getByText('1 alert silenced').waitFor();
     await page.getByRole('link', { name: 'https://tickets.example.com/7' }).waitFor();
     await picture('sidecar-silences');
-    await page.getByRole('link', { name: 'History' }).click();
+    assert.equal(await page.getByRole('link', { name: 'History' }).count(), 0);
+    await page.goto(`${sidecar.url}#/history`);
     await page.getByText('tocsin sends no notifications').waitFor();
 
     await page.goto(sidecar.url);
@@ -536,8 +537,12 @@ const tests = {
     await page.goto(sidecar.url);
     await page.getByRole('link', { name: 'Show 2 silenced' }).waitFor();
     await alertmanager.stop();
-    await page.getByText(`Cannot read the silences of ${host}`).waitFor();
+    await sidecar.push([alert('QueueFull')]);
+    await page.getByText('is not accepting alerts').waitFor();
     await row(page, 'NodeDown').waitFor();
+    assert.equal(await page.getByText('Cannot read the silences').count(), 0);
+    await page.getByRole('link', { name: 'Silences', exact: true }).click();
+    await page.getByText(`Cannot read the silences of ${host}`).waitFor();
   },
 };
 

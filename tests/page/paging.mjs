@@ -26,6 +26,12 @@ function startForwarder(alertmanager) {
   return startTocsin({ files: { 'prometheus.yml': prometheusYml(alertmanager) } });
 }
 
+/** Two names make two replicas. */
+function startWithoutJournal(alertmanager) {
+  const config = prometheusYml(alertmanager).replace('targets: [', `targets: ['localhost:${new URL(alertmanager.url).port}', `);
+  return startTocsin({ files: { 'prometheus.yml': config }, storage: 'prometheus.yml/data' });
+}
+
 function startSidecar(alertmanager, backupUrl) {
   const files = {
     'prometheus.yml': prometheusYml(alertmanager),
@@ -80,10 +86,14 @@ async function withLog({ page, tocsin, banner, row, hasOutcome, total, look }) {
   await hasOutcome('ShopDown', /Backup paged.* not notified oncall/s, ['warning']);
   assert.equal(await row('ShopDown').locator('.notifications li').count(), 1);
   await look('overdue');
+  await row('ShopDown').getByRole('link', { name: 'ShopDown' }).click();
+  await page.locator('#panel .main', { hasText: 'Acknowledge' }).waitFor();
+  await page.keyboard.press('Escape');
 
   await banner.click();
   await page.getByRole('region', { name: 'Check' }).getByText('backup (webhook) delivered').waitFor();
   await banner.getByText('had not notified oncall').waitFor();
+  assert.equal(await page.getByText('PROTECTED', { exact: true }).count(), 0);
   assert.equal(await page.locator('.outcomes').isVisible(), false);
   const pager = name => page.getByRole('row', { name: `${name} (webhook)` });
   await pager('oncall').getByText(/^Failing/).waitFor();
@@ -157,6 +167,9 @@ async function withoutFallback({ page, tocsin, alertmanager, banner, look }) {
   const check = page.getByRole('region', { name: 'Check' });
   await check.getByText('1 of 1 accept alerts').waitFor();
   assert.doesNotMatch(await check.innerText(), /PROTECTED|fallback/);
+  await page.goto(`${tocsin.url}#/report`);
+  await page.locator('.totals').waitFor();
+  assert.deepEqual(await page.locator('.totals dt').allInnerTexts(), ['Not forwarded', 'Firings', 'Flaps']);
 
   await alertmanager.stop();
   await tocsin.push([critical('DiskFull', 'shop', 'shop-1 is full')]);
@@ -165,11 +178,32 @@ async function withoutFallback({ page, tocsin, alertmanager, banner, look }) {
   await look('forwarding');
 }
 
+async function withoutJournal({ page, tocsin, alertmanager, banner }) {
+  await page.goto(tocsin.url);
+  await banner.getByText(/Forwarding fails\..*Storage: not durable/s).click();
+  await page.locator('.check .bad', { hasText: 'Forwarding fails to store alerts' }).waitFor();
+
+  await alertmanager.stop();
+  await tocsin.push([critical('DiskFull', 'db', 'db-1 is full')]);
+  await page.goto(tocsin.url);
+  await banner.getByText(/are not accepting alerts\.\s+1 alert pending, not saved on disk/).waitFor();
+}
+
+async function duringOutage({ page, tocsin, alertmanager, banner }) {
+  await alertmanager.stop();
+  await tocsin.push([{ labels: { alertname: 'Watchdog' } }]);
+  await page.goto(tocsin.url);
+  await banner.getByText(/is not accepting alerts.*Not protected\.\s+backup \(webhook\)/s).waitFor();
+  assert.doesNotMatch(await banner.innerText(), /http:/);
+}
+
 const TESTS = [
   { name: 'the first screen says whether paging works', test: withLog },
   { name: 'a healthy day without the log looks healthy', test: withoutLog, cluster: '' },
   { name: 'a row shows its missed page first', test: withFailingBackup, backupStatus: 400 },
   { name: 'a forwarder says whether forwarding works', test: withoutFallback, start: startForwarder },
+  { name: 'a forwarder without a journal fails', test: withoutJournal, start: startWithoutJournal },
+  { name: 'the banner states an outage once', test: duringOutage },
 ];
 
 function helpers(page, folder) {

@@ -32,7 +32,7 @@ async function freePort() {
 }
 
 /** Starts a tocsin with these files, by name; `url` is where its page is. */
-export async function startTocsin({ files, prefix = '', cluster = '', flags = [] }) {
+export async function startTocsin({ files, prefix = '', cluster = '', storage = 'data', flags = [] }) {
   const folder = mkdtempSync(join(tmpdir(), 'tocsin-page-'));
   mkdirSync(join(folder, 'data'));
   for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
@@ -44,7 +44,7 @@ export async function startTocsin({ files, prefix = '', cluster = '', flags = []
   const start = async () => {
     const configs = Object.keys(files).map(name => `--config.file=${name}`);
     const address = [`--web.listen-address=127.0.0.1:${port}`, `--web.route-prefix=${prefix || '/'}`];
-    const own = ['--storage.path=data', `--cluster.listen-address=${cluster}`];
+    const own = [`--storage.path=${storage}`, `--cluster.listen-address=${cluster}`];
     const stdio = ['ignore', 'ignore', openSync(log, 'a')];
     child = spawn(BINARY, [...configs, ...address, ...own, ...PAGE, ...flags], { cwd: folder, stdio });
     for (let tries = 0; ; tries++) {

@@ -52,11 +52,12 @@ export function alertPanel(feed, { view, params }) {
 function content({ alert, verdict, events, next, routes = [], alertmanagerRoutes = [], firings, notes = [] }, feed, time, address) {
   const { labels, annotations, generatorURL } = alert;
   const filter = encodeURIComponent(printMatchers(matchersFor([labels])));
-  const silenceLink = html`<a class="button main" href="#/silences/new?filter=${filter}&expected=1">Silence…</a>`;
   const { acknowledgements = [], escalation } = feed.get('acknowledgements').data ?? {};
+  const suggestsAcknowledging = verdict.pageOutcome === 'backup_paged' && !time && !acknowledgements.length;
+  const silenceLink = html`<a class="button ${suggestsAcknowledging ? '' : 'main'}" href="#/silences/new?filter=${filter}&expected=1">Silence…</a>`;
   const acknowledgeButton = acknowledgements.length
     ? html`<button @click=${() => unacknowledge([alertQuery(alert.fingerprint)], feed)}>Unacknowledge</button>`
-    : html`<button @click=${() => acknowledgeSelected([alertQuery(alert.fingerprint)], feed)}>Acknowledge</button>`;
+    : html`<button class=${suggestsAcknowledging ? 'main' : null} @click=${() => acknowledgeSelected([alertQuery(alert.fingerprint)], feed)}>Acknowledge</button>`;
   const others = Object.entries(annotations).filter(([name]) => !KNOWN.includes(name));
   const links = others.filter(([, value]) => /^https?:\/\/\S+$/.test(value));
   const texts = others.filter(entry => !links.includes(entry));

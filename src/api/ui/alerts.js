@@ -83,7 +83,7 @@ function content({ data, isWaiting }, address, feed) {
     ${pagingBanner(data, feed.get('check').data)}
     ${missedNote(missedPages())}
     ${data.held && heldNote(data.held)}
-    ${unreadableWarnings(data.unreadable)}
+    ${unreadableWarnings(data.unreadable?.filter(one => !data.problems.some(({ name }) => name === one.alertmanager)))}
     ${data.notifies in WHO_NOTIFIES && html`<p class="faint note">${WHO_NOTIFIES[data.notifies]}</p>`}
     <div class="columns ${isWaiting ? 'waiting' : ''}">
       <aside class="facets ${areFacetsOpen ? 'open' : ''}" aria-label="Filters">

@@ -15,7 +15,7 @@ import { onDemand } from './on_demand.js';
 import { currentRow, followPanel } from './panel_focus.js';
 import { message } from './parts.js';
 import { attempt, draw, setPage, showToast, toast } from './screen.js';
-import { canAcknowledge, canSilence, confirms, forwardsOnly, hasHistory } from './settings.js';
+import { canAcknowledge, canSilence, forwardsOnly, hasHistory, seesNotifications } from './settings.js';
 import { silenceForm } from './silence_form.js';
 import { silences } from './silences.js';
 import { followStrips } from './strip.js';
@@ -30,7 +30,7 @@ const VIEWS = {
   ...(hasHistory && { history: onDemand(async () => (await import('./history.js')).history) }),
   ...(hasHistory && { report: onDemand(async () => (await import('./report.js')).report) }),
   delivery: onDemand(async () => (await import('./delivery.js')).delivery),
-  ...((!forwardsOnly || confirms) && { routes: onDemand(async () => (await import('./routes.js')).routes) }),
+  ...(seesNotifications && { routes: onDemand(async () => (await import('./routes.js')).routes) }),
   ...(canSilence && { 'silences/new': silenceForm }),
   ...(canSilence && !forwardsOnly && { 'silences/edit': silenceForm }),
 };
@@ -43,7 +43,7 @@ const TABS = [
   { view: 'report', name: 'Report', key: 'w', picture: 'report' },
   { view: 'delivery', name: 'Delivery', key: 'd', picture: 'delivery' },
   { view: 'routes', name: 'Routes', key: 'r', picture: 'routes' },
-].filter(({ view }) => view in VIEWS);
+].filter(({ view }) => view in VIEWS && (view !== 'history' || seesNotifications));
 const SHORTCUTS = {
   '/': 'Search',
   'j k': 'Next, previous row',

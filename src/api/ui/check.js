@@ -43,12 +43,14 @@ export function pagingBanner(groups, check) {
   const failing = failingSentence(groups, check?.protected === true);
   const gap = isUnprotected && check.summary !== check.lapse && html`<b>Not protected.</b> ${check.summary.replace(/\.?$/, '.')}`;
   const backup = check && !isShadow && backupSentence(check);
-  // The lapse already states an outage.
+  // The lapse or `failing` already states an outage.
   const isOutage = check?.links.filter(link => link.status === 'failed').every(link => link.id === 'alertmanagers');
   if (check?.lapse) return banner(html`<b>${check.lapse}</b> ${gap && (isOutage ? html`<b>Not protected.</b>` : gap)} ${backup}`, true);
   // Otherwise `failing` already names the backup.
   const needsBackup = gap || groups.problems.every(one => one.alertmanager || one.discovery);
-  if (failing || gap) return banner(html`${failing} ${check && pagerSentence(check)} ${gap} ${needsBackup && backup}`, isUnprotected);
+  const isStated = isOutage && check?.links.some(link => link.status === 'failed') && groups.problems.some(one => one.alertmanager);
+  const reason = gap && (isStated ? html`<b>Not protected.</b>` : gap);
+  if (failing || gap) return banner(html`${failing} ${check && pagerSentence(check)} ${reason} ${needsBackup && backup}`, isUnprotected);
   if (!check || isShadow) return null;
   const warning = pagerSentence(check) ?? configurationSentence(check);
   return warning || backup ? banner(html`${warning} ${backup}`, false) : protectedLine(check);
@@ -65,8 +67,8 @@ function forwardingBanner(groups, check) {
   const gap = broken && `${broken.name}: ${broken.findings[0]?.message}.`;
   const failing = failingSentence(groups, false);
   const isRed = Boolean(check.lapse) || links.some(link => link.status === 'failed');
-  // `failing` gives the reason itself.
-  const headline = failing ? `Forwarding ${isForwarding(check) ? 'works' : 'fails'}` : check.forwarding;
+  // `failing` and `gap` give the reason themselves.
+  const headline = failing || broken?.id === 'storage' ? `Forwarding ${isForwarding(check) ? 'works' : 'fails'}` : check.forwarding;
   if (isRed || failing || !isForwarding(check)) return banner(html`<b>${headline}.</b> ${check.lapse} ${failing} ${gap}`, isRed);
   const warning = links.find(link => link.status === 'warning')?.findings[0]?.message;
   return html`
@@ -78,7 +80,7 @@ function forwardingBanner(groups, check) {
 
 /** @param {Check} check */
 function isForwarding({ links }) {
-  return links.some(link => link.id === 'alertmanagers' && ['ok', 'warning'].includes(link.status));
+  return ['alertmanagers', 'storage'].every(id => links.some(link => link.id === id && ['ok', 'warning'].includes(link.status)));
 }
 
 /**
@@ -151,7 +153,7 @@ export function checkList(check) {
   return html`
     ${lapse && html`<p class="problems danger">${icon('critical')}<span><b>${lapse}</b></span></p>`}
     <section class="check" aria-label="Check">
-      <p>${headline}</p>
+      ${!(lapse && check.protected) && html`<p>${headline}</p>`}
       <dl>${shownLinks(check).map(linkItem)}</dl>
     </section>
   `;
@@ -172,7 +174,9 @@ function failingSentence({ problems, durable }, isProtected) {
   if (problems.every(one => one.discovery)) {
     return html`<b>No Alertmanager is discovered.</b> Check <code>alerting.alertmanagers</code> and its targets.`;
   }
-  const pending = problems.reduce((sum, one) => sum + one.pending, 0);
+  // The same alert waits for each Alertmanager.
+  const alerts = Math.max(0, ...problems.filter(one => one.alertmanager).map(one => one.pending));
+  const pending = problems.filter(one => !one.alertmanager).reduce((sum, one) => sum + one.pending, alerts);
   const names = problems.map(one => (one.alertmanager ? `Alertmanager ${one.name}` : one.name));
   const [state, unit] = problems.every(one => one.alertmanager) ? ['not accepting alerts', 'alert'] : ['failing', 'notification'];
   const place = durable ? 'saved on disk.' : html`<b>not saved on disk.</b>`;

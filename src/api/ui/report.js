@@ -8,6 +8,7 @@ import { loadStyles } from './on_demand.js';
 import { number, plural, waitingFor } from './parts.js';
 import { barTable, figure, hourChart } from './report_charts.js';
 import { differingFirst, ownLabels, plainLabels } from './row_labels.js';
+import { seesNotifications } from './settings.js';
 import { clock, duration, now, toMs, zone } from './time.js';
 import { timeField } from './time_field.js';
 import { PAGE_OUTCOMES } from './verdict.js';
@@ -79,6 +80,7 @@ const TOTALS = [
   { field: 'acknowledged', name: 'Acknowledged' },
   { field: 'medianSecondsToAcknowledge', name: 'Time to acknowledge', hint: 'The median', format: seconds },
 ];
+const FORWARDER_TOTALS = TOTALS.filter(({ field }) => ['notForwarded', 'firings', 'flaps'].includes(field));
 
 // The view counts as loaded only with its style sheet.
 await loadStyles('report.css');
@@ -222,7 +224,7 @@ function content(data, isWaiting, params) {
   }));
   const hasHours = hours.some(({ current, previous }) => current || previous);
   // Without the log, the Alertmanagers' notifications are not counted, and 0 pages would be false.
-  const hasPages = !pageOutcomes?.probably_paged.current || Boolean(pageOutcomes.paged.current);
+  const hasPages = seesNotifications && (!pageOutcomes?.probably_paged.current || Boolean(pageOutcomes.paged.current));
   const hidden = [...(pageOutcomes ? ['late', 'undelivered'] : []), ...(hasPages ? [] : ['pages', 'notifications'])];
   return html`
     <div class="report" aria-busy=${isWaiting}>
@@ -233,13 +235,13 @@ function content(data, isWaiting, params) {
       ${pageOutcomes && outcomeTiles(pageOutcomes)}
       ${failures(data)}
       ${data.notes.map(note => html`<p class="caution">${icon('info')}${note}</p>`)}
-      <dl class="totals">${TOTALS.map(total => !hidden.includes(total.field) && tile(total, totals))}</dl>
+      <dl class="totals">${(seesNotifications ? TOTALS : FORWARDER_TOTALS).map(total => !hidden.includes(total.field) && tile(total, totals))}</dl>
       ${hasPages && card(`Pages by hour of day (${data.timeZone})`, hasHours && hourChart(hours), totals.pages)}
       <div class="pair">
         ${hasPages && card('Alerts that paged most', alerts.length > 0 && barTable('Alert', 'Pages', alerts), totals.pages, more.alerts)}
         ${card('Flapping alerts', flapping.length > 0 && barTable('Alert', 'Flaps', flapping), totals.flaps, more.flapping)}
         ${hasPages && card('Pages by receiver', receivers.length > 0 && barTable('Receiver', 'Pages', receivers), totals.pages, more.receivers)}
-        ${card('Escalations', escalations.length > 0 && barTable('Rule', 'Count', escalations), totals.escalations, more.escalations)}
+        ${seesNotifications && card('Escalations', escalations.length > 0 && barTable('Rule', 'Count', escalations), totals.escalations, more.escalations)}
       </div>
     </div>
   `;
@@ -259,7 +261,7 @@ function failures({ shouldHavePaged, problems, outages = [], fallbackPages, tota
   const outageCard = outages.length > 0 && card('Alertmanager outages', rows(outages.map(outageRow)), totals.pages, more.outages);
   if (!shouldHavePaged)
     return html`
-      ${card('Late or not delivered', rows(problems.map(problemRow)), totals.undelivered, more.problems)}
+      ${(seesNotifications || problems.length > 0) && card('Late or not delivered', rows(problems.map(problemRow)), totals.undelivered, more.problems)}
       ${fallbackPages.length > 0 && card('Backup paged', rows(fallbackPages.map(fallbackRow)), totals.pages, more.fallbackPages)}
       ${outageCard}
     `;
