@@ -22,8 +22,8 @@ impl Sentences<'_> {
                  without endsAt.",
             ),
             Caveat::OutlivesTimeout => String::from(
-                "tocsin keeps the alert firing past its timeout, because no page was confirmed. \
-                 Its timeout starts again when the backup has it.",
+                "The alert had no confirmed page, so it fires until one resolve_timeout after the \
+                 backup's page.",
             ),
             Caveat::UnsentResolve(receivers, why) => self.unsent_resolve(receivers, why),
             Caveat::ForwardPending { urls, error, is_resolve } => {

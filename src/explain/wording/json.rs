@@ -248,7 +248,7 @@ fn notes(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Vec<St
     if evidence.current.as_ref().is_some_and(|now| now.is_restored && now.restored_until.is_none())
     {
         notes.push(
-            "The rule engine has not resent the alert since the restart, so it may have resolved."
+            "Its sender has not resent the alert since the restart, so it may have resolved."
                 .to_owned(),
         );
     }

@@ -54,9 +54,9 @@ pub(super) fn next(evidence: &AlertEvidence) -> Vec<Next> {
         .iter()
         .all(|found| matches!(found.status, NotifyStatus::Pending { .. }))
     {
-        "Drop the alert without a notification, unless the rule engine resends it"
+        "Drop the alert without a notification, unless its sender resends it"
     } else {
-        "Resolve, unless the rule engine resends it"
+        "Resolve, unless its sender resends it"
     };
     let mut next = Vec::from_iter(current.restored_until.map(|at| (at, expiry.to_owned())));
     for found in &current.statuses {
