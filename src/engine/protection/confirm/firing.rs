@@ -328,7 +328,7 @@ impl ForwardedFiring {
         stage: &Stage<'_>,
     ) -> DeadlineKind {
         // A restarted Alertmanager may mute the alert as soon as it has it again.
-        if listed.starts_at.is_none() {
+        if listed.starts_at.is_none() && !self.forwarded.is_abandoned() {
             return DeadlineKind::Normal;
         }
 

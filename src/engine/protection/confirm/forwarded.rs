@@ -64,6 +64,12 @@ pub(super) struct ForwardedAlert {
 }
 
 impl ForwardedAlert {
+    /// Returns true if it is an undelivered event that has timed out. The Alertmanagers then neither
+    /// list it, nor try again to notify it.
+    pub(super) const fn is_abandoned(&self) -> bool {
+        self.is_awaited && !self.is_valid
+    }
+
     /// When its deadline began. For a firing from before tocsin's `startup`, that may be stored.
     pub(super) fn waiting_since(&self, startup: Timestamp) -> Timestamp {
         if !self.accepted_at.is_zero() {

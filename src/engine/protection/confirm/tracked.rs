@@ -388,7 +388,7 @@ impl Tracked {
             // since the deadline may have paged.
             let absent_until = self.deadline.see_absent(unmuted.listed_at);
             if absent_until >= deadline {
-                return self.past_deadline(deadline, absent_until, round);
+                return self.past_deadline(deadline, absent_until, forwarded, round);
             }
         }
 
@@ -404,11 +404,12 @@ impl Tracked {
         &mut self,
         deadline: Timestamp,
         absent_until: Timestamp,
+        forwarded: &ForwardedAlert,
         round: &Round<'_>,
     ) -> DeadlineCheck {
         let needs_failure = round.by_counters && self.expected.integration().is_some();
         let has_failure = self.has_failing_pager() || self.tally.failures == Failures::Repeated;
-        if !needs_failure || has_failure || self.is_overdue() {
+        if !needs_failure || has_failure || self.is_overdue() || forwarded.is_abandoned() {
             return DeadlineCheck::Missed(deadline);
         }
 

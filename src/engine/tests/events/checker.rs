@@ -133,7 +133,18 @@ impl<'a> Checker<'a> {
         if story.pager.is_open_at(due_at) || story.backup.is_open_at(due_at) {
             return Some(Ok("exempt: the incident of its last firing was still open"));
         }
+        if self.has_misleading_counters(from, story.sender.expiry(&firings[index])) {
+            return Some(Ok("exempt: with clustering off, another request succeeded meanwhile"));
+        }
         Some(Err("LOST page"))
+    }
+
+    /// Returns true if the pager both failed and delivered in a period, and no log says for which alert.
+    fn has_misleading_counters(&self, from: u64, until: u64) -> bool {
+        let mut sent = self.world.alertmanagers[0].sim.sent.iter().filter(|it| it.is_confirmed);
+        !self.script.has_log
+            && self.faults(from, until).any(|fault| matches!(fault, Fault::Pager(_)))
+            && sent.any(|it| (from..until + NEXT_FLUSH).contains(&it.at.since(START).as_secs()))
     }
 
     /// The last state is true.

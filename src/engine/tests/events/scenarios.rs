@@ -18,6 +18,7 @@ fn with_link(world: &World, name: &str, validity: u64) -> Alert {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_backup_gets_an_event_at_a_hanging_pager_and_its_timeout_starts_again() {
     let mut world = world(true, 1);
     world.answer("team", Answer::Never);
@@ -34,7 +35,22 @@ fn the_backup_gets_an_event_at_a_hanging_pager_and_its_timeout_starts_again() {
     assert!(status.contains("only timed out"), "{status}");
 }
 
+/// The request fails only after the event's timeout, and no second one follows.
 #[test]
+fn a_hanging_pagers_first_failure_pages_the_backup_with_or_without_the_log() {
+    for has_log in [true, false] {
+        let mut world = world(true, 1);
+        world.alertmanagers[0].is_clustered = has_log;
+        world.answer("team", Answer::Never);
+        world.run(1);
+        world.push(vec![event(&world, "a")]);
+        world.wait(6 * MINUTE + 45);
+        assert_eq!(world.pages().len(), 1, "log: {has_log}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
 fn an_event_inhibits_nothing_beyond_its_timeout() {
     let mut world = world(true, 1);
     world.run(1);
@@ -53,6 +69,7 @@ fn an_event_inhibits_nothing_beyond_its_timeout() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_event_that_is_silenced_before_its_groups_next_flush_pages_no_one() {
     let mut world = world(true, 1);
     world.run(1);

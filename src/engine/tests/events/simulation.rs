@@ -55,6 +55,8 @@ const FAULTS: [Fault; 14] = [
 #[derive(Debug)]
 pub(super) struct Script {
     pub(super) has_backup: bool,
+    /// Whether clustering is on.
+    pub(super) has_log: bool,
     pub(super) replicas: u32,
     pub(super) senders: Vec<Sender>,
     pub(super) faults: Vec<(Fault, Range<u64>)>,
@@ -86,7 +88,9 @@ impl Script {
             senders.push(Sender::rule_engine(end, random));
         }
 
-        let mut script = Self { has_backup, replicas: random.u32(1..3), senders, faults, end };
+        let replicas = random.u32(1..3);
+        let has_log = replicas > 1 || random.bool();
+        let mut script = Self { has_backup, has_log, replicas, senders, faults, end };
         script.retry_pushes();
         script
     }
@@ -146,6 +150,7 @@ struct Run<'a> {
 impl<'a> Run<'a> {
     fn new(script: &'a Script) -> Self {
         let mut world = world(script.has_backup, script.replicas);
+        world.alertmanagers[0].is_clustered = script.has_log;
         if script.senders.iter().any(|it| it.alternates) {
             world.add_peer("us");
             world.start();
@@ -278,9 +283,10 @@ fn simulate(seeds: impl Iterator<Item = u64>) {
 
         let errors = Checker::new(&script, &run.world, &run.reference, &mut counts).check();
         if let Some(first) = errors.first() {
-            let Script { has_backup, replicas, faults, .. } = &script;
-            failures
-                .push(format!("seed {seed}, backup {has_backup}, {replicas}, {faults:?}\n{first}"));
+            let Script { has_backup, has_log, replicas, faults, .. } = &script;
+            failures.push(format!(
+                "seed {seed}, backup {has_backup}, log {has_log}, {replicas}, {faults:?}\n{first}"
+            ));
         }
     }
 
