@@ -1,5 +1,5 @@
 # The Alertmanagers that tocsin forwards to, in the format of prometheus.yml. tocsin reloads this file when it changes.
-# /usr/share/doc/tocsin/prometheus.yml.example is a complete, commented example.
+# For a complete example, see prometheus.yml.example in the source, or in /usr/share/doc/tocsin if you installed a package.
 
 alerting:
   alertmanagers:
