@@ -1,9 +1,9 @@
 # Prometheus with tocsin as its sidecar. Prometheus sends to 127.0.0.1:9095 and to the Alertmanagers. tocsin forwards to
 # the same Alertmanagers, which deduplicate the two copies. If none delivers a page, tocsin pages the backup.
 #
-# First create the ConfigMap with tocsin's alert rules:
+# First create the ConfigMap with tocsin's alert rules and your own:
 #
-#   kubectl create configmap tocsin-rules --from-file=tocsin.rules.yml
+#   kubectl create configmap tocsin-rules --from-file=tocsin.rules.yml --from-file=YOUR-RULES.yml
 #
 # For the Prometheus operator see prometheus-operator.yml, and for its chart kube-prometheus-stack.values.yml.
 

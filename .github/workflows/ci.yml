@@ -40,7 +40,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        parts: [long]
+        parts: [long, deployment]
     uses: ./.github/workflows/run.yml
     with:
       arguments: --release ${{ matrix.parts }}
@@ -70,7 +70,7 @@ jobs:
           persist-credentials: false
       - if: github.ref_type == 'tag'
         run: packaging/version.sh "$GITHUB_REF_NAME"
-      - run: apt-get -qq update && apt-get -qq install -y --no-install-recommends dnsmasq-base iproute2 python3 rpm systemd valgrind
+      - run: apt-get -qq update && apt-get -qq install -y --no-install-recommends iproute2 python3 rpm systemd valgrind
       - run: rustup component add llvm-tools
       - run: packaging/build.sh
       - run: packaging/release.sh

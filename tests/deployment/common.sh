@@ -14,7 +14,7 @@ retry() {
   local deadline=$((SECONDS + 480)) output
   until output=$("$@" 2>&1); do
     [ $SECONDS -lt $deadline ] || { printf 'Timed out: %s\n%s\n' "$*" "$output" >&2; return 1; }
-    sleep 10
+    sleep 3
   done
 }
 
@@ -56,11 +56,16 @@ start_alertmanager() {
   retry curl -fsS localhost:9093/-/ready
 }
 
-# Saves a file of the guide, which shows only a part of Prometheus's.
+# Edits the file $1 as the guide says, so that it contains $2.
 save() {
-  local text=$2
-  [ "$1" != /etc/prometheus/prometheus.yml ] || text+='rule_files: [rules.yml]'
-  sudo tee "$1" <<<"$text" >/dev/null
+  case $1 in
+    /etc/default/tocsin)
+      sudo sed -i '/^#ARGS=/,$s/^#//' "$1"
+      prints "${2%$'\n'}" cat "$1"
+      ;;
+    /etc/prometheus/prometheus.yml) sudo tee "$1" <<<"$2rule_files: [rules.yml]" ;;
+    *) sudo tee "$1" <<<"$2" ;;
+  esac
 }
 
 # Pushes the alert $1 to the service, without a retry.

@@ -1,4 +1,4 @@
-"""Turns each recipe of docs/deploying.md into a shell function, by the rules for code blocks in CONTRIBUTING.md."""
+"""Turns each recipe of a guide into a shell function, by the rules for code blocks in CONTRIBUTING.md."""
 
 import re
 import shlex
@@ -10,9 +10,11 @@ def command(language: str, text: str) -> str:
         case "bash":
             return text
         case "yaml" | "ini":
-            return f"save {first.removeprefix('# ')} {shlex.quote(rest)}\n"
+            return f"save {shlex.quote(first.removeprefix('# '))} {shlex.quote(rest)}\n"
         case "console":
             return f"retry prints {shlex.quote(rest.splitlines()[0])} {first.removeprefix('$ ')}\n"
+        case "text":
+            return ":\n"
     raise ValueError(f"No rule for a {language} block:\n{text}")
 
 
@@ -20,7 +22,7 @@ def functions(page: str) -> str:
     """The section "Page a backup with systemd" becomes `guide_page_a_backup_with_systemd`."""
     script = ""
     for section in page.split("\n## ")[1:]:
-        name = section.splitlines()[0].lower().replace(" ", "_")
+        name = re.sub(r"\W", "_", section.splitlines()[0].lower())
         blocks = re.findall(r"^```(\w+)\n(.*?)^```$", section, re.MULTILINE | re.DOTALL)
         if blocks:
             body = "".join(command(language, text) for language, text in blocks)

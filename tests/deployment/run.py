@@ -17,7 +17,7 @@ HERE = Path(__file__).resolve().parent
 
 
 def script_of(scenario: str) -> str:
-    recipes = guide.functions((HERE / "../../docs/deploying.md").read_text())
+    recipes = "".join(guide.functions((HERE / "../../docs" / page).read_text()) for page in ("deploying.md", "kubernetes.md"))
     return (HERE / "common.sh").read_text() + recipes + (HERE / f"scenarios/{scenario}.sh").read_text()
 
 

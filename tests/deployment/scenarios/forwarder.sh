@@ -18,10 +18,8 @@ step_the_cron_job_pushes_and_cannot_read_secrets() {
 
 has_restarted() { [ "$(service_property NRestarts)" -ge "$1" ]; }
 
-# Emulation is too slow for systemd's default limit of five startups in 10s, so this stretches the default.
+# By default, systemd gives up after five startups in 10s.
 step_tocsin_returns_once_an_invalid_file_is_repaired() {
-  echo DefaultStartLimitIntervalSec=5min | sudo tee -a /etc/systemd/system.conf
-  sudo systemctl daemon-reexec
   echo 'alerting: mistake' | sudo tee -a /etc/tocsin/prometheus.yml
   fails sudo systemctl restart tocsin
   push DuringFailure &

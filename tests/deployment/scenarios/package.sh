@@ -40,7 +40,7 @@ step_an_upgrade_rejects_no_push_and_keeps_the_files() {
   sudo dpkg -i /share/tocsin-2.deb &
   while [ -d /proc/$! ]; do
     push DuringUpgrade
-    sleep 2
+    sleep 0.1
   done
   wait $!
   sudo sha256sum --check edited
