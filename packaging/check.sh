@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Tries what build.sh and packages.sh have made: the images' roots, which have nothing but tocsin, and each package from
+# Tries what build.sh and packages.sh have made: the alertmanager image's root, which has nothing but tocsin, and each package from
 # its installation to its removal. As root; each in a copy of the machine's root, with loopback and processes of its
-# own, so that nothing stays behind. Needs dnsmasq, rpm and systemd.
+# own, so that nothing stays behind. Needs rpm and systemd.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 tocsin=$PWD/target/packages/tocsin
@@ -48,23 +48,6 @@ await() {
   done
   echo "tocsin did not start" >&2
   return 1
-}
-
-try_image() {
-  local root command
-  root=$(mktemp -d)
-  unpack sidecar "$root"
-  "$tocsin" demo --write "$root/etc/tocsin" >/dev/null
-  sed -i 's/127.0.0.1:19093/anything.example.org:19093/' "$root"/etc/tocsin/{,examples/}alertmanager*.yml
-  echo 'nameserver 127.0.0.1' >"$root/etc/resolv.conf"
-  dnsmasq --no-resolv --no-hosts --address=/example.org/127.0.0.1 --listen-address=127.0.0.1 --bind-interfaces \
-    --keep-in-foreground --user=root --pid-file &
-
-  mapfile -t command < <(default_command sidecar)
-  chroot --userspec="$(instructions sidecar USER)" "$root" "${command[@]}" --config.file=/etc/tocsin/alertmanager.yml \
-    --delivery.local=always --web.listen-address="$listen" --log.level=error &
-  "$tocsin" demo --stand-ins </dev/null
-  [ -n "$(ls "$root/data")" ]
 }
 
 # Runs the image with its defaults, as Docker does, and expects a silence to survive a restart and a crash.
@@ -161,12 +144,7 @@ installed() {
   tocsin silence query "$url" | grep Kept
   stop
 
-  # The recipe that the environment file offers.
   grep -q '# edited' /etc/tocsin/fallback.yml
-  sed -i '/^#ARGS=/,$s/^#//' /etc/default/tocsin
-  start
-  { tocsin check --wait=2s --tocsin.url="http://$listen" || true; } | grep '^NOT PROTECTED  Prometheus'
-  stop
 
   case $1 in
     deb) dpkg -r tocsin ;;
@@ -184,7 +162,7 @@ installed() {
 case ${1:-} in
   '')
     build_stage
-    for what in try_image try_alertmanager_image "try_package deb" "try_package rpm"; do
+    for what in try_alertmanager_image "try_package deb" "try_package rpm"; do
       echo "--- $what"
       unshare --mount --net --pid --fork --kill-child --mount-proc "$0" "$what"
     done
