@@ -216,7 +216,7 @@ impl Judgment<'_> {
             ),
             PageReason::EndedInGroupWait => format!("It ended within group_wait ({wait})."),
             PageReason::EndedBetweenFlushes => format!(
-                "It ended between two flushes of its group, before Alertmanager notified {to}. No {kind} request had failed."
+                "It ended between two flushes of its group, before Alertmanager notified {to}. No request for it is known to have failed."
             ),
         }
     }

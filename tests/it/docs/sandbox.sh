@@ -269,13 +269,16 @@ before_trial() {
 # Succeeds if the check passes, and does not mention $1.
 passes_without() { output=$(tocsin check) && [[ $output != *"$1"* ]]; }
 
-# The channel has the rehearsal's page, and the cleanup ends the warning.
+# The channel has the rehearsal's page, and the cleanup leaves no warning of a failing pager.
 after_trial() {
   grep '"channel":"#tocsin-trial"' "$work/webhook.log" | grep 'TocsinRehearsal.*rehearsal (pagerduty)' >/dev/null
   shows alertmanager-1:9093/api/v2/silences RuleEngineSilent
   cp before.yml paging.yml
   curl --fail -X POST alertmanager-{0,1}:9093/-/reload
   retry passes_without rehearsal
+  passes_without fail
+  shows alertmanager-0:9093/api/v2/silences expired
+  [[ $(<"$work/webhook.log") != *PagesMissed* ]]
 }
 
 # A checkout in which tocsin and the example are built.

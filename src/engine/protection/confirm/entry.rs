@@ -7,7 +7,7 @@ use smol_str::SmolStr;
 
 use super::clock::Clock;
 use super::decision::{Decision, PagerHealth};
-use super::expectation::{Expectations, muted_routes, normal_deadline};
+use super::expectation::{Expectations, group_keys, muted_routes, normal_deadline};
 use super::firing::{ForwardedFiring, Stage};
 use super::first_in_group::Groups;
 use super::forwarded::ForwardedEntry;
@@ -147,6 +147,16 @@ impl Entry {
             Some(source) => Some((url, source.error.as_ref()?.text())),
             None => Some((url, "no Alertmanager is discovered".into())),
         }
+    }
+
+    /// When the pager's receiver was last notified of the alert's group, if it has only one there.
+    pub(super) fn group_notified_at(&self, id: AlertId, pager: &IntegrationId) -> Option<Timestamp> {
+        let labels = &self.alerts.get(&id)?.labels;
+        let keys = BTreeSet::from_iter(group_keys(&self.plans, labels, &pager.receiver));
+        if keys.len() > 1 {
+            return None;
+        }
+        self.logs.activity.notified_at(keys.first()?, &pager.receiver)
     }
 
     pub(super) fn has_read_every_log(&self) -> bool {

@@ -27,6 +27,12 @@ impl LogActivity {
             open.push((Arc::clone(&key.integration.receiver), entry.timestamp));
         }
     }
+
+    /// When a receiver was last notified of a group that is still open.
+    pub(super) fn notified_at(&self, key: &str, receiver: &str) -> Option<Timestamp> {
+        let entries = self.open_groups.get(key)?.iter();
+        entries.filter(|(to, _)| **to == *receiver).map(|(_, at)| *at).max()
+    }
 }
 
 /// The time in which tocsin's own alerts kept a group alive at the Alertmanagers.

@@ -76,6 +76,8 @@ pub(super) struct Source {
     /// Set while its counters stand in for its log.
     pub(super) no_log: Option<NoLog>,
     pub(super) counters: CounterHistory,
+    /// The configuration of the last reading, even if that had no usable log.
+    counted_plan: Option<Arc<Plan>>,
     balancer: BalancerDetector,
     pub(super) planner: Planner,
     /// The last round in which it responded to questions.
@@ -99,6 +101,7 @@ impl Source {
             log_read_at: None,
             no_log: None,
             counters: CounterHistory::default(),
+            counted_plan: None,
             balancer: BalancerDetector::default(),
             planner: Planner::default(),
             listed_at: Timestamp::ZERO,
@@ -123,6 +126,12 @@ impl Source {
         let root = plan.routes.get(0);
         let deadline =
             root.map_or(Duration::ZERO, |it| normal_deadline(&it.options, fallback_after));
+
+        if let Some(old) = self.counted_plan.replace(Arc::clone(&plan))
+            && !Arc::ptr_eq(&old, &plan)
+        {
+            self.counters.discard_removed(&old, &plan);
+        }
 
         for response in counters.iter().chain(&recount) {
             self.balancer.observe(response, now);

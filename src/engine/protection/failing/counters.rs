@@ -1,11 +1,12 @@
 //! One Alertmanager's notification counters, and when they rose.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use smol_str::SmolStr;
 
+use crate::engine::routing::plan::Plan;
 use crate::model::{FailureReason, IntegrationId, Timestamp};
 
 /// One read of an Alertmanager's `/metrics`.
@@ -101,6 +102,8 @@ pub(super) struct SeriesHistory {
     retrying: VecDeque<Increase>,
     /// The latest failed request for which that time has passed.
     retried: Option<Increase>,
+    /// Whether the failures up to the next read may be those of a removed integration.
+    is_discarding: bool,
 }
 
 impl SeriesHistory {
@@ -118,6 +121,12 @@ impl SeriesHistory {
             self.max_successes = new.successes();
             self.succeeded_at = when.seen_at;
         }
+        if std::mem::take(&mut self.is_discarding) {
+            (self.counts, self.given_up, self.retried) = (new, None, None);
+            self.retrying.clear();
+            return;
+        }
+
         let old = &self.counts;
         let has_failed_request = new.failed_requests > old.failed_requests;
         let mut reasons = new.given_up.iter();
@@ -207,6 +216,31 @@ impl CounterHistory {
                 history.retried = history.retrying.pop_front();
             }
         }
+    }
+
+    /// Discards the failures up to the next read of each series that a reload has left with fewer
+    /// integrations. The others would be blamed for them, and for the request that it canceled.
+    pub(in crate::engine) fn discard_removed(&mut self, old: &Plan, new: &Plan) {
+        let remaining = self.sizes(new);
+        for (series, size) in self.sizes(old) {
+            if remaining.get(&series) < Some(&size)
+                && let Some(history) = self.series.get_mut(&series)
+            {
+                history.is_discarding = true;
+            }
+        }
+    }
+
+    /// How many routed integrations each series counts.
+    fn sizes(&self, plan: &Plan) -> BTreeMap<Series, usize> {
+        let routes = 0..plan.routes.iter().len();
+        let routed: BTreeSet<_> = routes.flat_map(|route| plan.integrations_of(route)).collect();
+
+        let mut sizes = BTreeMap::new();
+        for (series, _) in routed.into_iter().filter_map(|id| self.of(id)) {
+            *sizes.entry(series.clone()).or_default() += 1;
+        }
+        sizes
     }
 
     pub(in crate::engine) fn was_read_at(&self, now: Timestamp) -> bool {

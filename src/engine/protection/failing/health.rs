@@ -82,6 +82,8 @@ pub(in crate::engine) struct IntegrationHealth {
     senders: BTreeSet<usize>,
     /// Whether another routed integration has the same series.
     pub(in crate::engine) is_sharing: bool,
+    /// How many routed integrations have it.
+    series_size: usize,
     /// The last reads that showed a success of the series, a failed request, and a failure.
     pub(in crate::engine) succeeded_at: Timestamp,
     pub(in crate::engine) request_failed_at: Timestamp,
@@ -142,6 +144,16 @@ impl IntegrationHealth {
             self.recovered_at.get_or_insert(self.succeeded_at);
             self.open_failure = None;
         }
+    }
+
+    fn set_series_size(&mut self, size: usize) {
+        // The integration that has failed may be gone.
+        if (1..self.series_size).contains(&size) {
+            self.open_failure = None;
+            self.failing.take_if(|it| it.is_uncertain);
+        }
+        self.series_size = size;
+        self.is_sharing = size > 1;
     }
 
     fn update_pager(&mut self, id: &IntegrationId, routed: &Routed, reads: &Reads<'_>) {
@@ -207,9 +219,9 @@ impl EntryHealth {
         }
         for ((id, health), routed) in self.0.iter_mut().zip(routed.values()) {
             let size = health.series.as_ref().and_then(|series| sizes.get(series));
+            health.set_series_size(size.copied().unwrap_or_default());
             health.is_pager = routed.is_pager;
             health.senders.clone_from(&routed.senders);
-            health.is_sharing = size > Some(&1);
             health.update_pager(id, routed, reads);
         }
     }
@@ -223,6 +235,14 @@ impl EntryHealth {
 
     pub(in crate::engine) fn of(&self, id: Option<&IntegrationId>) -> Option<&IntegrationHealth> {
         self.0.get(id?)
+    }
+
+    /// Returns true if this pager is not failing, and another one of its series is.
+    pub(in crate::engine) fn blames_another(&self, pager: &IntegrationId) -> bool {
+        let Some(own) = self.0.get(pager) else { return false };
+        own.is_sharing
+            && !own.is_failing()
+            && self.0.values().any(|other| other.is_failing() && other.series == own.series)
     }
 
     pub(in crate::engine) fn failing(&self) -> Vec<FailingPager> {

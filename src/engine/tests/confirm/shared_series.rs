@@ -1,10 +1,12 @@
 //! Whose failure it is when a pager shares its series, and the log has to tell.
 
+use super::failing_pagers::{SETUPS, Setup, assert_paged_within, site};
 use super::must_page::{route, routing, set_flags};
 use super::storms::{by_name, push_storm};
 use crate::engine::PlanDefinition;
 use crate::engine::tests::sim::{Answer, START, receiver, secs};
 use crate::engine::tests::world::{MINUTE, World, labels_of, upstream};
+use crate::model::PageOutcome;
 
 /// One Alertmanager whose `/metrics` can be read. The receiver `team` is the pager.
 fn world(definition: &PlanDefinition) -> World {
@@ -196,5 +198,60 @@ fn a_route_that_is_dropped_for_4m_pages_only_the_alerts_that_were_not_paged() {
         world.reload(&with_route);
         world.run(30);
         assert_eq!(world.pages(), pages);
+    }
+}
+
+/// `broken` goes to `chat`, which is a pager too.
+fn with_two_pagers(setup: Setup, answer: Answer) -> World {
+    let mut definition = routing("team", vec![route("name=broken", "chat")]);
+    definition.receivers[1].integrations[0].has_timeout = true;
+    let mut world = site(setup, &definition, Answer::Ok);
+    world.set_pagers("webhook");
+    world.confirm();
+    world.answer("chat", answer);
+    world
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_failures_of_a_removed_receiver_are_not_the_remaining_pagers() {
+    for setup in SETUPS {
+        for answer in [Answer::Retry, Answer::Never] {
+            let mut world = with_two_pagers(setup, answer);
+            world.fire("broken");
+            world.run(4);
+            world.resolve("broken");
+            world.reload(&upstream());
+            for minute in 5..9 {
+                world.run(minute);
+                let health = world.confirmer.health();
+                assert!(
+                    health.failing.is_empty() && health.failing_series.is_empty(),
+                    "{health:?}"
+                );
+            }
+
+            world.answer("team", Answer::Refuse);
+            world.fire("a");
+            assert_paged_within(&mut world, "a", 90);
+        }
+    }
+}
+
+#[test]
+fn another_failing_pager_explains_the_failures_between_two_flushes() {
+    // The group of `a` is flushed at 0:30 and 5:30.
+    for (minute, answer, missed) in [(3, Answer::Ok, 0), (5, Answer::Retry, 1)] {
+        let mut world = with_two_pagers(Setup::Log, Answer::Retry);
+        world.fire("a");
+        world.fire("broken");
+        world.run(minute);
+        world.answer("team", answer);
+        world.fire("b");
+        world.wait(100);
+        world.resolve("b");
+        world.run(14);
+        let counts = world.sidecar.engine.delivery().outcome_counts();
+        assert!(counts.contains(&(PageOutcome::Missed, missed)), "{counts:?}");
     }
 }

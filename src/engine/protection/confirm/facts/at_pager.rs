@@ -17,6 +17,7 @@ use crate::model::{
 
 pub(super) struct PagerRead<'a> {
     read: &'a EntryRead<'a>,
+    id: AlertId,
     firing: &'a OpenFiring,
     /// When the alert fired again. `tracked` is about its latest firing.
     next_at: Option<Timestamp>,
@@ -58,6 +59,7 @@ impl<'a> PagerRead<'a> {
             let now = read.round.began_at;
             Self {
                 read,
+                id,
                 firing,
                 next_at,
                 tracked,
@@ -269,6 +271,23 @@ impl<'a> PagerRead<'a> {
         self.health.map(|it| it.request_failed_at.max(it.gave_up_at))
     }
 
+    /// Returns true if another failing pager explains the failures of the series. Both may be broken,
+    /// so the log must also place the firing between two flushes of its group.
+    fn is_bystander(&self, at: &PagerFacts) -> bool {
+        let EntryRead { entry, round, .. } = self.read;
+        let Some(pager) = at.pager.integration() else { return false };
+        if !round.has_logs() || !entry.health.blames_another(pager) {
+            return false;
+        }
+
+        let Some(flushed_at) = entry.group_notified_at(self.id, pager) else { return false };
+        let flushes_until = |time: Timestamp| {
+            let elapsed = i128::from(time.unix_millis() - flushed_at.unix_millis());
+            elapsed.checked_div_euclid(at.group_interval.as_millis().cast_signed())
+        };
+        flushes_until(self.firing.span.began_at) == flushes_until(self.until())
+    }
+
     fn note_obstacle(&self, at: &mut PagerFacts, before: &PageStage) {
         let is_muted = matches!(at.stage, PageStage::Muted(_));
         if is_muted && self.read.previous_at < self.due_at(at) {
@@ -278,11 +297,17 @@ impl<'a> PagerRead<'a> {
 
         let Some(from) = self.counted_from(at, before) else { return };
         let is_failing = self.has_ended() && self.health.is_some_and(IntegrationHealth::is_failing);
+        let mut has_failed = is_failing || self.failed_at() >= Some(from);
+        if self.is_bystander(at) {
+            has_failed = false;
+            at.obstacle.take_if(|it| *it == Obstacle::FailedRequests);
+        }
+
         let mut statuses = self.read.round.sources.iter().filter_map(|(_, it)| it.status.as_ref());
         let has_restarted = statuses.all(|it| it.started_at > self.firing.span.began_at);
         let obstacle = match at.stage {
             PageStage::NotAccepted => Some(Obstacle::Outage),
-            _ if is_failing || self.failed_at() >= Some(from) => Some(Obstacle::FailedRequests),
+            _ if has_failed => Some(Obstacle::FailedRequests),
             PageStage::Overdue { .. } => Some(Obstacle::Deadline),
             _ if has_restarted => Some(Obstacle::Outage),
             _ => None,
@@ -413,7 +438,7 @@ impl<'a> PagerRead<'a> {
     fn count_late_timeout(&self, at: &mut PagerFacts) {
         let was_hanging = self.health.is_some_and(|it| it.timed_out_at >= self.now)
             && self.read.previous_at < self.until() + at.group_interval;
-        if !was_hanging || matches!(at.stage, PageStage::Muted(_)) {
+        if !was_hanging || matches!(at.stage, PageStage::Muted(_)) || self.is_bystander(at) {
             return;
         }
 
