@@ -111,6 +111,8 @@ class Deployment:
         self.has_inconsistent_reads = False
         self.proxies: list[CounterProxy] = []
         self.messages: list[Message] = []
+        # The annotations of each `PagesMissed` that arrived as firing.
+        self.pages_missed: list[dict[str, str]] = []
         # Each `startsAt` that a webhook has received, by alert.
         self.fired_at: dict[str, float] = {}
         directory.mkdir(parents=True)
@@ -153,6 +155,8 @@ class Deployment:
                 keys.append(alert["labels"].get("key", alert["labels"]["alertname"]))
                 start = datetime.fromisoformat(alert["startsAt"]).timestamp()
                 self.fired_at.setdefault(keys[-1], start - self.began)
+                if keys[-1] == "PagesMissed":
+                    self.pages_missed.append(alert["annotations"])
         return keys
 
     def record(self, receiver: str, group: str, firing: list[str]) -> None:

@@ -13,6 +13,7 @@ notifications and report. Needs root and TOCSIN_PEERS.
 import asyncio
 import json
 import random
+import re
 import statistics
 import sys
 from collections import Counter
@@ -25,6 +26,8 @@ from processes import Response, listen_at, stop
 
 MINUTE = 60
 END = 35 * MINUTE
+# The last outcome is final about 3m after END, and its `PagesMissed` can wait 17m.
+TOLD_BY = END + 20 * MINUTE
 UPGRADE_AT = 9 * MINUTE
 # An alert ends at the next evaluation, and a notification can be in flight then.
 END_SLACK = 45
@@ -144,6 +147,30 @@ async def run(site: Deployment, setup: str) -> None:
         await site.sleep_until(UPGRADE_AT)
         await upgrade(site, startup)
     await site.sleep_until(END)
+    while site.now() < TOLD_BY and await has_untold_misses(site):
+        await asyncio.sleep(20)
+
+
+async def has_untold_misses(site: Deployment) -> bool:
+    if not site.program:
+        return False
+    history = json.loads(await site.tocsin("history", "--failed", "--json"))
+    missed: int = history["counts"].get("missed", 0)
+    return sum(int(it["summary"].split()[0]) for it in site.pages_missed) < missed
+
+
+def told(site: Deployment, lost: dict[str, Firing]) -> set[str]:
+    """Those that a `PagesMissed` lists, or counts after another of the same name."""
+    text = "\n".join(it["description"] for it in site.pages_missed)
+    counted = Counter[str]()
+    for name, more in re.findall(r"(\w+)\{[^}]*\} and (\d+) more", text):
+        counted[name] += int(more)
+    found = {key for key in lost if f'key="{key}"' in text}
+    for key in sorted(lost.keys() - found):
+        if counted[lost[key].name] > 0:
+            counted[lost[key].name] -= 1
+            found.add(key)
+    return found
 
 
 def reopened_incidents(site: Deployment) -> int:
@@ -159,7 +186,7 @@ def reopened_incidents(site: Deployment) -> int:
 
 async def reported(site: Deployment) -> dict[str, str]:
     """Who got each firing that `tocsin report` names."""
-    text = await site.tocsin("report", "--since=1h", "--json") if site.program else "{}"
+    text = await site.tocsin("report", "--since=2h", "--json") if site.program else "{}"
     (site.directory / "report.json").write_text(text)
     rows = json.loads(text).get("shouldHavePaged") or []
     return {
@@ -194,6 +221,7 @@ async def observe(site: Deployment, setup: str, reference: Deployment) -> Result
     fired = firings(setup)
     pager, backup = site.first_pages("pager"), site.first_pages("backup")
     backup.pop("TocsinTestNotification", None)
+    backup.pop("PagesMissed", None)
 
     def in_time(pages: dict[str, float]) -> set[str]:
         keys = pages.keys() & fired.keys()
@@ -214,6 +242,7 @@ async def observe(site: Deployment, setup: str, reference: Deployment) -> Result
         "should page": expected,
         "lost by Alertmanager": missed,
         "lost": lost,
+        "lost and untold": lost - told(site, {key: fired[key] for key in lost}),
         "lost and not reported": lost - got.keys(),
         "lost and reported as such": {it for it in lost if got.get(it) == "no_one"},
         "backup pages": set(backup),
@@ -223,6 +252,8 @@ async def observe(site: Deployment, setup: str, reference: Deployment) -> Result
     } | await outcomes(site, setup, lost)
     site.write("observed.json", {name: sorted(it) for name, it in keys.items()})
     counts = Counter({name: len(it) for name, it in keys.items()})
+    site.write("pages-missed.json", site.pages_missed)
+    counts["PagesMissed notifications"] = len(site.pages_missed)
     counts["reopened incidents"] = reopened_incidents(site)
     counts["inconsistent reads"] = sum(it.inconsistent_reads for it in site.proxies)
     return Result(counts, [backup[key] - site.fired_at[key] for key in first])

@@ -7,6 +7,7 @@ use super::mute::budget::WorkBudget;
 use super::protection::confirm::acceptances::Acceptances;
 use super::protection::fallback::awaited::AwaitedEvents;
 use super::protection::fallback::stranding::Followed;
+use super::protection::missed::queue::MissedPages;
 use super::report::{Report, ReportLevel};
 use super::stopwatch::Stopwatch;
 use super::store::alertname_limit::AlertnameLimit;
@@ -45,6 +46,8 @@ pub struct Engine {
     /// `None` without `--delivery.pagers`. It is derived from durable state.
     pub(super) followed: Option<Followed>,
     pub(super) awaited: AwaitedEvents,
+    pub(super) missed: MissedPages,
+    pub(super) is_replaying: bool,
     /// Whether a record of version 9 or older is being replayed: see `persist::legacy::v9`.
     pub(super) replays_v9: bool,
     pub(super) delivery: LocalDelivery,
@@ -81,6 +84,8 @@ impl Engine {
             last_accepted_at: None,
             followed: None,
             awaited: AwaitedEvents::default(),
+            missed: MissedPages::default(),
+            is_replaying: false,
             replays_v9: false,
             delivery: LocalDelivery::default(),
             rule_engines: RuleEngines::default(),

@@ -43,6 +43,7 @@ impl Engine {
         if let Some(record) = handled.record.take() {
             self.recorded_requests = Some(self.delivery.requests());
             self.unwritten_records.push(record);
+            self.record_missed(now);
             handled.record = record::joined(std::mem::take(&mut self.unwritten_records));
         }
         if ends_downtime && !self.awaited.0.is_empty() {
@@ -212,6 +213,7 @@ impl Engine {
                 self.rule_engines.forget();
                 self.alerts.set_back(now, *by);
                 self.awaited.set_clock_back(*by);
+                self.missed.set_clock_back(*by);
                 // Otherwise the next startup would see a later time in the journal and assume
                 // another step back.
                 self.swept_at = self.swept_at.min(now);

@@ -7,7 +7,7 @@ use super::engine::Engine;
 use super::event::{Handled, LateResend};
 use super::persist::alerts_record::AlertsRecord;
 use super::report::Report;
-use super::store::alerts::{Capacity, HashedAlert};
+use super::store::alerts::{Capacity, HashedAlert, Origin};
 use super::store::eviction::Exhausted;
 use super::store::origin::{Origins, lacks_start};
 use super::store::rule_engines;
@@ -129,7 +129,9 @@ impl Engine {
         self.sequence = sequence;
         let polled = self.delivery.direct.sender.as_deref();
         Origins { polled, switches: &self.limits.switches }.classify(&mut self.alerts, &put);
-        self.ledger.accept(put.slot, put.change, &self.alerts);
+        if self.alerts.at(put.slot)?.origin != Origin::Backup {
+            self.ledger.accept(put.slot, put.change, &self.alerts);
+        }
         if self.replays_v9 && put.change.is_none() {
             self.ledger.stop_keeping(put.slot);
         }

@@ -46,6 +46,7 @@ impl Engine {
             self.coverage_timeout(),
             self.rule_engines.next_check(),
             self.next_event_review(),
+            self.next_missed_review(),
         ];
         timeouts.into_iter().flatten().min()
     }
@@ -60,6 +61,7 @@ impl Engine {
             self.review_events(at);
         }
         self.fire_timers(now);
+        self.review_missed(now);
     }
 
     pub(super) fn fire_timers(&mut self, now: Timestamp) {

@@ -11,7 +11,9 @@ use crate::engine::action::{Action, Notice};
 use crate::engine::report::Report;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::AlertSlot;
-use crate::model::{Alert, AlertId, Change, ChangeOutcome, LabelSet, LogEntry, Timestamp};
+use crate::model::{
+    Alert, AlertId, Change, ChangeOutcome, LabelSet, LogEntry, PagesMissed, Timestamp,
+};
 
 /// How soon an alert that fires again is checked for escalation. The delay lets one check cover a
 /// storm of pushes.
@@ -243,5 +245,6 @@ fn first_flush(group: &AggregationGroup, awaits_sources: bool, now: Timestamp) -
         let since = if awaits_sources { member.firing.began_at } else { Timestamp::ZERO };
         member.alert.starts_at.max(since) + group_wait < now
     });
-    if is_overdue { now } else { now + group_wait }
+    // No other alert can join that group.
+    if is_overdue || PagesMissed::of(&group.labels).is_some() { now } else { now + group_wait }
 }

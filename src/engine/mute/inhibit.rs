@@ -12,7 +12,7 @@ use crate::engine::routing::matcher_index::MatcherIndex;
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::route::matches_all;
 use crate::engine::store::restart_grace::RestartGrace;
-use crate::model::{Alert, AlertId, Fingerprint, HashedMap, LabelSet, Timestamp};
+use crate::model::{Alert, AlertId, Fingerprint, HashedMap, LabelSet, PagesMissed, Timestamp};
 
 /// Alertmanager lists one inhibitor per alert. Listing all would make a response quadratic in the
 /// number of alerts.
@@ -85,7 +85,8 @@ impl Inhibitor {
         }
     }
 
-    /// Stores the latest state of an alert for each rule of which it is a source.
+    /// Stores the latest state of an alert for each rule of which it is a source. `PagesMissed` is
+    /// never one, because it must not cost another page.
     pub fn update(&mut self, plan: &Plan, id: AlertId, alert: &Arc<Alert>) {
         self.set(plan, id, &alert.labels, Some(alert));
     }
@@ -102,6 +103,7 @@ impl Inhibitor {
             if let Some((rule, sources)) =
                 plan.inhibit_rules.get(index).zip(self.rules.get_mut(index))
                 && matches_all(&rule.source_matchers, labels)
+                && PagesMissed::of(labels).is_none()
             {
                 let class = (rule.equal_hash(labels), matches_all(&rule.target_matchers, labels));
                 Arc::make_mut(sources).set(class, id, alert, self.grace);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use smol_str::SmolStr;
 
 use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryKey};
-use crate::model::LabelSet;
+use crate::model::{LabelSet, PagesMissed};
 
 #[derive(Debug, Clone, Default)]
 pub struct SilenceOwners {
@@ -43,6 +43,10 @@ impl SilenceOwners {
     /// receive the alert, because a wrong guess would lose a page.
     pub(super) fn allows(&self, id: &str, labels: &LabelSet) -> bool {
         let Some(keys) = self.by_id.get(id) else { return true };
+        if PagesMissed::of(labels).is_some() {
+            return true;
+        }
+
         let receives = |entry: &AlertmanagerEntry| !entry.drops(labels);
         let mut owners = self.entries.iter().filter(|entry| keys.contains(&entry.key)).peekable();
         if owners.peek().is_some() {

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::event::DeliveryEvent;
 use crate::engine::protection::fallback::awaited::Step;
+use crate::engine::protection::missed::queue::Queues;
 use crate::model::{AlertId, DeliveryId, DeliveryOutcome, LogEntry, LogKey, Silence, Timestamp};
 
 /// Longer error messages are truncated before they are recorded.
@@ -28,6 +29,8 @@ pub(crate) enum DeliveryRecord {
     Waits(u64, Timestamp),
     /// What a review has decided about the events that may need the backup.
     Awaited(Vec<(AlertId, Step)>),
+    /// The queues of missed pages, after a change.
+    Missed(Queues),
 }
 
 impl LocalDelivery {

@@ -31,7 +31,9 @@ impl Engine {
         let mut all = Replayed::default();
         for part in record::parts(record)? {
             self.replays_v9 = part.first().is_some_and(|version| *version <= v9::VERSION);
+            self.is_replaying = true;
             let replayed = self.replay_part(part);
+            self.is_replaying = false;
             self.replays_v9 = false;
 
             let replayed = replayed?;
@@ -91,6 +93,10 @@ impl Engine {
             Record::Unreachable(destination) => count(self.note_unreachable(now, &destination)),
             Record::Delivery(DeliveryRecord::Awaited(steps)) => {
                 self.apply_event_steps(now, &steps);
+                count(true);
+            }
+            Record::Delivery(DeliveryRecord::Missed(queues)) => {
+                self.missed.queues = queues;
                 count(true);
             }
             Record::Rejected { destination, id, reason } => {
@@ -191,7 +197,9 @@ impl LocalDelivery {
     pub(in crate::engine) fn replay(&mut self, now: Timestamp, record: DeliveryRecord) -> bool {
         match record {
             // The engine applies these itself, because they need the store.
-            DeliveryRecord::Plan(_) | DeliveryRecord::Awaited(_) => false,
+            DeliveryRecord::Plan(_) | DeliveryRecord::Awaited(_) | DeliveryRecord::Missed(_) => {
+                false
+            }
             DeliveryRecord::Silences(versions) => {
                 versions.into_iter().fold(false, |changed, (silence, expires_at)| {
                     self.outbox.reports.note(now, || Report::Silence(Arc::new(silence.clone())));

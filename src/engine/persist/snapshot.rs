@@ -10,13 +10,13 @@
 //! - 3 alerts: compressed with LZ4, sorted by id, and repeated as needed. Each alert is its id,
 //!   changed, newest, tag (1: resolved, 2: pushed without endsAt, 4: followed by the milliseconds that
 //!   tocsin has added to endsAt, 8: an event, followed by the time of its first push, 16: an event
-//!   with a startsAt, 32: an event that feeds a switch), path, labels, annotations, generator URL,
-//!   startsAt, endsAt, updatedAt, and one byte of durable flags per destination.
+//!   with a startsAt, 32: an event that feeds a switch, 64: `PagesMissed`), path, labels, annotations,
+//!   generator URL, startsAt, endsAt, updatedAt, and one byte of durable flags per destination.
 //! - 4 to 16: local delivery, including silences, the notification log and groups. See
 //!   `delivery_snapshot`.
 //! - 20 rejected: oldest first, each with its destination, labels, reason, time and count.
 //! - 21 timeouts, 23 overdue alerts, 24 evidence and 25 spared alerts: see `fallback_snapshot`.
-//! - 27 the direct path and 31 the awaited events: likewise.
+//! - 27 the direct path, 31 the awaited events and 32 the missed pages: likewise.
 //! - 30 kept events: a value that lists for each destination the ids of the kept alerts, each with
 //!   the time at which it times out there. It is absent if there are none.
 
@@ -38,8 +38,8 @@ use super::record::READABLE;
 use super::record_kind::DELIVERY;
 use crate::engine::engine::Engine;
 use crate::engine::persist::fallback_snapshot::{
-    self, AT_PAGERS, AWAITED_EVENTS, DIRECT_PATH, EVIDENCE, FAILING_PAGERS, OPEN_FIRINGS, OVERDUE,
-    SPARED, TIMEOUTS,
+    self, AT_PAGERS, AWAITED_EVENTS, DIRECT_PATH, EVIDENCE, FAILING_PAGERS, MISSED_PAGES,
+    OPEN_FIRINGS, OVERDUE, SPARED, TIMEOUTS,
 };
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::ledger::Ledger;
@@ -73,6 +73,7 @@ const EXTENDED: u8 = 4;
 const EVENT: u8 = 8;
 const HAS_START: u8 = 16;
 const SWITCH: u8 = 32;
+const BACKUP: u8 = 64;
 
 /// Alerts, each with its durable flags for every destination.
 type FlaggedAlerts = Vec<(StoredAlert, Vec<u8>)>;
@@ -110,6 +111,7 @@ impl Snapshot {
         let mut sections = delivery_snapshot::sections(delivery);
         sections.extend(fallback_snapshot::sections(delivery));
         sections.extend(fallback_snapshot::section(AWAITED_EVENTS, &engine.awaited));
+        sections.extend(fallback_snapshot::section(MISSED_PAGES, &engine.missed));
         Self {
             version: VERSION,
             swept_at: engine.swept_at,
@@ -230,9 +232,11 @@ impl Snapshot {
                 ALERTS => drop(alerts.send(read_alerts(&bytes, snapshot.destinations.len())?)),
                 REJECTED => snapshot.read_rejected(&mut content)?,
                 KEPT_EVENTS => snapshot.kept_events = content.value("kept events")?,
-                DELIVERY..=SILENCE_OWNERS | DIRECT_PATH | OPEN_FIRINGS | AWAITED_EVENTS => {
-                    snapshot.delivery.push((section, bytes))
-                }
+                DELIVERY..=SILENCE_OWNERS
+                | DIRECT_PATH
+                | OPEN_FIRINGS
+                | AWAITED_EVENTS
+                | MISSED_PAGES => snapshot.delivery.push((section, bytes)),
                 _ => {}
             }
         }
@@ -338,6 +342,10 @@ impl Snapshot {
         if let Some((_, content)) = self.delivery.iter().find(|(it, _)| *it == AWAITED_EVENTS) {
             engine.awaited = Reader::new(content).value("awaited events")?;
         }
+        if let Some((_, content)) = self.delivery.iter().find(|(it, _)| *it == MISSED_PAGES) {
+            engine.missed = Reader::new(content).value("missed pages")?;
+        }
+        engine.restore_backup_only();
         if self.version <= v9::VERSION {
             v9::upgrade(&mut engine);
         }
@@ -410,6 +418,7 @@ fn write_alert(writer: &mut Writer, stored: &StoredAlert, flags: &[u8]) {
         Origin::Event { has_start: false, .. } => EVENT,
         Origin::Event { has_start: true, .. } => EVENT | HAS_START,
         Origin::Switch => SWITCH,
+        Origin::Backup => BACKUP,
     };
     let tag = resolved | origin | if alert.timeout { TIMEOUT } else { 0 };
     if stored.extension == Extension::NONE {
@@ -447,6 +456,8 @@ pub(super) fn read_alert(
         Origin::Event { fired_at: reader.time("first push")?, has_start: tag & HAS_START != 0 }
     } else if tag & SWITCH != 0 {
         Origin::Switch
+    } else if tag & BACKUP != 0 {
+        Origin::Backup
     } else {
         Origin::RuleEngine
     };

@@ -8,11 +8,13 @@
 //! 4. `fallback` *strands* it, as it does an alert that no Alertmanager accepts. The pipeline then
 //!    lets the alert through to the backup.
 //!
-//! `outcome` records what they decide about each firing, for the views. It changes no page.
+//! `outcome` records what they decide about each firing, for the views. If it has ended as Missed,
+//! `missed` tells the backup.
 //! `src/daemon/protection` does the reading for these decisions, and reports the result.
 
 pub(super) mod confirm;
 pub(super) mod failing;
 pub(super) mod fallback;
+pub(super) mod missed;
 pub(super) mod outcome;
 pub(super) mod pagers;

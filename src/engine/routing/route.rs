@@ -16,7 +16,8 @@ use super::definition::{PlanError, RouteDefinition, compile};
 use super::matcher_index::MatcherIndex;
 use crate::config::alertmanager::Intervals;
 use crate::model::{
-    Escalation, GroupBy, LabelSet, LabelSetBuilder, Matcher, Matchers, format_label_set,
+    Escalation, GroupBy, LabelSet, LabelSetBuilder, Matcher, Matchers, PagesMissed,
+    format_label_set,
 };
 
 /// A route's options, including the inherited ones.
@@ -59,6 +60,8 @@ impl RouteOptions {
     pub fn group_labels(&self, labels: &LabelSet) -> LabelSet {
         match &self.group_by {
             GroupBy::All => labels.clone(),
+            // An update of an open incident might wake no one.
+            _ if self.fallback.is_some() && PagesMissed::of(labels).is_some() => labels.clone(),
             GroupBy::Labels(names) if names.is_empty() => LabelSet::default(),
             GroupBy::Labels(names) => labels.only(|name| names.iter().any(|by| by == name)),
         }
@@ -222,9 +225,25 @@ impl RouteTree {
     /// The indices of the routes that `labels` match, in search order.
     #[must_use]
     pub fn matching(&self, labels: &LabelSet) -> Vec<usize> {
+        if let Some(route) = self.addressed_route(labels) {
+            return vec![route];
+        }
+
         let mut found = Vec::new();
         self.search(0, labels, &mut found);
         found
+    }
+
+    /// The fallback's route that a `PagesMissed` names. After a reload, any to its receiver will do.
+    fn addressed_route(&self, labels: &LabelSet) -> Option<usize> {
+        self.routes.first()?.options.fallback.as_ref()?;
+        let to = PagesMissed::of(labels)?;
+
+        let has_receiver = |route: &Route| *route.options.receiver == *to.receiver;
+        if self.iter().nth(to.route).is_some_and(has_receiver) {
+            return Some(to.route);
+        }
+        self.iter().position(has_receiver)
     }
 
     fn search(&self, route_index: usize, labels: &LabelSet, found: &mut Vec<usize>) -> bool {

@@ -48,6 +48,8 @@ pub enum Origin {
     },
     /// An event that feeds a dead man's switch. A replay would hide that its sender has died.
     Switch,
+    /// `PagesMissed`, which goes only to the backup and is never forwarded.
+    Backup,
 }
 
 impl StoredAlert {

@@ -2,7 +2,7 @@
 
 use super::alerts::{Alerts, Origin, PutResult, StoredAlert};
 use super::rule_engines::{SILENT_AFTER_PERIODS, has_name, is_resent};
-use crate::model::{Alert, Change};
+use crate::model::{Alert, Change, PagesMissed};
 
 /// What the origin of an alert depends on, besides the alert.
 #[derive(Debug, Clone, Copy)]
@@ -41,6 +41,9 @@ impl Origins<'_> {
         let is_polled = self.polled.is_some_and(|name| has_name(alert, name));
         if is_resent(alert) && (is_polled || links_to_rule(&alert.generator_url)) {
             return Origin::RuleEngine;
+        }
+        if PagesMissed::of(&alert.labels).is_some() {
+            return Origin::Backup;
         }
         if self.switches.iter().any(|name| name == alert.name()) {
             return Origin::Switch;

@@ -126,6 +126,9 @@ pub(super) struct Sim {
     /// How far the clock has been set back.
     pub(super) clock_offset: Duration,
     pub(super) sent: Vec<Sent>,
+    /// The notifications of `PagesMissed`, which `sent` leaves out.
+    pub(super) pages_missed: Vec<Sent>,
+    pub(super) logged_misses: usize,
     /// The notifications that a receiver failed.
     pub(super) failed: Vec<Sent>,
     /// The `generatorURL` of pushed alerts.
@@ -164,6 +167,8 @@ impl Sim {
             now,
             clock_offset: Duration::ZERO,
             sent: Vec::new(),
+            pages_missed: Vec::new(),
+            logged_misses: 0,
             failed: Vec::new(),
             sender: RULE_LINK,
             notices: Vec::new(),
@@ -326,6 +331,8 @@ impl VirtualRun for Sim {
         let answer = self.answers.get(&notification.integration.to_string());
         let answer = answer.or_else(|| self.answers.get(&*notification.integration.receiver));
         let answer = answer.copied().unwrap_or(Answer::Ok);
+        let is_about_misses = notification.alerts.iter().all(|it| it.name() == "PagesMissed");
+        let sent = if is_about_misses { &mut self.pages_missed } else { &mut self.sent };
         let outcome = match answer {
             Answer::Ok => DeliveryOutcome::Delivered(None),
             Answer::Retry => DeliveryOutcome::Retry {
@@ -355,13 +362,13 @@ impl VirtualRun for Sim {
                 }
             }
             Answer::Never => {
-                self.sent.push(Sent { at: self.now, notification, is_confirmed: false });
+                sent.push(Sent { at: self.now, notification, is_confirmed: false });
                 return;
             }
         };
         self.responses.respond(self.now + self.latency, notification.delivery, outcome);
         if matches!(answer, Answer::Ok | Answer::Lost) {
-            self.sent.push(Sent { at: self.now, notification, is_confirmed: answer == Answer::Ok });
+            sent.push(Sent { at: self.now, notification, is_confirmed: answer == Answer::Ok });
         } else if notification.attempt == 1 {
             self.failed.push(Sent { at: self.now, notification, is_confirmed: true });
         }
@@ -384,7 +391,7 @@ impl VirtualRun for Sim {
                 }
             }
             Action::Notice(notice) => self.notices.push(notice),
-            Action::LogMissed(..) => {}
+            Action::LogMissed(..) => self.logged_misses += 1,
             other => self.gossip.push(other),
         }
     }

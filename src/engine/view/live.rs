@@ -16,7 +16,7 @@ use crate::engine::mute::inhibit::Target;
 use crate::engine::mute::silence_table::StoredSilence;
 use crate::engine::protection::fallback::spared::Spared;
 use crate::engine::store::disagreements::Disagreement;
-use crate::model::{Alert, AlertId, Change, Silence, Timestamp};
+use crate::model::{Alert, AlertId, Change, PagesMissed, Silence, Timestamp};
 
 /// The firing alerts and their notification status at one time.
 #[derive(Debug, Clone)]
@@ -170,7 +170,8 @@ impl StatusView {
         self.delivery
             .as_ref()
             .filter(|delivery| delivery.plan().fallback.is_some() && !self.is_idle)?;
-        Some(self.alerts.iter().filter(|alert| !alert.is_covered).count())
+        let uncovered = self.alerts.iter().filter(|it| !it.is_covered);
+        Some(uncovered.filter(|it| PagesMissed::of(&it.alert.labels).is_none()).count())
     }
 
     /// A firing alert that matches `--delivery.fallback-on`.

@@ -25,7 +25,8 @@ use crate::history::records::{Escalation, NotificationOutcome};
 use crate::history::types::RecordedFiring;
 use crate::history::write::receiver_tests::RECEIVER_TEST;
 use crate::model::{
-    ChangeOutcome, EscalateWhen, HashedMap, LabelSet, Matchers, NotificationReason, Timestamp,
+    ChangeOutcome, EscalateWhen, HashedMap, LabelSet, Matchers, NotificationReason, PagesMissed,
+    Timestamp,
 };
 
 /// The most memory that a report may take, if the process can spare it. A list counts twice while it
@@ -310,6 +311,7 @@ impl Activity {
         }
         self.bytes = spans.len() * FIRING_BYTES.1 + self.facts.bytes();
         self.firings.reserve_exact(spans.len());
+        let mut backup_only = HashSet::new();
         for span in spans {
             let recorded = self.facts.of(span.alert, span.times.starts_at).map(|it| it.may_page());
             if self.labels.get(&span.alert).is_none_or(|known| names.contains(known))
@@ -317,6 +319,9 @@ impl Activity {
             {
                 if !scope.matchers.matches(&labels) {
                     continue;
+                }
+                if scope.alert.is_none() && PagesMissed::of(&labels).is_some() {
+                    backup_only.insert(span.alert);
                 }
                 if scope.must_page.iter().any(|matchers| matchers.matches(&labels)) {
                     self.must_page.insert(span.alert);
@@ -330,6 +335,10 @@ impl Activity {
             }
             if self.bytes + transient > limit {
                 return Ok(false);
+            }
+            // Its page counts, but it is no firing that an Alertmanager should have got.
+            if backup_only.contains(&span.alert) {
+                continue;
             }
             let RecordedFiring { accepted_at, resolved_at, .. } = span.times;
             let next = forwarded.partition_point(|one| *one < (span.alert, millis(accepted_at)));

@@ -47,7 +47,7 @@ pub enum PageRoute {
     NoPager(Arc<str>),
     /// Relabeling drops it for every Alertmanager.
     Dropped,
-    /// It is a dead man's switch, or `ProtectionLost`.
+    /// It is a dead man's switch, `ProtectionLost` or `PagesMissed`.
     Exempt,
 }
 
@@ -174,7 +174,7 @@ pub enum BackupCause {
         since: Option<Timestamp>,
     },
     NotAccepted,
-    /// The reason on a page of a release before 0.7.0. It may be empty.
+    /// The reason on `PagesMissed`, or on a page of a release before 0.7.0. It may be empty.
     Recorded(Arc<str>),
 }
 
@@ -209,6 +209,14 @@ impl FiringFacts {
         !matches!(self.route, PageRoute::NoPager(_) | PageRoute::Dropped | PageRoute::Exempt)
             || !self.pagers.is_empty()
             || !matches!(self.backup, AtBackup::Idle | AtBackup::Absent)
+    }
+
+    /// How long after its end a page can still arrive. A flush can retry until its group's next one.
+    #[must_use]
+    pub fn retry_time(&self) -> Duration {
+        let unconfirmed = self.pagers.iter().filter(|at| at.evidence != PageEvidence::Logged);
+        let waits = unconfirmed.map(|at| at.group_wait.saturating_add(at.group_interval));
+        waits.max().unwrap_or_default()
     }
 
     /// Why the backup is due for a firing that is overdue.

@@ -6,5 +6,6 @@
 
 pub(super) mod facts;
 pub(super) mod judge;
+pub(super) mod pages_missed;
 pub(super) mod released;
 pub(super) mod words;

@@ -150,7 +150,11 @@ impl Entry {
     }
 
     /// When the pager's receiver was last notified of the alert's group, if it has only one there.
-    pub(super) fn group_notified_at(&self, id: AlertId, pager: &IntegrationId) -> Option<Timestamp> {
+    pub(super) fn group_notified_at(
+        &self,
+        id: AlertId,
+        pager: &IntegrationId,
+    ) -> Option<Timestamp> {
         let labels = &self.alerts.get(&id)?.labels;
         let keys = BTreeSet::from_iter(group_keys(&self.plans, labels, &pager.receiver));
         if keys.len() > 1 {

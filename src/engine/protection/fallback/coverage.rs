@@ -54,6 +54,10 @@ pub(crate) struct FallbackState {
     /// Likewise.
     #[serde(skip)]
     pub(crate) spared: SparedAlerts,
+    /// The firing `PagesMissed` alerts, derived from the store. They are notified like stranded ones,
+    /// but count as none, because they do not show that anything still fails.
+    #[serde(skip)]
+    pub(super) backup_only: BTreeSet<AlertId>,
 }
 
 /// Whether a firing alert can be left to the Alertmanagers.
@@ -88,7 +92,7 @@ impl FallbackState {
     }
 
     pub(crate) fn is_stranded(&self, id: AlertId) -> bool {
-        self.stranded.contains_key(&id)
+        self.stranded.contains_key(&id) || self.backup_only.contains(&id)
     }
 
     /// The stranded alerts. One that has timed out stays among them until the next sweep.
@@ -300,6 +304,7 @@ impl FallbackState {
     /// The alert has stopped firing.
     pub(crate) fn set_resolved(&mut self, id: AlertId) {
         self.set_covered(id);
+        self.backup_only.remove(&id);
         self.overdue.forget(id);
         self.evidence.forget(id);
     }

@@ -9,7 +9,7 @@ use super::overdue::{EntryHash, OverdueChanges};
 use super::spared::Spared;
 use super::stranding::Stranding;
 use crate::engine::engine::Engine;
-use crate::engine::store::alerts::{AlertSlot, PutResult};
+use crate::engine::store::alerts::{AlertSlot, Origin, PutResult};
 use crate::engine::store::direct_path::DirectPath;
 use crate::model::{AlertId, Change, ChangeOutcome, Destination, ForwardOutcome, Timestamp};
 
@@ -37,6 +37,16 @@ impl Engine {
         self.decide_all(now);
     }
 
+    /// Derives what a snapshot leaves out.
+    pub(in crate::engine) fn restore_backup_only(&mut self) {
+        let Some(fallback) = &mut self.delivery.fallback else { return };
+        for stored in self.alerts.iter() {
+            if (stored.origin, stored.phase) == (Origin::Backup, Change::Firing) {
+                fallback.backup_only.insert(stored.id);
+            }
+        }
+    }
+
     /// An alert was pushed.
     pub(in crate::engine) fn track_push(&mut self, now: Timestamp, id: AlertId, put: &PutResult) {
         let (Some(plan), Some(fallback)) = (&self.delivery.plan, &mut self.delivery.fallback)
@@ -46,6 +56,9 @@ impl Engine {
         let (Some(policy), Some(stored)) = (&plan.fallback, self.alerts.at(put.slot)) else {
             return;
         };
+        if stored.origin == Origin::Backup {
+            return self.decide(now, [put.slot]);
+        }
         let is_firing = stored.phase == Change::Firing;
         if !is_firing && put.change.is_none() {
             return;

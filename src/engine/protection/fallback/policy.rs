@@ -8,7 +8,7 @@ use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinit
 use crate::engine::routing::definition::{
     MatcherDefinition, Options, PlanDefinition, PlanError, compile,
 };
-use crate::model::{LabelSet, Matchers, Regex};
+use crate::model::{LabelSet, Matchers, PagesMissed, Regex};
 
 /// The fallback settings of a plan, compiled.
 #[derive(Debug)]
@@ -50,10 +50,11 @@ impl FallbackPolicy {
     /// Returns true if the alert strands all alerts while it fires.
     pub(crate) fn is_trigger(&self, labels: &LabelSet) -> bool {
         self.triggers.iter().any(|matchers| matchers.matches(labels))
+            && PagesMissed::of(labels).is_none()
     }
 
     /// Returns true if no Alertmanager is meant to receive the alert.
-    pub(super) fn is_dropped_everywhere(&self, labels: &LabelSet) -> bool {
+    pub(in crate::engine) fn is_dropped_everywhere(&self, labels: &LabelSet) -> bool {
         !self.entries.is_empty() && self.entries.iter().all(|entry| entry.drops(labels))
     }
 

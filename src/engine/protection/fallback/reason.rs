@@ -74,7 +74,10 @@ impl Engine {
 
     /// Why an alert is stranded.
     pub(in crate::engine) fn backup_cause(&self, id: AlertId, facts: &FiringFacts) -> BackupCause {
-        if self.delivery.fallback.as_ref().is_some_and(|it| it.overdue.contains(id)) {
+        let fallback = self.delivery.fallback.as_ref();
+        if fallback.is_some_and(|it| it.backup_only.contains(&id)) {
+            BackupCause::Recorded("A page was missed".into())
+        } else if fallback.is_some_and(|it| it.overdue.contains(id)) {
             facts.overdue_cause()
         } else if self.delivery.is_fallback_forced() {
             BackupCause::Forced

@@ -13,7 +13,7 @@ use crate::engine::protection::pagers::mutes::{CopiedMute, CopiedMutes};
 use crate::engine::protection::pagers::paging::{PROTECTION_LOST, Paging};
 use crate::engine::protection::pagers::timers::RouteTimers;
 use crate::engine::routing::plan::Plan;
-use crate::engine::store::alerts::{Alerts, StoredAlert};
+use crate::engine::store::alerts::{Alerts, Origin, StoredAlert};
 use crate::engine::store::direct_path::DirectPath;
 use crate::engine::store::ledger::Ledger;
 use crate::engine::store::restart_grace::RestartGrace;
@@ -76,6 +76,9 @@ impl Stranding<'_> {
         accepted: impl Iterator<Item = bool> + Clone,
     ) -> bool {
         let (id, alert) = (stored.id, &stored.alert);
+        if stored.origin == Origin::Backup {
+            return self.fallback.backup_only.insert(id);
+        }
         if self.policy.is_dropped_everywhere(&alert.labels) {
             self.fallback.forget(id);
             return false;

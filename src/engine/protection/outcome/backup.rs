@@ -11,6 +11,7 @@ use crate::engine::engine::Engine;
 use crate::engine::protection::fallback::evidence::Mark;
 use crate::engine::protection::pagers::mutes::{CopiedMute, muting_interval};
 use crate::engine::protection::pagers::timers::RouteTimers;
+use crate::engine::store::alerts::Origin;
 use crate::model::{
     Alert, AlertId, AtBackup, FiringFacts, FiringPhase, Hold, PageEvidence, PageOutcome,
     PageReason, PageRoute, PageStage, Timestamp, UpstreamMute,
@@ -33,16 +34,23 @@ impl Engine {
 
         let has_page = |(group, member): &Member<'_>| member.has_paged(group.receiver.all());
         let is_done = |it: &Member<'_>| has_page(it) || self.is_left_out(*it, now);
-        let is_acknowledged = |(_, member): &Member<'_>| {
-            member.firing.is_acknowledged(id, &self.delivery.silences, now)
-        };
         if members.iter().any(has_page) && members.iter().all(is_done) {
             Receipt::Delivered
-        } else if members.is_empty() || members.iter().any(is_acknowledged) {
+        } else if members.is_empty() || self.is_acknowledged(now, id) {
             Receipt::Unwanted
         } else {
             Receipt::Pending
         }
+    }
+
+    /// Returns true if any integration has the page of the alert's current firing.
+    pub(in crate::engine) fn has_reached_backup(&self, id: AlertId) -> bool {
+        self.members(id).iter().any(|(_, member)| member.has_paged_any())
+    }
+
+    pub(in crate::engine) fn is_acknowledged(&self, now: Timestamp, id: AlertId) -> bool {
+        let silences = &self.delivery.silences;
+        self.members(id).iter().any(|(_, member)| member.firing.is_acknowledged(id, silences, now))
     }
 
     /// The firing alerts that are missed or stranded, or whose pager's requests fail, with their
@@ -50,7 +58,7 @@ impl Engine {
     #[must_use]
     pub fn lapses(&self, now: Timestamp) -> Vec<(Arc<Alert>, Arc<FiringFacts>)> {
         let firing = self.alerts.iter().filter(|it| self.delivery.grace.is_firing(&it.alert, now));
-        let lapses = firing.filter_map(|stored| {
+        let lapses = firing.filter(|it| it.origin != Origin::Backup).filter_map(|stored| {
             let is_stranded =
                 self.delivery.fallback.as_ref().is_some_and(|it| it.is_stranded(stored.id));
             let facts = match self.delivery.outcomes.as_ref().and_then(|it| it.latest(stored.id)) {

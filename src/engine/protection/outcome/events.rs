@@ -8,6 +8,7 @@ use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::engine::Engine;
 use crate::engine::event::DeliveryEvent;
 use crate::engine::report::RecordedFacts;
+use crate::engine::store::alerts::Origin;
 use crate::engine::store::ledger::RecordedOutcome;
 use crate::model::{
     Alert, AlertId, AtBackup, Change, ChangeOutcome, FiringFacts, FiringPhase, LostEvidence,
@@ -39,6 +40,7 @@ impl Engine {
 
     pub(in crate::engine) fn set_has_outcomes(&mut self, now: Timestamp, is_on: bool) {
         self.delivery.outcomes = is_on.then(OpenFirings::default);
+        self.missed.candidates.clear();
         let firing =
             self.alerts.slots().filter(|(_, it)| self.delivery.grace.is_firing(&it.alert, now));
         let firing: Vec<_> =
@@ -81,7 +83,10 @@ impl Engine {
         let key = (id, alert.starts_at.max(Timestamp::ZERO));
         let resumed = open.all.extract_if(key..=(id, Timestamp::MAX), |_, _| true).last();
         let (span, mut facts) = match resumed {
-            Some((_, old)) => (Span { ended_at: None, ..old.span }, FiringFacts::clone(&old.facts)),
+            Some((old_key, old)) => {
+                self.missed.candidates.remove(&old_key);
+                (Span { ended_at: None, ..old.span }, FiringFacts::clone(&old.facts))
+            }
             None => {
                 let span = Span { began_at: alert.starts_at.min(now), accepted_at, ended_at: None };
                 // An unproven entry's relabeling is not the real one, so the next read routes it.
@@ -114,6 +119,7 @@ impl Engine {
             facts.backup = self.backup_while_firing(now, id, &facts);
         }
         facts.backup = self.backup_after_end(id, at, &facts.backup);
+        self.note_candidate(key, &facts, at.min(now));
         self.set_facts(now, key, facts);
     }
 
@@ -214,11 +220,20 @@ impl Engine {
         if matches!(facts.backup, AtBackup::Due(_) | AtBackup::Expected(_)) {
             facts.backup = AtBackup::Idle;
         }
+
         let outcome = facts.judge().outcome();
+        let stored = self.alerts.get_by_id(key.0);
+        let is_counted = stored.is_none_or(|it| it.origin != Origin::Backup);
+        if let (PageOutcome::Missed, Some(stored)) = (outcome, stored) {
+            let name = stored.alert.name().into();
+            self.delivery.outbox.push(Action::LogMissed(name, Arc::new(facts.clone())));
+        }
+        self.queue_if_missed(now, key, &facts, span.ended_at.unwrap_or(now));
+
         self.set_facts(now, key, facts);
         if let Some(open) = &mut self.delivery.outcomes {
             open.all.remove(&key);
-            *open.counts.entry(outcome).or_default() += 1;
+            *open.counts.entry(outcome).or_default() += u64::from(is_counted);
         }
     }
 
@@ -232,17 +247,6 @@ impl Engine {
         let new = open.share(facts);
         let Some(firing) = open.all.get_mut(&key) else { return };
         let old = std::mem::replace(&mut firing.facts, Arc::clone(&new));
-        let is_missed = |it: &FiringFacts| {
-            it.phase == FiringPhase::Read && it.judge().outcome() == PageOutcome::Missed
-        };
-        if is_missed(&new)
-            && !is_missed(&old)
-            && let Some(stored) = self.alerts.get_by_id(key.0)
-        {
-            self.delivery
-                .outbox
-                .push(Action::LogMissed(stored.alert.name().into(), Arc::clone(&new)));
-        }
         if old != new && open.reads_differently(&old, &new) {
             self.report_facts(now, key, new);
         }

@@ -11,10 +11,11 @@ pub(in crate::engine) mod paging;
 pub(in crate::engine) mod route;
 pub(in crate::engine) mod timers;
 
-use crate::model::LabelSet;
+use crate::model::{LabelSet, PagesMissed};
 
-/// Returns true for the shipped rules about missed pages. They must not count themselves, or they
-/// would never resolve.
+/// Returns true for `PagesMissed` and the shipped rules about missed pages. They must not count
+/// themselves, or they would never resolve.
 pub(in crate::engine) fn reports_missed_pages(labels: &LabelSet) -> bool {
     matches!(labels.get("alertname"), Some("TocsinAlertsStranded" | "TocsinAlertsOverdue"))
+        || PagesMissed::of(labels).is_some()
 }

@@ -8,7 +8,9 @@ use super::flags::PagingFlags;
 use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::rule_engines::RULE_ENGINE_SILENT;
-use crate::model::{IntegrationId, LabelSet, MatchType, Matcher, Matchers, RelabelError};
+use crate::model::{
+    IntegrationId, LabelSet, MatchType, Matcher, Matchers, PagesMissed, RelabelError,
+};
 
 /// tocsin's warning about a failing check.
 pub const PROTECTION_LOST: &str = "ProtectionLost";
@@ -29,7 +31,7 @@ pub enum Pages {
 /// Why an alert does not page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NoPage {
-    /// It is a dead man's switch, or `ProtectionLost`.
+    /// It is a dead man's switch, `ProtectionLost` or `PagesMissed`.
     Exempt,
     /// The relabeling of every entry drops it.
     Dropped,
@@ -200,6 +202,7 @@ impl Paging {
     pub fn is_exempt(&self, labels: &LabelSet) -> bool {
         let Some(name) = labels.get("alertname") else { return false };
         (name == PROTECTION_LOST && !self.lacks_pager_route)
+            || PagesMissed::of(labels).is_some()
             || self.flags.switch_names().any(|switch| switch == name)
     }
 

@@ -2,7 +2,7 @@
 
 use super::Ledger;
 use super::state::{DestinationState, FIRING_PENDING, PENDING};
-use crate::engine::store::alerts::Alerts;
+use crate::engine::store::alerts::{Alerts, Origin};
 use crate::model::{Balance, ChangeOutcome, Destination, Expiry, Timestamp};
 
 /// Why a new destination inherits the state of a removed one.
@@ -111,7 +111,7 @@ impl Ledger {
     ) -> DestinationState {
         let mut state = DestinationState::new(new.clone(), Balance::default());
         let is_first = self.of_entry(new.set).next().is_none();
-        for (slot, stored) in alerts.slots() {
+        for (slot, stored) in alerts.slots().filter(|(_, it)| it.origin != Origin::Backup) {
             let (pending, is_kept);
             if is_first {
                 pending = if stored.is_firing_at(now) { FIRING_PENDING } else { 0 };

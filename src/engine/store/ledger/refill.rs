@@ -96,7 +96,7 @@ impl Ledger {
                 match stored.origin {
                     Origin::RuleEngine => Need::of_rule(stored, grace, now),
                     Origin::Event { .. } => self.need_of_event(index, slot, stored, now),
-                    Origin::Switch => Need::Nothing,
+                    Origin::Switch | Origin::Backup => Need::Nothing,
                 }
             };
 

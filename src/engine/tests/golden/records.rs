@@ -10,6 +10,8 @@ use crate::engine::persist::record;
 use crate::engine::persist::record::Record;
 use crate::engine::protection::fallback::awaited::{Page, Step};
 use crate::engine::protection::fallback::overdue::OverdueChanges;
+use crate::engine::protection::missed::batch::Batch;
+use crate::engine::protection::missed::queue::{Queues, State};
 use crate::engine::store::ledger::RecordedOutcome;
 use crate::engine::store::timeout_grace::Extension;
 use crate::lz4::Compressor;
@@ -137,14 +139,15 @@ fn outcomes() -> Vec<(String, Vec<u8>)> {
 fn delivery_records() -> Vec<(String, DeliveryRecord)> {
     let (key, entry) = values::log_entries().remove(0).1;
     let variants = variants!(DeliveryRecord:
-        Plan(values::plan().encode()),
-        Silences(vec![(silence(), at(9000))]),
-        Delivered(DeliveryId(11), true, key, entry),
-        Event(DeliveryEvent::Stopping),
-        Polled,
-        Waits(12, at(13)),
-        Awaited(event_steps()),
-    );
+            Plan(values::plan().encode()),
+            Silences(vec![(silence(), at(9000))]),
+            Delivered(DeliveryId(11), true, key, entry),
+            Event(DeliveryEvent::Stopping),
+            Polled,
+            Waits(12, at(13)),
+            Awaited(event_steps()),
+    Missed(missed_queues()),
+        );
     let mut all: Vec<_> = variants
         .into_iter()
         .map(|(name, sample_record)| (name.to_owned(), sample_record))
@@ -179,6 +182,19 @@ fn delivery_records() -> Vec<(String, DeliveryRecord)> {
         }
     }
     all
+}
+
+pub(super) fn missed_queues() -> Queues {
+    let states = variants!(State: Idle, Undelivered(AlertId(7)), Delivered(AlertId(8)));
+    let labels = [("alertname", "Disk"), ("instance", "a")].into_iter().collect();
+
+    let mut queues = Queues::new();
+    for (name, state) in states {
+        let queue = queues.entry(name.into()).or_default();
+        queue.add(Batch::new(&labels, at(1), "reason", 2), at(3), at(4));
+        queue.state = state;
+    }
+    queues
 }
 
 fn event_steps() -> Vec<(AlertId, Step)> {

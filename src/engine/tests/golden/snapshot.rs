@@ -125,6 +125,8 @@ pub(super) fn engine() -> Engine {
     delivery.filled_at = at(57);
     delivery.dispatcher.scheduler.restore(lanes());
     engine.awaited.record_push(alerts[2]);
+    engine.missed.candidates.insert((alerts[2].id, at(58)));
+    engine.missed.queues = super::records::missed_queues();
     engine
 }
 

@@ -1,4 +1,4 @@
-//! Adds what a round has shown to the facts of each open firing. None of it decides a page.
+//! Adds what a round has shown to the facts of each open firing. None of it strands an alert.
 
 mod at_pager;
 mod watch;
@@ -182,13 +182,10 @@ fn reroute(facts: &mut FiringFacts, routed: FiringFacts) {
     }
 }
 
-/// A flush that began before the firing ended can retry until its group's next one.
 fn is_final(facts: &FiringFacts, firing: &OpenFiring, now: Timestamp) -> bool {
-    let unconfirmed = facts.pagers.iter().filter(|at| at.evidence != PageEvidence::Logged);
-    let wait = unconfirmed.map(|at| at.group_wait.saturating_add(at.group_interval)).max();
     facts.phase == FiringPhase::Read
         && !matches!(facts.backup, AtBackup::Due(_))
-        && firing.span.ended_at.is_some_and(|at| at + wait.unwrap_or_default() <= now)
+        && firing.span.ended_at.is_some_and(|at| at + facts.retry_time() <= now)
 }
 
 /// Alertmanager names an inhibiting alert only by its fingerprint.

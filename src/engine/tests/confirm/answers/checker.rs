@@ -26,13 +26,22 @@ pub(crate) struct Totals {
     /// them that were not paged.
     probable: usize,
     wrongly_probable: usize,
+    /// The firings that `PagesMissed` has named, and those of them with a documented wrong outcome.
+    told: usize,
+    wrongly_told: usize,
+    /// The missed firings that it has left out, because they were muted or rerouted.
+    untold: usize,
     pub(crate) failures: Vec<String>,
 }
 
 impl Totals {
     pub(crate) fn assert_true(&self) {
-        let Self { outcomes, probable, wrongly_probable, failures } = self;
+        let Self { outcomes, probable, wrongly_probable, told, wrongly_told, untold, failures } =
+            self;
         println!("{outcomes:?}; Probably paged was wrong in {wrongly_probable} of {probable}");
+        println!(
+            "PagesMissed named {told}, of which {wrongly_told} wrongly, and left out {untold}"
+        );
         assert!(
             failures.is_empty(),
             "{} failures:\n{}",
@@ -226,6 +235,51 @@ impl AnswerChecker {
             }
         }
         if now.is_multiple_of(20 * MINUTE) { self.compare_views(world) } else { Ok(()) }
+    }
+
+    /// Repairs the backup, waits for the last `PagesMissed`, and judges all of them.
+    pub(crate) fn check_told(
+        &mut self,
+        world: &mut World,
+        totals: &mut Totals,
+    ) -> Result<(), String> {
+        world.sidecar.answers.clear();
+        world.firing.clone().into_keys().for_each(|name| world.resolve(name));
+        for _ in 0..25 * MINUTE / STEP {
+            world.step();
+            self.views.record(world);
+            self.names.iter().for_each(|name| self.follow(world, name));
+        }
+
+        let told = told_of_misses(world)?;
+        for name in self.names {
+            let (mut required, mut allowed, mut wrong) = (0, 0, 0);
+            for (index, firing) in self.firings.iter().enumerate() {
+                if firing.name != *name || self.facts(firing).judge().outcome() != Missed {
+                    continue;
+                }
+                self.check_truth(world, firing, Missed)
+                    .map_err(|error| self.describe(world, index, error))?;
+                allowed += 1;
+                // tocsin can notice the end of a mute a deadline late.
+                let noticed_by = firing.excused_at.map(|at| at + DEADLINE + MINUTE);
+                required += usize::from(noticed_by < firing.ended_at);
+                let was_paged = firing.sent_at(&firing.at_pager(world)).is_some();
+                wrong += usize::from(was_paged || firing.longest_due == 0);
+            }
+
+            let count = told.get(*name).copied().unwrap_or_default();
+            let is_calm = !self.has_failed && self.disturbed_at.is_none();
+            if !(required..=allowed).contains(&count) || (is_calm && count > 0) {
+                return Err(format!(
+                    "PagesMissed named {name} {count} times, for {required} to {allowed} misses"
+                ));
+            }
+            totals.told += count;
+            totals.wrongly_told += wrong.min(count);
+            totals.untold += allowed - count;
+        }
+        Ok(())
     }
 
     /// Asks again after a reload that removes every route to a pager, and a restart of tocsin.
@@ -486,6 +540,30 @@ impl AnswerChecker {
         }
         Ok(())
     }
+}
+
+/// How many firings of each name the backup has read of in a `PagesMissed`.
+fn told_of_misses(world: &World) -> Result<BTreeMap<String, usize>, String> {
+    let (mut counts, mut last_at) = (BTreeMap::new(), Timestamp::ZERO);
+    for Sent { at, notification, .. } in &world.sidecar.pages_missed {
+        let alert = &notification.alerts[0];
+        if notification.is_resolved(alert) {
+            continue;
+        }
+        if *at < last_at + secs(15 * MINUTE) {
+            return Err(format!("a second PagesMissed within 15m, at {}s", second(*at)));
+        }
+        last_at = *at;
+
+        let lines = alert.annotations.get("description").unwrap().lines();
+        let lists = lines.filter_map(|line| Some(line.split_once(": ")?.0));
+        for item in lists.flat_map(|list| list.split(", ")) {
+            let (name, rest) = item.split_once('{').unwrap();
+            let more = rest.split(' ').find_map(|word| word.parse::<usize>().ok());
+            *counts.entry(name.to_owned()).or_default() += 1 + more.unwrap_or_default();
+        }
+    }
+    Ok(counts)
 }
 
 /// Returns true if the Alertmanagers' configuration would page for the alert at this moment.

@@ -1,6 +1,7 @@
 //! What the views answer about each firing, from a real history.
 
 mod checker;
+mod pages_missed;
 mod scenarios;
 mod simulation;
 

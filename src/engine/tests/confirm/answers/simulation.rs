@@ -80,6 +80,7 @@ fn run(seed: u64, faults: Faults, totals: &mut Totals) -> Result<(), String> {
         world.step();
         checker.check(&mut world)?;
     }
+    checker.check_told(&mut world, totals)?;
     checker.finish(&mut world, totals)
 }
 

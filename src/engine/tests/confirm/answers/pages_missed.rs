@@ -1,0 +1,216 @@
+//! What the backup is told of missed pages.
+
+use crate::engine::persist::legacy::v9;
+use crate::engine::tests::confirm::failing_pagers::{Setup, config, site};
+use crate::engine::tests::confirm::must_page::{route, routing};
+use crate::engine::tests::sim::{Answer, START, Sent, matcher, receiver, secs};
+use crate::engine::tests::stages::silence;
+use crate::engine::tests::world::{MINUTE, NOTHING, World, alert};
+use crate::engine::{Action, DeliveryEvent, Event, RouteDefinition};
+use crate::model::{LogEntry, NotifiedBy, Timestamp};
+
+/// The pager rejects every request. The backup has these routes, and `source` inhibits `a`.
+fn broken(routes: Vec<RouteDefinition>) -> World {
+    let mut world = site(Setup::Counters, &config("slack"), Answer::Refuse);
+    world.fallback = routing("team", routes);
+    world.start();
+    world
+}
+
+/// The alerts end before the backup is due.
+fn miss(world: &mut World, names: &[&'static str]) {
+    // The first read after a startup is only a baseline.
+    world.confirm();
+    names.iter().for_each(|name| world.fire(name));
+    world.wait(50);
+    names.iter().for_each(|name| world.resolve(name));
+}
+
+/// The minute, the receiver and the summary of each notification.
+fn told(world: &World) -> Vec<String> {
+    let line = |Sent { at, notification, .. }: &Sent| {
+        let [alert] = &notification.alerts[..] else { panic!("{notification:?}") };
+        let text = if notification.is_resolved(alert) { "resolved" } else { alert.summary() };
+        let minute = at.since(START).as_secs() / MINUTE;
+        format!("{minute}m {}: {text}", notification.integration.receiver)
+    };
+    world.sidecar.pages_missed.iter().map(line).collect()
+}
+
+#[test]
+fn the_first_miss_is_told_at_once_and_the_later_ones_together() {
+    let mut world = broken(Vec::new());
+    miss(&mut world, &["a"]);
+    world.run(8);
+    miss(&mut world, &["b"]);
+    world.run(12);
+    miss(&mut world, &["b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l", "m"]);
+    world.run(20);
+    world.kill_sidecar();
+    world.run(45);
+
+    let expected = [
+        "7m team: 1 page was missed: a",
+        "23m team: 13 pages were missed: b, c, d, e, f, g, h, i, j, k and 2 more",
+        "27m team: resolved",
+        "43m team: resolved",
+    ];
+    assert_eq!(told(&world), expected);
+    let first = &world.sidecar.pages_missed[0].notification.alerts[0];
+    let description = first.annotations.get("description").unwrap();
+    assert!(description.starts_with(r#"a{name="a"}: Alertmanager did not notify team (webhook)"#));
+    assert_eq!(first.labels.get("severity"), Some("critical"));
+}
+
+#[test]
+fn it_goes_to_the_receivers_that_the_firing_would_have_reached() {
+    let both = RouteDefinition { continues: true, ..route("name=b", "team") };
+    let at_noon =
+        RouteDefinition { mute_time_intervals: vec!["noon".into()], ..route("name=d", "team") };
+    let rest = route("alertname=~.+", "null");
+    let mut world = broken(vec![both, route("name=~a|b|c", "chat"), at_noon, rest]);
+    world.fallback.inhibit_rules[0].source_matchers = vec![matcher("name=noise")];
+    world.start();
+
+    world.fire("noise");
+    miss(&mut world, &["a", "b", "c", "d", "e"]);
+    world.run(8);
+    assert_eq!(
+        told(&world),
+        ["7m chat: 2 pages were missed: b, c", "7m team: 1 page was missed: b"]
+    );
+}
+
+#[test]
+fn it_is_not_forwarded_inhibits_nothing_and_is_not_stranded() {
+    let mut world = broken(Vec::new());
+    world.fallback.inhibit_rules[0].source_matchers = vec![matcher("severity=critical")];
+    world.start();
+    world.reload(&world.fallback.clone());
+    miss(&mut world, &["b"]);
+    world.run(8);
+    world.restart_alertmanagers();
+    world.add_entry(&config("slack"));
+    world.run(9);
+
+    let engine = &world.sidecar.engine;
+    assert_eq!(told(&world).len(), 1);
+    assert!(engine.delivery().is_idle() && engine.lapses(world.now()).is_empty());
+    let requests = world.alertmanagers.iter().flat_map(|it| &it.accepted);
+    assert!(requests.flat_map(|(.., alerts)| alerts).all(|alert| alert.name() == "b"));
+
+    world.kill_alertmanagers();
+    world.fire("a");
+    world.run(12);
+    assert_eq!(world.pages().len(), 1);
+}
+
+#[test]
+fn a_silence_or_a_route_turns_it_off() {
+    let mut silenced = broken(Vec::new());
+    let mut silence = Box::new(silence(&["alertname=PagesMissed"], 9 * MINUTE));
+    silence.id = "off".into();
+    let event = DeliveryEvent::PeerSilence { silence, expires_at: Timestamp::MAX };
+    silenced.sidecar.handle(Event::Delivery(event));
+
+    for mut world in [silenced, broken(vec![route("alertname=PagesMissed", "null")])] {
+        miss(&mut world, &["a"]);
+        world.run(15);
+        assert_eq!(told(&world), NOTHING);
+    }
+}
+
+#[test]
+fn a_late_retry_that_succeeds_is_neither_told_nor_logged() {
+    for (answer, misses) in [(Answer::Ok, 0), (Answer::Retry, 1)] {
+        let mut world = site(Setup::Counters, &config("slack"), Answer::Retry);
+        world.alertmanagers[0].is_clustered = true;
+        miss(&mut world, &["a"]);
+        world.run(2);
+        world.answer("team", answer);
+        world.run(8);
+        assert_eq!((told(&world).len(), world.sidecar.logged_misses), (misses, misses));
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn it_is_retried_across_restarts_for_a_day() {
+    for (hours, notifications) in [(23, 2), (24, 0)] {
+        let mut world = broken(Vec::new());
+        world.sidecar.answers.insert("team".to_owned(), Answer::Refuse);
+        miss(&mut world, &["a"]);
+        world.wait(10 * MINUTE);
+        world.kill_sidecar();
+        world.restart_sidecar(hours * 3600);
+        world.wait(MINUTE);
+        world.sidecar.answers.clear();
+        world.wait(30 * MINUTE);
+
+        assert_eq!(told(&world).len(), notifications, "{:?}", told(&world));
+        if let [page, resolve] = &world.sidecar.pages_missed[..] {
+            assert!(resolve.at >= page.at + secs(15 * MINUTE));
+        }
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_broken_integration_does_not_hold_back_the_next_one() {
+    let mut world = broken(Vec::new());
+    world.fallback.receivers[0] = receiver("team", &[false, false]);
+    world.start();
+    world.sidecar.answers.insert("team/webhook/0".to_owned(), Answer::Refuse);
+    miss(&mut world, &["a"]);
+    world.run(8);
+    miss(&mut world, &["b"]);
+    world.run(25);
+    assert_eq!(told(&world), ["7m team: 1 page was missed: a", "23m team: 1 page was missed: b"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn peers_that_read_at_different_times_send_each_batch_once() {
+    let mut peers = [0, 35].map(|read_phase| {
+        let mut world = broken(Vec::new());
+        world.read_phase = read_phase;
+        world.confirm();
+        world
+    });
+    peers[1].sidecar.engine.delivery.cluster.position = 1;
+
+    // A firing of 50s begins every 20s.
+    for second in (0..25 * MINUTE).step_by(10) {
+        for index in 0..2 {
+            let (world, name) = (&mut peers[index], format!("a{second}"));
+            let now = world.now();
+            if second % 20 == 0 {
+                world.push(vec![alert(&name, "", (now, now + secs(50)), now)]);
+            }
+            world.wait(10);
+            for action in std::mem::take(&mut world.sidecar.gossip) {
+                let Action::GossipEntry(key, entry) = action else { continue };
+                let entry = LogEntry { by: NotifiedBy::Peer, ..entry };
+                let event = DeliveryEvent::PeerEntry { key, entry };
+                peers[1 - index].sidecar.handle(Event::Delivery(event));
+            }
+        }
+    }
+    let all = peers.each_ref().map(told).concat();
+    assert_eq!(all.len(), 2, "{all:?}");
+}
+
+#[test]
+fn a_miss_from_before_the_upgrade_is_not_told() {
+    for (is_upgrade, notifications) in [(false, 1), (true, 0)] {
+        let mut world = broken(Vec::new());
+        miss(&mut world, &["a"]);
+        world.wait(2 * MINUTE);
+        if is_upgrade {
+            world.sidecar.records.iter_mut().for_each(|record| record[0] = v9::VERSION);
+        }
+        world.kill_sidecar();
+        world.wait(6 * MINUTE);
+        assert_eq!((told(&world).len(), world.sidecar.logged_misses), (notifications, 1));
+    }
+}
