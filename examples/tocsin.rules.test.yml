@@ -117,7 +117,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "Alerts fired and resolved before they could be delivered"
-              description: "tocsin a missed 1 in the last 15m. Check which alerts fired while the Alertmanagers or receivers were unreachable."
+              description: "tocsin a could not reach the Alertmanagers or a receiver while they fired. `tocsin history --failed` names them."
               runbook: docs/runbooks.md#tocsinalertsunnoticed
       - eval_time: 30m
         alertname: TocsinAlertsUnnoticed

@@ -184,7 +184,7 @@ groups:
           severity: warning
         annotations:
           summary: "Alerts fired and resolved before they could be delivered"
-          description: "tocsin {{ $labels.instance }} missed {{ $value | humanize }} in the last 15m. Check which alerts fired while the Alertmanagers or receivers were unreachable."
+          description: "tocsin {{ $labels.instance }} could not reach the Alertmanagers or a receiver while they fired. `tocsin history --failed` names them."
           runbook: docs/runbooks.md#tocsinalertsunnoticed
 
       - alert: TocsinRuleEngineSilent

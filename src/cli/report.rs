@@ -119,6 +119,7 @@ impl Layout<'_> {
             format!("{mark}On-call report, {since} to {until} ({zone})\n"),
             first,
             second,
+            self.not_forwarded(),
             self.table(
                 &["Outage", "Lasted", "Alertmanager", "Error"],
                 outages,
@@ -178,6 +179,18 @@ impl Layout<'_> {
                 0,
             ),
         ]
+    }
+
+    /// With outcomes, the first table already has those that should have paged.
+    fn not_forwarded(self) -> String {
+        let response::Report { not_forwarded, should_have_paged: None, more, .. } = self.report
+        else {
+            return String::new();
+        };
+        let rows = not_forwarded.iter().map(|row| {
+            vec![self.quote(&row.alertname), row.firings.to_string(), self.time(&row.last_at)]
+        });
+        self.table(&["Not forwarded", "Firings", "Last"], rows.collect(), more.not_forwarded)
     }
 
     /// In text, a row's reason is below it.

@@ -50,14 +50,15 @@ pub enum NotificationOutcome {
     UpstreamUnknown,
     UpstreamMisrouted,
     UpstreamNoFailureSeen,
-    /// This and the rest are never stored. A search derives them from a firing's facts.
+    /// This and the rest are never stored. A search derives them from the firings.
     Missed,
     ProbablyPaged,
+    NotForwarded,
 }
 
 impl NotificationOutcome {
     /// In the order of the discriminants.
-    pub(super) const ALL: [Self; 23] = [
+    pub(super) const ALL: [Self; 24] = [
         Self::Pending,
         Self::Notified,
         Self::Resolved,
@@ -81,6 +82,7 @@ impl NotificationOutcome {
         Self::UpstreamNoFailureSeen,
         Self::Missed,
         Self::ProbablyPaged,
+        Self::NotForwarded,
     ];
 
     #[must_use]
@@ -109,6 +111,7 @@ impl NotificationOutcome {
             Self::UpstreamNoFailureSeen => "alertmanager_no_failure_seen",
             Self::Missed => "missed",
             Self::ProbablyPaged => "probably_paged",
+            Self::NotForwarded => "not_forwarded",
         }
     }
 

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use super::coverage::{CURRENT, Counts, Periods, RecordedPeriod};
 use super::problems::{self, Problem};
 use super::response::{
-    self, Escalation, Example, FallbackPage, Flapping, MorePages, Named, PageLists, PageTotal,
-    PagedRow, Paging, Pair, Report, Unnotified,
+    self, Escalation, Example, FallbackPage, Flapping, MorePages, Named, NotForwarded, PageLists,
+    PageTotal, PagedRow, Paging, Pair, Report, Unnotified,
 };
 use super::should_page::Paged;
 use super::{Request, unnotified};
@@ -73,8 +73,7 @@ pub(super) fn render(
     add_unnotified(&mut report, request, activity, &pages);
     add_firings(&mut report, activity, &alerts);
     add_acknowledgements(&mut report, activity, &alerts);
-    let missed = forwarding.count(activity.not_forwarded.iter().map(|(_, at)| *at));
-    report.totals.not_forwarded = forwarding.pair(missed);
+    add_not_forwarded(&mut report, activity, &forwarding);
     report
 }
 
@@ -267,6 +266,29 @@ fn add_problems(report: &mut Report, request: &Request, activity: &Activity, per
     if has_other_failures {
         report.notes.push("Some repeats or resolves failed. See tocsin history --failed.".into());
     }
+}
+
+fn add_not_forwarded(report: &mut Report, activity: &Activity, periods: &Periods) {
+    let counts = periods.count(activity.not_forwarded.iter().map(|(_, at)| *at));
+    report.totals.not_forwarded = periods.pair(counts);
+
+    let mut rows: BTreeMap<_, (u64, Timestamp)> = BTreeMap::new();
+    for &(alert, at) in &activity.not_forwarded {
+        if periods.of(at) == Some(CURRENT) {
+            let (firings, last) = rows.entry(alertname(activity, alert)).or_insert((0, at));
+            *firings += 1;
+            *last = at.max(*last);
+        }
+    }
+
+    let mut rows = Vec::from_iter(rows);
+    rows.sort_by_key(|(_, (_, at))| Reverse(*at));
+    (report.not_forwarded, report.more.not_forwarded) =
+        first(MAX_ROWS, rows, |(name, (firings, at))| NotForwarded {
+            alertname: shown(name),
+            firings,
+            last_at: at.to_rfc3339_millis(),
+        });
 }
 
 fn add_unnotified(report: &mut Report, request: &Request, activity: &Activity, periods: &Periods) {

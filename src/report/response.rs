@@ -30,6 +30,7 @@ pub(crate) struct Report {
     pub(crate) problems: Vec<Problem>,
     pub(crate) outages: Vec<Outage>,
     pub(crate) unnotified: Vec<Unnotified>,
+    pub(crate) not_forwarded: Vec<NotForwarded>,
     pub(crate) flapping: Vec<Flapping>,
     pub(crate) more: More,
 }
@@ -74,6 +75,7 @@ pub(crate) struct More {
     pub(crate) problems: usize,
     pub(crate) outages: usize,
     pub(crate) unnotified: usize,
+    pub(crate) not_forwarded: usize,
     pub(crate) flapping: usize,
 }
 
@@ -187,6 +189,14 @@ pub(crate) struct Outage {
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Unnotified {
     pub(crate) kind: String,
+    pub(crate) alertname: String,
+    pub(crate) firings: u64,
+    pub(crate) last_at: String,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct NotForwarded {
     pub(crate) alertname: String,
     pub(crate) firings: u64,
     pub(crate) last_at: String,

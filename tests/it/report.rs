@@ -4,7 +4,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
-use crate::harness::{Reply, Sink, Tocsin, TocsinBuilder, eventually};
+use crate::harness::{Reply, Sink, Tocsin, TocsinBuilder, ago, eventually};
 
 /// An alert name that is markup, ends a table cell and a code span, and clears the terminal.
 const HOSTILE: &str = "<b>|`[x](http://a)\n\u{1b}[2J";
@@ -95,4 +95,32 @@ async fn waiting_reports_keep_no_other_reader_out() {
     for (path, status) in requests.join_all().await {
         assert_eq!(status, 200, "{path}");
     }
+}
+
+#[tokio::test]
+async fn a_forwarder_names_the_firings_that_no_alertmanager_accepted() {
+    let sink = Sink::start().await;
+    sink.set_reply(Reply::Status(503));
+    let tocsin = TocsinBuilder::forwarding_to(&[sink.address().to_string()]).start().await;
+    let firing = |name| json!([{ "labels": { "alertname": name } }]);
+    let resolved = |name| json!([{ "labels": { "alertname": name }, "endsAt": ago(0) }]);
+
+    for alerts in [firing("Lost"), resolved("Lost"), firing("Late")] {
+        assert_eq!(tocsin.push(&alerts).await, Ok(200));
+    }
+    // A request with the firing may still be in flight until one has its successor.
+    eventually("a request has the last push", || async {
+        sink.bodies().iter().any(|body| body.to_string().contains("Late")).then_some(())
+    })
+    .await;
+    sink.set_reply(Reply::Ok);
+    sink.wait_for(2).await;
+    assert_eq!(tocsin.push(&resolved("Late")).await, Ok(200));
+    sink.wait_for(3).await;
+
+    let report = rows(&tocsin.printed(&["report"]).await).join("\n");
+    assert!(report.contains("Not forwarded Firings Last\nLost 1 "), "{report}");
+    let failed = tocsin.printed(&["history", "--failed"]).await;
+    assert!(failed.contains("Lost") && failed.ends_with("\n1 not forwarded.\n"), "{failed}");
+    assert!(!tocsin.printed(&["history", "--failed", "Late"]).await.contains("not forwarded"));
 }

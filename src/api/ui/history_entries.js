@@ -37,6 +37,7 @@ import { clock, duration, toMs } from './time.js';
 export const OUTCOMES = {
   missed: 'Missed',
   probably_paged: 'Probably paged',
+  not_forwarded: 'Not forwarded',
   notified: 'Notified',
   resolved: 'Resolved',
   withheld: 'Would have notified',
@@ -134,7 +135,7 @@ function entryRow(entry, params, sorted) {
     <li class=${outcome}>
       <a data-row href=${linkTo('history', params, { alert, time })} aria-current=${isCurrent ? 'true' : null}>
         <time datetime=${at}>${clock(at)}</time>
-        ${icon(outcome.replace('alertmanager_', '').replace(/missed|overdue|excluded|misrouted/, 'failed').replace('probably_paged', 'resolved'))}
+        ${icon(outcome.replace('alertmanager_', '').replace(/missed|not_forwarded|overdue|excluded|misrouted/, 'failed').replace('probably_paged', 'resolved'))}
         <span class="what">
           <span class=${isMixed ? 'mixed' : null}>${alertNames(entry)}${!isMixed && labels}</span>
           <span class="faint">${isMixed && labels}<bdi>${leadingSummary(entry)}</bdi></span>

@@ -23,6 +23,8 @@ const HOUR: Duration = Duration::from_hours(1);
 const MAX_HOURS: u32 = 7 * 24;
 const UNCONFIRMED: &str = "Alertmanager accepted matching alerts, but tocsin has seen no \
     notification of them. tocsin explain says whether one was due.";
+const TOO_MANY_FIRINGS: &str =
+    "This period has too many firings to list those that were not forwarded. Choose a shorter one.";
 
 /// Whose notifications the history lists, besides tocsin's own.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,12 +64,16 @@ pub(super) fn find(
     let text =
         |name| query.last(name).map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned);
     let hours = number::<u32>(query, "hours")?.unwrap_or(0).min(MAX_HOURS);
+    let only_failures = query.boolean("failures", false);
+    // With outcomes or local delivery, other entries show what became of these firings.
+    let only_forwards = live.delivery.is_none() && !live.has_outcomes;
     let search = Search {
         labels: filter(query, mode)?,
         text: text("text").unwrap_or_default(),
         receiver: text("receiver"),
         outcome: text("outcome"),
-        only_failures: query.boolean("failures", false),
+        only_failures,
+        unforwarded_at: (only_failures && only_forwards).then(clock::now),
         since: time(query, "since")?,
         until: time(query, "at")?,
         limit: number(query, "limit")?,
@@ -92,6 +98,9 @@ pub(super) fn find(
     let mut notes = notes(&gaps, &search, others);
     if found.is_unconfirmed && found.counts.is_empty() {
         notes.push(UNCONFIRMED.to_owned());
+    }
+    if found.lacks_unforwarded {
+        notes.push(TOO_MANY_FIRINGS.to_owned());
     }
     body["notes"] = json!(notes);
     if let Some(from) = search.hours_from {

@@ -10,7 +10,7 @@ use super::instance::{Instance, Reply, at, destination, labels};
 use crate::engine::{Engine, Event, Options, Pagers, Report, Scheduled, VirtualRun};
 use crate::history::{Scope, Search, Zone};
 use crate::model::{
-    Accepted, Alert, ChangeOutcome, Confirmation, ConfirmationState, ConfirmationSubject,
+    Accepted, Alert, Change, ChangeOutcome, Confirmation, ConfirmationState, ConfirmationSubject,
     EscalateWhen, ForwardOutcome, IntegrationId, LabelSet, Matchers, Notification,
     NotificationReason as Reason, Regex, Timestamp, UpstreamMute, UpstreamNotification,
 };
@@ -120,6 +120,22 @@ fn a_shadow_pages_no_one_and_its_time_is_not_compared() {
     assert_eq!(report(&tocsin, 0)["totals"]["pages"]["current"], 1);
     let totals = &report(&tocsin, HOUR)["totals"];
     assert_eq!((&totals["pages"], &totals["firings"]), (&pair(1, Value::Null), &pair(1, 1)));
+}
+
+#[test]
+fn a_firing_that_is_accepted_long_after_its_end_was_forwarded() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    tocsin.run_until(at(HOUR + 60));
+    let alert = tocsin.fire("Disk").alert;
+    blip(&mut tocsin, "Disk", HOUR + 120);
+    tocsin.run_until(at(HOUR + 900));
+    assert_eq!(report(&tocsin, HOUR)["notForwarded"][0]["alertname"], "Disk");
+
+    let outcomes = vec![(alert, Change::Firing, ChangeOutcome::Delivered)];
+    let (engine, &mut now, _) = tocsin.parts();
+    engine.note(now, Report::Forwarded { to: destination("am"), outcomes });
+    tocsin.run_until(at(2 * HOUR));
+    assert_eq!(report(&tocsin, HOUR)["notForwarded"], json!([]));
 }
 
 #[test]

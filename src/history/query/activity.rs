@@ -300,9 +300,13 @@ impl Activity {
             return Ok(false);
         }
         let forwarded = forwarded(connection, since, until + PUSH_TIME)?;
+        let mut arrivals =
+            Vec::from_iter(spans.iter().map(|it| (it.alert, millis(it.times.accepted_at))));
+        arrivals.sort_unstable();
         let (mut texts, mut names) = (ContentReader::new(connection), HashSet::new());
-        let transient =
-            spans.len() * (FIRING_BYTES.0 - FIRING_BYTES.1) + size_of_val(&forwarded[..]);
+        let transient = spans.len() * (FIRING_BYTES.0 - FIRING_BYTES.1)
+            + size_of_val(&forwarded[..])
+            + size_of_val(&arrivals[..]);
         if scope.paging.is_some() || scope.receiver.is_some() {
             let firings = spans.iter().map(|span| (span.alert, span.times.starts_at));
             let first = spans.iter().map(|span| millis(span.times.began())).min();
@@ -341,13 +345,8 @@ impl Activity {
                 continue;
             }
             let RecordedFiring { accepted_at, resolved_at, .. } = span.times;
-            let next = forwarded.partition_point(|one| *one < (span.alert, millis(accepted_at)));
-            let is_forwarded = forwarded.get(next).is_some_and(|(alert, at)| {
-                let ended_at = resolved_at.map(|end| end.max(accepted_at) + PUSH_TIME);
-                *alert == span.alert && ended_at.is_none_or(|end| timestamp(*at) <= end)
-            });
             let is_settled = resolved_at.is_some() || accepted_at + PUSH_TIME < *period.end();
-            if !is_forwarded && is_settled && !span.lacks_start {
+            if is_settled && !span.lacks_start && !is_forwarded(&span, &forwarded, &arrivals) {
                 self.not_forwarded.push((span.alert, accepted_at));
             }
             self.firings.push((span.alert, span.times));
@@ -389,6 +388,19 @@ fn forwarded(
     })?;
     found.sort_unstable();
     Ok(found)
+}
+
+/// An event can be forwarded long after its timeout, so any acceptance before the alert's next firing
+/// counts. Both lists are sorted by alert and time.
+fn is_forwarded(span: &blocks::Span, forwarded: &[(u64, i64)], arrivals: &[(u64, i64)]) -> bool {
+    let RecordedFiring { accepted_at, resolved_at, .. } = span.times;
+    let arrival = (span.alert, millis(accepted_at));
+    let first = forwarded.get(forwarded.partition_point(|it| *it < arrival));
+    let Some(acceptance) = first.filter(|(alert, _)| *alert == span.alert) else { return false };
+
+    let next_arrival = arrivals.get(arrivals.partition_point(|it| *it <= arrival));
+    next_arrival.is_none_or(|next| acceptance < next)
+        || resolved_at.is_none_or(|end| acceptance.1 <= millis(end.max(accepted_at) + PUSH_TIME))
 }
 
 fn firing(alerts: &Alerts<'_>) -> impl Iterator<Item = u64> {

@@ -43,6 +43,8 @@ pub struct Search {
     /// Only notifications with a failed attempt, even if a retry succeeded, overdue ones, and
     /// missed pages.
     pub only_failures: bool,
+    /// Adds the firings that no Alertmanager had accepted by this time.
+    pub unforwarded_at: Option<Timestamp>,
     /// Inclusive.
     pub since: Option<Timestamp>,
     /// Inclusive.
@@ -73,6 +75,8 @@ pub struct SearchResult {
     pub hours: BTreeMap<u64, u64>,
     /// True if an Alertmanager has accepted matching alerts, and none of them was confirmed.
     pub is_unconfirmed: bool,
+    /// True if the period has too many firings for [`Search::unforwarded_at`].
+    pub lacks_unforwarded: bool,
 }
 
 /// One outcome for the same alerts at the same time, for one or more receivers.
@@ -137,7 +141,7 @@ pub struct SearchEntry {
 impl History {
     /// Runs a search. Blocks on I/O.
     pub fn search(&self, search: &Search) -> Result<SearchResult, HistoryError> {
-        let mut found = find(&self.open()?, search)?;
+        let mut found = find(self, search)?;
         self.name_inhibitors(&mut found.entries);
         Ok(found)
     }
@@ -157,7 +161,8 @@ impl History {
     }
 }
 
-fn find(connection: &Connection, search: &Search) -> Result<SearchResult, HistoryError> {
+fn find(history: &History, search: &Search) -> Result<SearchResult, HistoryError> {
+    let connection = &history.open()?;
     let listed = NotificationOutcome::ALL.map(|outcome| search.lists(outcome));
     let receiver = search.receiver.as_deref().map(notified::receiver_hash);
     let since = search.since.map_or(i64::MIN, millis);
@@ -198,7 +203,10 @@ fn find(connection: &Connection, search: &Search) -> Result<SearchResult, Histor
     })?;
     let (mut entries, shown) = page(connection, newest, limit)?;
     let judged = outcomes::entries(connection, search, since.min(hours_from), wanted.as_ref())?;
-    entries.extend(judged.into_iter().filter(|it| tally(it.outcome, millis(it.at), it.count)));
+    let unforwarded = history.unforwarded(search, wanted.as_ref())?;
+    let lacks_unforwarded = unforwarded.is_none();
+    let derived = judged.into_iter().chain(unforwarded.unwrap_or_default());
+    entries.extend(derived.filter(|it| tally(it.outcome, millis(it.at), it.count)));
     entries.sort_by_key(|entry| Reverse(entry.at));
     let more = matches.saturating_sub(shown) + entries.len().saturating_sub(limit) as u64;
     entries.truncate(limit);
@@ -211,7 +219,7 @@ fn find(connection: &Connection, search: &Search) -> Result<SearchResult, Histor
         .into_iter()
         .filter(|outcome| count(*outcome) > 0 && (!is_routine(*outcome) || search.lists(*outcome)));
     let counts = counted.map(|outcome| (outcome.as_str(), count(outcome))).collect();
-    Ok(SearchResult { counts, entries, more, hours, is_unconfirmed })
+    Ok(SearchResult { counts, entries, more, hours, is_unconfirmed, lacks_unforwarded })
 }
 
 /// Every alert passes through these states, so they are listed only on request.
