@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::heartbeat::Switch;
 use super::{paging, start_listed, start_prometheus};
 use crate::harness::{
-    BACKUP_TIMERS, Release, Reply, Sink, Site, Tocsin, backup, eventually, pages, prove,
+    BACKUP_TIMERS, Release, Reply, Sink, Site, Tocsin, backup, eventually, pages, prove, silence,
     wait_for_check, wait_for_finding, wait_for_pages,
 };
 
@@ -128,6 +128,13 @@ async fn a_rejected_page_fails_the_check_and_stops_the_heartbeat_until_the_backu
     let switch = Switch::start().await;
     let mut site = recipe(&[&format!("--heartbeat.url={}", switch.url("a"))]).await;
     switch.wait_for_beat().await;
+    // The check must remember the rejection even when nothing is retried.
+    let id = silence(&site.apis()[0], "PagesMissed", false).await;
+    eventually("the silence is copied", || async {
+        site.tocsin.get("/api/v2/silences").await.filter(|all| all.contains(&id))
+    })
+    .await;
+
     site.sink.set_reply(Reply::Status(401));
     site.prometheus.set_rules(&disk_full(true)).await;
     wait_for_check(&site.tocsin, 1, &["✗ Receivers", "The backup's page failed too."]).await;
