@@ -8,6 +8,7 @@ mod failing_pagers;
 mod long_cost;
 mod long_default_timers;
 mod long_failing_pagers;
+mod long_late_retry;
 mod long_pauses;
 mod long_polling_cost;
 mod long_shared_counters;

@@ -386,9 +386,13 @@ impl Confirmer {
         health
     }
 
-    /// From when an alert is past `group_wait` and waits at a pager. Rounds are then more frequent.
+    /// From when an alert is past `group_wait` and waits at a pager, or for a retry. Rounds are then
+    /// more frequent.
     #[must_use]
     pub fn urgent_from(&self) -> Option<Timestamp> {
+        if self.facts.awaits_retry {
+            return Some(self.clock.began_at);
+        }
         self.entries.values().filter_map(|entry| entry.due_at).min()
     }
 

@@ -132,6 +132,20 @@ impl<'a> PagerRead<'a> {
             || self.firing.span.accepted_at.is_none()
     }
 
+    /// Returns true if Alertmanager may still retry the page of an alert that is muted or has ended.
+    /// The log shows such a delivery only until the group's next flush, which omits the alert.
+    pub(super) fn awaits_retry(&self, at: &PagerFacts) -> bool {
+        let round = &self.read.round;
+        let is_retrying = self.health.is_some_and(|it| {
+            it.request_failed_at > it.gave_up_at
+                && self.now < it.request_failed_at + round.fallback_after
+        });
+        is_retrying
+            && !round.by_counters
+            && (at.evidence, at.obstacle) == (PageEvidence::NotSent, Some(Obstacle::FailedRequests))
+            && (self.has_ended() || matches!(at.stage, PageStage::Muted(_)))
+    }
+
     fn is_logged(&self) -> bool {
         let Some(tracked) = self.tracked else { return false };
         let Some(entry) = tracked.confirmation(&self.read.round) else { return false };

@@ -30,6 +30,8 @@ pub(super) struct FactReader {
     /// Whether it read a new configuration. A firing that arrived meanwhile has the old routes.
     was_reloaded: bool,
     read_at: Timestamp,
+    /// Whether that round found a firing whose outcome a retry can still change.
+    pub(super) awaits_retry: bool,
 }
 
 impl FactReader {
@@ -46,7 +48,8 @@ impl FactReader {
         self.was_reloaded = is_reloaded;
 
         let reads = self.read_entries(entries, clock);
-        let mut round = FactRound { entries, reads, paging, may_have_moved, names: None };
+        let mut round =
+            FactRound { entries, reads, paging, may_have_moved, names: None, awaits_retry: false };
 
         let mut changed = BTreeMap::<_, Vec<_>>::new();
         let mut closed = Vec::new();
@@ -70,6 +73,7 @@ impl FactReader {
             }
         }
 
+        self.awaits_retry = round.awaits_retry;
         let changes = FactChanges { changed: changed.into_iter().collect(), closed };
         if changes == FactChanges::default() { None } else { Some(changes) }
     }
@@ -101,6 +105,7 @@ struct FactRound<'a> {
     may_have_moved: bool,
     /// Alert names by fingerprint. Built only if an alert is inhibited.
     names: Option<HashMap<String, SmolStr>>,
+    awaits_retry: bool,
 }
 
 impl FactRound<'_> {
@@ -131,6 +136,7 @@ impl FactRound<'_> {
                 read.apply_time_intervals(self.paging, labels, at);
             }
             is_read &= read.update(at, earlier);
+            self.awaits_retry |= read.awaits_retry(at);
 
             if let PageStage::Muted(UpstreamMute::Inhibition(source)) = &mut at.stage {
                 let names = self.names.get_or_insert_with(|| alert_names(self.entries));
