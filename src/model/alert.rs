@@ -116,6 +116,11 @@ impl Alert {
     /// may have been right all along.
     #[must_use]
     pub(crate) fn after_clock_step_back(&self, now: Timestamp, by: Duration) -> Arc<Self> {
+        // This event is from before the clock went wrong. Moving it would expire it.
+        if self.timeout && self.updated_at <= now && by > Duration::from_hours(24) {
+            return Arc::new(self.clone());
+        }
+
         let is_by_our_clock = self.timeout || self.is_resolved_at(now + by);
         let ends_at = if is_by_our_clock { self.ends_at - by } else { self.ends_at };
         Arc::new(Self {

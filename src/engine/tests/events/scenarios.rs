@@ -1,10 +1,11 @@
 //! What the simulation's checker does not see: times, texts, and the limits of the promise.
 
 use super::sender::DAY;
-use super::simulation::world;
-use crate::engine::tests::sim::{Answer, labels, secs};
+use super::simulation::{definition, world};
+use crate::engine::Event;
+use crate::engine::tests::sim::{Answer, START, Sim, labels, secs};
 use crate::engine::tests::world::{MINUTE, NOTHING, World, alert, transcript};
-use crate::model::Alert;
+use crate::model::{Alert, Destination};
 
 fn event(world: &World, name: &str) -> Alert {
     let now = world.now();
@@ -136,4 +137,18 @@ fn a_pending_event_survives_the_correction_of_a_clock_that_was_behind() {
     world.restart_alertmanagers();
     world.wait(2 * MINUTE);
     assert_eq!(world.alertmanagers[0].sim.sent[0].names(), ["a"]);
+}
+
+#[test]
+fn a_pending_event_survives_a_boot_with_the_clock_ahead() {
+    let mut sim = Sim::new(definition());
+    let to = Destination { set: [1; 16], url: "http://am/api/v2/alerts".into() };
+    sim.handle(Event::Destinations(vec![to]));
+    let event = Alert { timeout: true, ..alert("a", "", (START, START + secs(300)), START) };
+    sim.handle(Event::Alerts { alerts: vec![event], path: None });
+
+    sim.freeze(secs(365 * DAY + MINUTE));
+    sim.set_clock_back(secs(365 * DAY));
+    sim.advance(secs(60 * MINUTE));
+    assert_eq!(sim.engine.ledger().balance().pending, 1);
 }
