@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::sender::{DAY, Sender};
+use super::sender::{DAY, Mute, Sender};
 use super::simulation::{Fault, Script};
 use crate::engine::tests::sim::{START, Sim};
 use crate::engine::tests::world::{Alertmanager, Condition, MINUTE, World};
@@ -133,6 +133,13 @@ impl<'a> Checker<'a> {
         if story.pager.is_open_at(due_at) || story.backup.is_open_at(due_at) {
             return Some(Ok("exempt: the incident of its last firing was still open"));
         }
+        if let Some((_, muted_until)) = story.sender.mute
+            && (from..due_at).contains(&muted_until)
+            && !self.script.has_backup
+            && self.faults(from, muted_until).next().is_some()
+        {
+            return Some(Ok("exempt: resent during its mute, and timed out before the next flush"));
+        }
         if self.has_misleading_counters(from, story.sender.expiry(&firings[index])) {
             return Some(Ok("exempt: with clustering off, another request succeeded meanwhile"));
         }
@@ -183,20 +190,20 @@ impl<'a> Checker<'a> {
     /// A mute that lasts beyond an event's timeout prevents its page.
     fn mute(&self, story: &Story<'_>) -> Option<Verdict> {
         let sender = story.sender;
-        let (_, until) = sender.mute?;
+        let (mute, until) = sender.mute?;
         let expiry = sender.expiry(sender.firings.last()?);
         if sender.validity.is_some() || until <= expiry {
             return None;
         }
 
-        if story.backup.first_page(0).is_some() {
-            return Some(Err("MUTED, but the backup paged"));
-        }
-        if story.pager.first_page(0).is_none() {
+        if story.pager.first_page(0).is_none() && story.backup.first_page(0).is_none() {
             return Some(Ok("muted"));
         }
         if !self.script.has_backup && self.faults(0, expiry + MINUTE).next().is_some() {
             return Some(Ok("exempt: paged after its mute, which a forwarder does not know"));
+        }
+        if matches!(mute, Mute::Inhibition) && self.faults(0, MINUTE).next().is_some() {
+            return Some(Ok("exempt: paged, since tocsin had never read the inhibition rules"));
         }
         Some(Err("MUTED, but paged"))
     }
