@@ -102,9 +102,12 @@ impl Writer {
         // Create the tables at once, so that early queries find them.
         self.write_until_done(Vec::new(), 0);
         let mut enforced_at = Instant::now();
+        let mut latest = i64::MAX;
         while let Some((events, dropped)) = self.queue.next_batch(room::CHECK_INTERVAL) {
+            let newest = events.iter().flatten().map(|event| event.at).max();
+            latest = latest.max(newest.map_or(0, millis));
             self.write_until_done(events, dropped);
-            self.trim_future_gaps();
+            self.trim_future_gaps(&mut latest);
             if enforced_at.elapsed() >= RETENTION_INTERVAL {
                 enforced_at = Instant::now();
                 self.enforce_retention();
@@ -365,10 +368,14 @@ impl Writer {
         Ok(())
     }
 
-    fn trim_future_gaps(&self) {
+    /// A gap can lie in the future only if the clock is behind the `latest` time in the file.
+    fn trim_future_gaps(&self, latest: &mut i64) {
         let Some(connection) = &self.connection else { return };
-        // The next batch retries this, and reports an unwritable file.
-        drop(clock_steps::trim_future_gaps(connection, millis((self.settings.clock)())));
+        let now = millis((self.settings.clock)());
+        // After an error, the next batch retries this, and reports an unwritable file.
+        if now >= *latest || clock_steps::trim_future_gaps(connection, now).is_ok() {
+            *latest = now;
+        }
     }
 
     fn enforce_retention(&mut self) {
