@@ -179,10 +179,15 @@ const JOURNAL_FAILURES: &str = r#"tocsin_journal_total{event="failure"}"#;
 
 /// A new alert and a resend. `push` sends the batch that begins with the given alert.
 fn intake(server: &Server, mix: &Mix, push: impl Fn(&Mix, usize)) -> [f64; 2] {
-    [mix, &mix.resent(1)].map(|mix| {
+    let count = |mix: &Mix| {
         let push_all = || (BATCH..BATCH + ALERTS).step_by(BATCH).for_each(|first| push(mix, first));
         thousands_each(callgrind::count(server, push_all), ALERTS)
-    })
+    };
+    let new = count(mix);
+
+    // The check runs every 15s, and adds 8% to the round in which it falls.
+    let resends = [1, 2].map(|round| count(&mix.resent(round)));
+    [new, resends[0].min(resends[1])]
 }
 
 /// Thousands of instructions of the history writer for work that fits into one transaction. A stall
