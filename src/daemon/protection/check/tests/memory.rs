@@ -44,6 +44,10 @@ fn a_rejected_page_fails_the_check_until_the_backup_delivers() {
     assert!(lapse.ends_with("The backup's page failed too."), "{lapse}");
     world.resolve_every_rule();
     world.run(120);
+    assert_shows(&mut world, false, "backup (webhook) is failing: 401");
+
+    // `PagesMissed` is retried for a day.
+    world.run(24 * 60);
     assert_shows(&mut world, false, "backup (webhook) rejected its last request");
     world.restart(MINUTE);
     world.run(1);
