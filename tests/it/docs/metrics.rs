@@ -10,8 +10,9 @@ use super::markdown::{Page, code_spans, files, is_test, read, root};
 use crate::harness::{LOOPBACK, Sink, TocsinBuilder, firing, free_addr, self_signed};
 
 const PAGE: &str = "docs/reference/metrics.md";
-/// A key of test files, and a label of the alerts that tocsin raises.
-const NOT_METRICS: [&str; 2] = ["tocsin_file", "tocsin_host"];
+/// A key of test files, and the labels of the alerts that tocsin raises.
+const NOT_METRICS: [&str; 5] =
+    ["tocsin_file", "tocsin_host", "tocsin_batch", "tocsin_receiver", "tocsin_route"];
 
 /// The metrics of a running tocsin with forwarding, local delivery and a TLS cluster.
 async fn exposition() -> String {
