@@ -47,9 +47,8 @@ pub struct Engine {
     pub(super) followed: Option<Followed>,
     pub(super) awaited: AwaitedEvents,
     pub(super) missed: MissedPages,
-    pub(super) is_replaying: bool,
-    /// Whether a record of version 9 or older is being replayed: see `persist::legacy::v9`.
-    pub(super) replays_v9: bool,
+    /// The format version of the record that is being replayed.
+    pub(super) replayed_version: Option<u8>,
     pub(super) delivery: LocalDelivery,
     pub(super) rule_engines: RuleEngines,
     pub(super) disagreements: Disagreements,
@@ -85,8 +84,7 @@ impl Engine {
             followed: None,
             awaited: AwaitedEvents::default(),
             missed: MissedPages::default(),
-            is_replaying: false,
-            replays_v9: false,
+            replayed_version: None,
             delivery: LocalDelivery::default(),
             rule_engines: RuleEngines::default(),
             disagreements: Disagreements::default(),

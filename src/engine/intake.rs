@@ -132,14 +132,15 @@ impl Engine {
         if self.alerts.at(put.slot)?.origin != Origin::Backup {
             self.ledger.accept(put.slot, put.change, &self.alerts);
         }
-        if self.replays_v9 && put.change.is_none() {
+        let replays_v9 = self.replays_v9();
+        if replays_v9 && put.change.is_none() {
             self.ledger.stop_keeping(put.slot);
         }
 
         let stored = self.alerts.at(put.slot)?;
         if let Some(fallback) = &mut self.delivery.fallback {
             fallback.timeouts.record_push(now, stored, put.change, &self.alerts);
-            if stored.is_event() && !self.replays_v9 {
+            if stored.is_event() && !replays_v9 {
                 fallback.timeouts.record_event(stored);
             }
             self.awaited.record_push(stored);

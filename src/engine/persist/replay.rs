@@ -30,11 +30,9 @@ impl Engine {
     pub fn replay(&mut self, record: &[u8]) -> Result<Replayed, DecodeError> {
         let mut all = Replayed::default();
         for part in record::parts(record)? {
-            self.replays_v9 = part.first().is_some_and(|version| *version <= v9::VERSION);
-            self.is_replaying = true;
+            self.replayed_version = part.first().copied();
             let replayed = self.replay_part(part);
-            self.is_replaying = false;
-            self.replays_v9 = false;
+            self.replayed_version = None;
 
             let replayed = replayed?;
             all.applied += replayed.applied;
@@ -44,6 +42,15 @@ impl Engine {
             }
         }
         Ok(all)
+    }
+
+    pub(in crate::engine) fn is_replaying(&self) -> bool {
+        self.replayed_version.is_some()
+    }
+
+    /// Returns true while a record of version 9 or older is replayed: see [`v9`].
+    pub(in crate::engine) fn replays_v9(&self) -> bool {
+        self.replayed_version.is_some_and(|version| version <= v9::VERSION)
     }
 
     fn replay_part(&mut self, record: &[u8]) -> Result<Replayed, DecodeError> {

@@ -20,7 +20,7 @@ impl Engine {
     ) {
         let is_paged = !facts.pagers.is_empty()
             && facts.pagers.iter().all(|at| at.evidence == PageEvidence::Logged);
-        if is_paged || !facts.may_page() || self.replays_v9 {
+        if is_paged || !facts.may_page() || self.replays_v9() {
             return;
         }
 
@@ -46,7 +46,7 @@ impl Engine {
         ended_at: Timestamp,
     ) {
         // A replay lacks some of the evidence, so it takes the queues from the journal.
-        if !self.missed.candidates.remove(&key) || self.is_replaying || !needed_backup(facts) {
+        if !self.missed.candidates.remove(&key) || self.is_replaying() || !needed_backup(facts) {
             return;
         }
         let delivery = &self.delivery;
