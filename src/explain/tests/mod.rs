@@ -11,6 +11,7 @@ mod missing_evidence;
 mod period;
 mod reasons;
 mod report;
+mod report_totals;
 mod rules;
 mod should_page;
 mod simulation;
