@@ -2,7 +2,6 @@
 //! no rebuild.
 
 mod api;
-mod cli;
 pub(crate) mod markdown;
 mod metrics;
 mod pages;
