@@ -137,7 +137,11 @@ pub(super) struct OverflowWatch {
 impl OverflowWatch {
     /// Returns true if the queue has overflowed between two reads.
     pub(super) fn update(&mut self, previous: &Metrics, current: &Metrics) -> bool {
-        let is_delivering = previous.errors().is_some() && previous.errors() == current.errors();
+        // After a reload, Prometheus can drop alerts until it has discovered its targets again.
+        // A queue that is too small overflows again at the next resend.
+        let has_reloaded = previous.config_loaded_at != current.config_loaded_at;
+        let is_delivering =
+            !has_reloaded && previous.errors().is_some() && previous.errors() == current.errors();
         let was_delivering = std::mem::replace(&mut self.was_delivering, is_delivering);
         was_delivering && is_delivering && current.dropped > previous.dropped
     }
@@ -228,6 +232,18 @@ mod tests {
         let mut watch = OverflowWatch::default();
         let found = Vec::from_iter(reads.windows(2).map(|it| watch.update(&it[0], &it[1])));
         assert_eq!(found, [false, false, false, false, true]);
+    }
+
+    #[test]
+    fn alerts_that_are_dropped_right_after_a_reload_are_no_overflow() {
+        let reads = [(0, 1.0), (0, 1.0), (1, 2.0), (2, 2.0), (3, 2.0)];
+        let reads = reads.map(|(dropped, loaded_at)| Metrics {
+            config_loaded_at: Some(loaded_at),
+            ..dropping(dropped, Some(0))
+        });
+        let mut watch = OverflowWatch::default();
+        let found = Vec::from_iter(reads.windows(2).map(|it| watch.update(&it[0], &it[1])));
+        assert_eq!(found, [false, false, false, true]);
     }
 
     /// For each read of appended samples and failed writes, whether no samples are stored.
