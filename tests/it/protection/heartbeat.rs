@@ -61,7 +61,8 @@ async fn standalone(sink: &Sink, flag: String) -> Tocsin {
 async fn the_heartbeat_follows_the_verdict() {
     let (sink, switch) = (Sink::start().await, Switch::start().await);
     let tocsin = standalone(&sink, format!("--heartbeat.url={}", switch.url("a"))).await;
-    wait_for_check(&tocsin, 1, &["✓ Heartbeat      starts once tocsin is protected"]).await;
+    wait_for_check(&tocsin, 1, &["✓ Heartbeat      runs while tocsin is protected; none sent yet"])
+        .await;
     assert_eq!(switch.beats(), 0);
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
     wait_for_check(&tocsin, 0, SENT).await;

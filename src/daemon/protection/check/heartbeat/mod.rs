@@ -79,7 +79,7 @@ impl Heartbeat {
                 ago(now, *at)
             )),
             Some(Ok(at)) => Finding::ok(format!("last sent {}", ago(now, *at))),
-            None => Finding::ok("starts once tocsin is protected"),
+            None => Finding::ok("runs while tocsin is protected; none sent yet"),
         }
     }
 
