@@ -1,5 +1,4 @@
 # The Alertmanagers that tocsin forwards to, in the format of prometheus.yml. tocsin reloads this file when it changes.
-# It applies only if the flags in /etc/default/tocsin name it.
 # For a complete example, see prometheus.yml.example in the source, or in /usr/share/doc/tocsin if you installed a package.
 
 alerting:
