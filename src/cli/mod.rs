@@ -131,7 +131,7 @@ enum Command {
     Completion(completion::Completion),
 }
 
-/// The full command definition, for the man pages and the reference.
+/// The full command definition, for the man pages and the tests.
 #[cfg(feature = "internals")]
 pub fn command() -> clap::Command {
     CommandLine::command()
