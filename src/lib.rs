@@ -1,6 +1,5 @@
-//! tocsin is a Prometheus-side notifier sidecar that pages you when Alertmanager does not. It
-//! stores Prometheus's alerts on disk, forwards them to the Alertmanagers, and checks that their
-//! pagers deliver. If a page is missed, it notifies a backup receiver itself.
+//! tocsin is a Prometheus-side notifier sidecar with two jobs. It stores alerts on disk and
+//! forwards them to every Alertmanager, and it pages a backup when Alertmanager does not.
 //!
 //! Use [`client`] to push alerts to tocsin or Alertmanager from your own rule engine.
 //! `examples/rule_engine.rs` is a complete program. The function `run` is the entry point of the

@@ -1,4 +1,4 @@
-//! The main mode's I/O. `src/engine/protection` makes its decisions.
+//! The I/O for paging a backup. `src/engine/protection` makes its decisions.
 //!
 //! `prometheus` and `alertmanagers` read those servers. `check` reports whether a page would
 //! arrive, and sends the heartbeat. `audit` reads the same servers once, for `tocsin audit`.

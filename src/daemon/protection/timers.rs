@@ -1,4 +1,4 @@
-//! Lets tests and the demo shorten the main mode's timers with `--prometheus.poll-interval`.
+//! Lets tests and the demo shorten protection's timers with `--prometheus.poll-interval`.
 
 use std::time::Duration;
 

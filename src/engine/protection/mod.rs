@@ -1,4 +1,4 @@
-//! The main mode's decisions: pages the backup when Alertmanager should have paged and did not.
+//! Decides to page the backup when Alertmanager should have paged and did not.
 //!
 //! A missed page passes through four modules:
 //!
