@@ -5,6 +5,7 @@ Release: %{package_release}
 Summary: Prometheus-side notifier sidecar
 License: Apache-2.0
 Requires(pre): shadow-utils
+Requires: /usr/bin/kill
 
 # The binary is already built and stripped, and the man pages are compressed.
 %global debug_package %{nil}
