@@ -11,7 +11,7 @@
 //!   changed, newest, tag (1: resolved, 2: pushed without endsAt, 4: followed by the milliseconds that
 //!   tocsin has added to endsAt, 8: an event, followed by the time of its first push, 16: an event
 //!   with a startsAt, 32: an event that feeds a switch, 64: `PagesMissed`), path, labels, annotations,
-//!   generator URL, startsAt, endsAt, updatedAt, and one byte of durable flags per destination.
+//!   generator URL, startsAt, endsAt, updatedAt, and one byte of [`Progress`] per destination.
 //! - 4 to 16: local delivery, including silences, the notification log and groups. See
 //!   `delivery_snapshot`.
 //! - 20 rejected: oldest first, each with its destination, labels, reason, time and count.
@@ -43,7 +43,9 @@ use crate::engine::persist::fallback_snapshot::{
 };
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::ledger::Ledger;
-use crate::engine::store::ledger::state::{DURABLE, DestinationState};
+use crate::engine::store::ledger::kept_events::Kept;
+use crate::engine::store::ledger::progress::Progress;
+use crate::engine::store::ledger::state::DestinationState;
 use crate::engine::store::limits::{StoreLimits, count_alertnames};
 use crate::engine::store::timeout_grace::Extension;
 use crate::lz4::{Compressor, decompress_block};
@@ -75,8 +77,8 @@ const HAS_START: u8 = 16;
 const SWITCH: u8 = 32;
 const BACKUP: u8 = 64;
 
-/// Alerts, each with its durable flags for every destination.
-type FlaggedAlerts = Vec<(StoredAlert, Vec<u8>)>;
+/// Alerts, each with its progress at every destination.
+type FlaggedAlerts = Vec<(StoredAlert, Vec<Progress>)>;
 
 /// A copy of the engine's state, for encoding on another thread. The alerts' strings are shared,
 /// not cloned.
@@ -91,7 +93,7 @@ pub struct Snapshot {
     pub(in crate::engine) gone: Balance,
     pub(in crate::engine) destinations: Vec<(Destination, Balance)>,
     pub(in crate::engine) rejected: VecDeque<RejectedAlert>,
-    pub(in crate::engine) kept_events: Vec<BTreeMap<AlertId, Option<Timestamp>>>,
+    pub(in crate::engine) kept_events: Vec<BTreeMap<AlertId, Kept>>,
     pub(in crate::engine) alerts: FlaggedAlerts,
     pub(in crate::engine) delivery: Vec<(u8, Vec<u8>)>,
 }
@@ -101,7 +103,7 @@ impl Snapshot {
         let Engine { alerts, ledger, delivery, .. } = engine;
         let stored = alerts.slots().map(|(slot, stored)| {
             let flags =
-                ledger.destinations().iter().map(|state| state.durable_flags(slot)).collect();
+                ledger.destinations().iter().map(|state| state.progress(slot).durable()).collect();
             (stored.clone(), flags)
         });
         let kept_events = ledger.destinations().iter().map(|state| {
@@ -305,7 +307,7 @@ impl Snapshot {
         self,
         limits: StoreLimits,
         mut alerts: Alerts,
-        flags: Vec<(AlertSlot, Vec<u8>)>,
+        flags: Vec<(AlertSlot, Vec<Progress>)>,
     ) -> Result<Engine, DecodeError> {
         alerts.reserve_ids(self.next_id);
         let states = self.destinations.into_iter();
@@ -313,10 +315,9 @@ impl Snapshot {
             .map(|(destination, balance)| DestinationState::new(destination, balance))
             .collect();
         for (slot, flags) in flags {
-            destinations
-                .iter_mut()
-                .zip(flags)
-                .for_each(|(state, flags)| state.set_flags(slot, flags));
+            for (state, progress) in destinations.iter_mut().zip(flags) {
+                *state.progress_mut(slot) = progress;
+            }
         }
         for (state, kept) in destinations.iter_mut().zip(self.kept_events) {
             let kept = kept.into_iter().filter_map(|(id, end)| Some((alerts.slot_of_id(id)?, end)));
@@ -391,10 +392,8 @@ fn read_alerts(section: &[u8], destinations: usize) -> Result<FlaggedAlerts, Dec
     while !reader.is_empty() {
         let stored = read_alert(reader, &mut url)?;
         let flags = reader.fixed(destinations, "flags")?;
-        if flags.iter().any(|flags| flags & !DURABLE != 0) {
-            return Err(DecodeError::Invalid("flag"));
-        }
-        alerts.push((stored, flags.to_vec()));
+        let progress: Option<_> = flags.iter().copied().map(Progress::from_stored).collect();
+        alerts.push((stored, progress.ok_or(DecodeError::Invalid("flag"))?));
     }
     Ok(alerts)
 }
@@ -407,7 +406,7 @@ fn write_section(out: &mut dyn io::Write, section: u8, content: &[u8]) -> io::Re
     out.write_all(content)
 }
 
-fn write_alert(writer: &mut Writer, stored: &StoredAlert, flags: &[u8]) {
+fn write_alert(writer: &mut Writer, stored: &StoredAlert, progress: &[Progress]) {
     let alert = &stored.alert;
     writer.number(stored.id.0);
     writer.number(stored.changed.0);
@@ -437,7 +436,7 @@ fn write_alert(writer: &mut Writer, stored: &StoredAlert, flags: &[u8]) {
     writer.time(alert.starts_at);
     writer.time(alert.ends_at);
     writer.time(alert.updated_at);
-    writer.bytes.extend_from_slice(flags);
+    writer.bytes.extend(progress.iter().map(|it| it.to_stored()));
 }
 
 pub(super) fn read_alert(

@@ -12,7 +12,6 @@ use crate::engine::protection::pagers::copies::Copies;
 use crate::engine::protection::pagers::paging::{Pages, Paging};
 use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
 use crate::engine::store::alerts::StoredAlert;
-use crate::engine::store::ledger::state::FIRING_ACCEPTED;
 use crate::model::{Alert, AlertId, Change, LabelSet, Sequence, Timestamp};
 
 /// Limits the routing that one question about new pages costs in a storm.
@@ -158,7 +157,7 @@ impl Engine {
         for (slot, stored) in self.alerts.slots() {
             let accepted_at = entry.accepted_at(slot, stored);
             let is_accepted = accepted_at.is_some()
-                || states.iter().any(|state| state.durable_flags(slot) & FIRING_ACCEPTED != 0);
+                || states.iter().any(|state| state.progress(slot).has_accepted_firing());
             // Any end begins a pause, even that of a firing during an outage.
             let has_ended = self.has_ended(stored, now);
             if !is_accepted && !has_ended {

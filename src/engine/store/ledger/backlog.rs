@@ -6,7 +6,6 @@ use std::time::Duration;
 use super::Ledger;
 use super::recipient::Recipient;
 use super::refill::{GROUPING_DELAY, HOLD_CHECK_INTERVAL};
-use super::state::{CHANGE_ACCEPTED, FIRING_ACCEPTED, PENDING, SKIPPED, STATE_UNSENT};
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{
@@ -34,10 +33,7 @@ impl Ledger {
         now: Timestamp,
     ) -> bool {
         let state = &self.destinations[index];
-        let flags = state.flags(slot);
-        let has_unsent_push = flags & STATE_UNSENT != 0;
-        let has_change_to_retry = flags & PENDING != 0 && flags & SKIPPED == 0;
-        if !has_unsent_push && !has_change_to_retry {
+        if !state.progress(slot).has_something_to_send() {
             return false;
         }
 
@@ -49,8 +45,7 @@ impl Ledger {
         // A timeout is never sent. The Alertmanager either has the same `endsAt` or does not know
         // the alert. The timeout of a kept event starts only at the Alertmanager.
         if alert.is_resolved_at(now) || (alert.timeout && stored.valid_until() <= now) {
-            return state.kept_events.contains_key(&slot)
-                && !self.has_newest(state.destination.set, slot);
+            return state.keeps(slot) && !self.has_newest(state.destination.set, slot);
         }
 
         // An Alertmanager gives an alert without `endsAt` a full `resolve_timeout` from receipt. A
@@ -70,15 +65,14 @@ impl Ledger {
         now: Timestamp,
     ) -> bool {
         let (state, pushed_at) = (&self.destinations[index], stored.alert.updated_at);
-        let was_sent = state.flags(slot) & (FIRING_ACCEPTED | CHANGE_ACCEPTED) != 0;
+        let was_sent = state.progress(slot).has_accepted_firing() || state.has_accepted(slot);
         let is_resent = was_sent && pushed_at < state.refilled_at;
         is_resent || pushed_at < works_since || now.since(pushed_at) > MAX_QUEUE_TIME
     }
 
     /// Returns true if any Alertmanager of the entry has accepted the alert's latest state.
     pub(super) fn has_newest(&self, set: [u8; 16], slot: AlertSlot) -> bool {
-        self.of_entry(set)
-            .any(|state| state.flags(slot) & (CHANGE_ACCEPTED | STATE_UNSENT) == CHANGE_ACCEPTED)
+        self.of_entry(set).any(|state| state.progress(slot).has_latest_state())
     }
 
     /// Up to `limit` alerts that are due for a destination. Firing alerts come before resolved

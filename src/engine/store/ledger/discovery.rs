@@ -1,9 +1,10 @@
 //! Carries pending changes over when the set of Alertmanagers changes.
 
 use super::Ledger;
-use super::state::{DestinationState, FIRING_PENDING, PENDING};
+use super::kept_events::Kept;
+use super::state::DestinationState;
 use crate::engine::store::alerts::{Alerts, Origin};
-use crate::model::{Balance, ChangeOutcome, Destination, Expiry, Timestamp};
+use crate::model::{Balance, Change, ChangeOutcome, Destination, Expiry, Timestamp};
 
 /// Why a new destination inherits the state of a removed one.
 #[derive(Clone, Copy)]
@@ -112,18 +113,24 @@ impl Ledger {
         let mut state = DestinationState::new(new.clone(), Balance::default());
         let is_first = self.of_entry(new.set).next().is_none();
         for (slot, stored) in alerts.slots().filter(|(_, it)| it.origin != Origin::Backup) {
-            let (pending, is_kept);
-            if is_first {
-                pending = if stored.is_firing_at(now) { FIRING_PENDING } else { 0 };
-                is_kept = pending != 0 && stored.is_open_ended();
-            } else {
-                pending = self.of_entry(new.set).fold(PENDING, |all, it| all & it.flags(slot));
-                is_kept = self.of_entry(new.set).any(|it| it.kept_events.contains_key(&slot));
+            for change in [Change::Firing, Change::Resolved] {
+                let is_pending = if is_first {
+                    change == Change::Firing && stored.is_firing_at(now)
+                } else {
+                    self.of_entry(new.set).all(|it| it.progress(slot).is_pending(change))
+                };
+                if is_pending {
+                    state.add_pending(slot, change);
+                }
             }
 
-            state.add_pending(slot, pending);
+            let is_kept = if is_first {
+                state.is_pending(slot) && stored.is_open_ended()
+            } else {
+                self.of_entry(new.set).any(|it| it.keeps(slot))
+            };
             if is_kept {
-                state.kept_events.insert(slot, None);
+                state.kept_events.insert(slot, Kept::Unsent);
             }
         }
         state

@@ -4,23 +4,74 @@
 //! pending while no Alertmanager of the entry has it, even after it has timed out in tocsin. It is
 //! kept until one of them was seen running at the end of that timeout, because a restart or an
 //! outage before then may have lost its page.
+//!
+//! A kept event has one [`Kept`] state for each Alertmanager:
+//!
+//! | From | When | To |
+//! |---|---|---|
+//! | | The event fires, or the Alertmanager is discovered | `Unsent` |
+//! | `Unsent` | The Alertmanager accepts it | `AcceptedUntil` its timeout there |
+//! | `AcceptedUntil` | It is pushed again | `AcceptedUntil` the later timeout |
+//! | `AcceptedUntil` | The Alertmanager restarts | `Unsent` |
+//! | `AcceptedUntil` | The Alertmanager is failing just before that time, and the page is not confirmed | `Unsent` |
+//! | any | An Alertmanager of the entry accepts a request after its own `AcceptedUntil` | Done |
+//! | any | Its sender resolves it, or gives it an `endsAt` | Not kept, like any other alert |
+//! | `Unsent` | The Alertmanager rejects it, or relabeling drops it | Given up |
+//! | any | The backup's review finds it muted until its timeout | Given up |
+//! | any | Its last push is older than `StoreLimits::end_expiry`, which is a day by default | Given up |
+//! | any | It has timed out in tocsin, and a full store evicts it | Given up |
+//!
+//! Whenever it is `Unsent` for every remaining Alertmanager of the entry, it is *renewed*: its firing
+//! is pending again, and so is sent again.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::state::{CHANGE_ACCEPTED, FIRING_PENDING};
+use serde::{Deserialize, Serialize};
+
 use super::{Ledger, RecordedOutcome};
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::restart_grace::RestartGrace;
-use crate::model::{Alert, ChangeOutcome, Destination, Timestamp};
+use crate::model::{Alert, Change, ChangeOutcome, Destination, Timestamp};
 
 /// A request to a hung Alertmanager, with its handshake and its backoff.
 const LONGEST_RETRY: Duration = Duration::from_secs(30);
 
+/// A kept event's state at one Alertmanager. Snapshots store it as nil, or as the bare time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Option<Timestamp>", into = "Option<Timestamp>")]
+pub(crate) enum Kept {
+    /// The running process is not known to have it.
+    Unsent,
+    /// It times out there at this time.
+    AcceptedUntil(Timestamp),
+}
+
+impl Kept {
+    fn times_out_by(self, time: Timestamp) -> bool {
+        matches!(self, Self::AcceptedUntil(timeout) if timeout <= time)
+    }
+}
+
+impl From<Option<Timestamp>> for Kept {
+    fn from(stored: Option<Timestamp>) -> Self {
+        stored.map_or(Self::Unsent, Self::AcceptedUntil)
+    }
+}
+
+impl From<Kept> for Option<Timestamp> {
+    fn from(kept: Kept) -> Self {
+        match kept {
+            Kept::Unsent => None,
+            Kept::AcceptedUntil(timeout) => Some(timeout),
+        }
+    }
+}
+
 impl Ledger {
     /// Returns true if the alert is kept for any destination.
     pub(in crate::engine) fn keeps(&self, slot: AlertSlot) -> bool {
-        self.destinations.iter().any(|state| state.kept_events.contains_key(&slot))
+        self.destinations.iter().any(|state| state.keeps(slot))
     }
 
     /// The kept alerts that have timed out in tocsin, each with a push URL for which it is pending.
@@ -43,14 +94,15 @@ impl Ledger {
     /// Keeps an event that has just been pushed, wherever it is pending or was accepted.
     pub(super) fn keep(&mut self, slot: AlertSlot, stored: &StoredAlert) {
         for state in &mut self.destinations {
-            let timeout = match state.kept_events.get(&slot) {
-                _ if state.is_pending(slot) => None,
+            let kept = match state.kept_events.get(&slot).copied() {
+                _ if state.is_pending(slot) => Kept::Unsent,
+                Some(Kept::Unsent) => Kept::Unsent,
                 // A repeat moves the timeout at an Alertmanager that has the event.
-                Some(known) => known.map(|at| at.max(stored.valid_until())),
-                None if state.has_accepted(slot) => Some(stored.valid_until()),
+                Some(Kept::AcceptedUntil(at)) => Kept::AcceptedUntil(at.max(stored.valid_until())),
+                None if state.has_accepted(slot) => Kept::AcceptedUntil(stored.valid_until()),
                 None => continue,
             };
-            state.kept_events.insert(slot, timeout);
+            state.kept_events.insert(slot, kept);
         }
     }
 
@@ -79,8 +131,8 @@ impl Ledger {
             let Some(slot) = alerts.slot_of_id(*id) else { continue };
             if *outcome != ChangeOutcome::Delivered {
                 kept.remove(&slot);
-            } else if let (Some(end), Some(stored)) = (kept.get_mut(&slot), alerts.at(slot)) {
-                *end = Some(now + stored.validity());
+            } else if let (Some(event), Some(stored)) = (kept.get_mut(&slot), alerts.at(slot)) {
+                *event = Kept::AcceptedUntil(now + stored.validity());
             }
         }
     }
@@ -101,7 +153,7 @@ impl Ledger {
         }
 
         let set = state.destination.set;
-        let ended = state.kept_events.iter().filter(|(_, end)| end.is_some_and(|at| at <= second));
+        let ended = state.kept_events.iter().filter(|(_, kept)| kept.times_out_by(second));
         let ended: Vec<AlertSlot> = ended.map(|(slot, _)| *slot).collect();
         for state in self.destinations.iter_mut().filter(|state| state.destination.set == set) {
             for slot in &ended {
@@ -116,8 +168,9 @@ impl Ledger {
         let Some(index) = self.index_of(destination) else { return false };
         let state = &mut self.destinations[index];
         let mut has_lost = false;
-        for end in state.kept_events.values_mut() {
-            has_lost |= end.take().is_some();
+        for kept in state.kept_events.values_mut() {
+            has_lost |= *kept != Kept::Unsent;
+            *kept = Kept::Unsent;
         }
 
         if has_lost {
@@ -136,9 +189,9 @@ impl Ledger {
     ) -> Vec<(AlertSlot, &'a StoredAlert)> {
         let Some(index) = self.index_of(destination) else { return Vec::new() };
         let mut found = Vec::new();
-        for (&slot, timeout) in &self.destinations[index].kept_events {
-            if let (Some(timeout), Some(stored)) = (timeout, alerts.at(slot))
-                && *timeout <= now + (stored.validity() / 10).min(LONGEST_RETRY)
+        for (&slot, kept) in &self.destinations[index].kept_events {
+            if let Some(stored) = alerts.at(slot)
+                && kept.times_out_by(now + (stored.validity() / 10).min(LONGEST_RETRY))
             {
                 found.push((slot, stored));
             }
@@ -154,7 +207,7 @@ impl Ledger {
     ) {
         let Some(index) = self.index_of(destination) else { return };
         let state = &mut self.destinations[index];
-        state.kept_events.extend(slots.iter().map(|slot| (*slot, None)));
+        state.kept_events.extend(slots.iter().map(|slot| (*slot, Kept::Unsent)));
 
         let set = state.destination.set;
         self.renew_events(set);
@@ -163,15 +216,16 @@ impl Ledger {
     /// Makes the kept alerts pending again that no Alertmanager of the entry has.
     pub(super) fn renew_events(&mut self, set: [u8; 16]) {
         let is_lost = |slot: &AlertSlot| {
-            self.of_entry(set).all(|state| state.kept_events.get(slot).is_none_or(Option::is_none))
+            let mut states = self.of_entry(set).filter_map(|state| state.kept_events.get(slot));
+            states.all(|kept| *kept == Kept::Unsent)
         };
         let kept = self.of_entry(set).flat_map(|state| state.kept_events.keys().copied());
         let lost: Vec<AlertSlot> = kept.filter(is_lost).collect();
         for state in self.destinations.iter_mut().filter(|state| state.destination.set == set) {
             for &slot in &lost {
-                if state.kept_events.contains_key(&slot) && !state.is_pending(slot) {
-                    state.set_flags(slot, state.flags(slot) & !CHANGE_ACCEPTED);
-                    state.add_pending(slot, FIRING_PENDING);
+                if state.keeps(slot) && !state.is_pending(slot) {
+                    state.progress_mut(slot).withdraw_acceptance();
+                    state.add_pending(slot, Change::Firing);
                 }
             }
         }

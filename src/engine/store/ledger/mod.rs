@@ -1,6 +1,6 @@
 //! The forwarding ledger: what is pending for each Alertmanager, and what it has accepted.
 //!
-//! Each destination has one byte of flags per stored alert, and a [`Balance`]. A *change* is an
+//! Each destination has a [`Progress`] for each stored alert, and a [`Balance`]. A *change* is an
 //! alert firing or resolving. It is pending from the push until it gets exactly one outcome, so
 //! `accepted = outcomes + pending` holds after every step.
 //!
@@ -25,10 +25,15 @@
 //! An entry always has a state. When its last Alertmanager disappears, that state is kept for the
 //! next one. Until it discovers its first, a destination with an empty URL holds the pending
 //! changes.
+//!
+//! An *event* is an alert that only tocsin can resend, such as a script's. [`refill`] sends it again
+//! to a restarted Alertmanager. One with an `endsAt` is given up at that time. For one without,
+//! [`kept_events`] has the rules.
 
 mod backlog;
 mod discovery;
-mod kept_events;
+pub(crate) mod kept_events;
+pub(crate) mod progress;
 pub(crate) mod recipient;
 mod refill;
 mod rejected;
@@ -39,10 +44,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use self::state::{
-    DestinationState, FIRING_ACCEPTED, FIRING_PENDING, LOST_IN_RESTART, PENDING, PUSH_UNACCEPTED,
-    RESOLVED_PENDING, STATE_UNSENT,
-};
+use self::progress::Progress;
+use self::state::DestinationState;
 use self::unnoticed::Unnoticed;
 use super::alerts::{AlertSlot, Alerts, StoredAlert};
 use super::restart_grace::RestartGrace;
@@ -137,33 +140,32 @@ impl Ledger {
 
     /// How many Alertmanagers of an entry have accepted the alert as firing.
     pub(in crate::engine) fn acceptances(&self, set: [u8; 16], slot: AlertSlot) -> usize {
-        self.of_entry(set).filter(|state| state.flags(slot) & FIRING_ACCEPTED != 0).count()
+        self.of_entry(set).filter(|state| state.progress(slot).has_accepted_firing()).count()
     }
 
-    /// Ends the pending `changes` of an alert at every destination. A firing gets `noticed` or
-    /// counts as unnoticed, and a resolve gets `resolved`.
-    fn close(
-        &mut self,
-        alerts: &Alerts,
-        slot: AlertSlot,
-        changes: u8,
-        noticed: ChangeOutcome,
-        resolved: ChangeOutcome,
-    ) {
+    /// Ends an alert's pending firing wherever it is not kept. It gets `noticed`, or counts as
+    /// unnoticed.
+    fn close_firing(&mut self, alerts: &Alerts, slot: AlertSlot, noticed: ChangeOutcome) {
         for index in 0..self.destinations.len() {
-            let set = self.destinations[index].destination.set;
-            let flags = self.destinations[index].flags(slot) & changes;
-            if flags & FIRING_PENDING != 0
-                && !self.destinations[index].kept_events.contains_key(&slot)
-            {
-                let outcome = self.outcome_of_firing(set, slot, noticed);
-                self.destinations[index].record_outcome(slot, Change::Firing, outcome);
-                if outcome == ChangeOutcome::Unnoticed {
-                    self.note_unnoticed(set, slot, alerts);
-                }
+            let state = &self.destinations[index];
+            if !state.progress(slot).is_pending(Change::Firing) || state.keeps(slot) {
+                continue;
             }
-            if flags & RESOLVED_PENDING != 0 {
-                self.destinations[index].record_outcome(slot, Change::Resolved, resolved);
+
+            let set = state.destination.set;
+            let outcome = self.outcome_of_firing(set, slot, noticed);
+            self.destinations[index].record_outcome(slot, Change::Firing, outcome);
+            if outcome == ChangeOutcome::Unnoticed {
+                self.note_unnoticed(set, slot, alerts);
+            }
+        }
+    }
+
+    /// Ends an alert's pending resolve at every destination.
+    fn close_resolve(&mut self, slot: AlertSlot, outcome: ChangeOutcome) {
+        for state in &mut self.destinations {
+            if state.progress(slot).is_pending(Change::Resolved) {
+                state.record_outcome(slot, Change::Resolved, outcome);
             }
         }
     }
@@ -182,7 +184,8 @@ impl Ledger {
                     state.record_outcome(slot, Change::Firing, ChangeOutcome::Superseded);
                 }
             }
-            self.close(alerts, slot, PENDING, ChangeOutcome::Superseded, ChangeOutcome::Superseded);
+            self.close_firing(alerts, slot, ChangeOutcome::Superseded);
+            self.close_resolve(slot, ChangeOutcome::Superseded);
         }
 
         for state in &mut self.destinations {
@@ -196,14 +199,14 @@ impl Ledger {
 
     /// Records for the fallback that no destination has accepted an alert's latest push.
     pub(in crate::engine) fn set_unaccepted(&mut self, slot: AlertSlot) {
-        self.destinations
-            .iter_mut()
-            .for_each(|state| state.set_flags(slot, state.flags(slot) | PUSH_UNACCEPTED));
+        for state in &mut self.destinations {
+            state.progress_mut(slot).set_push_accepted(false);
+        }
     }
 
     pub(in crate::engine) fn set_accepted(&mut self, index: usize, slot: AlertSlot) {
         if let Some(state) = self.destinations.get_mut(index) {
-            state.set_flags(slot, state.flags(slot) & !PUSH_UNACCEPTED);
+            state.progress_mut(slot).set_push_accepted(true);
         }
     }
 
@@ -212,16 +215,19 @@ impl Ledger {
     pub(in crate::engine) fn excuse_resend(&mut self, slot: AlertSlot) -> bool {
         let mut is_excused = false;
         for state in self.destinations.iter_mut().filter(|state| state.has_accepted(slot)) {
-            state.set_flags(slot, state.flags(slot) & !PUSH_UNACCEPTED);
+            state.progress_mut(slot).set_push_accepted(true);
             is_excused = true;
         }
         is_excused
     }
 
-    /// The fallback is off, so nothing would clear these flags.
+    /// The fallback is off, so nothing would mark these pushes as accepted.
     pub(in crate::engine) fn forget_unaccepted(&mut self) {
-        let flags = self.destinations.iter_mut().flat_map(|state| &mut state.flags);
-        flags.for_each(|flags| *flags &= !PUSH_UNACCEPTED);
+        self.all_progress().for_each(|progress| progress.set_push_accepted(true));
+    }
+
+    fn all_progress(&mut self) -> impl Iterator<Item = &mut Progress> {
+        self.destinations.iter_mut().flat_map(|state| &mut state.progress)
     }
 
     pub(in crate::engine) fn index_of(&self, destination: &Destination) -> Option<usize> {
@@ -255,14 +261,12 @@ impl Ledger {
                 }
             }
 
+            let progress = self.destinations[index].progress_mut(slot);
+            progress.set_lost_in_restart(false);
             // A push that arrived during the request must still be sent.
-            let sent = if outcome.sequence >= stored.newest {
-                LOST_IN_RESTART | STATE_UNSENT
-            } else {
-                LOST_IN_RESTART
-            };
-            let state = &mut self.destinations[index];
-            state.set_flags(slot, state.flags(slot) & !sent);
+            if outcome.sequence >= stored.newest {
+                progress.clear_unsent();
+            }
         }
         all
     }
@@ -330,12 +334,13 @@ impl Ledger {
         {
             let resolved_for = now.since(stored.alert.ends_at);
             match stored.phase {
-                Change::Firing => self.close(alerts, slot, FIRING_PENDING, too_late, too_late),
+                Change::Firing => self.close_firing(alerts, slot, too_late),
                 Change::Resolved if resolved_for >= end_expiry => {
-                    self.close(alerts, slot, PENDING, ChangeOutcome::Superseded, too_late)
+                    self.close_firing(alerts, slot, ChangeOutcome::Superseded);
+                    self.close_resolve(slot, too_late);
                 }
                 Change::Resolved if resolved_for >= LATE_RESPONSE_WINDOW => {
-                    self.close(alerts, slot, FIRING_PENDING, ChangeOutcome::Superseded, too_late);
+                    self.close_firing(alerts, slot, ChangeOutcome::Superseded);
                 }
                 Change::Resolved => {}
             }
@@ -344,8 +349,7 @@ impl Ledger {
 
     /// Called at startup, after which resends are no longer due.
     pub(in crate::engine) fn forget_resends(&mut self) {
-        let flags = self.destinations.iter_mut().flat_map(|state| &mut state.flags);
-        flags.for_each(|flags| *flags &= !STATE_UNSENT);
+        self.all_progress().for_each(Progress::clear_unsent);
     }
 
     /// Returns true if a change of this alert is pending for any destination.
@@ -366,8 +370,11 @@ impl Ledger {
         alerts: &Alerts,
     ) {
         self.stop_keeping(slot);
-        self.close(alerts, slot, PENDING, outcome, outcome);
-        self.destinations.iter_mut().for_each(|state| state.set_flags(slot, 0));
+        self.close_firing(alerts, slot, outcome);
+        self.close_resolve(slot, outcome);
+        for state in &mut self.destinations {
+            *state.progress_mut(slot) = Progress::default();
+        }
     }
 }
 

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
+use super::progress::Progress;
 use super::recipient::Recipient;
-use super::state::{FIRING_PENDING, LOST_IN_RESTART, PENDING, SKIPPED, STATE_UNSENT};
 use super::{Ledger, RecordedOutcome};
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::restart_grace::RestartGrace;
@@ -54,9 +54,11 @@ impl Need {
     }
 }
 
-/// Returns true if an unaccepted firing with these flags can wait for its next push.
-fn may_skip(flags: u8, stored: &StoredAlert) -> bool {
-    flags & PENDING == FIRING_PENDING && stored.validity() <= MAX_SKIPPED_VALIDITY
+/// Returns true if an unaccepted firing can wait for its next push.
+fn may_skip(progress: Progress, stored: &StoredAlert) -> bool {
+    progress.is_pending(Change::Firing)
+        && !progress.is_pending(Change::Resolved)
+        && stored.validity() <= MAX_SKIPPED_VALIDITY
 }
 
 impl Ledger {
@@ -79,11 +81,9 @@ impl Ledger {
         let Some(index) = self.index_of(to.destination) else { return };
         let mut has_lost_firing = false;
         for (slot, stored) in alerts.slots() {
-            let state = &self.destinations[index];
-            let flags = state.flags(slot);
             if stored.is_event() && refill == Refill::RuleEngines {
                 // The first half of this refill has marked it.
-                has_lost_firing |= flags & LOST_IN_RESTART != 0;
+                has_lost_firing |= self.destinations[index].progress(slot).is_lost_in_restart();
                 continue;
             }
 
@@ -100,16 +100,14 @@ impl Ledger {
                 }
             };
 
-            let resend =
-                if stored.is_event() || refill != Refill::Events { STATE_UNSENT } else { 0 };
-            let marks = match need {
-                Need::Nothing => 0,
-                Need::Firing => LOST_IN_RESTART | resend,
-                Need::NextPush => LOST_IN_RESTART,
-                Need::Resolve => resend,
-            };
-            has_lost_firing |= marks & LOST_IN_RESTART != 0;
-            self.destinations[index].set_flags(slot, flags & !LOST_IN_RESTART | marks);
+            let progress = self.destinations[index].progress_mut(slot);
+            progress.set_lost_in_restart(matches!(need, Need::Firing | Need::NextPush));
+            has_lost_firing |= progress.is_lost_in_restart();
+
+            let has_turn = stored.is_event() || refill != Refill::Events;
+            if has_turn && matches!(need, Need::Firing | Need::Resolve) {
+                progress.mark_unsent();
+            }
         }
 
         self.destinations[index].refilled_at = now;
@@ -136,8 +134,7 @@ impl Ledger {
             return Need::Nothing;
         }
 
-        let is_kept = state.kept_events.contains_key(&slot);
-        if stored.is_firing_at(now) || is_kept { Need::Firing } else { Need::Nothing }
+        if stored.is_firing_at(now) || state.keeps(slot) { Need::Firing } else { Need::Nothing }
     }
 
     /// Stops retrying the direct firing alerts that the rule engine is about to resend, or that an
@@ -159,20 +156,21 @@ impl Ledger {
         for (slot, stored) in alerts.slots().filter(|(_, stored)| to.is_direct_firing(stored)) {
             let is_accepted = self.acceptances(set, slot) > 0;
             let state = &mut self.destinations[index];
-            let flags = state.flags(slot);
+            let progress = state.progress_mut(slot);
             if is_accepted {
-                state.set_flags(slot, flags & !STATE_UNSENT);
+                progress.clear_unsent();
                 let (id, change, outcome) = (stored.id, Change::Firing, ChangeOutcome::Superseded);
                 if state.record_outcome(slot, change, outcome) {
                     recorded.push(RecordedOutcome { id, change, outcome });
                 }
                 skipped.push(id);
-            } else if may_skip(flags, stored) && stored.alert.updated_at < to.works_since {
-                state.set_flags(slot, flags & !STATE_UNSENT | SKIPPED);
+            } else if may_skip(*progress, stored) && stored.alert.updated_at < to.works_since {
                 // Only once, or an Alertmanager in a crash loop would keep the backup from paging.
-                if flags & SKIPPED == 0 {
+                if !progress.is_skipped() {
                     skipped.push(stored.id);
                 }
+                progress.clear_unsent();
+                progress.skip();
             }
         }
 
@@ -192,8 +190,8 @@ impl Ledger {
         let Some(index) = self.index_of(destination) else { return };
         let state = &mut self.destinations[index];
         for slot in accepted.iter().filter_map(|id| alerts.slot_of_id(*id)) {
-            if alerts.at(slot).is_some_and(|stored| may_skip(state.flags(slot), stored)) {
-                state.set_flags(slot, state.flags(slot) | SKIPPED);
+            if alerts.at(slot).is_some_and(|stored| may_skip(state.progress(slot), stored)) {
+                state.progress_mut(slot).skip();
             }
         }
     }
@@ -212,7 +210,7 @@ impl Ledger {
         let state = &self.destinations[index];
         let mut until = state.resolves_held_until?;
         let is_awaited = |(slot, stored): (AlertSlot, &StoredAlert)| {
-            if state.flags(slot) & LOST_IN_RESTART == 0 {
+            if !state.progress(slot).is_lost_in_restart() {
                 return false;
             }
             let alert = &stored.alert;

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use super::state::{CHANGE_ACCEPTED, FIRING_ACCEPTED, STATE_UNSENT};
 use super::{Ledger, RecordedOutcome};
 use crate::engine::store::alerts::{AlertSlot, Alerts};
 use crate::model::{
@@ -17,8 +16,7 @@ impl Ledger {
     /// Adds an alert to the list that `tocsin rejected` shows.
     pub(in crate::engine) fn reject(&mut self, mut rejected: RejectedAlert, slot: AlertSlot) {
         if let Some(index) = self.index_of(&rejected.destination) {
-            let state = &mut self.destinations[index];
-            state.set_flags(slot, state.flags(slot) & !CHANGE_ACCEPTED);
+            self.destinations[index].progress_mut(slot).withdraw_acceptance();
         }
 
         let same = |known: &RejectedAlert| {
@@ -51,7 +49,7 @@ impl Ledger {
                     recorded.id == id && recorded.outcome == ChangeOutcome::Delivered
                 }) && alerts
                     .slot_of_id(id)
-                    .is_some_and(|slot| state.flags(slot) & FIRING_ACCEPTED != 0)
+                    .is_some_and(|slot| state.progress(slot).has_accepted_firing())
             };
             rejected.destination.url != state.destination.url
                 || !alerts.get(&rejected.labels).is_some_and(|stored| is_accepted(stored.id))
@@ -70,7 +68,7 @@ impl Ledger {
             let stored = alerts.get(&rejected.labels)?;
             let index = self.index_of(&rejected.destination)?;
             let slot = alerts.slot_of_id(stored.id)?;
-            let is_noticed = self.destinations[index].flags(slot) & FIRING_ACCEPTED != 0;
+            let is_noticed = self.destinations[index].progress(slot).has_accepted_firing();
             let is_worth_it =
                 stored.is_firing_at(now) || (stored.phase == Change::Resolved && is_noticed);
             is_worth_it.then_some((index, slot, stored.id))
@@ -79,8 +77,7 @@ impl Ledger {
         let rejected = self.rejected.iter().filter(|rejected| wanted.contains(&rejected.labels));
         let due: Vec<_> = rejected.filter_map(due).collect();
         for (index, slot, _) in &due {
-            let state = &mut self.destinations[*index];
-            state.set_flags(*slot, state.flags(*slot) | STATE_UNSENT);
+            self.destinations[*index].progress_mut(*slot).mark_unsent();
         }
 
         let ids: BTreeSet<AlertId> = due.into_iter().map(|(.., id)| id).collect();

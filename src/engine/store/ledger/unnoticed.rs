@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::Ledger;
-use super::state::FIRING_PENDING;
 use crate::engine::engine::Engine;
 use crate::engine::store::alerts::{AlertSlot, Alerts};
-use crate::model::truncate_for_display;
+use crate::model::{Change, truncate_for_display};
 
 const MAX_NAMES: usize = 10;
 
@@ -22,7 +21,7 @@ pub(crate) struct Unnoticed {
 impl Ledger {
     /// Notes a firing that one Alertmanager has missed, once it is pending for no other of the entry.
     pub(super) fn note_unnoticed(&mut self, set: [u8; 16], slot: AlertSlot, alerts: &Alerts) {
-        if self.of_entry(set).any(|state| state.flags(slot) & FIRING_PENDING != 0) {
+        if self.of_entry(set).any(|state| state.progress(slot).is_pending(Change::Firing)) {
             return;
         }
         let Unnoticed { count, names } = self.unnoticed.get_or_insert_default();

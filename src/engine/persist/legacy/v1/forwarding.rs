@@ -11,6 +11,7 @@ use crate::engine::engine::Engine;
 use crate::engine::persist::codec::VERSION;
 use crate::engine::persist::snapshot::Snapshot;
 use crate::engine::store::ledger::RecordedOutcome;
+use crate::engine::store::ledger::progress::Progress;
 use crate::model::{Balance, Change, ChangeOutcome, Destination, Sequence, Timestamp};
 
 /// Version 1 flags.
@@ -18,12 +19,6 @@ const V1_FIRING: u8 = 1;
 const V1_RESOLVED: u8 = 2;
 const V1_ACCEPTED: u8 = 4;
 const V1_DROPPED: u8 = 64;
-
-/// The ledger's stored flags.
-const FIRING_PENDING: u8 = 1;
-const RESOLVED_PENDING: u8 = 2;
-const CHANGE_ACCEPTED: u8 = 4;
-const FIRING_ACCEPTED: u8 = 8;
 
 /// Moves the alerts and destinations into a current snapshot without local delivery.
 pub(super) fn take_store(state: &mut State) -> Snapshot {
@@ -40,18 +35,21 @@ pub(super) fn take_store(state: &mut State) -> Snapshot {
             flags.push(if stored.phase == Change::Firing { V1_FIRING } else { V1_RESOLVED });
         }
     }
-    for (stored, flags) in &mut alerts {
-        for (flags, (_, is_drained, balance)) in flags.iter_mut().zip(&mut destinations) {
+    let mut converted = Vec::new();
+    for (stored, flags) in alerts {
+        let mut progress = Vec::new();
+        for (flags, (_, is_drained, balance)) in flags.iter().zip(&mut destinations) {
             if stored.phase == Change::Firing && *flags & V1_RESOLVED != 0 {
                 // The resolve before this firing. Only the latest state is sent.
                 balance.outcomes[usize::from(ChangeOutcome::Superseded.index())] += 1;
                 balance.pending = balance.pending.saturating_sub(1);
                 balance.accepted = balance.pending + balance.outcomes.iter().sum::<u64>();
             }
-            *flags = convert_flags(*flags, stored.phase, *is_drained);
+            progress.push(convert_flags(*flags, stored.phase, *is_drained));
         }
+        converted.push((stored, progress));
     }
-    let updated = alerts.iter().map(|(stored, _)| stored.alert.updated_at);
+    let updated = converted.iter().map(|(stored, _)| stored.alert.updated_at);
     Snapshot {
         version: VERSION,
         swept_at: state.swept_at,
@@ -65,21 +63,27 @@ pub(super) fn take_store(state: &mut State) -> Snapshot {
             .collect(),
         kept_events: Vec::new(),
         rejected: VecDeque::new(),
-        alerts,
+        alerts: converted,
         delivery: Vec::new(),
     }
 }
 
 /// A drained destination missed the latest changes, so it is not known to have accepted anything.
-fn convert_flags(flags: u8, phase: Change, is_drained: bool) -> u8 {
-    let noticed = if flags & V1_ACCEPTED == 0 { 0 } else { FIRING_ACCEPTED };
-    match phase {
-        _ if flags & V1_DROPPED != 0 => 0,
-        Change::Firing if flags & V1_FIRING != 0 => FIRING_PENDING,
-        Change::Resolved if flags & V1_RESOLVED != 0 => RESOLVED_PENDING | noticed,
-        _ if is_drained || noticed == 0 => noticed,
-        _ => CHANGE_ACCEPTED | FIRING_ACCEPTED,
+fn convert_flags(flags: u8, phase: Change, is_drained: bool) -> Progress {
+    let mut progress = Progress::default();
+    if flags & V1_DROPPED != 0 {
+        return progress;
     }
+
+    let pending = if phase == Change::Firing { V1_FIRING } else { V1_RESOLVED };
+    progress.set_pending(phase, flags & pending != 0);
+    if flags & V1_ACCEPTED != 0 && !progress.is_pending(Change::Firing) {
+        progress.on_delivered(Change::Firing);
+    }
+    if is_drained {
+        progress.withdraw_acceptance();
+    }
+    progress
 }
 
 pub(super) fn set_destinations(engine: &mut Engine, now: Timestamp, mut active: Vec<Destination>) {

@@ -1,0 +1,163 @@
+//! How far one alert has come at one Alertmanager.
+//!
+//! An alert can be in several of these states at once. For example, its firing and its resolve are
+//! both pending while the firing's request is in flight.
+//!
+//! | State | Begins when | Ends when |
+//! |---|---|---|
+//! | Firing pending | It fires, or a kept event is renewed | The firing gets its outcome |
+//! | Resolve pending | It resolves | The resolve gets its outcome |
+//! | Firing accepted | The firing is delivered | It fires again |
+//! | Change accepted | Its latest change is delivered | It changes, is rejected or is renewed |
+//! | Unsent | It is pushed, refilled or retried by a user | Its latest state gets an outcome or is skipped, or tocsin restarts |
+//! | Lost in restart | A refill finds it firing | Any of its states gets an outcome, or it resolves |
+//! | Skipped | A refill leaves its pending firing to the rule engine | It changes |
+//! | Push unaccepted | It is pushed to a fallback | Something that notifies accepts that push, or it is excused |
+//!
+//! Snapshots store the byte, without Unsent and Lost in restart.
+
+use crate::model::Change;
+
+const FIRING_PENDING: u8 = 1;
+const RESOLVE_PENDING: u8 = 2;
+const CHANGE_ACCEPTED: u8 = 4;
+const FIRING_ACCEPTED: u8 = 8;
+const UNSENT: u8 = 16;
+const LOST_IN_RESTART: u8 = 32;
+const PUSH_UNACCEPTED: u8 = 64;
+const SKIPPED: u8 = 128;
+
+const PENDING: u8 = FIRING_PENDING | RESOLVE_PENDING;
+const NOT_STORED: u8 = UNSENT | LOST_IN_RESTART;
+
+/// With the default value, the Alertmanager has nothing of the alert, and is due nothing.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Progress(u8);
+
+fn pending_bit(change: Change) -> u8 {
+    match change {
+        Change::Firing => FIRING_PENDING,
+        Change::Resolved => RESOLVE_PENDING,
+    }
+}
+
+impl Progress {
+    /// Returns `None` for a byte that no release stores.
+    pub(crate) fn from_stored(byte: u8) -> Option<Self> {
+        (byte & NOT_STORED == 0).then_some(Self(byte))
+    }
+
+    /// What survives a restart of tocsin.
+    pub(crate) fn durable(self) -> Self {
+        Self(self.to_stored())
+    }
+
+    pub(crate) fn to_stored(self) -> u8 {
+        self.0 & !NOT_STORED
+    }
+
+    fn has_any(self, bits: u8) -> bool {
+        self.0 & bits != 0
+    }
+
+    fn set(&mut self, bits: u8, is_on: bool) {
+        self.0 = if is_on { self.0 | bits } else { self.0 & !bits };
+    }
+
+    pub(crate) fn is_pending(self, change: Change) -> bool {
+        self.has_any(pending_bit(change))
+    }
+
+    pub(crate) fn has_pending_change(self) -> bool {
+        self.has_any(PENDING)
+    }
+
+    pub(super) fn count_pending(self) -> u64 {
+        u64::from((self.0 & PENDING).count_ones())
+    }
+
+    /// This stays true when the alert resolves.
+    pub(crate) fn has_accepted_firing(self) -> bool {
+        self.has_any(FIRING_ACCEPTED)
+    }
+
+    pub(crate) fn has_accepted_change(self) -> bool {
+        self.has_any(CHANGE_ACCEPTED)
+    }
+
+    /// Returns true if it has accepted the latest change, and no resend waits.
+    pub(super) fn has_latest_state(self) -> bool {
+        self.has_accepted_change() && !self.has_any(UNSENT)
+    }
+
+    /// For the fallback: returns true if it has accepted a firing alert's latest push, even if that
+    /// was a resend. A skipped one counts too.
+    pub(super) fn has_latest_push(self) -> bool {
+        self.has_any(FIRING_ACCEPTED | SKIPPED) && !self.has_any(PUSH_UNACCEPTED)
+    }
+
+    /// Returns true if there is a push to pass on, or a change to retry.
+    pub(super) fn has_something_to_send(self) -> bool {
+        self.has_any(UNSENT) || (self.has_pending_change() && !self.is_skipped())
+    }
+
+    /// Returns true if resolves wait for this firing alert.
+    pub(super) fn is_lost_in_restart(self) -> bool {
+        self.has_any(LOST_IN_RESTART)
+    }
+
+    pub(super) fn is_skipped(self) -> bool {
+        self.has_any(SKIPPED)
+    }
+
+    /// The alert was pushed. Without a `change`, the push is a resend.
+    pub(super) fn on_push(&mut self, change: Option<Change>) {
+        let remaining = match change {
+            None => self.0,
+            Some(Change::Firing) => self.0 & LOST_IN_RESTART,
+            Some(Change::Resolved) => self.0 & (FIRING_PENDING | FIRING_ACCEPTED),
+        };
+        self.0 = remaining | UNSENT;
+    }
+
+    /// The caller keeps the destination's balance.
+    pub(crate) fn set_pending(&mut self, change: Change, is_pending: bool) {
+        self.set(pending_bit(change), is_pending);
+    }
+
+    pub(crate) fn on_delivered(&mut self, change: Change) {
+        if change == Change::Firing {
+            self.set(FIRING_ACCEPTED, true);
+        }
+        // A firing is not the latest change while its resolve is pending.
+        if !self.is_pending(Change::Resolved) {
+            self.set(CHANGE_ACCEPTED, true);
+        }
+    }
+
+    /// The Alertmanager has rejected the latest change, or may have lost it.
+    pub(crate) fn withdraw_acceptance(&mut self) {
+        self.set(CHANGE_ACCEPTED, false);
+    }
+
+    pub(super) fn mark_unsent(&mut self) {
+        self.set(UNSENT, true);
+    }
+
+    pub(super) fn clear_unsent(&mut self) {
+        self.set(UNSENT, false);
+    }
+
+    pub(super) fn set_lost_in_restart(&mut self, is_lost: bool) {
+        self.set(LOST_IN_RESTART, is_lost);
+    }
+
+    /// The pending firing is not retried, and goes out with the next push.
+    pub(super) fn skip(&mut self) {
+        self.set(SKIPPED, true);
+    }
+
+    pub(super) fn set_push_accepted(&mut self, is_accepted: bool) {
+        self.set(PUSH_UNACCEPTED, !is_accepted);
+    }
+}
