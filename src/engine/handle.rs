@@ -180,7 +180,7 @@ impl Engine {
         };
         if let DeliveryEvent::Started { stopped_at, .. } = *event {
             self.reset_outcome_counts();
-            if !self.replays_v9() {
+            if !self.old_rules().keeps_only_first_pushes() {
                 self.ledger.adopt_events(&self.alerts, stopped_at);
             }
         }

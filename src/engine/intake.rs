@@ -132,15 +132,15 @@ impl Engine {
         if self.alerts.at(put.slot)?.origin != Origin::Backup {
             self.ledger.accept(put.slot, put.change, &self.alerts);
         }
-        let replays_v9 = self.replays_v9();
-        if replays_v9 && put.change.is_none() {
+        let old_rules = self.old_rules();
+        if old_rules.keeps_only_first_pushes() && put.change.is_none() {
             self.ledger.stop_keeping(put.slot);
         }
 
         let stored = self.alerts.at(put.slot)?;
         if let Some(fallback) = &mut self.delivery.fallback {
             fallback.timeouts.record_push(now, stored, put.change, &self.alerts);
-            if stored.is_event() && !replays_v9 {
+            if stored.is_event() && !old_rules.doubts_timeouts_of_events() {
                 fallback.timeouts.record_event(stored);
             }
             self.awaited.record_push(stored);

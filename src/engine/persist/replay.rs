@@ -5,7 +5,8 @@ use std::sync::Arc;
 use super::alerts_record::AlertEntry;
 use super::codec::DecodeError;
 use super::delivery_record::DeliveryRecord;
-use super::legacy::{v2, v3, v4, v5, v8, v9};
+use super::legacy::{v2, v5};
+use super::old_rules::{OfRecord, OldRules};
 use super::record;
 use super::record::Record;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
@@ -37,9 +38,6 @@ impl Engine {
             let replayed = replayed?;
             all.applied += replayed.applied;
             all.skipped += replayed.skipped;
-            if part.first().is_some_and(|version| *version <= v8::VERSION) {
-                self.ledger.forget_events();
-            }
         }
         Ok(all)
     }
@@ -48,20 +46,18 @@ impl Engine {
         self.replayed_version.is_some()
     }
 
-    /// Returns true while a record of version 9 or older is replayed: see [`v9`].
-    pub(in crate::engine) fn replays_v9(&self) -> bool {
-        self.replayed_version.is_some_and(|version| version <= v9::VERSION)
+    pub(in crate::engine) fn old_rules(&self) -> OldRules<OfRecord> {
+        OldRules(OfRecord { version: self.replayed_version })
     }
 
     fn replay_part(&mut self, record: &[u8]) -> Result<Replayed, DecodeError> {
         let (now, decoded) = record::decode(record)?;
-        if record.first().is_some_and(|version| *version <= v3::VERSION) {
+        if self.old_rules().suspends_firings() {
             self.delivery.firings.suspend();
         } else {
             self.delivery.firings.resume(self.polled_at);
         }
-        self.delivery.dispatcher.scheduler.is_suspended =
-            record.first().is_some_and(|version| *version <= v4::VERSION);
+        self.delivery.dispatcher.scheduler.is_suspended = self.old_rules().suspends_scheduler();
         match &decoded {
             Record::Delivery(DeliveryRecord::Event(event)) => {
                 Self::due_before(now, event).into_iter().for_each(|due| self.replay_poll(due));
@@ -138,7 +134,7 @@ impl Engine {
                 count(self.delivery.replay(now, DeliveryRecord::Event(event)));
             }
             Record::Delivery(mut decoded) => {
-                if record.first().is_some_and(|version| *version <= v5::VERSION) {
+                if self.old_rules().orders_requests_differently() {
                     v5::match_request(&mut self.delivery, &mut decoded);
                 }
                 count(self.delivery.replay(now, decoded));
@@ -147,6 +143,9 @@ impl Engine {
         self.review_outcomes(now);
         // These actions were performed before the restart, or are decided again at startup.
         self.delivery.drop_actions();
+        if self.old_rules().keeps_no_events() {
+            self.ledger.forget_events();
+        }
         Ok(replayed)
     }
 

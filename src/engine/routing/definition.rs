@@ -191,8 +191,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// Revision 1 follows the timers of the copied routes, and pages for a `ProtectionLost` that no
-    /// Alertmanager accepts.
+    /// `OldRules` has the rules of the lower revisions.
     pub const PAGING_REVISION: u8 = 1;
 
     #[must_use]

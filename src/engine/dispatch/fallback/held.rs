@@ -27,9 +27,9 @@ pub(in crate::engine::dispatch) fn is_held(
     let has_resolved = |entry: &LogEntry| {
         entry.timestamp >= member.alert.updated_at && entry.resolved.contains(&member.hash)
     };
-    // The releases without firings held nothing, and a replay must repeat their decisions.
-    let Some(fallback) = fallback.filter(|_| firings.is_tracking()) else { return false };
-    member.is_known()
+    let Some(fallback) = fallback else { return false };
+    !firings.old_rules().resolves_unconfirmed_timeouts()
+        && member.is_known()
         && group.has_fallback_key()
         && fallback.timeouts.is_unconfirmed(member.id, &member.alert, at)
         && !group.entries(nflog).any(has_resolved)

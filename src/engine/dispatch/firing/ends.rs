@@ -10,6 +10,7 @@ use xxhash_rust::xxh64::xxh64;
 use super::group_firing::GroupFiring;
 use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::nflog::Nflog;
+use crate::engine::persist::old_rules::{OfFirings, OldRules};
 use crate::engine::routing::escalation::is_derived;
 use crate::engine::store::restart_grace::{GRACE_PERIOD, RestartGrace};
 use crate::model::{Alert, AlertId, Change, HashedMap, Timestamp};
@@ -43,13 +44,17 @@ impl Firings {
     }
 
     pub(in crate::engine) fn resume(&mut self, at: Timestamp) {
-        if !self.is_tracking() {
+        if self.is_suspended() {
             self.tracked_since = at;
         }
     }
 
-    pub(in crate::engine) fn is_tracking(&self) -> bool {
-        self.tracked_since != Timestamp::MAX
+    pub(in crate::engine) fn old_rules(&self) -> OldRules<OfFirings> {
+        OldRules(OfFirings { is_suspended: self.is_suspended() })
+    }
+
+    fn is_suspended(&self) -> bool {
+        self.tracked_since == Timestamp::MAX
     }
 
     /// Notes the end of a run that began with `grace`.
@@ -77,7 +82,7 @@ impl Firings {
         at: Timestamp,
         nflog: &Nflog,
     ) {
-        if !self.is_tracking() {
+        if self.old_rules().ignores_firings() {
             return;
         }
         let of_alert = (!is_derived(group_key)).then_some(hash);
@@ -105,7 +110,9 @@ impl Firings {
         let ongoing = GroupFiring::ongoing(alert);
         let due_since = |at| GroupFiring { began_at: now, due_since: at, ..GroupFiring::default() };
         let firing = match previous {
-            _ if !self.is_tracking() => GroupFiring { began_at: ongoing.began_at, ..member.firing },
+            _ if self.old_rules().ignores_firings() => {
+                GroupFiring { began_at: ongoing.began_at, ..member.firing }
+            }
             None if alert.is_resolved_at(now) => due_since(Timestamp::ZERO),
             // A reload has moved it.
             None if change.is_none() => {
@@ -145,7 +152,7 @@ impl Firings {
     pub(in crate::engine) fn set_clock_back(&mut self, now: Timestamp) {
         self.ends.values_mut().for_each(|end| *end = now.min(*end));
         self.complete_at = self.complete_at.min(now);
-        if self.is_tracking() {
+        if !self.is_suspended() {
             self.tracked_since = self.tracked_since.min(now);
         }
     }

@@ -39,9 +39,9 @@ pub(super) fn is_left_to_alertmanagers(alert: &FlushAlert, context: &FlushContex
     needs_no_page && context.group.member(alert.id).is_none_or(|member| !member.is_known())
 }
 
-/// Older releases paged for an acknowledged alert, and a replay must repeat their decisions.
 fn is_held_back(alert: &FlushAlert, context: &FlushContext<'_>) -> bool {
-    context.plan.fallback.as_ref().is_some_and(|policy| policy.revision > 0)
+    let Some(policy) = &context.plan.fallback else { return false };
+    !policy.old_rules().pages_despite_acknowledgement()
         && context.group.kind().is_routed()
         && context.is_acknowledged(alert.id)
 }

@@ -42,7 +42,7 @@ pub(super) fn start(
         return attempt(run, index, batch, context);
     }
     mark_attempted(run.bit, batch, context);
-    if !context.scheduler.is_suspended {
+    if !context.scheduler.old_rules().retries_each_group_alone() {
         begin_ticket(run, batch, context);
     }
     if !run.ticket.is_limited
@@ -187,7 +187,8 @@ pub(super) fn attempt_ended(
         .counts_of(&run.integration)
         .add_request(LastFailure::of(&outcome, is_resolve, now), now);
     context.scheduler.ended(run, &outcome, now);
-    run.ticket.is_limited = outcome.rate_limit().is_some() && !context.scheduler.is_suspended;
+    run.ticket.is_limited =
+        outcome.rate_limit().is_some() && !context.scheduler.old_rules().retries_each_group_alone();
     let retry_at = run.back_off(&outcome, now);
     let (error, reason, unconfirmed) = match outcome {
         DeliveryOutcome::Delivered(data) => return succeed(run, data, batch, context),

@@ -113,8 +113,8 @@ impl Receipts {
         firings: &Firings,
         is_starting: bool,
     ) -> Vec<u64> {
-        let may_miss =
-            firings.is_tracking() && (is_starting || group.members.len() > batch.alerts.len());
+        let may_miss = !firings.old_rules().ignores_firings()
+            && (is_starting || group.members.len() > batch.alerts.len());
         let Some(entry) = entry else { return Vec::new() };
         if !may_miss {
             return Vec::new();

@@ -22,6 +22,7 @@ pub(crate) use self::ticket::Ticket;
 use super::flush::{Flush, IntegrationRun};
 use super::group::GroupSlot;
 use super::outbox::Outbox;
+use crate::engine::persist::old_rules::{OfScheduler, OldRules};
 use crate::model::{DeliveryOutcome, IntegrationId, LogKey, Timestamp};
 
 #[derive(Debug, Default)]
@@ -30,7 +31,7 @@ pub(crate) struct Scheduler {
     lanes: BTreeMap<IntegrationId, IntegrationLane>,
     /// When time alone next lets a request start or abandons one.
     pub(super) wake_at: Option<Timestamp>,
-    /// Set while records are replayed that predate the scheduler; see `persist::legacy::v4`.
+    /// Set while records are replayed that predate the scheduler; see [`OldRules`].
     pub(in crate::engine) is_suspended: bool,
 }
 
@@ -44,6 +45,10 @@ pub(super) enum Step {
 }
 
 impl Scheduler {
+    pub(super) fn old_rules(&self) -> OldRules<OfScheduler> {
+        OldRules(OfScheduler { is_suspended: self.is_suspended })
+    }
+
     pub(super) fn add(&mut self, serial: u64, slot: GroupSlot, flush: &Flush) {
         for (index, run) in (0..).zip(&flush.runs).filter(|(_, run)| !run.is_done()) {
             self.lane(&run.integration).index(RunRef { serial, slot, index }, run, true);
@@ -88,7 +93,7 @@ impl Scheduler {
         outcome: &DeliveryOutcome,
         now: Timestamp,
     ) {
-        if self.is_suspended {
+        if self.old_rules().retries_each_group_alone() {
             return;
         }
         let lane = self.lane(&run.integration);

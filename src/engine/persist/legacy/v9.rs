@@ -1,8 +1,4 @@
 //! Journal version 9 is a subset of version 10. It has no origins, and its backup waits for no event.
-//!
-//! Its records are replayed under two old rules. A repeated event is not kept, because no record
-//! shows when the Alertmanagers were done with it, and it could page again long after. An event's
-//! timeout needs confirmation, as the recorded notifications assume.
 
 use crate::engine::engine::Engine;
 use crate::engine::store::origin::Origins;

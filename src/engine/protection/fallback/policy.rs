@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::engine::persist::old_rules::{OfPlan, OldRules};
 use crate::engine::protection::pagers::flags::{Pagers, PagingFlags};
 use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
 use crate::engine::routing::definition::{
@@ -23,7 +24,7 @@ pub(crate) struct FallbackPolicy {
     /// `None` without `--delivery.pagers`.
     pub(super) paging: Option<PagingFlags>,
     /// See [`Options::paging_revision`].
-    pub(in crate::engine) revision: u8,
+    revision: u8,
 }
 
 impl FallbackPolicy {
@@ -45,6 +46,10 @@ impl FallbackPolicy {
                 .map(EntryDefinition::compile)
                 .collect::<Result<_, _>>()?,
         }))
+    }
+
+    pub(in crate::engine) fn old_rules(&self) -> OldRules<OfPlan> {
+        OldRules(OfPlan { revision: self.revision })
     }
 
     /// Returns true if the alert strands all alerts while it fires.

@@ -20,7 +20,7 @@ impl Engine {
     ) {
         let is_paged = !facts.pagers.is_empty()
             && facts.pagers.iter().all(|at| at.evidence == PageEvidence::Logged);
-        if is_paged || !facts.may_page() || self.replays_v9() {
+        if is_paged || !facts.may_page() || self.old_rules().tells_no_missed_pages() {
             return;
         }
 
