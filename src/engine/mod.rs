@@ -10,6 +10,7 @@
 //! their aggregation groups. A group that is due flushes through `dispatch::pipeline`, which asks
 //! the caller to send notifications by queueing an [`Action`].
 
+mod accept;
 mod action;
 mod cluster;
 mod counts;

@@ -1,0 +1,116 @@
+//! Takes one state of an alert to every part of the engine. A push, a replay and a merge share this
+//! path.
+
+use std::sync::Arc;
+
+use super::engine::Engine;
+use super::report::Report;
+use super::store::alerts::{Capacity, HashedAlert, Origin, PutResult};
+use super::store::origin::Origins;
+use crate::model::{Accepted, Alert, AlertId, Change, Sequence, Timestamp};
+
+impl Engine {
+    /// Returns the accepted state and the one that it replaces, or `None` if the store is full.
+    pub(super) fn accept(
+        &mut self,
+        hashed: HashedAlert,
+        path: Option<Arc<str>>,
+        id: Option<AlertId>,
+        capacity: Capacity,
+    ) -> Option<(Accepted, Option<Arc<Alert>>)> {
+        let (now, hash) = (hashed.alert.updated_at, hashed.hash);
+        let sequence = Sequence(self.sequence.0 + 1);
+        let put = self.alerts.put(hashed, sequence, path.clone(), id, capacity).ok()?;
+        self.sequence = sequence;
+
+        self.classify(&put);
+        self.make_due_for_alertmanagers(&put);
+        self.watch_timeout(now, &put);
+
+        let stored = self.alerts.at(put.slot)?;
+        let (id, merged) = (stored.id, Arc::clone(&stored.alert));
+        if let Some(change) = put.change {
+            self.index_change(id, &merged, &put);
+            self.report_change(now, (&merged, hash), change, put.previous.as_ref());
+            self.end_previous_firing(now, id, &merged, &put);
+        }
+
+        self.delivery.put(now, (put.slot, id), &merged, put.change);
+        self.update_source(put.slot);
+        self.track_push(now, id, &put);
+        if put.change == Some(Change::Firing) {
+            self.open_firing(now, id, &merged, None);
+        }
+
+        let PutResult { received: alert, change, previous, .. } = put;
+        Some((Accepted { id, sequence, alert, change, path, is_late_event: false }, previous))
+    }
+
+    fn classify(&mut self, put: &PutResult) {
+        let polled = self.delivery.direct.sender.as_deref();
+        Origins { polled, switches: &self.limits.switches }.classify(&mut self.alerts, put);
+    }
+
+    fn make_due_for_alertmanagers(&mut self, put: &PutResult) {
+        let Some(stored) = self.alerts.at(put.slot) else { return };
+        if stored.origin != Origin::Backup {
+            self.ledger.accept(put.slot, put.change, &self.alerts);
+        }
+        if put.change.is_none() && self.old_rules().keeps_only_first_pushes() {
+            self.ledger.stop_keeping(put.slot);
+        }
+    }
+
+    /// Records what a fallback needs to know when the alert times out.
+    fn watch_timeout(&mut self, now: Timestamp, put: &PutResult) {
+        let old_rules = self.old_rules();
+        let Some(fallback) = &mut self.delivery.fallback else { return };
+        let Some(stored) = self.alerts.at(put.slot) else { return };
+
+        fallback.timeouts.record_push(now, stored, put.change, &self.alerts);
+        if stored.is_event() && !old_rules.doubts_timeouts_of_events() {
+            fallback.timeouts.record_event(stored);
+        }
+        self.awaited.record_push(stored);
+    }
+
+    /// Makes the alert known to the limit per alert name, and to the silences.
+    fn index_change(&mut self, id: AlertId, alert: &Alert, put: &PutResult) {
+        let is_new = put.previous.is_none();
+        if self.limits.per_alertname > 0 && (is_new || put.change == Some(Change::Firing)) {
+            self.alertname_limit.insert(alert.name(), id);
+        }
+        if is_new {
+            self.delivery.silences.alert_added(put.slot);
+        }
+    }
+
+    fn report_change(
+        &mut self,
+        now: Timestamp,
+        (alert, hash): (&Arc<Alert>, u64),
+        change: Change,
+        previous: Option<&Arc<Alert>>,
+    ) {
+        let reports = &mut self.delivery.outbox.reports;
+        if let Some(old) = previous {
+            let has_timed_out = !old.is_resolved_at(old.updated_at) && old.is_resolved_at(now);
+            // A sweep has reported any earlier timeout.
+            if has_timed_out && old.ends_at > self.swept_at {
+                reports.note(now, || Report::TimedOut(Arc::clone(old)));
+            }
+        } else {
+            reports.note_event(now, || Report::Created(Arc::clone(alert)));
+        }
+
+        reports.note(now, || Report::Changed { alert: Arc::clone(alert), hash, change });
+    }
+
+    fn end_previous_firing(&mut self, now: Timestamp, id: AlertId, alert: &Alert, put: &PutResult) {
+        if put.change == Some(Change::Resolved) {
+            self.end_firing(now, id, alert.ends_at);
+        } else if let Some(previous) = &put.previous {
+            self.end_firing(now, id, previous.ends_at);
+        }
+    }
+}
