@@ -1,66 +1,23 @@
-//! The send state of one Alertmanager: its queue, the request in flight and the backoff. This is
+//! The send state of one Alertmanager: its queue, the request in flight and the next one. This is
 //! Prometheus's `sendLoop` as a state machine that the manager drives.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
-use tracing::{error, info};
 
 use super::bisect::Bisector;
 use super::chain::PeerInfo;
+use super::health::Health;
 use super::observed::Observed;
-use super::post::{Api, ForwardError, PostVerdict, StatusResponse};
+use super::post::{Api, PostVerdict, StatusResponse};
 use super::queue::Queue;
 use super::restart::{Handshake, Restart, Traffic};
-use crate::backoff::Backoff;
-use crate::model::{
-    AlertId, Destination, FailureReason, PendingAlerts, Refill, Sequence, Timestamp,
-};
-use crate::net::Redirect;
+use crate::model::{AlertId, Destination, PendingAlerts, Refill, Sequence, Timestamp};
 
-/// Backoff after a failed request. The cap is low so that a recovered Alertmanager gets alerts
-/// soon.
-const BACKOFF: Backoff =
-    Backoff { initial: Duration::from_millis(500), max: Duration::from_secs(4) };
-/// Upper limit on a `Retry-After` delay.
-const MAX_RETRY_AFTER: Duration = Duration::from_secs(30);
 /// After this many consecutive failures, including those of empty requests, bisecting stops and the
 /// suspects return to the queue. The Alertmanager is down, so no alert is to blame.
 const BISECT_RESET_FAILURES: u32 = 8;
-/// How often an ongoing outage is logged.
-const OUTAGE_LOG_INTERVAL: Duration = Duration::from_secs(60);
-/// Pushes count as blocked once only empty ones have been accepted for this long. Bisecting a batch
-/// with a bad alert takes less.
-const BLOCKED_AFTER: Duration = Duration::from_secs(5);
-
-/// The result of the last request to an Alertmanager.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LastResponse {
-    /// When the request ended, in RFC 3339 format.
-    pub at: String,
-    /// Whether the Alertmanager accepted the request.
-    pub delivered: bool,
-    /// Empty if the request was accepted.
-    pub error: String,
-    /// `None` if the request was accepted.
-    #[serde(skip)]
-    pub reason: Option<FailureReason>,
-    #[serde(skip)]
-    pub redirect: Option<Box<Redirect>>,
-}
-
-impl LastResponse {
-    pub(super) fn new(at: Timestamp, error: Option<&ForwardError>) -> Self {
-        Self {
-            at: at.to_rfc3339_millis(),
-            delivered: error.is_none(),
-            error: error.map(|error| error.message.clone()).unwrap_or_default(),
-            reason: error.map(|error| error.reason),
-            redirect: error.and_then(|error| error.redirect.clone()),
-        }
-    }
-}
 
 /// The task that is running for an Alertmanager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -103,16 +60,6 @@ pub(super) enum Step {
     Post(Vec<AlertId>),
 }
 
-/// What the store must be told about an Alertmanager's health.
-#[derive(Debug)]
-pub(super) enum OutageChange {
-    Started {
-        error: String,
-    },
-    /// An outage has ended, or the first request has succeeded.
-    Ended,
-}
-
 #[derive(Debug)]
 pub(super) struct Alertmanager {
     pub(super) destination: Destination,
@@ -120,8 +67,7 @@ pub(super) struct Alertmanager {
     pub(super) in_flight: Option<InFlight>,
     restart: Restart,
     pub(super) observed: Observed,
-    /// No request has failed since this time. States received before then are being sent late.
-    pub(super) healthy_since: Timestamp,
+    pub(super) health: Health,
     /// Whether its pending alerts have yet to be fetched from the store.
     needs_backlog: bool,
     bisector: Bisector,
@@ -130,22 +76,10 @@ pub(super) struct Alertmanager {
     suspects_since: Option<Timestamp>,
     /// Whether the last request came from `bisector` rather than from the queue.
     carries_suspects: bool,
-    /// Consecutive failed requests.
-    failures: u32,
-    backoff_until: Option<Instant>,
     /// When it last accepted a request.
     accepted_at: Option<Instant>,
     /// Whether the last request was a probe.
     was_probed: bool,
-    outage_logged_at: Option<Instant>,
-    /// The last logged error, while it accepts empty pushes but no alerts, as behind a web application
-    /// firewall. That starts no backoff, because the next alert may pass.
-    pub(super) blocked: Option<LastResponse>,
-    /// From when another such failure sets `blocked` and is logged.
-    blocked_check_at: Option<Instant>,
-    /// Whether the store was last told of an outage or of its end.
-    reported_failing: Option<bool>,
-    pub(super) last_response: Option<LastResponse>,
     /// Set if the target identified itself as a tocsin.
     pub(super) tocsin: Option<PeerInfo>,
 }
@@ -159,25 +93,18 @@ impl Alertmanager {
         now: Timestamp,
     ) -> Self {
         Self {
+            health: Health::new(Arc::clone(&destination.url), now),
             destination,
             queue: Queue::new(capacity),
             in_flight: None,
             restart: Restart::new(started_at),
             observed,
-            healthy_since: now,
             needs_backlog: true,
             bisector: Bisector::default(),
             suspects_since: None,
             carries_suspects: false,
-            failures: 0,
-            backoff_until: None,
             accepted_at: None,
             was_probed: false,
-            outage_logged_at: None,
-            blocked: None,
-            blocked_check_at: None,
-            reported_failing: None,
-            last_response: None,
             tocsin: None,
         }
     }
@@ -209,7 +136,7 @@ impl Alertmanager {
     }
 
     pub(super) fn is_failing(&self) -> bool {
-        self.failures > 0
+        self.health.is_failing()
     }
 
     /// Whether the last request failed, and its connection may still be open.
@@ -217,28 +144,9 @@ impl Alertmanager {
         self.is_failing() && self.restart.handshake() == Handshake::Done
     }
 
-    /// After a request, returns what has changed since the last call.
-    pub(super) fn outage_change(&mut self) -> Option<OutageChange> {
-        let is_failing = self.is_failing();
-        if self.reported_failing == Some(is_failing) {
-            return None;
-        }
-
-        self.reported_failing = Some(is_failing);
-        match &self.last_response {
-            Some(last) if is_failing => Some(OutageChange::Started { error: last.error.clone() }),
-            _ => Some(OutageChange::Ended),
-        }
-    }
-
-    /// The end of the backoff, if one is running at `now`.
-    pub(super) fn backoff(&self, now: Instant) -> Option<Instant> {
-        self.backoff_until.filter(|until| *until > now)
-    }
-
     /// When the next timer expires: backoff, suspect retry, hold check or probe.
     pub(super) fn next_timeout(&self, now: Instant, probe_interval: Duration) -> Option<Instant> {
-        if let Some(until) = self.backoff(now) {
+        if let Some(until) = self.health.backoff(now) {
             return Some(until);
         }
         if self.in_flight.is_some() {
@@ -262,7 +170,7 @@ impl Alertmanager {
         probe_interval: Option<Duration>,
         now: Instant,
     ) -> Option<Step> {
-        if self.in_flight.is_some() || self.backoff(now).is_some() {
+        if self.in_flight.is_some() || self.health.backoff(now).is_some() {
             return None;
         }
         if self.needs_backlog && !self.restart.is_resend_due() {
@@ -397,7 +305,7 @@ impl Alertmanager {
         has_fallback: bool,
         now: Timestamp,
     ) {
-        self.mark_healthy(now);
+        self.health.mark_healthy(now);
         self.restart.on_process(started_at, needs, has_fallback);
     }
 
@@ -409,7 +317,7 @@ impl Alertmanager {
     pub(super) fn skip(&mut self, ids: &[AlertId]) {
         self.bisector.forget(ids);
         if self.len() == 0 {
-            self.mark_unblocked();
+            self.health.mark_unblocked();
         }
         if self.is_failing() {
             // The queue may be empty now, so only a handshake can show that it has recovered.
@@ -439,12 +347,12 @@ impl Alertmanager {
                 return None;
             }
             PostVerdict::Rejected { error, permanent } => {
-                self.mark_healthy(now);
+                self.health.mark_healthy(now);
                 let rejected = self.bisector.record_failure(batch.ids, permanent, instant);
                 if permanent || rejected.is_some() {
-                    self.mark_unblocked();
+                    self.health.mark_unblocked();
                 } else {
-                    self.mark_blocked(&error, now, instant);
+                    self.health.mark_blocked(&error, self.len(), now, instant);
                 }
                 (error.message, rejected)
             }
@@ -452,7 +360,7 @@ impl Alertmanager {
                 let rejected = if blames_server {
                     self.put_back(batch.ids, now, instant);
                     None
-                } else if (self.failures + 1).is_multiple_of(BISECT_RESET_FAILURES) {
+                } else if (self.health.failures() + 1).is_multiple_of(BISECT_RESET_FAILURES) {
                     let mut waiting = batch.ids;
                     waiting.extend(self.bisector.reset());
                     self.queue.put_back(&waiting, now);
@@ -461,9 +369,9 @@ impl Alertmanager {
                     self.bisector.record_failure(batch.ids, false, instant)
                 };
 
-                let requested = retry_after.unwrap_or_default().min(MAX_RETRY_AFTER);
-                let pause = BACKOFF.delay(self.failures, jitter).max(requested);
-                self.mark_failed(&error.message, now, pause, instant);
+                let until = instant + self.health.next_backoff(retry_after, jitter);
+                self.health.mark_failed(now, until);
+                self.health.log_outage(&error.message, self.len(), instant);
                 (error.message, rejected)
             }
         };
@@ -473,7 +381,7 @@ impl Alertmanager {
     }
 
     fn mark_accepted(&mut self, ids: &[AlertId], now: Timestamp, instant: Instant) {
-        self.mark_healthy(now);
+        self.health.mark_healthy(now);
         self.accepted_at = Some(instant);
 
         let has_more = self.len() > 0 || self.queue.is_behind();
@@ -481,75 +389,8 @@ impl Alertmanager {
 
         // An accepted probe does not show that alerts get through.
         if !ids.is_empty() {
-            self.mark_unblocked();
+            self.health.mark_unblocked();
             self.bisector.record_success(ids, instant);
-        }
-    }
-
-    /// Ends the backoff after a response that shows the Alertmanager is up.
-    pub(super) fn mark_healthy(&mut self, now: Timestamp) {
-        if self.is_failing() {
-            self.healthy_since = now;
-            if self.outage_logged_at.is_some() {
-                info!(
-                    component = "notifier",
-                    alertmanager = %self.destination.url,
-                    "Alertmanager is reachable again"
-                );
-            }
-        }
-
-        self.failures = 0;
-        self.backoff_until = None;
-        self.outage_logged_at = None;
-    }
-
-    fn mark_blocked(&mut self, error: &ForwardError, now: Timestamp, instant: Instant) {
-        if instant < *self.blocked_check_at.get_or_insert(instant + BLOCKED_AFTER) {
-            return;
-        }
-
-        self.blocked_check_at = Some(instant + OUTAGE_LOG_INTERVAL);
-        self.blocked = Some(LastResponse::new(now, Some(error)));
-        error!(
-            component = "notifier",
-            alertmanager = %self.destination.url,
-            count = self.len(),
-            err = error.message,
-            "Only empty pushes are accepted; retrying. Check any proxy or firewall in between"
-        );
-    }
-
-    fn mark_unblocked(&mut self) {
-        self.blocked = None;
-        self.blocked_check_at = None;
-    }
-
-    /// Starts a backoff and logs the outage.
-    fn mark_failed(&mut self, reason: &str, now: Timestamp, pause: Duration, instant: Instant) {
-        self.healthy_since = now;
-        self.failures = self.failures.saturating_add(1);
-        self.backoff_until = Some(instant + pause);
-
-        if self.outage_logged_at.is_none_or(|at| instant >= at + OUTAGE_LOG_INTERVAL) {
-            self.outage_logged_at = Some(instant);
-            let (alertmanager, count) = (&self.destination.url, self.len());
-            if count > 0 {
-                error!(
-                    component = "notifier",
-                    %alertmanager,
-                    count,
-                    err = reason,
-                    "Error sending alerts; retrying"
-                );
-            } else {
-                error!(
-                    component = "notifier",
-                    %alertmanager,
-                    err = reason,
-                    "Alertmanager is not accepting requests; no alerts are pending for it"
-                );
-            }
         }
     }
 
@@ -557,6 +398,6 @@ impl Alertmanager {
     pub(super) fn task_panicked(&mut self, instant: Instant) {
         self.in_flight = None;
         self.queue.set_behind(true);
-        self.backoff_until = Some(instant + BACKOFF.max);
+        self.health.back_off_fully(instant);
     }
 }

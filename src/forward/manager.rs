@@ -269,7 +269,7 @@ impl Manager {
                     entry: Arc::clone(&entry),
                     started_at: alertmanager.restart().started_at(),
                     observed: alertmanager.observed.clone(),
-                    healthy_since: alertmanager.healthy_since,
+                    healthy_since: alertmanager.health.healthy_since,
                     is_failing,
                 };
 

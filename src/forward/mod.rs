@@ -14,6 +14,7 @@ mod alertmanager;
 mod bisect;
 mod chain;
 mod config;
+mod health;
 mod http;
 mod json;
 mod known_targets;
@@ -28,10 +29,10 @@ mod store;
 mod target;
 mod view;
 
-#[cfg(test)]
-pub use alertmanager::LastResponse;
 pub use chain::{PeerInfo, TOCSIN_ID, TOCSIN_PATH, leads_through, tocsin_path};
 pub use config::SetConfig;
+#[cfg(test)]
+pub use health::LastResponse;
 pub use http::HttpPost;
 pub use known_targets::KnownTargets;
 pub use manager::Manager;

@@ -8,8 +8,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::alertmanager::{Alertmanager, LastResponse};
+use super::alertmanager::Alertmanager;
 use super::chain::{PeerInfo, leads_through};
+use super::health::LastResponse;
 use crate::discovery::Failure;
 use crate::model::Timestamp;
 
@@ -100,7 +101,8 @@ pub struct QueueView {
 
 impl QueueView {
     pub(super) fn of(alertmanager: &Alertmanager, instant: Instant, now: Timestamp) -> Self {
-        let back_off_until = alertmanager.backoff(instant).map(|until| now + (until - instant));
+        let back_off_until =
+            alertmanager.health.backoff(instant).map(|until| now + (until - instant));
         Self {
             alertmanager: alertmanager.destination.url.to_string(),
             length: alertmanager.len(),
@@ -109,9 +111,10 @@ impl QueueView {
             oldest: alertmanager.oldest().map(Timestamp::to_rfc3339_millis),
             behind: alertmanager.queue.is_behind(),
             holds_resolves: alertmanager.restart().holds_resolves(),
-            failing: alertmanager.is_failing() || alertmanager.blocked.is_some(),
+            failing: alertmanager.is_failing() || alertmanager.health.blocked.is_some(),
             // An accepted probe must not hide that alerts are blocked.
-            last_response: match (&alertmanager.last_response, &alertmanager.blocked) {
+            last_response: match (&alertmanager.health.last_response, &alertmanager.health.blocked)
+            {
                 (Some(last), Some(blocked)) if last.delivered => Some(blocked.clone()),
                 (last, _) => last.clone(),
             },

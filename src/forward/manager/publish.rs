@@ -44,7 +44,7 @@ impl Manager {
                 .with_label_values(label)
                 .set(f64::from(u8::from(alertmanager.queue.is_behind())));
             metrics.failing.with_label_values(label).set(f64::from(u8::from(
-                alertmanager.is_failing() || alertmanager.blocked.is_some(),
+                alertmanager.is_failing() || alertmanager.health.blocked.is_some(),
             )));
         }
     }

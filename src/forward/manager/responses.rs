@@ -11,7 +11,8 @@ use super::Manager;
 use super::sets::log_own_address;
 use super::state::{SendResult, State, TaskResult};
 use crate::config::ConfigHash;
-use crate::forward::alertmanager::{Batch, LastResponse, OutageChange, RejectedAlert};
+use crate::forward::alertmanager::{Batch, RejectedAlert};
+use crate::forward::health::{LastResponse, OutageChange};
 use crate::forward::post::PostVerdict;
 use crate::model::{
     AlertId, ChangeOutcome, Destination, ForwardOutcome, PendingAlerts, Refill, Timestamp,
@@ -83,7 +84,7 @@ impl Manager {
         match sent {
             SendResult::Nothing => return alertmanager.skip(&batch.ids),
             SendResult::Outdated => return alertmanager.put_back(batch.ids, now, instant),
-            SendResult::Connected => alertmanager.mark_healthy(now),
+            SendResult::Connected => alertmanager.health.mark_healthy(now),
             SendResult::Restarted(at) => {
                 alertmanager.found_process(at, refill, self.has_fallback(), now);
                 // After a restart, the store returns the batch with the refill.
@@ -97,14 +98,14 @@ impl Manager {
                 let count =
                     alertmanager.len().max(batch.ids.len()).min(self.0.options.max_batch_size);
                 let response = self.record_response(&destination, count, &verdict, Duration::ZERO);
-                alertmanager.last_response = Some(response);
+                alertmanager.health.last_response = Some(response);
                 alertmanager.handle_verdict(batch, verdict, jitter, now, instant);
                 alertmanager.mark_unreachable();
             }
             SendResult::Responded { verdict, tocsin, took } => {
                 alertmanager.tocsin = tocsin.or_else(|| alertmanager.tocsin.take());
                 let count = batch.ids.len();
-                alertmanager.last_response =
+                alertmanager.health.last_response =
                     Some(self.record_response(&destination, count, &verdict, took));
                 rejected = alertmanager.handle_verdict(batch, verdict, jitter, now, instant);
             }
@@ -126,7 +127,7 @@ impl Manager {
     ) {
         let Some(alertmanager) = state.find(destination) else { return };
         let (store, url) = (&self.0.store, Arc::clone(&destination.url));
-        match alertmanager.outage_change() {
+        match alertmanager.health.outage_change() {
             // A hung Alertmanager was already down while the request waited for its timeout.
             Some(OutageChange::Started { error }) => store.outage(url, Some(error), sent_at).await,
             Some(OutageChange::Ended) => store.outage(url, None, now).await,
