@@ -212,6 +212,7 @@ impl Engine {
             DeliveryEvent::ClockSetBack(by) => {
                 self.rule_engines.forget();
                 self.alerts.set_back(now, *by);
+                self.ledger.set_clock_back(*by);
                 self.awaited.set_clock_back(*by);
                 self.missed.set_clock_back(*by);
                 // Otherwise the next startup would see a later time in the journal and assume

@@ -48,6 +48,12 @@ pub(crate) enum Kept {
 }
 
 impl Kept {
+    pub(super) fn set_clock_back(&mut self, by: Duration) {
+        if let Self::AcceptedUntil(timeout) = self {
+            *timeout = *timeout - by;
+        }
+    }
+
     fn times_out_by(self, time: Timestamp) -> bool {
         matches!(self, Self::AcceptedUntil(timeout) if timeout <= time)
     }

@@ -347,6 +347,14 @@ impl Ledger {
         }
     }
 
+    pub(in crate::engine) fn set_clock_back(&mut self, by: Duration) {
+        for state in &mut self.destinations {
+            state.kept_events.values_mut().for_each(|kept| kept.set_clock_back(by));
+            state.refilled_at = state.refilled_at - by;
+            state.resolves_held_until = state.resolves_held_until.map(|until| until - by);
+        }
+    }
+
     /// Called at startup, after which resends are no longer due.
     pub(in crate::engine) fn forget_resends(&mut self) {
         self.all_progress().for_each(Progress::clear_unsent);

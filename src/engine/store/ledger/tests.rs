@@ -1,5 +1,7 @@
 //! Tests of what each Alertmanager is sent, and that every change gets one outcome.
 
+mod events;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
