@@ -47,7 +47,7 @@ impl Engine {
     }
 
     fn classify(&mut self, put: &PutResult) {
-        let polled = self.delivery.direct.sender.as_deref();
+        let polled = &self.delivery.direct;
         Origins { polled, switches: &self.limits.switches }.classify(&mut self.alerts, put);
     }
 

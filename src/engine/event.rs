@@ -73,8 +73,6 @@ pub enum Event {
     /// engine does not.
     PolledSender {
         name: Option<Box<str>>,
-        /// Whether it lists its Alertmanagers.
-        has_list: bool,
     },
     /// From here on, a sender is silent only if a dead man's switch with one of these names times out.
     SwitchRequired(Vec<String>),

@@ -26,8 +26,7 @@ impl Engine {
         if refill != Refill::Nothing {
             self.refill(now, destination, works_since, refill);
         }
-        let has_list = self.rule_engines.polled_has_list();
-        let to = Recipient::new(destination, works_since, &self.delivery.direct, has_list);
+        let to = Recipient::new(destination, works_since, &self.delivery.direct);
         self.ledger.backlog(now, to, refill, self.delivery.grace, limit, &self.alerts)
     }
 
@@ -46,8 +45,7 @@ impl Engine {
             self.revision += 1;
             self.unwritten_records.push(record::restarted(now, destination));
         }
-        let has_list = self.rule_engines.polled_has_list();
-        let to = Recipient::new(destination, works_since, &self.delivery.direct, has_list);
+        let to = Recipient::new(destination, works_since, &self.delivery.direct);
         let (grace, fallback) = (self.delivery.grace, self.delivery.fallback.as_ref());
         let has_ended =
             |stored: &StoredAlert| fallback.is_some_and(|it| it.evidence.has_ended(stored));

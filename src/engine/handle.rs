@@ -125,8 +125,8 @@ impl Engine {
                 self.rule_engines.require_switch(names);
                 Handled::default()
             }
-            Event::PolledSender { name, has_list } => {
-                self.rule_engines.set_polled(name, has_list);
+            Event::PolledSender { name } => {
+                self.rule_engines.set_polled(name);
                 Handled::default()
             }
             Event::PlanApplied(plan) => {

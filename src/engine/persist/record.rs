@@ -25,7 +25,7 @@ use super::codec::{
     DecodeError, Reader, VERSION, Writer, read_destination, read_id, write_destination, write_id,
 };
 use super::delivery_record::DeliveryRecord;
-use super::legacy::{v2, v3, v4, v5, v6, v7, v8, v9};
+use super::legacy::{v2, v3, v4, v5, v6, v7, v8, v9, v10};
 use super::record_kind::{
     ALERTS, ATTEMPTED, COMPRESSED, DELIVERY, DESTINATIONS, JOINED, OUTCOMES, REJECTED, RESTARTED,
     UNREACHABLE, begin_record,
@@ -35,7 +35,7 @@ use crate::lz4::decompress_block;
 use crate::model::{AlertId, Change, ChangeOutcome, Destination, Timestamp};
 
 /// The versions that share this layout. Version 1 has a reader of its own.
-pub(super) const READABLE: [u8; 9] = [
+pub(super) const READABLE: [u8; 10] = [
     v2::VERSION,
     v3::VERSION,
     v4::VERSION,
@@ -44,6 +44,7 @@ pub(super) const READABLE: [u8; 9] = [
     v7::VERSION,
     v8::VERSION,
     v9::VERSION,
+    v10::VERSION,
     VERSION,
 ];
 

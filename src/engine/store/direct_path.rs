@@ -11,8 +11,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::rule_engines::{has_name, is_resent};
-use crate::model::{Alert, Destination, Timestamp};
+use super::alerts::{Origin, StoredAlert};
+use super::rule_engines::has_name;
+use crate::model::{Destination, Timestamp};
 
 /// With the default value, no alert is direct.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,13 +26,21 @@ pub struct DirectPath {
     /// Those that tocsin has not reached, while Prometheus's counters show no error there. Each has
     /// the time at which the counters last showed a new delivery.
     pub unreached: BTreeMap<Arc<str>, Option<Timestamp>>,
+    /// Whether the sender lists its Alertmanagers. Prometheus does, and vmalert does not.
+    #[serde(default)]
+    pub has_list: bool,
 }
 
 impl DirectPath {
     /// Returns true if the alert is direct at this Alertmanager.
-    pub(in crate::engine) fn carries(&self, alert: &Alert, to: &Destination) -> bool {
-        self.sender.as_deref().is_some_and(|sender| has_name(alert, sender))
-            && is_resent(alert)
-            && self.listed.contains(&to.url)
+    pub(in crate::engine) fn carries(&self, stored: &StoredAlert, to: &Destination) -> bool {
+        self.resends(stored) && self.listed.contains(&to.url)
+    }
+
+    /// Returns true if the alert comes from the polled rule engine. The name alone does not show
+    /// that, because a script can link to the same host.
+    pub(super) fn resends(&self, stored: &StoredAlert) -> bool {
+        stored.origin == Origin::RuleEngine
+            && self.sender.as_deref().is_some_and(|sender| has_name(&stored.alert, sender))
     }
 }

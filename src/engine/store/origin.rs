@@ -1,14 +1,14 @@
 //! Tells a rule engine's alerts, which their sender resends, from events, which only tocsin can.
 
 use super::alerts::{Alerts, Origin, PutResult, StoredAlert};
+use super::direct_path::DirectPath;
 use super::rule_engines::{SILENT_AFTER_PERIODS, has_name, is_resent};
 use crate::model::{Alert, Change, PagesMissed};
 
 /// What the origin of an alert depends on, besides the alert.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::engine) struct Origins<'a> {
-    /// The name of the polled rule engine.
-    pub(in crate::engine) polled: Option<&'a str>,
+    pub(in crate::engine) polled: &'a DirectPath,
     pub(in crate::engine) switches: &'a [String],
 }
 
@@ -38,7 +38,9 @@ impl Origins<'_> {
             return of_firing;
         }
 
-        let is_polled = self.polled.is_some_and(|name| has_name(alert, name));
+        // Prometheus always links to a rule. Another polled rule engine may have a custom link.
+        let is_polled = !self.polled.has_list
+            && self.polled.sender.as_deref().is_some_and(|name| has_name(alert, name));
         if is_resent(alert) && (is_polled || links_to_rule(&alert.generator_url)) {
             return Origin::RuleEngine;
         }

@@ -54,7 +54,6 @@ pub(crate) struct RuleEngines {
     known: BTreeMap<Box<str>, RuleEngine>,
     /// The one that never counts as silent here.
     polled: Option<Box<str>>,
-    polled_lacks_list: bool,
     /// Once one is polled: the names of the dead man's switches.
     switches: Option<Vec<String>>,
 }
@@ -76,14 +75,8 @@ struct RuleEngine {
 }
 
 impl RuleEngines {
-    pub(crate) fn set_polled(&mut self, name: Option<Box<str>>, has_list: bool) {
-        self.polled_lacks_list = name.is_some() && !has_list;
+    pub(crate) fn set_polled(&mut self, name: Option<Box<str>>) {
         self.polled = name;
-    }
-
-    /// Returns false if the polled rule engine is known to have no list of Alertmanagers.
-    pub(crate) fn polled_has_list(&self) -> bool {
-        !self.polled_lacks_list
     }
 
     pub(crate) fn require_switch(&mut self, names: Vec<String>) {

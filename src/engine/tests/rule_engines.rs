@@ -88,7 +88,7 @@ fn a_silent_rule_engine_is_notified_and_resolved_when_it_returns() {
 #[test]
 fn the_polled_sender_is_left_to_the_daemon() {
     let mut sim = sim();
-    sim.handle(Event::PolledSender { name: Some("http://one:9090".into()), has_list: true });
+    sim.handle(Event::PolledSender { name: Some("http://one:9090".into()) });
     repeat(&mut sim, ONE, &["a"], 3);
     repeat(&mut sim, OTHER, &["b"], 3);
     sim.advance(secs(1800));

@@ -74,8 +74,8 @@ impl DirectWatch {
                 unreached.insert(Arc::clone(url), proof.delivered_at(url));
             }
         }
-        let sender = observed.expected_sender();
-        DirectPath { sender, is_ready: observed.ready.is_ok(), listed, unreached }
+        let (sender, has_list) = (observed.expected_sender(), observed.state.has_list);
+        DirectPath { sender, is_ready: observed.ready.is_ok(), listed, unreached, has_list }
     }
 
     /// The push URLs to which Prometheus has delivered since tocsin's requests began to fail.

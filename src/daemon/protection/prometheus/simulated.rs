@@ -28,6 +28,7 @@ impl SimulatedPolls {
             pushed_as: Some(sender.to_owned()),
             is_sender_certain: true,
             is_adopted: true,
+            has_list: true,
             ..State::default()
         };
         Self::restored(state, options, now)

@@ -246,8 +246,7 @@ impl PrometheusTask {
         let sender = if is_watched { observed.sender().map(Box::from) } else { None };
         if sender != self.sent_sender {
             self.sent_sender.clone_from(&sender);
-            let has_list = observed.state.has_list;
-            daemon.engine.send_event(Event::PolledSender { name: sender, has_list }).await;
+            daemon.engine.send_event(Event::PolledSender { name: sender }).await;
         }
     }
 

@@ -1,6 +1,7 @@
 //! The readers of old journal versions.
 
 pub(crate) mod v1;
+pub(crate) mod v10;
 pub(crate) mod v2;
 pub(crate) mod v3;
 pub(crate) mod v4;

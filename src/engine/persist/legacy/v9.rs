@@ -7,7 +7,7 @@ pub(in crate::engine) const VERSION: u8 = 9;
 
 /// Adds what a snapshot of this or an older version lacks.
 pub(in crate::engine) fn upgrade(engine: &mut Engine) {
-    let polled = engine.delivery.direct.sender.as_deref();
+    let polled = &engine.delivery.direct;
     Origins { polled, switches: &engine.limits.switches }.classify_all(&mut engine.alerts);
 
     if engine.delivery.fallback.is_some() {

@@ -164,9 +164,8 @@ impl Engine {
                 continue;
             }
 
-            let is_direct = states
-                .iter()
-                .any(|it| self.delivery.direct.carries(&stored.alert, &it.destination));
+            let is_direct =
+                states.iter().any(|it| self.delivery.direct.carries(stored, &it.destination));
             let at_pagers = fallback.and_then(|it| it.evidence.at_pagers.get(&(stored.id, set)));
             alerts.push(ForwardedAlert {
                 id: stored.id,

@@ -255,9 +255,7 @@ impl FallbackState {
         // The only Alertmanager that had the alert has left discovery.
         if !is_held && !self.unaccepted.contains_key(&id) {
             self.add_unaccepted(id, now + policy.after);
-            if policy.confirms
-                || self.alertmanagers().any(|(to, _)| direct.carries(&stored.alert, to))
-            {
+            if policy.confirms || self.alertmanagers().any(|(to, _)| direct.carries(stored, to)) {
                 self.spared.abandoned.insert(id);
             }
         }

@@ -20,7 +20,7 @@ pub(super) fn reason_to_spare(
     now: Timestamp,
 ) -> Option<Spared> {
     let direct = fallback.alertmanagers().filter(|(to, _)| {
-        path.carries(&stored.alert, to)
+        path.carries(stored, to)
             && !bystanders.contains(&to.set)
             && !policy.is_dropped_by(to.set, &stored.alert.labels)
     });

@@ -6,7 +6,7 @@ use super::stranding::Followed;
 use crate::engine::engine::Engine;
 use crate::engine::protection::pagers::paging::Paging;
 use crate::engine::store::alerts::AlertSlot;
-use crate::model::{Alert, Timestamp};
+use crate::model::Timestamp;
 
 impl Engine {
     /// `None` unless tocsin is a fallback that confirms.
@@ -91,16 +91,16 @@ impl Engine {
     #[must_use]
     pub fn needs_logs_before_refill(&self, now: Timestamp) -> bool {
         let Some(fallback) = &self.delivery.fallback else { return false };
-        let is_direct = |alert: &Alert| {
+        let is_direct = |stored| {
             let mut all = self.ledger.destinations().iter();
-            all.all(|state| self.delivery.direct.carries(alert, &state.destination))
+            all.all(|state| self.delivery.direct.carries(stored, &state.destination))
         };
         self.evidence().is_some()
             && self.alerts.iter().any(|stored| {
                 stored.is_firing_at(now)
                     && stored.alert.updated_at >= self.delivery.grace.started_at
                     && fallback.unaccepted_push(stored.id).is_none()
-                    && !is_direct(&stored.alert)
+                    && !is_direct(stored)
             })
     }
 }

@@ -49,7 +49,7 @@ impl Engine {
         let mut lockout = if self.is_unproven() { Lockout::Possible } else { Lockout::No };
         let direct = &self.delivery.direct;
         for to in self.ledger.destinations().iter().map(|state| &state.destination) {
-            if !direct.unreached.contains_key(&to.url) || !direct.carries(&stored.alert, to) {
+            if !direct.unreached.contains_key(&to.url) || !direct.carries(stored, to) {
                 continue;
             }
             let has_delivered = open.locked_out_at.get(&to.url).is_some_and(|at| *at > began_at);

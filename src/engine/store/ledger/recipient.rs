@@ -2,7 +2,6 @@
 
 use crate::engine::store::alerts::StoredAlert;
 use crate::engine::store::direct_path::DirectPath;
-use crate::engine::store::rule_engines::{has_name, is_resent};
 use crate::model::{Change, Destination, Timestamp};
 
 /// A destination that is about to be sent alerts.
@@ -12,7 +11,7 @@ pub(crate) struct Recipient<'a> {
     /// No request to it has failed since this time.
     pub(super) works_since: Timestamp,
     /// The rule engine whose alerts tocsin does not replay to it after a restart.
-    resender: Option<&'a str>,
+    resender: Option<&'a DirectPath>,
 }
 
 impl<'a> Recipient<'a> {
@@ -21,17 +20,14 @@ impl<'a> Recipient<'a> {
         destination: &'a Destination,
         works_since: Timestamp,
         direct: &'a DirectPath,
-        has_list: bool,
     ) -> Self {
-        let sends_to_it = !has_list || direct.listed.contains(&destination.url);
-        let resender = direct.sender.as_deref().filter(|_| sends_to_it);
+        let sends_to_it = !direct.has_list || direct.listed.contains(&destination.url);
+        let resender = sends_to_it.then_some(direct);
         Self { destination, works_since, resender }
     }
 
     /// Returns true if the polled rule engine resends the alert to it, if it still fires.
     pub(super) fn is_direct_firing(&self, stored: &StoredAlert) -> bool {
-        stored.phase == Change::Firing
-            && self.resender.is_some_and(|name| has_name(&stored.alert, name))
-            && is_resent(&stored.alert)
+        stored.phase == Change::Firing && self.resender.is_some_and(|it| it.resends(stored))
     }
 }

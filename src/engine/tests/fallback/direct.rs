@@ -15,16 +15,18 @@ const BOTH: &[&str] = &["rule", "script"];
 /// Prometheus lists this many Alertmanagers, and the backup has a group for each alert.
 fn beside_prometheus(replicas: u32) -> World {
     let mut world = World::with(&upstream(), replicas, |_| ());
-    world.sidecar.handle(Event::PolledSender { name: Some(PROMETHEUS.into()), has_list: true });
+    world.sidecar.handle(Event::PolledSender { name: Some(PROMETHEUS.into()) });
     let listed = world.destinations().into_iter().map(|it| it.url).collect();
     let sender = Some(PROMETHEUS.into());
-    poll(&mut world, |it| *it = DirectPath { sender, is_ready: true, listed, ..it.clone() });
+    poll(&mut world, |it| {
+        *it = DirectPath { sender, is_ready: true, listed, has_list: true, ..it.clone() }
+    });
     world
 }
 
 fn beside_vmalert() -> World {
     let mut world = beside_prometheus(1);
-    world.sidecar.handle(Event::PolledSender { name: Some(PROMETHEUS.into()), has_list: false });
+    poll(&mut world, |path| path.has_list = false);
     poll(&mut world, |path| path.listed.clear());
     world
 }
@@ -75,10 +77,14 @@ fn restart(world: &mut World, index: usize) {
 /// Alerts are valid for 4m, and `-a` is a resolve.
 fn push(world: &mut World, names: &[&str]) {
     let now = world.now();
+    // Beside Prometheus, the script links to the same host. vmalert has a custom link.
+    let has_list = world.sidecar.engine.delivery().direct.has_list;
+    let (path, job) = if has_list { ("graph", "http://prometheus/jobs/1") } else { ("vmui", "") };
+    let link = format!("{PROMETHEUS}/{path}");
     let pushed = |name: &&str| match name.strip_prefix('-') {
-        Some(name) => alert(name, PROMETHEUS, (now, now), now),
-        None if *name == "script" => alert(name, "", (now, now + secs(240)), now),
-        None => alert(name, PROMETHEUS, (now, now + secs(240)), now),
+        Some(name) => alert(name, &link, (now, now), now),
+        None if *name == "script" => alert(name, job, (now, now + secs(240)), now),
+        None => alert(name, &link, (now, now + secs(240)), now),
     };
     world.push(names.iter().map(pushed).collect());
 }

@@ -133,5 +133,6 @@ pub(super) fn direct_path() -> DirectPath {
         is_ready: true,
         listed: ["http://a".into(), "http://b".into()].into(),
         unreached: [("http://a".into(), Some(at(81))), ("http://b".into(), None)].into(),
+        has_list: false,
     }
 }

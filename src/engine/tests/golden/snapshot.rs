@@ -119,6 +119,7 @@ pub(super) fn engine() -> Engine {
     delivery.silences.restore_owners(silence_owners().into_iter().collect());
     delivery.fallback = Some(fallback_state());
     delivery.direct = super::evidence::direct_path();
+    delivery.direct.has_list = true;
     delivery.firings.suspend();
     delivery.firings.resume(at(55));
     delivery.firings.end("{}:{}", 7, at(56), &delivery.nflog);

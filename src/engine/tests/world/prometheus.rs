@@ -10,6 +10,7 @@ use crate::model::{Alert, LabelSet, Timestamp};
 
 /// The name under which it pushes once it is polled.
 pub(crate) const PROMETHEUS: &str = "http://prometheus";
+const POLLED_LINK: &str = "http://prometheus/graph";
 
 #[derive(Default)]
 pub(crate) struct Prometheus {
@@ -63,7 +64,7 @@ impl World {
     pub(super) fn restart_polls(&mut self) {
         let Some(old) = self.prometheus.polls.take() else { return };
         self.prometheus.polls = Some(old.restarted(&self.flags, self.now()));
-        self.sidecar.handle(Event::PolledSender { name: Some(PROMETHEUS.into()), has_list: true });
+        self.sidecar.handle(Event::PolledSender { name: Some(PROMETHEUS.into()) });
         self.poll();
     }
 
@@ -133,7 +134,7 @@ impl World {
     /// A firing alert is valid for four of its rule's intervals.
     fn evaluated(&self, name: &str, starts_at: Timestamp, ended_at: Option<Timestamp>) -> Alert {
         let (now, validity) = (self.now(), secs(4 * self.prometheus.interval(name)));
-        let sender = if self.prometheus.polls.is_some() { PROMETHEUS } else { RULE_LINK };
+        let sender = if self.prometheus.polls.is_some() { POLLED_LINK } else { RULE_LINK };
         alert(name, sender, (starts_at, ended_at.unwrap_or(now + validity)), now)
     }
 
