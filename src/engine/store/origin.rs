@@ -88,8 +88,8 @@ impl StoredAlert {
         self.alert.timeout && self.phase == Change::Firing && self.is_event()
     }
 
-    /// Returns true if the alert shows that its sender resends what fires, so that its silence means
-    /// something. A script that pushes twice must not pass for a rule engine that has died.
+    /// Returns true if the alert shows that its sender resends what fires, so that a timeout may not
+    /// be its end. A script that pushes twice must not pass for a rule engine that has died.
     pub(in crate::engine) fn shows_resends(&self) -> bool {
         let Origin::Event { fired_at, .. } = self.origin else { return is_resent(&self.alert) };
         let needed = self.validity().saturating_mul(SILENT_AFTER_PERIODS);

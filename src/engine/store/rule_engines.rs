@@ -11,7 +11,7 @@
 //! - the one that `--prometheus.url` polls, for which the daemon has better evidence;
 //! - beside a polled one, those without a dead man's switch, which may just have restarted;
 //! - those that have pushed only once;
-//! - senders of events, unless an alert that timed out [shows resends](StoredAlert::shows_resends);
+//! - senders of events, which may stop pushing because their job has recovered;
 //! - those whose alerts another sender has taken over, as a replaced pod does.
 //!
 //! Only pushes since startup count, so none of this state is journaled.
@@ -217,7 +217,7 @@ impl RuleEngines {
     fn is_watched_by(&self, stored: &StoredAlert) -> bool {
         match &self.switches {
             Some(names) => names.iter().any(|name| name == stored.alert.name()),
-            None => stored.shows_resends(),
+            None => !stored.is_event(),
         }
     }
 

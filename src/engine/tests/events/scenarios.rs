@@ -104,15 +104,15 @@ fn a_switch_is_neither_replayed_nor_kept() {
 }
 
 #[test]
-fn a_sender_of_events_is_silent_only_after_three_validities_of_resends() {
-    for (pushes, silent) in [(2, 0), (6, 0), (7, 1)] {
+fn a_sender_of_events_is_never_silent() {
+    for pushes in [2, 7, 12] {
         let mut world = world(true, 1);
         for _ in 0..pushes {
             world.push(vec![with_link(&world, "a", 2 * MINUTE)]);
             world.wait(MINUTE);
         }
         world.wait(7 * MINUTE);
-        assert_eq!(world.sidecar.engine.silent_rule_engines().count(), silent, "{pushes} pushes");
+        assert_eq!(world.sidecar.engine.silent_rule_engines().count(), 0, "{pushes} pushes");
     }
 }
 
