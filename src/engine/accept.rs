@@ -32,7 +32,7 @@ impl Engine {
         if let Some(change) = put.change {
             self.index_change(id, &merged, &put);
             self.report_change(now, (&merged, hash), change, put.previous.as_ref());
-            self.end_previous_firing(now, id, &merged, &put);
+            self.end_previous_firing(now, &put);
         }
 
         self.delivery.put(now, (put.slot, id), &merged, put.change);
@@ -106,11 +106,12 @@ impl Engine {
         reports.note(now, || Report::Changed { alert: Arc::clone(alert), hash, change });
     }
 
-    fn end_previous_firing(&mut self, now: Timestamp, id: AlertId, alert: &Alert, put: &PutResult) {
+    fn end_previous_firing(&mut self, now: Timestamp, put: &PutResult) {
+        let Some(stored) = self.alerts.at(put.slot) else { return };
         if put.change == Some(Change::Resolved) {
-            self.end_firing(now, id, alert.ends_at);
+            self.end_firing(now, stored.id, stored.resolved_at());
         } else if let Some(previous) = &put.previous {
-            self.end_firing(now, id, previous.ends_at);
+            self.end_firing(now, stored.id, previous.ends_at);
         }
     }
 }

@@ -45,7 +45,7 @@ impl Engine {
             Change::Resolved => {
                 let is_pending = old.ledger.is_pending(*slot)
                     || old.delivery.holds(stored.id, &stored.alert.labels);
-                is_pending && now.since(stored.alert.ends_at) < limits.end_expiry
+                is_pending && now.since(stored.resolved_at()) < limits.end_expiry
             }
         };
         for (_, stored) in old.alerts.slots().filter(is_safe) {

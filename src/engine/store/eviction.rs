@@ -70,7 +70,7 @@ impl Engine {
             .filter(|(slot, stored)| {
                 stored.alert.is_resolved_at(now) && (even_pending || !self.is_needed(*slot, stored))
             })
-            .map(|(_, stored)| (stored.alert.ends_at, stored.id))
+            .map(|(_, stored)| (stored.resolved_at(), stored.id))
             .collect();
         // Evict 1% at a time, or every new alert would scan the store again.
         let count = resolved.len().min(self.alerts.len() / 100 + 1);
@@ -155,7 +155,8 @@ impl Engine {
                 && grace.is_restored(alert, due)
                 && !self.ledger.is_accepted(slot);
             alert.is_resolved_at(due)
-                && (is_unnoticed || due.since(alert.ends_at.max(alert.starts_at)) >= retention)
+                && (is_unnoticed
+                    || due.since(stored.resolved_at().max(alert.starts_at)) >= retention)
                 && !self.is_needed(slot, stored)
         };
         let resolved = self.alerts.slots().filter(|(slot, stored)| is_expired(*slot, stored));

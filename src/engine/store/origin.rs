@@ -3,7 +3,7 @@
 use super::alerts::{Alerts, Origin, PutResult, StoredAlert};
 use super::direct_path::DirectPath;
 use super::rule_engines::{SILENT_AFTER_PERIODS, has_name, is_resent};
-use crate::model::{Alert, Change, PagesMissed};
+use crate::model::{Alert, Change, PagesMissed, Timestamp};
 
 /// What the origin of an alert depends on, besides the alert.
 #[derive(Debug, Clone, Copy)]
@@ -86,6 +86,13 @@ impl StoredAlert {
     /// Returns true for an event that its sender has given no end, and has not resolved.
     pub(in crate::engine) fn is_open_ended(&self) -> bool {
         self.alert.timeout && self.phase == Change::Firing && self.is_event()
+    }
+
+    /// When the alert has ended, or will end. An event's resolve counts from its arrival, because a
+    /// script may send any past date.
+    pub(in crate::engine) fn resolved_at(&self) -> Timestamp {
+        let Alert { ends_at, updated_at, .. } = *self.alert;
+        if self.is_event() { ends_at.max(updated_at) } else { ends_at }
     }
 
     /// Returns true if the alert shows that its sender resends what fires, so that a timeout may not

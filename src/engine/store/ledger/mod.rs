@@ -332,7 +332,7 @@ impl Ledger {
         let too_late = ChangeOutcome::Expired(Expiry::TooLate);
         for (slot, stored) in alerts.slots().filter(|(_, stored)| stored.alert.is_resolved_at(now))
         {
-            let resolved_for = now.since(stored.alert.ends_at);
+            let resolved_for = now.since(stored.resolved_at());
             match stored.phase {
                 Change::Firing => self.close_firing(alerts, slot, too_late),
                 Change::Resolved if resolved_for >= end_expiry => {

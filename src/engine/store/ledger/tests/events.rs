@@ -33,3 +33,20 @@ fn a_corrected_clock_moves_the_timeout_of_a_kept_event() {
         assert_eq!(backlog.ids.len(), resent, "restarted after {restarts_at}s");
     }
 }
+
+#[test]
+fn a_resolve_with_a_fixed_date_ages_from_its_arrival() {
+    let (up, down) = (to(1, "up"), to(1, "down"));
+    let mut fixture = Fixture::with(&[up.clone(), down.clone()]);
+    fixture.push(0, event("a", 0, 86_400));
+    fixture.send(0, &up, ChangeOutcome::Delivered);
+    fixture.push(60, event("a", -1_000_000, -1_000_000));
+    fixture.send(60, &up, ChangeOutcome::Delivered);
+
+    fixture.0.poll(at(300));
+    assert_eq!(fixture.names(300, &down), ["a"]);
+    fixture.send(300, &down, ChangeOutcome::Delivered);
+
+    let backlog = fixture.0.backlog(at(600), &up, at(0), Refill::All, 10);
+    assert_eq!(backlog.ids.len(), 1, "it is still stored, and is repeated after a restart");
+}
