@@ -52,6 +52,12 @@ pub enum Event {
         /// Whether the request was accepted by something that notifies.
         accepted: bool,
     },
+    /// The forwarder has found a new process, and is about to refill it.
+    Restarted {
+        destination: Destination,
+        /// By the Alertmanager's clock.
+        started_at: Timestamp,
+    },
     /// An Alertmanager is failing while events time out there: see `Engine::is_losing_events`.
     Unreachable(Destination),
     /// Requests to an Alertmanager have started to fail with this error, or succeed. It is only

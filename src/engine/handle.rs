@@ -107,6 +107,10 @@ impl Engine {
                 let record = changed.then(|| record::attempted(now, &destination, accepted));
                 Handled { record, ..Handled::default() }
             }
+            Event::Restarted { destination, started_at } => {
+                self.ledger.hold_stale_resolves(now, &destination, started_at, self.sequence);
+                Handled::default()
+            }
             Event::Unreachable(destination) => {
                 let changed = self.note_unreachable(now, &destination);
                 let record = changed.then(|| record::unreachable(now, &destination));

@@ -8,7 +8,7 @@
 //! 2. The [`Resend`] sends the firing alerts again. The store selects them, and calls that a
 //!    *refill*.
 //! 3. The store holds the [`Resolves`] back until the Alertmanager has those alerts, for at most
-//!    15m.
+//!    15m. The events' earlier resolves also wait for the senders that bypass tocsin.
 //!
 //! A script pushes an alert once, so only tocsin can resend it. A rule engine may have restarted with
 //! the Alertmanager, and tocsin's copies of its alerts may be stale. If nothing has been pushed

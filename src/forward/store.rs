@@ -31,6 +31,8 @@ pub trait Store: Send + Sync {
     }
     /// Reports the current Alertmanagers. An entry without targets is listed with an empty URL.
     fn destinations(&self, active: Vec<Destination>) -> BoxFuture<()>;
+    /// Reports the start time of a process whose refill begins or resumes.
+    fn restarted(&self, destination: Destination, started_at: Timestamp) -> BoxFuture<()>;
     /// Returns up to `limit` alerts that are pending for `destination`, whose last outage ended at
     /// `healthy_since`.
     fn backlog(

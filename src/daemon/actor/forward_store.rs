@@ -47,6 +47,10 @@ impl Store for ForwardStore {
         Box::pin(async move { engine.destinations(active).await })
     }
 
+    fn restarted(&self, destination: Destination, started_at: Timestamp) -> BoxFuture<()> {
+        self.send(Event::Restarted { destination, started_at })
+    }
+
     fn backlog(
         &self,
         destination: Destination,

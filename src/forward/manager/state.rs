@@ -84,6 +84,12 @@ impl Recipient {
         refill: Refill,
         limit: usize,
     ) -> TaskResult {
+        if let Some(started_at) = self.started_at
+            && (refill.is_restart() || refill == Refill::Interrupted)
+        {
+            store.restarted(self.destination.clone(), started_at).await;
+        }
+
         let backlog =
             store.backlog(self.destination.clone(), self.healthy_since, refill, limit).await;
         TaskResult::Backlog { destination: self.destination, refill, backlog }

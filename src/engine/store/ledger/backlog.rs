@@ -39,7 +39,8 @@ impl Ledger {
 
         let alert = &stored.alert;
         if stored.phase == Change::Resolved {
-            return state.resolves_held_until.is_none();
+            let is_stale = state.stale_resolves.is_some_and(|stale| stale.contains(stored));
+            return state.resolves_held_until.is_none() && !is_stale;
         }
 
         // A timeout is never sent. The Alertmanager either has the same `endsAt` or does not know
@@ -91,7 +92,8 @@ impl Ledger {
         // A hold usually ends with the refill, so the first check comes early.
         let interval = if refill == Refill::Nothing { HOLD_CHECK_INTERVAL } else { GROUPING_DELAY };
         let held_for = self.check_hold(now, index, to, grace, alerts);
-        let ask_again = held_for.map(|held_for| held_for.min(interval));
+        let stale_held_for = self.check_stale_resolves(now, index, alerts);
+        let ask_again = held_for.or(stale_held_for).map(|held_for| held_for.min(interval));
 
         let mut due: Vec<(AlertSlot, &StoredAlert)> = (alerts.slots())
             .filter(|(slot, stored)| self.is_due(index, to.works_since, *slot, stored, now))

@@ -37,6 +37,7 @@ pub(crate) mod progress;
 pub(crate) mod recipient;
 mod refill;
 mod rejected;
+mod stale_resolves;
 pub(crate) mod state;
 mod unnoticed;
 
@@ -119,7 +120,10 @@ impl Ledger {
 
     /// The push URLs of the restarted Alertmanagers whose resolves are held back.
     pub(in crate::engine) fn holding_resolves(&self) -> Vec<Arc<str>> {
-        let holding = self.destinations.iter().filter(|state| state.resolves_held_until.is_some());
+        let holding = self
+            .destinations
+            .iter()
+            .filter(|state| state.resolves_held_until.is_some() || state.stale_resolves.is_some());
         holding.map(|state| Arc::clone(&state.destination.url)).collect()
     }
 
@@ -352,6 +356,9 @@ impl Ledger {
             state.kept_events.values_mut().for_each(|kept| kept.set_clock_back(by));
             state.refilled_at = state.refilled_at - by;
             state.resolves_held_until = state.resolves_held_until.map(|until| until - by);
+            if let Some(stale) = &mut state.stale_resolves {
+                stale.held_until = stale.held_until - by;
+            }
         }
     }
 

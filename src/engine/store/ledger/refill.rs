@@ -122,14 +122,15 @@ impl Ledger {
         stored: &StoredAlert,
         now: Timestamp,
     ) -> Need {
+        let state = &self.destinations[index];
         if stored.phase == Change::Resolved {
             // If its log still lists the event as firing, the job's next failure pages no one.
             let is_recent = now.since(stored.alert.updated_at) < RESOLVE_RESEND_WINDOW;
-            return if is_recent { Need::Resolve } else { Need::Nothing };
+            let has_fired = self.acceptances(state.destination.set, slot) > 0;
+            return if is_recent && has_fired { Need::Resolve } else { Need::Nothing };
         }
 
         // It would time out later here than at a peer, and reopen the incident that the peer closes.
-        let state = &self.destinations[index];
         if stored.alert.timeout && self.has_newest(state.destination.set, slot) {
             return Need::Nothing;
         }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::kept_events::Kept;
 use super::progress::Progress;
+use super::stale_resolves::StaleResolves;
 use crate::engine::store::alerts::AlertSlot;
 use crate::model::{AlertId, Balance, Change, ChangeOutcome, Destination, Timestamp};
 
@@ -23,6 +24,8 @@ pub(crate) struct DestinationState {
     pub(super) turn: AlertId,
     /// Set while resolves wait for the alerts that it lost in a restart. Not durable.
     pub(super) resolves_held_until: Option<Timestamp>,
+    /// Set while those are held. Not durable.
+    pub(super) stale_resolves: Option<StaleResolves>,
 }
 
 impl DestinationState {
@@ -36,6 +39,7 @@ impl DestinationState {
             refilled_at: Timestamp::ZERO,
             turn: AlertId(0),
             resolves_held_until: None,
+            stale_resolves: None,
         }
     }
 

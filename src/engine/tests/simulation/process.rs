@@ -118,6 +118,10 @@ impl Store for Process {
         self.handle(Event::Destinations(active))
     }
 
+    fn restarted(&self, destination: Destination, started_at: Timestamp) -> BoxFuture<()> {
+        self.handle(Event::Restarted { destination, started_at })
+    }
+
     fn backlog(
         &self,
         to: Destination,

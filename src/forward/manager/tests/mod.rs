@@ -263,6 +263,10 @@ impl Store for EngineStore {
         self.handle(Event::Destinations(active))
     }
 
+    fn restarted(&self, destination: Destination, started_at: Timestamp) -> BoxFuture<()> {
+        self.handle(Event::Restarted { destination, started_at })
+    }
+
     fn backlog(
         &self,
         to: Destination,

@@ -118,13 +118,42 @@ async fn a_new_replica_gets_an_event_only_if_no_other_has_it() {
 #[tokio::test(start_paused = true)]
 async fn a_recent_resolve_is_repeated_unless_the_alert_has_fired_again_elsewhere() {
     let rig = Rig::with(&["am"], |_| {}).await;
+    rig.push(["old", "recent", "again"].map(|name| valid_for(&rig, name, 60)).into());
+    wait(1).await;
     rig.push(vec![valid_for(&rig, "old", 0)]);
     wait(15).await;
-    rig.push(vec![valid_for(&rig, "recent", 0), valid_for(&rig, "again", 0)]);
+    rig.push(["recent", "again", "never fired"].map(|name| valid_for(&rig, name, 0)).into());
     restart_tocsin(&rig).await;
 
     rig.network.restart("am");
     rig.network.firing.lock().unwrap().insert("again".to_owned(), (rig.clock)());
     wait(1).await;
-    assert_eq!(rig.network.names("am").split_off(3), ["recent"]);
+    assert_eq!(rig.network.names("am").split_off(7), ["recent"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_resolves_of_events_from_before_a_restart_wait_for_other_senders() {
+    // How far the reported start lies ahead of its return, and how long the hold then lasts.
+    for (ahead, held_for) in [(0, 150), (-60, 90), (3600, 150)] {
+        let rig = Rig::with(&["am"], |_| {}).await;
+        rig.push(["repeated", "pending", "fresh"].map(|name| valid_for(&rig, name, 60)).into());
+        rig.settle().await;
+        rig.push(vec![valid_for(&rig, "repeated", 0)]);
+        rig.settle().await;
+        rig.network.set("am", Behavior::Down);
+        let rule = Alert { ends_at: (rig.clock)(), ..from_rule(&rig, "rule") };
+        rig.push(vec![valid_for(&rig, "pending", 0), rule]);
+        wait(1).await;
+
+        let started_at = (rig.clock)().unix_seconds() + ahead;
+        rig.network.started.lock().unwrap().insert("am".to_owned(), started_at);
+        rig.network.set("am", Behavior::Up);
+        tokio::time::sleep(Duration::from_secs(10)).await;
+        rig.push(vec![valid_for(&rig, "fresh", 0)]);
+        tokio::time::sleep(Duration::from_secs(held_for - 12)).await;
+        assert_eq!(rig.network.names("am").split_off(4), ["fresh", "rule", "fresh"]);
+
+        tokio::time::sleep(Duration::from_secs(10)).await;
+        assert_eq!(rig.network.names("am").split_off(7), ["repeated", "pending"]);
+    }
 }

@@ -1,0 +1,65 @@
+//! Holds the events' resolves from before an Alertmanager's restart.
+//!
+//! An event can share a group with alerts that bypass tocsin. Until their sender has resent them, a
+//! resolve would close the whole group's incident. Without tocsin, a *stale* resolve would never have
+//! reached the new process, so it waits for those resends.
+//!
+//! A resolve that is pushed after tocsin found the restart does not wait, just like a direct push.
+//! Holding it would hide the job's next failure, or prolong an inhibition.
+
+use std::time::Duration;
+
+use super::Ledger;
+use crate::engine::store::alerts::{Alerts, StoredAlert};
+use crate::model::{Change, Destination, Sequence, Timestamp};
+
+/// With default timers, Prometheus resends a firing alert at least every 2m.
+const RESEND_TIME: Duration = Duration::from_secs(150);
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct StaleResolves {
+    /// The last push before the restart was found.
+    last_push: Sequence,
+    pub(super) held_until: Timestamp,
+}
+
+impl StaleResolves {
+    pub(super) fn contains(self, stored: &StoredAlert) -> bool {
+        stored.phase == Change::Resolved && stored.is_event() && stored.newest <= self.last_push
+    }
+}
+
+impl Ledger {
+    pub(in crate::engine) fn hold_stale_resolves(
+        &mut self,
+        now: Timestamp,
+        destination: &Destination,
+        started_at: Timestamp,
+        last_push: Sequence,
+    ) {
+        let Some(index) = self.index_of(destination) else { return };
+        // The Alertmanager's clock may be ahead.
+        let held_until = started_at.min(now) + RESEND_TIME;
+        self.destinations[index].stale_resolves = Some(StaleResolves { last_push, held_until });
+    }
+
+    /// Ends the hold once its time is up, or nothing waits. Returns how long it may still last.
+    pub(super) fn check_stale_resolves(
+        &mut self,
+        now: Timestamp,
+        index: usize,
+        alerts: &Alerts,
+    ) -> Option<Duration> {
+        let state = &mut self.destinations[index];
+        let stale = state.stale_resolves?;
+        let has_waiting = alerts.slots().any(|(slot, stored)| {
+            stale.contains(stored) && state.progress(slot).has_something_to_send()
+        });
+        if has_waiting && now < stale.held_until {
+            return Some(stale.held_until.since(now));
+        }
+
+        state.stale_resolves = None;
+        None
+    }
+}
