@@ -7,6 +7,7 @@ use super::persist::record;
 use super::report::Report;
 use super::store::alerts::{AlertSlot, StoredAlert};
 use super::store::ledger::RecordedOutcome;
+use super::store::ledger::lost_events::Loss;
 use super::store::ledger::recipient::Recipient;
 use crate::model::{
     Accepted, AlertId, Destination, LabelSet, PendingAlerts, Refill, RejectedAlert, Timestamp,
@@ -141,6 +142,10 @@ impl Engine {
             times: 1,
         };
         self.ledger.reject(rejected, slot);
+        // A repeated push gets no outcome, so only its rejection shows the loss.
+        if stored.is_firing_at(now) {
+            self.ledger.note_if_lost(now, destination.set, (slot, stored), Loss::Rejected);
+        }
         true
     }
 

@@ -78,6 +78,7 @@ impl Engine {
                 let recorded = self.ledger.record_outcomes(&destination, &outcomes, &self.alerts);
                 self.ledger.remove_from_rejected(&destination, &recorded, &self.alerts);
                 self.ledger.start_timeouts(now, &destination, &recorded, &self.alerts);
+                self.ledger.review_losses(now, &destination, &recorded, &self.alerts);
                 self.acceptances.record_firings(
                     now,
                     &destination,

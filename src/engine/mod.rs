@@ -70,6 +70,7 @@ pub use routing::route::{Route, RouteOptions, RouteTree};
 pub use stopwatch::Stopwatch;
 pub use store::direct_path::DirectPath;
 pub use store::disagreements::Disagreement;
+pub use store::ledger::lost_events::{Loss, LostEvents};
 pub use store::limits::StoreLimits;
 pub(crate) use store::origin::links_to_rule;
 pub use store::rule_engines::{RULE_ENGINE_SILENT, SilentRuleEngine};

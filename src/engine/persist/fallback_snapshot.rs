@@ -19,6 +19,7 @@ pub(super) const AT_PAGERS: u8 = 28;
 pub(super) const OPEN_FIRINGS: u8 = 29;
 pub(super) const AWAITED_EVENTS: u8 = 31;
 pub(super) const MISSED_PAGES: u8 = 32;
+pub(super) const LOST_EVENTS: u8 = 33;
 
 pub(super) fn sections(delivery: &LocalDelivery) -> impl Iterator<Item = (u8, Vec<u8>)> {
     let sections = delivery.fallback.iter().flat_map(|fallback| {

@@ -111,6 +111,7 @@ impl Engine {
                 }
                 self.ledger.remove_from_rejected(&destination, &recorded, &self.alerts);
                 self.ledger.start_timeouts(now, &destination, &recorded, &self.alerts);
+                self.ledger.review_losses(now, &destination, &recorded, &self.alerts);
                 self.ledger.replay_skips(&destination, &accepted, &self.alerts);
                 self.track_accepted(now, &destination, &accepted);
                 self.note_accepted(now, &recorded);

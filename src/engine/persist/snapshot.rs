@@ -16,7 +16,7 @@
 //!   `delivery_snapshot`.
 //! - 20 rejected: oldest first, each with its destination, labels, reason, time and count.
 //! - 21 timeouts, 23 overdue alerts, 24 evidence and 25 spared alerts: see `fallback_snapshot`.
-//! - 27 the direct path, 31 the awaited events and 32 the missed pages: likewise.
+//! - 27 the direct path, 31 the awaited events, 32 the missed pages and 33 the lost events: likewise.
 //! - 30 kept events: a value that lists for each destination the ids of the kept alerts, each with
 //!   the time at which it times out there. It is absent if there are none.
 
@@ -38,8 +38,8 @@ use super::record::READABLE;
 use super::record_kind::DELIVERY;
 use crate::engine::engine::Engine;
 use crate::engine::persist::fallback_snapshot::{
-    self, AT_PAGERS, AWAITED_EVENTS, DIRECT_PATH, EVIDENCE, FAILING_PAGERS, MISSED_PAGES,
-    OPEN_FIRINGS, OVERDUE, SPARED, TIMEOUTS,
+    self, AT_PAGERS, AWAITED_EVENTS, DIRECT_PATH, EVIDENCE, FAILING_PAGERS, LOST_EVENTS,
+    MISSED_PAGES, OPEN_FIRINGS, OVERDUE, SPARED, TIMEOUTS,
 };
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::ledger::Ledger;
@@ -114,6 +114,7 @@ impl Snapshot {
         sections.extend(fallback_snapshot::sections(delivery));
         sections.extend(fallback_snapshot::section(AWAITED_EVENTS, &engine.awaited));
         sections.extend(fallback_snapshot::section(MISSED_PAGES, &engine.missed));
+        sections.extend(fallback_snapshot::section(LOST_EVENTS, &ledger.lost_events));
         Self {
             version: VERSION,
             swept_at: engine.swept_at,
@@ -238,7 +239,8 @@ impl Snapshot {
                 | DIRECT_PATH
                 | OPEN_FIRINGS
                 | AWAITED_EVENTS
-                | MISSED_PAGES => snapshot.delivery.push((section, bytes)),
+                | MISSED_PAGES
+                | LOST_EVENTS => snapshot.delivery.push((section, bytes)),
                 _ => {}
             }
         }
@@ -345,6 +347,9 @@ impl Snapshot {
         }
         if let Some((_, content)) = self.delivery.iter().find(|(it, _)| *it == MISSED_PAGES) {
             engine.missed = Reader::new(content).value("missed pages")?;
+        }
+        if let Some((_, content)) = self.delivery.iter().find(|(it, _)| *it == LOST_EVENTS) {
+            engine.ledger.lost_events = Reader::new(content).value("lost events")?;
         }
         engine.restore_backup_only();
         if self.version <= v9::VERSION {

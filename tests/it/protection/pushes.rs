@@ -1,9 +1,9 @@
-//! The check's warning of rejected pushes.
+//! The check's warning of rejected pushes and lost events.
 
 use reqwest::Method;
 use serde_json::json;
 
-use crate::harness::{Sink, TocsinBuilder, eventually, firing, wait_for_check};
+use crate::harness::{Sink, TocsinBuilder, ago, eventually, firing, wait_for_check};
 
 #[tokio::test]
 async fn both_checks_name_the_client_and_the_reason() {
@@ -48,4 +48,32 @@ async fn a_push_without_the_password_counts_unless_it_is_empty() {
         let text = check.send().await.expect("a response").text().await.expect("a body");
         assert_eq!(text.contains("at 127.0.0.1: 401 Unauthorized"), is_warned, "{text}");
     }
+}
+
+#[tokio::test]
+async fn both_checks_name_a_lost_event_until_it_is_accepted() {
+    let alertmanager = Sink::start().await;
+    let mut tocsin =
+        TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
+    let labels = json!({ "alertname": "LocalTime" });
+    let ended = json!([
+        { "labels": labels, "startsAt": ago(18_000), "endsAt": ago(14_400) },
+        { "labels": { "alertname": "Succeeded" }, "endsAt": ago(60) },
+    ]);
+    wait_for_check(&tocsin, 1, &["Forwarding works"]).await;
+    assert_eq!(tocsin.push(&ended).await, Ok(200));
+
+    let warning =
+        ["Forwarding works, with warnings", "no Alertmanager accepted LocalTime: already"];
+    wait_for_check(&tocsin, 1, &warning).await;
+    tocsin.crash_and_restart().await;
+    wait_for_check(&tocsin, 1, &warning).await;
+    assert!(tocsin.printed(&["check", "--forwarding"]).await.contains(warning[1]));
+
+    assert_eq!(tocsin.push(&json!([{ "labels": labels }])).await, Ok(200));
+    eventually("the warning's end", || async {
+        let text = tocsin.printed(&["check", "--forwarding"]).await;
+        if text.contains("LocalTime") { None } else { Some(()) }
+    })
+    .await;
 }

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock};
 
 use super::alertmanagers::{self, Forwarding};
+use super::pushes::lost_event_findings;
 use super::receivers::{RoutedIntegration, routed};
 use super::settings::SettingsHasher;
 use super::verdict::Finding;
@@ -107,6 +108,7 @@ impl Facts {
             (state.now, state.engine.delivery().counts().integrations.clone(), firing)
         });
         let (now, counts, firing) = read.await?;
+        let lost = daemon.engine.read(|state| state.engine.ledger().lost_events().clone()).await?;
 
         let queues = daemon.manager.queues().await;
         let up = queues.iter().filter(|queue| !queue.failing);
@@ -125,7 +127,7 @@ impl Facts {
         let observed = Observed {
             configuration: setup::configuration(daemon, options),
             rule_engine: rule_engine::findings(daemon, polled, address, has_pushed, now),
-            pushes: daemon.check.rejected.findings(now),
+            pushes: [daemon.check.rejected.findings(now), lost_event_findings(&lost, now)].concat(),
             alertmanagers,
             peers: setup::peers(daemon, options),
             ..Observed::default()

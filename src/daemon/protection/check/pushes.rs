@@ -1,9 +1,12 @@
-//! The Pushes link: warns of recently rejected pushes, because many scripts ignore the response.
+//! The Pushes link: warns of recently rejected pushes, because many scripts ignore the response,
+//! and of accepted events that have reached no Alertmanager.
 
+use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use super::verdict::{Finding, ago};
+use crate::engine::{Loss, LostEvents, PROTECTION_LOST};
 use crate::model::{Timestamp, truncate_for_display};
 
 /// Long enough for a nightly job's rejection to be seen on the next day.
@@ -48,4 +51,35 @@ impl RejectedPushes {
         }
         findings
     }
+}
+
+/// One warning for each kind of loss.
+pub(super) fn lost_event_findings(events: &LostEvents, now: Timestamp) -> Vec<Finding> {
+    let mut by_loss: BTreeMap<Loss, (Vec<&str>, Timestamp)> = BTreeMap::new();
+    for (name, event) in events {
+        // The check raises this one itself, and ends it when the Alertmanagers return.
+        if name != PROTECTION_LOST && now.since(event.at) < WARNING_PERIOD {
+            let (names, last_at) = by_loss.entry(event.loss).or_default();
+            names.push(name);
+            *last_at = event.at.max(*last_at);
+        }
+    }
+
+    let mut findings = Vec::new();
+    for (loss, (names, last_at)) in by_loss {
+        let (what, fix) = match loss {
+            Loss::ArrivedEnded => (
+                "already ended on arrival",
+                "Check the sender's clock and time zone. In a resolve, leave out startsAt.",
+            ),
+            Loss::Undelivered => ("ended while waiting", "See `tocsin history --failed`."),
+            Loss::Rejected => ("rejected", "`tocsin rejected` shows why."),
+        };
+        let (names, when) = (names.join(", "), ago(now, last_at));
+        findings.push(Finding::warning(
+            format!("no Alertmanager accepted {names}: {what}, {when}"),
+            &format!("{fix} This warning ends after a day, or when the event is accepted."),
+        ));
+    }
+    findings
 }

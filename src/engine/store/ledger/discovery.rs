@@ -2,6 +2,7 @@
 
 use super::Ledger;
 use super::kept_events::Kept;
+use super::lost_events::Loss;
 use super::state::DestinationState;
 use crate::engine::store::alerts::{Alerts, Origin};
 use crate::model::{Balance, Change, ChangeOutcome, Destination, Expiry, Timestamp};
@@ -65,6 +66,17 @@ impl Ledger {
 
         for state in gone {
             self.renew_events(state.destination.set);
+            for (slot, stored) in alerts.slots() {
+                if state.progress(slot).is_pending(Change::Firing) && !self.is_pending(slot) {
+                    self.note_if_lost(
+                        now,
+                        state.destination.set,
+                        (slot, stored),
+                        Loss::Undelivered,
+                    );
+                }
+            }
+
             let remains = self.of_entry(state.destination.set).next().is_some();
             let outcome = if remains {
                 ChangeOutcome::Superseded

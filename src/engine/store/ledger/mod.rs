@@ -33,6 +33,7 @@
 mod backlog;
 mod discovery;
 pub(crate) mod kept_events;
+pub(crate) mod lost_events;
 pub(crate) mod progress;
 pub(crate) mod recipient;
 mod refill;
@@ -45,6 +46,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::lost_events::{Loss, LostEvents};
 use self::progress::Progress;
 use self::state::DestinationState;
 use self::unnoticed::Unnoticed;
@@ -73,6 +75,7 @@ pub struct Ledger {
     gone: Balance,
     rejected: VecDeque<RejectedAlert>,
     unnoticed: Option<Unnoticed>,
+    pub(in crate::engine) lost_events: LostEvents,
 }
 
 impl Ledger {
@@ -149,7 +152,13 @@ impl Ledger {
 
     /// Ends an alert's pending firing wherever it is not kept. It gets `noticed`, or counts as
     /// unnoticed.
-    fn close_firing(&mut self, alerts: &Alerts, slot: AlertSlot, noticed: ChangeOutcome) {
+    fn close_firing(
+        &mut self,
+        now: Timestamp,
+        alerts: &Alerts,
+        slot: AlertSlot,
+        noticed: ChangeOutcome,
+    ) {
         for index in 0..self.destinations.len() {
             let state = &self.destinations[index];
             if !state.progress(slot).is_pending(Change::Firing) || state.keeps(slot) {
@@ -159,8 +168,11 @@ impl Ledger {
             let set = state.destination.set;
             let outcome = self.outcome_of_firing(set, slot, noticed);
             self.destinations[index].record_outcome(slot, Change::Firing, outcome);
-            if outcome == ChangeOutcome::Unnoticed {
+            if outcome == ChangeOutcome::Unnoticed
+                && let Some(stored) = alerts.at(slot)
+            {
                 self.note_unnoticed(set, slot, alerts);
+                self.note_if_lost(now, set, (slot, stored), Loss::Undelivered);
             }
         }
     }
@@ -181,6 +193,8 @@ impl Ledger {
         change: Option<Change>,
         alerts: &Alerts,
     ) {
+        let Some(stored) = alerts.at(slot) else { return };
+        let now = stored.alert.updated_at;
         if change == Some(Change::Firing) {
             // A kept firing is not lost, because the new one takes its place.
             for state in &mut self.destinations {
@@ -188,16 +202,20 @@ impl Ledger {
                     state.record_outcome(slot, Change::Firing, ChangeOutcome::Superseded);
                 }
             }
-            self.close_firing(alerts, slot, ChangeOutcome::Superseded);
+            self.close_firing(now, alerts, slot, ChangeOutcome::Superseded);
             self.close_resolve(slot, ChangeOutcome::Superseded);
         }
 
         for state in &mut self.destinations {
             state.accept(slot, change);
         }
-        match alerts.at(slot) {
-            Some(stored) if stored.is_open_ended() => self.keep(slot, stored),
-            _ => self.stop_keeping(slot),
+        if stored.is_open_ended() {
+            self.keep(slot, stored);
+        } else {
+            self.stop_keeping(slot);
+        }
+        if change.is_none() && stored.phase == Change::Resolved {
+            self.review_repeated_resolve(slot, stored);
         }
     }
 
@@ -338,13 +356,13 @@ impl Ledger {
         {
             let resolved_for = now.since(stored.resolved_at());
             match stored.phase {
-                Change::Firing => self.close_firing(alerts, slot, too_late),
+                Change::Firing => self.close_firing(now, alerts, slot, too_late),
                 Change::Resolved if resolved_for >= end_expiry => {
-                    self.close_firing(alerts, slot, ChangeOutcome::Superseded);
+                    self.close_firing(now, alerts, slot, ChangeOutcome::Superseded);
                     self.close_resolve(slot, too_late);
                 }
                 Change::Resolved if resolved_for >= LATE_RESPONSE_WINDOW => {
-                    self.close_firing(alerts, slot, ChangeOutcome::Superseded);
+                    self.close_firing(now, alerts, slot, ChangeOutcome::Superseded);
                 }
                 Change::Resolved => {}
             }
@@ -352,6 +370,7 @@ impl Ledger {
     }
 
     pub(in crate::engine) fn set_clock_back(&mut self, by: Duration) {
+        self.lost_events.values_mut().for_each(|lost| lost.at = lost.at - by);
         for state in &mut self.destinations {
             state.kept_events.values_mut().for_each(|kept| kept.set_clock_back(by));
             state.refilled_at = state.refilled_at - by;
@@ -380,12 +399,13 @@ impl Ledger {
     /// Forgets an alert that leaves the store. Its pending changes end with `outcome`.
     pub(in crate::engine) fn release(
         &mut self,
+        now: Timestamp,
         slot: AlertSlot,
         outcome: ChangeOutcome,
         alerts: &Alerts,
     ) {
         self.stop_keeping(slot);
-        self.close_firing(alerts, slot, outcome);
+        self.close_firing(now, alerts, slot, outcome);
         self.close_resolve(slot, outcome);
         for state in &mut self.destinations {
             *state.progress_mut(slot) = Progress::default();

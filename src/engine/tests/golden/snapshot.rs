@@ -9,6 +9,7 @@ use smol_str::SmolStr;
 use serde_json::json;
 
 use super::values::{self, alert, at, destination, secs};
+use crate::engine::Loss;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::escalation::clocks::Clocks;
 use crate::engine::dispatch::firing::GroupFiring;
@@ -126,6 +127,10 @@ pub(super) fn engine() -> Engine {
     delivery.filled_at = at(57);
     delivery.dispatcher.scheduler.restore(lanes());
     engine.awaited.record_push(alerts[2]);
+    for (name, loss) in variants!(Loss: ArrivedEnded, Undelivered, Rejected) {
+        let lost = json!({"at": at(68), "loss": loss, "label_sets": [7]});
+        engine.ledger.lost_events.insert(name.to_owned(), serde_json::from_value(lost).unwrap());
+    }
     engine.missed.candidates.insert((alerts[2].id, at(58)));
     engine.missed.queues = super::records::missed_queues();
     engine

@@ -3,12 +3,17 @@
 use std::time::Duration;
 
 use super::*;
+use crate::engine::Loss;
 
 fn event(name: &str, starts: i64, ends: i64) -> Alert {
     Alert { generator_url: "".into(), ..alert(name, starts, ends) }
 }
 
 impl Fixture {
+    fn lost(&self) -> Vec<(&str, Loss)> {
+        self.0.ledger().lost_events().iter().map(|(name, it)| (name.as_str(), it.loss)).collect()
+    }
+
     /// Gives all that is due this outcome.
     fn send(&mut self, now: i64, to: &Destination, outcome: ChangeOutcome) {
         let due = self.due(now, to);
@@ -49,4 +54,79 @@ fn a_resolve_with_a_fixed_date_ages_from_its_arrival() {
 
     let backlog = fixture.0.backlog(at(600), &up, at(0), Refill::All, 10);
     assert_eq!(backlog.ids.len(), 1, "it is still stored, and is repeated after a restart");
+}
+
+#[test]
+fn an_event_is_lost_from_its_last_rejection_until_it_is_accepted() {
+    let (one, two) = (to(1, "one"), to(1, "two"));
+    let mut fixture = Fixture::with(&[one.clone(), two.clone()]);
+    fixture.push(0, event("a", 0, 600));
+    fixture.push(0, alert("rule", 0, 600));
+    fixture.send(0, &one, ChangeOutcome::Rejected);
+    assert_eq!(fixture.lost(), []);
+    fixture.send(0, &two, ChangeOutcome::Rejected);
+
+    let snapshot = fixture.0.snapshot().into_bytes();
+    fixture.0 = Engine::restore(StoreLimits::default(), &snapshot[..]).unwrap();
+    let labels = LabelSet::from_iter([("alertname", "a"), ("instance", "other")]);
+    fixture.push(1, Alert { labels, ..event("a", 0, 600) });
+    fixture.send(1, &one, ChangeOutcome::Delivered);
+    assert_eq!(fixture.lost(), [("a", Loss::Rejected)]);
+
+    fixture.push(2, event("a", 0, 600));
+    fixture.send(2, &one, ChangeOutcome::Delivered);
+    fixture.send(2, &two, ChangeOutcome::Rejected);
+    assert_eq!(fixture.lost(), []);
+}
+
+#[test]
+fn an_event_is_lost_if_it_ends_or_its_entry_is_removed_while_it_waits() {
+    let am = to(1, "am");
+    let mut fixture = Fixture::with(std::slice::from_ref(&am));
+    for (name, ends) in [("expired", 70), ("resolved", 600), ("waited", 600)] {
+        fixture.push(0, event(name, 0, ends));
+    }
+    fixture.push(200, event("resolved", 0, 200));
+    assert_eq!(fixture.lost(), [("expired", Loss::Undelivered)]);
+
+    fixture.send(201, &am, ChangeOutcome::Delivered);
+    fixture.push(202, event("removed", 202, 600));
+    fixture.destinations(203, &[]);
+    assert_eq!(
+        fixture.lost(),
+        ["expired", "removed", "resolved"].map(|it| (it, Loss::Undelivered))
+    );
+}
+
+#[test]
+fn an_event_that_arrives_ended_is_lost_only_if_it_has_an_earlier_start() {
+    let dropped = ChangeOutcome::Suppressed(Suppression::Relabel);
+    let both = ["first", "later"].map(|name| (name, Loss::ArrivedEnded));
+    for (outcome, expected) in [(ChangeOutcome::Delivered, &both[..]), (dropped, &[])] {
+        let am = to(1, "am");
+        let mut fixture = Fixture::with(std::slice::from_ref(&am));
+        for pushed in [
+            event("first", -900, -600),
+            event("success", -60, -60),
+            event("later", -60, -60),
+            event("later", -900, -600),
+            event("fired", -60, 600),
+            event("fired", -60, 0),
+        ] {
+            fixture.push(0, pushed);
+            fixture.send(0, &am, outcome);
+        }
+        assert_eq!(fixture.lost(), expected);
+    }
+}
+
+#[test]
+fn only_the_latest_names_of_lost_events_are_kept() {
+    let am = to(1, "am");
+    let mut fixture = Fixture::with(std::slice::from_ref(&am));
+    for now in 0..=100 {
+        fixture.push(now, event(&(999 - now).to_string(), 0, 600));
+        fixture.send(now, &am, ChangeOutcome::Rejected);
+    }
+    assert_eq!((fixture.lost().len(), fixture.lost()[99].0), (100, "998"));
 }
