@@ -8,6 +8,7 @@ use std::time::Duration;
 use rusqlite::{Connection, OptionalExtension as _, Row};
 use smol_str::SmolStr;
 
+use super::forwards::{Forwards, PUSH_TIME};
 use super::observed::{Observed, ObservedPager};
 use crate::engine::{DecisionReason, Paging};
 use crate::history::error::HistoryError;
@@ -18,15 +19,14 @@ use crate::history::format::notified::{self, IndexEntry};
 use crate::history::format::schema::{self, millis, timestamp};
 use crate::history::format::texts::ContentReader;
 use crate::history::format::upstream::BY_COUNTERS;
-use crate::history::format::{blocks, decisions, forwarded};
+use crate::history::format::{blocks, decisions};
 use crate::history::handle::History;
 use crate::history::pages::{PagePart, Sender};
 use crate::history::records::{Escalation, NotificationOutcome};
 use crate::history::types::RecordedFiring;
 use crate::history::write::receiver_tests::RECEIVER_TEST;
 use crate::model::{
-    ChangeOutcome, EscalateWhen, HashedMap, LabelSet, Matchers, NotificationReason, PagesMissed,
-    Timestamp,
+    EscalateWhen, HashedMap, LabelSet, Matchers, NotificationReason, PagesMissed, Timestamp,
 };
 
 /// The most memory that a report may take, if the process can spare it. A list counts twice while it
@@ -39,8 +39,6 @@ const PAGING_BYTES: usize = 200;
 const MUTE_BYTES: usize = 2 * size_of::<(u64, Timestamp)>();
 /// How far outside the period events are read. They decide what is late and what flaps.
 const MARGIN: Duration = Duration::from_hours(24);
-/// How long an Alertmanager may take to respond to a push.
-const PUSH_TIME: Duration = Duration::from_mins(1);
 
 /// Which part of the activity to read. The default is all of it.
 #[derive(Debug, Default)]
@@ -299,25 +297,18 @@ impl Activity {
         if spans.len() > max {
             return Ok(false);
         }
-        let forwarded = forwarded(connection, since, until + PUSH_TIME)?;
-        let mut arrivals =
-            Vec::from_iter(spans.iter().map(|it| (it.alert, millis(it.times.accepted_at))));
-        arrivals.sort_unstable();
-        let (mut texts, mut names) = (ContentReader::new(connection), HashSet::new());
-        let transient = spans.len() * (FIRING_BYTES.0 - FIRING_BYTES.1)
-            + size_of_val(&forwarded[..])
-            + size_of_val(&arrivals[..]);
+
+        let forwards = Forwards::read(connection, &spans, since..=until)?;
         if scope.paging.is_some() || scope.receiver.is_some() {
-            let firings = spans.iter().map(|span| (span.alert, span.times.starts_at));
-            let first = spans.iter().map(|span| millis(span.times.began())).min();
-            self.facts =
-                LastFacts::read(connection, firings, first.unwrap_or(i64::MAX)..=i64::MAX)?;
+            self.facts = read_facts(connection, &spans)?;
         }
+        let transient = spans.len() * (FIRING_BYTES.0 - FIRING_BYTES.1) + forwards.bytes();
         self.bytes = spans.len() * FIRING_BYTES.1 + self.facts.bytes();
         self.firings.reserve_exact(spans.len());
+
+        let (mut texts, mut names) = (ContentReader::new(connection), HashSet::new());
         let mut backup_only = HashSet::new();
         for span in spans {
-            let recorded = self.facts.of(span.alert, span.times.starts_at).map(|it| it.may_page());
             if self.labels.get(&span.alert).is_none_or(|known| names.contains(known))
                 && let Some(labels) = texts.labels(span.texts)?.and_then(LabelSet::from_packed)
             {
@@ -327,31 +318,43 @@ impl Activity {
                 if scope.alert.is_none() && PagesMissed::of(&labels).is_some() {
                     backup_only.insert(span.alert);
                 }
-                if scope.must_page.iter().any(|matchers| matchers.matches(&labels)) {
-                    self.must_page.insert(span.alert);
-                }
-                let by_routes =
-                    || scope.paging.as_ref().is_some_and(|it| it.of(&labels).may_page());
-                if recorded.unwrap_or_else(by_routes) && self.may_page.insert(span.alert) {
-                    self.bytes += PAGING_BYTES;
-                }
+                self.note_paging(&span, &labels, scope);
                 self.add_labels(span.alert, labels, &mut names);
             }
             if self.bytes + transient > limit {
                 return Ok(false);
             }
+
             // Its page counts, but it is no firing that an Alertmanager should have got.
-            if backup_only.contains(&span.alert) {
-                continue;
+            if !backup_only.contains(&span.alert) {
+                self.add_firing(&span, &forwards, *period.end());
             }
-            let RecordedFiring { accepted_at, resolved_at, .. } = span.times;
-            let is_settled = resolved_at.is_some() || accepted_at + PUSH_TIME < *period.end();
-            if is_settled && !span.lacks_start && !is_forwarded(&span, &forwarded, &arrivals) {
-                self.not_forwarded.push((span.alert, accepted_at));
-            }
-            self.firings.push((span.alert, span.times));
         }
         Ok(true)
+    }
+
+    /// Notes whether the alert must page, and whether it may.
+    fn note_paging(&mut self, span: &blocks::Span, labels: &LabelSet, scope: &Scope) {
+        if scope.must_page.iter().any(|matchers| matchers.matches(labels)) {
+            self.must_page.insert(span.alert);
+        }
+
+        let may_page = match self.facts.of(span.alert, span.times.starts_at) {
+            Some(recorded) => recorded.may_page(),
+            None => scope.paging.as_ref().is_some_and(|paging| paging.of(labels).may_page()),
+        };
+        if may_page && self.may_page.insert(span.alert) {
+            self.bytes += PAGING_BYTES;
+        }
+    }
+
+    fn add_firing(&mut self, span: &blocks::Span, forwards: &Forwards, until: Timestamp) {
+        let RecordedFiring { accepted_at, resolved_at, .. } = span.times;
+        let is_settled = resolved_at.is_some() || accepted_at + PUSH_TIME < until;
+        if is_settled && !span.lacks_start && !forwards.include(span) {
+            self.not_forwarded.push((span.alert, accepted_at));
+        }
+        self.firings.push((span.alert, span.times));
     }
 
     /// Only an alert that may page or flap is listed in full. The others share `names`.
@@ -370,37 +373,10 @@ impl Activity {
     }
 }
 
-/// Returns each time at which an Alertmanager accepted a firing alert, or relabelling dropped it,
-/// sorted by alert and time.
-fn forwarded(
-    connection: &Connection,
-    since: Timestamp,
-    until: Timestamp,
-) -> rusqlite::Result<Vec<(u64, i64)>> {
-    let mut found = Vec::new();
-    lists::visit(connection, forwarded::TABLE, millis(since), |item, alerts| {
-        let outcome = ChangeOutcome::ALL.get(usize::from(item.outcome));
-        if let Some(ChangeOutcome::Delivered | ChangeOutcome::Suppressed(_)) = outcome
-            && item.at <= millis(until)
-        {
-            found.extend(firing(&alerts).map(|alert| (alert, item.at)));
-        }
-    })?;
-    found.sort_unstable();
-    Ok(found)
-}
-
-/// An event can be forwarded long after its timeout, so any acceptance before the alert's next firing
-/// counts. Both lists are sorted by alert and time.
-fn is_forwarded(span: &blocks::Span, forwarded: &[(u64, i64)], arrivals: &[(u64, i64)]) -> bool {
-    let RecordedFiring { accepted_at, resolved_at, .. } = span.times;
-    let arrival = (span.alert, millis(accepted_at));
-    let first = forwarded.get(forwarded.partition_point(|it| *it < arrival));
-    let Some(acceptance) = first.filter(|(alert, _)| *alert == span.alert) else { return false };
-
-    let next_arrival = arrivals.get(arrivals.partition_point(|it| *it <= arrival));
-    next_arrival.is_none_or(|next| acceptance < next)
-        || resolved_at.is_none_or(|end| acceptance.1 <= millis(end.max(accepted_at) + PUSH_TIME))
+fn read_facts(connection: &Connection, spans: &[blocks::Span]) -> rusqlite::Result<LastFacts> {
+    let firings = spans.iter().map(|span| (span.alert, span.times.starts_at));
+    let first = spans.iter().map(|span| millis(span.times.began())).min();
+    LastFacts::read(connection, firings, first.unwrap_or(i64::MAX)..=i64::MAX)
 }
 
 fn firing(alerts: &Alerts<'_>) -> impl Iterator<Item = u64> {

@@ -7,6 +7,7 @@ pub(super) mod configs;
 pub(super) mod dropped;
 pub(super) mod earlier;
 mod export;
+mod forwards;
 mod gaps;
 mod muted_periods;
 pub(super) mod names;
