@@ -35,6 +35,7 @@ mod tests;
 
 pub use alerting::AlertmanagerConfig;
 pub use alertmanager::AlertmanagerFile;
+pub(crate) use alertmanager::Purpose;
 pub use cluster_tls::ClusterTls;
 pub use coordinator::{Config, Coordinator, ReloadStatus, SubscriberError};
 pub use discovery::{

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::config::alertmanager::{AlertmanagerFile, ReceiverConfig, decode_matchers};
+use crate::config::alertmanager::{AlertmanagerFile, Purpose, ReceiverConfig, decode_matchers};
 use crate::config::position::Position;
 use crate::config::suggest::nearest;
 use crate::config::warning::WarningCode;
@@ -11,8 +11,6 @@ use crate::model::{EscalateWhen, MatcherMode, Matchers};
 
 /// Each flush of a group is compared with all rules of its receiver.
 const MAX_RULES: usize = 1_000;
-/// The integrations whose services have acknowledgements of their own.
-const PAGING_SERVICES: [&str; 5] = ["pagerduty", "opsgenie", "victorops", "incidentio", "pushover"];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EscalationConfig {
@@ -205,7 +203,7 @@ impl Receivers<'_> {
             );
             value.warn(WarningCode::NoEffect, message);
         } else if when.is_some_and(|when| when != EscalateWhen::Undelivered)
-            && let Some(kind) = kinds.find(|kind| PAGING_SERVICES.contains(kind))
+            && let Some(kind) = kinds.find(|kind| Purpose::of(kind).has_own_acknowledgements())
         {
             let message = format!(
                 "{name:?} uses {kind}, whose acknowledgements tocsin cannot see; acknowledge in \

@@ -63,6 +63,7 @@ impl IntegrationContext<'_> {
 pub struct IntegrationKind {
     /// The name in metrics and in the notification log.
     pub name: &'static str,
+    service: Service,
     /// The key of a receiver that lists integrations of this kind.
     pub(super) key: &'static str,
     /// The default for `send_resolved`.
@@ -87,8 +88,15 @@ macro_rules! kinds {
             )*
         }
 
+        /// An [`Integration`] without its settings.
+        #[derive(Clone, Copy)]
+        enum Service {
+            $($kind,)*
+        }
+
         pub const KINDS: &[IntegrationKind] = &[$(IntegrationKind {
             name: $name,
+            service: Service::$kind,
             key: concat!($name, "_configs"),
             send_resolved: $send_resolved,
             has_http: $has_http,
@@ -125,6 +133,54 @@ kinds! {
     /// A tocsin extension.
     #[serde(skip)]
     "exec" Exec(ExecConfig), true, false;
+}
+
+/// What a kind of integration is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// A service that exists to wake a person.
+    OnCall,
+    /// A push service that can repeat a message until a person acknowledges it.
+    Push,
+    /// A team's chat, which wakes no one.
+    Chat,
+    /// Some teams page with it, and others do not.
+    General,
+}
+
+impl Purpose {
+    /// `kind` is an [`IntegrationKind::name`]. A newer Alertmanager may have others.
+    pub(crate) fn of(kind: &str) -> Self {
+        let Some(kind) = KINDS.iter().find(|known| known.name == kind) else {
+            return Self::General;
+        };
+
+        match kind.service {
+            Service::Pagerduty | Service::OpsGenie | Service::VictorOps | Service::Incidentio => {
+                Self::OnCall
+            }
+            Service::Pushover => Self::Push,
+            Service::Slack
+            | Service::Discord
+            | Service::MsTeams
+            | Service::MsTeamsV2
+            | Service::Mattermost
+            | Service::Rocketchat
+            | Service::Webex
+            | Service::HipChat => Self::Chat,
+            Service::Webhook
+            | Service::Email
+            | Service::Wechat
+            | Service::Sns
+            | Service::Telegram
+            | Service::Jira
+            | Service::Exec => Self::General,
+        }
+    }
+
+    pub(crate) fn has_own_acknowledgements(self) -> bool {
+        matches!(self, Self::OnCall | Self::Push)
+    }
 }
 
 impl Integration {

@@ -7,12 +7,10 @@ use url::Url;
 
 use super::options::AuditOptions;
 use super::read::{Alertmanager, AuditedSetup};
-use crate::config::{PagerList, PrometheusConfig};
+use crate::config::{PagerList, PrometheusConfig, Purpose};
 use crate::daemon::protection::alertmanagers::logs::cluster_listen_address;
 use crate::daemon::protection::check::common::OWN_RULES;
-use crate::daemon::protection::check::{
-    ON_CALL_SERVICES, Receiver, RuleAnswer, RuleJudge, URGENT_SEVERITIES,
-};
+use crate::daemon::protection::check::{Receiver, RuleAnswer, RuleJudge, URGENT_SEVERITIES};
 use crate::engine::Paging;
 
 /// With more pairs than this, the command names their types.
@@ -114,7 +112,7 @@ pub(super) fn likely_pagers(
     if kinds.is_empty() {
         kinds.extend(possible.clone());
     }
-    let is_on_call = |kind: &&String| ON_CALL_SERVICES.contains(&kind.as_str());
+    let is_on_call = |kind: &&String| Purpose::of(kind) == Purpose::OnCall;
     let mut items = Vec::new();
     if kinds.iter().any(is_on_call) {
         kinds.retain(is_on_call);

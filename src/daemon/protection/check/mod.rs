@@ -43,4 +43,4 @@ pub(crate) use self::fate::RuleJudge;
 pub(crate) use self::task::{CheckHandle, CheckTask};
 pub use self::verdict::{Link, LinkStatus, Verdict};
 pub(crate) use self::verdict::{count, list_up_to};
-pub(crate) use self::watched::{ON_CALL_SERVICES, Watched};
+pub(crate) use self::watched::Watched;

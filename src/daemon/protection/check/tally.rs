@@ -5,13 +5,10 @@ use std::sync::Arc;
 
 use super::common::OWN_RULES;
 use super::fate::{Fate, Judge, RuleJudge};
-use crate::config::Config;
+use crate::config::{Config, Purpose};
 use crate::daemon::protection::prometheus::{Rule, RuleLabels};
 use crate::engine::Paging;
 use crate::model::{LabelSet, Matchers};
-
-const CHAT: [&str; 8] =
-    ["slack", "discord", "msteams", "msteamsv2", "mattermost", "rocketchat", "webex", "hipchat"];
 
 /// The result for all rules. Sets hold rule names unless noted.
 #[derive(Debug, Default)]
@@ -127,7 +124,8 @@ impl Tally {
                 for index in plan.routes.matching(&received) {
                     self.required_routes
                         .extend(plan.routes.get(index).map(|it| Arc::clone(&it.id)));
-                    let chats = plan.integrations_of(index).filter(|id| CHAT.contains(&&*id.kind));
+                    let integrations = plan.integrations_of(index);
+                    let chats = integrations.filter(|id| Purpose::of(&id.kind) == Purpose::Chat);
                     self.chats.extend(chats.map(|id| format!("{} ({})", id.receiver, id.kind)));
                 }
             }

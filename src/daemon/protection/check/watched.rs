@@ -4,11 +4,8 @@
 use std::collections::BTreeSet;
 
 use super::verdict::{Finding, Risk, list};
-use crate::config::PagerList;
+use crate::config::{PagerList, Purpose};
 use crate::engine::{Pagers, Paging};
-
-/// The types of integration that exist to wake a person.
-pub(crate) const ON_CALL_SERVICES: [&str; 4] = ["pagerduty", "opsgenie", "victorops", "incidentio"];
 
 /// A receiver's name and a type of integration.
 type Pair<'a> = (&'a str, &'a str);
@@ -100,7 +97,8 @@ impl<'a> Watched<'a> {
     fn unmentioned_services(&self, flag: &str) -> Option<Finding> {
         let mut services = self.unwatched.clone();
         services.retain(|(_, kind)| {
-            ON_CALL_SERVICES.contains(kind) && self.watched.iter().all(|(_, other)| other != kind)
+            Purpose::of(kind) == Purpose::OnCall
+                && self.watched.iter().all(|(_, other)| other != kind)
         });
         if services.is_empty() {
             return None;
