@@ -1,4 +1,4 @@
-//! Tests of a single node. Whole clusters are simulated in `tests/it/gossip_simulation.rs`.
+//! Tests of a single node. Whole clusters are simulated in `tests/it/cluster/gossip_simulation.rs`.
 
 use std::net::SocketAddr;
 use std::time::Duration;

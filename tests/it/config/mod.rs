@@ -1,0 +1,8 @@
+//! Reading, validating and reloading the config files.
+
+mod examples;
+mod expand_env;
+mod legacy;
+mod regexes;
+mod reload;
+mod validation;

@@ -1,0 +1,73 @@
+//! Events beside a real Alertmanager.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use crate::harness::{Alertmanager, Release, Tocsin, TocsinBuilder, ago, eventually};
+use crate::intake::scripts::ROUTING;
+
+/// Pushes an event, and returns true if tocsin lets it fire for over an hour.
+async fn fires_long(tocsin: &Tocsin, name: &str) -> bool {
+    assert_eq!(tocsin.push(&json!([{ "labels": { "alertname": name } }])).await, Ok(200));
+    let alerts = tocsin.json(&format!("/api/v2/alerts?filter=alertname={name}")).await;
+    alerts[0]["endsAt"].as_str().expect("an end") > ago(-3600).as_str()
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn the_timeout_is_alertmanagers_unless_tocsins_file_sets_one() {
+    let config = format!("global: {{resolve_timeout: 4h10m}}\n{ROUTING}");
+    let mut alertmanager = Alertmanager::start(Release::Newest, &config).await;
+    let mut tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
+    eventually("its timeout", || async { fires_long(&tocsin, "Up").await.then_some(()) }).await;
+
+    alertmanager.kill().await;
+    tocsin.stop().await;
+    tocsin.start().await;
+    eventually("the stored one", || async { fires_long(&tocsin, "Down").await.then_some(()) })
+        .await;
+
+    tocsin.stop().await;
+    tocsin.set_config(
+        "global: {resolve_timeout: 10m}\n\
+         alerting: {alertmanagers: [{file_sd_configs: [{files: [alertmanagers.json]}]}]}\n",
+    );
+    tocsin.start().await;
+    assert!(!fires_long(&tocsin, "Own").await);
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn a_reboot_loses_no_event_and_those_without_an_end_start_again() {
+    let mut alertmanager = Alertmanager::start(Release::Newest, ROUTING).await;
+    let mut tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
+    let events = json!([
+        { "labels": { "n": "bare" } },
+        { "labels": { "n": "started" }, "startsAt": ago(7200) },
+        {
+            "labels": { "n": "linked" }, "generatorURL": "https://ci.example.org/jobs/1",
+            "startsAt": ago(7200), "endsAt": ago(-600),
+        },
+    ]);
+    for _ in 0..2 {
+        assert_eq!(tocsin.push(&events).await, Ok(200));
+    }
+    all_three(&alertmanager).await;
+
+    tocsin.stop().await;
+    alertmanager.kill().await;
+    alertmanager.start_again().await;
+    tocsin.start().await;
+
+    let mut alerts = all_three(&alertmanager).await;
+    alerts.retain(|alert| alert["startsAt"].as_str() > Some(ago(3600).as_str()));
+    let restarted: BTreeSet<_> =
+        alerts.iter().filter_map(|it| it["labels"]["n"].as_str()).collect();
+    assert_eq!(restarted, ["bare", "started"].into());
+}
+
+async fn all_three(alertmanager: &Alertmanager) -> Vec<Value> {
+    let listed = || async { Some(alertmanager.alerts().await).filter(|all| all.len() == 3) };
+    eventually("three events", listed).await
+}

@@ -1,0 +1,12 @@
+//! Discovering Alertmanagers, and forwarding alerts to them.
+
+mod connections;
+mod discovery;
+mod events;
+mod eventual_state;
+mod kubernetes;
+mod real_peers;
+mod sending;
+mod sigv4;
+pub(crate) mod transport;
+mod twin;

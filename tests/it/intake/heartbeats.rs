@@ -1,0 +1,122 @@
+//! `expected_alerts`, and the recipe for an outgoing heartbeat.
+
+use serde_json::{Value, json};
+
+use crate::harness::{Prometheus, Reply, Sink, TocsinBuilder, eventually};
+
+const EXPECTED: &str = "expected_alerts:
+- {name: eu, matchers: [alertname=Watchdog], within: 1s, labels: {team: sre}}";
+
+fn with_tocsin_yml(builder: TocsinBuilder, text: &str) -> TocsinBuilder {
+    let path = builder.directory().join("tocsin.yml");
+    builder.file("tocsin.yml", text).flag(format!("--config.file={}", path.display()))
+}
+
+fn alertmanager_yml(sink: &Sink) -> String {
+    format!(
+        "route: {{receiver: oncall, group_by: [alertname], group_wait: 0s, group_interval: 1s}}\n\
+         receivers: [{{name: oncall, webhook_configs: [{{url: 'http://{}'}}]}}]\n",
+        sink.address()
+    )
+}
+
+fn is_missing_alert(body: &Value, status: &str) -> bool {
+    let labels = json!({
+        "alertname": "ExpectedAlertMissing", "expected": "eu", "severity": "critical", "team": "sre"
+    });
+    body["commonLabels"] == labels && body["status"] == status
+}
+
+#[tokio::test]
+async fn a_missing_heartbeat_notifies_and_resolves_after_a_restart() {
+    let sink = Sink::start().await;
+    let builder = TocsinBuilder::new(&alertmanager_yml(&sink));
+    let mut tocsin = with_tocsin_yml(builder, EXPECTED).start().await;
+    sink.wait_for_body(|body| is_missing_alert(body, "firing")).await;
+    let ready = tocsin.get("/-/ready?verbose").await.unwrap();
+    assert!(ready.contains("eu is missing"), "{ready}");
+
+    tocsin.stop().await;
+    tocsin.set_file("tocsin.yml", &EXPECTED.replace("1s", "1h"));
+    tocsin.start().await;
+    assert!(tocsin.get("/-/ready?verbose").await.unwrap().contains("eu is missing"));
+    tocsin.push(&json!([{ "labels": { "alertname": "Watchdog" } }])).await.unwrap();
+    sink.wait_for_body(|body| is_missing_alert(body, "resolved")).await;
+
+    let gauge = "tocsin_expected_alert_last_received_timestamp_seconds";
+    let received = tocsin.metric(gauge, &["eu"]).await.unwrap();
+    assert!(received > 0.0);
+    tocsin.stop().await;
+    tocsin.start().await;
+    assert_eq!(tocsin.metric(gauge, &["eu"]).await, Some(received));
+}
+
+#[tokio::test]
+async fn a_sidecar_forwards_the_alert_until_the_entry_is_removed() {
+    let alertmanager = Sink::start().await;
+    let builder = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]);
+    let tocsin = with_tocsin_yml(builder, EXPECTED).start().await;
+    let firing = alertmanager.wait_for(1).await.remove(0);
+    assert_eq!(firing["labels"]["expected"], "eu");
+
+    tocsin.set_file("tocsin.yml", "expected_alerts: []");
+    assert_eq!(tocsin.reload().await.0, 200);
+    eventually("the resolve is forwarded", || async {
+        let last = alertmanager.accepted().pop()?;
+        (last["endsAt"].as_str() < firing["endsAt"].as_str()).then_some(())
+    })
+    .await;
+    assert_eq!(tocsin.firing("alertname").await, [""; 0]);
+}
+
+#[tokio::test]
+async fn the_gauge_shows_a_failing_receiver_until_it_recovers() {
+    let sink = Sink::start().await;
+    sink.set_reply(Reply::Status(503));
+    let tocsin = TocsinBuilder::new(&alertmanager_yml(&sink)).start().await;
+    let failing = async || tocsin.metric("tocsin_receiver_failing", &["oncall", "webhook"]).await;
+    tocsin.push(&json!([{ "labels": { "alertname": "Down" } }])).await.unwrap();
+    eventually("the gauge is 1", || async { (failing().await == Some(1.0)).then_some(()) }).await;
+    sink.set_reply(Reply::Ok);
+    eventually("the gauge is 0", || async { (failing().await == Some(0.0)).then_some(()) }).await;
+}
+
+/// The manual's `alertmanager.yml` and the shipped rule, with short timers.
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn the_outgoing_heartbeat_stops_while_a_receiver_fails() {
+    let oncall = Sink::start().await;
+    let switch = Sink::start().await;
+    let page = include_str!("../../../docs/replacing-alertmanager/heartbeats.md");
+    let recipe = page.split("```yaml\n").last().unwrap().split("```").next().unwrap();
+    let recipe = recipe
+        .replace("https://pager.example.org", &format!("http://{}", oncall.address()))
+        .replace("https://switch.example.org", &format!("http://{}", switch.address()))
+        .replace("1m", "500ms")
+        .replace("route:\n", "route:\n  group_wait: 0s\n  group_interval: 1s\n");
+    let tocsin = TocsinBuilder::new(&recipe).start().await;
+    let targets = format!("static_configs: [{{targets: ['{}']}}]", tocsin.address());
+    // The interval limits the scrape timeout, and a busy debug build needs more than 1s.
+    let prometheus_yml = format!(
+        "global: {{evaluation_interval: 1s, scrape_interval: 5s}}\nrule_files: [rules.yml]\n\
+         scrape_configs: [{{job_name: tocsin, {targets}}}]\n\
+         alerting: {{alertmanagers: [{{{targets}}}]}}\n"
+    );
+    let rules = include_str!("../../../examples/tocsin.rules.yml")
+        .replace("== 1\n        for: 5m", "== 1\n        for: 1s")
+        + "      - {alert: Watchdog, expr: vector(1)}\n";
+    let _prometheus = Prometheus::start("3.", &prometheus_yml, &rules).await;
+    eventually("heartbeats repeat", || async { (switch.count() > 1).then_some(()) }).await;
+
+    oncall.set_reply(Reply::Status(503));
+    tocsin.push(&json!([{ "labels": { "alertname": "Down" } }])).await.unwrap();
+    let muted = "alertmanager_notifications_suppressed_total";
+    eventually("heartbeats are inhibited", || async {
+        tocsin.metric(muted, &["inhibition"]).await.filter(|count| *count > 1.0)
+    })
+    .await;
+
+    let sent = switch.count();
+    oncall.set_reply(Reply::Ok);
+    eventually("heartbeats resume", || async { (switch.count() > sent).then_some(()) }).await;
+}

@@ -1,0 +1,8 @@
+//! Pushes and other input: what is accepted, what is rejected, and the limits.
+
+mod attacks;
+mod heartbeats;
+mod limits;
+pub(crate) mod odd_input;
+mod pushes;
+pub(crate) mod scripts;
