@@ -99,7 +99,7 @@ impl Page {
 }
 
 /// The cells of a table row.
-pub(super) fn cells(row: &str) -> Vec<String> {
+fn cells(row: &str) -> Vec<String> {
     let row = row.replace("\\|", "&#124;");
     let row = row.trim().strip_prefix('|').unwrap_or_default();
     row.split_terminator('|').map(|cell| cell.trim().to_owned()).collect()

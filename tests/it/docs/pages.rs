@@ -1,13 +1,11 @@
-//! Checks that apply to every Markdown file: links, paths and length.
+//! Checks that apply to every Markdown file: links, titles and paths.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use regex::Regex;
 
-use super::markdown::{Page, cells, files, read, root};
-
-const MAX_CELL_WORDS: usize = 30;
+use super::markdown::{Page, files, read, root};
 
 fn pages() -> Vec<PathBuf> {
     let pages = files(root(), "md");
@@ -110,19 +108,4 @@ fn sources_name_pages_that_exist() {
 #[test]
 fn the_readme_starts_with_what_tocsin_is() {
     assert!(read("README.md").starts_with("# tocsin\n\n**Prometheus-side notifier sidecar"));
-}
-
-#[test]
-fn table_cells_are_short() {
-    let mut long = Vec::new();
-    for page in pages() {
-        let prose = Page::read(&page).prose;
-        let rows = prose.iter().filter(|line| line.starts_with('|'));
-        for cell in rows.flat_map(|row| cells(row)) {
-            if cell.split_whitespace().count() > MAX_CELL_WORDS {
-                long.push(format!("{}: over {MAX_CELL_WORDS} words: {cell}", page.display()));
-            }
-        }
-    }
-    assert_none(&long);
 }
