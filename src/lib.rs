@@ -30,7 +30,7 @@ cfg_if::cfg_if! {
     if #[cfg(feature = "sidecar")] {
         mod cli;
         mod compare;
-        mod events;
+        mod event_recorder;
         mod explain;
         mod forward;
         mod blocking;

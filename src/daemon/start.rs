@@ -41,7 +41,7 @@ use super::telemetry::metrics::DaemonMetrics;
 use super::{DeliveryMode, Options, clock};
 use crate::discovery::{ManagerTask, TargetSets};
 use crate::engine::{Cluster, DeliveryEvent, Engine, Event, WorkBudget};
-use crate::events::Recorder;
+use crate::event_recorder::Recorder;
 use crate::forward::BoxFuture;
 use crate::history::{self, History};
 use crate::journal::{Durability, Files, Journal, SetAside, with_disk_timeout};

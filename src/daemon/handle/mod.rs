@@ -31,7 +31,7 @@ use super::telemetry::delivery_metrics::DeliveryMetrics;
 use super::telemetry::metrics::DaemonMetrics;
 use crate::config::AlertmanagerFile;
 use crate::discovery::Failures;
-use crate::events::Recorder;
+use crate::event_recorder::Recorder;
 use crate::forward::Manager;
 use crate::gossip::ClusterView;
 use crate::history::{History, Rules};

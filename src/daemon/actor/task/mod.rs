@@ -32,7 +32,7 @@ use crate::engine::{
     Cluster, DeliveryEvent, DeliveryRole, Engine, Event, Handled, Report, ReportLevel,
     SilentRuleEngine,
 };
-use crate::events::Recorder;
+use crate::event_recorder::Recorder;
 use crate::forward::Manager;
 use crate::history::{History, PushOrigin, Rules};
 use crate::journal::{Durability, Journal, WriteSnapshot};
