@@ -17,9 +17,9 @@ use crate::harness::{
 };
 use crate::seeds;
 
-const RELEASES: [&str; 9] = [
+const RELEASES: [&str; 10] = [
     "e485d82", "dd421ce", "fa136ed", "06d56cfd", "f5d07dc7", "e8846880", "f1255104", "0b48b744",
-    "ca7bdf7d",
+    "ca7bdf7d", "2fd80dd0",
 ];
 
 /// Where the receiver listened, since 0.4.0.
@@ -58,6 +58,7 @@ impl Fixture {
             "held" => &RELEASES[7..8],
             "once" => &RELEASES[7..],
             "events" | "backup" => &RELEASES[8..],
+            "missed" => &RELEASES[9..],
             _ => &RELEASES,
         };
         releases.iter().copied().flat_map(endings)
@@ -188,7 +189,15 @@ async fn the_binary_opens_each_release_and_delivers_what_was_pending() {
             forwarded().contains(&"Resolving".to_owned()).then_some(())
         })
         .await;
-        receiver.wait_for_body(|body| body["groupLabels"]["alertname"] == "Unnotified").await;
+        let mut expected = vec!["team firing Unnotified"];
+        // This kill left the resolve's request without a response, so it is repeated at once.
+        if (fixture.release, fixture.ending) == ("2fd80dd0", "killed") {
+            expected.push("team resolved Resolving");
+        }
+        eventually("the pending notifications", || async {
+            (notifications(&receiver).len() >= expected.len()).then_some(())
+        })
+        .await;
         assert!(!forwarded().contains(&"Closed".to_owned()));
         let silences = silences(&tocsin).await;
         assert!(
@@ -206,7 +215,7 @@ async fn the_binary_opens_each_release_and_delivers_what_was_pending() {
         let ready = tocsin.get("/-/ready?verbose").await.expect("a response");
         assert!(ready.contains("journal: durable\n"), "{ready}");
         assert_eq!(tocsin.stop().await, Some(0));
-        assert_eq!(notifications(&receiver), ["team firing Unnotified"]);
+        assert_eq!(notifications(&receiver), expected);
         let storage = tocsin.directory().join("data");
         assert_eq!(tocsin::journal::unreadable_files(&storage), [] as [&Path; 0]);
         assert_eq!(tocsin::history::unreadable_files(&storage), [] as [&Path; 0]);

@@ -1,5 +1,5 @@
-//! Alerts without `endsAt`, in virtual time. An upgrade pages for no old one, and loses no pending
-//! one. Each is named after its state and its number of pushes.
+//! Events, in virtual time. An upgrade pages for no old one, and loses no pending one. Each is named
+//! after its state, and some after their number of pushes.
 
 use tocsin::model::{Destination, Refill};
 
@@ -16,6 +16,11 @@ fn due(running: &mut Running, refill: Refill) -> Vec<String> {
     let backlog = running.engine.backlog(now, &destination, now, refill, 100);
     let batch = running.engine.batch(now, &destination, &backlog.ids, now);
     sorted(batch.iter().map(|accepted| accepted.alert.name().to_owned()))
+}
+
+/// The alert names in the notifications that start with `prefix`.
+fn names<'a>(sent: &'a [String], prefix: &str) -> Vec<&'a str> {
+    sent.iter().filter_map(|line| line.strip_prefix(prefix)?.split(' ').next()).collect()
 }
 
 #[test]
@@ -35,11 +40,17 @@ fn pending_alerts_outlast_their_timeout() {
 fn the_alertmanager_gets_the_pending_alerts_and_no_old_one() {
     for fixture in Fixture::all("events") {
         let mut running = Running::start(recovered(fixture));
-        let pending = ["OldPendingOnce", "PendingOnce", "PendingTwice"];
+        let mut pending = vec!["OldPendingOnce", "PendingOnce", "PendingTwice"];
+        let mut accepted = vec!["AcceptedOnce"];
+        // 0.8.0 took an alert that was pushed twice for a rule engine's.
+        if fixture.release != "ca7bdf7d" {
+            pending.insert(1, "OldPendingTwice");
+            accepted.push("AcceptedTwice");
+        }
         assert_eq!(due(&mut running, Refill::Nothing), pending);
 
-        // A restart may have lost the page for AcceptedOnce.
-        let after_restart = ["AcceptedOnce", "OldPendingOnce", "PendingOnce", "PendingTwice"];
+        // A restart may have lost the pages of the accepted ones.
+        let after_restart = [accepted, pending].concat();
         assert_eq!(due(&mut running, Refill::All), after_restart);
 
         running.run_for(30 * MINUTE);
@@ -55,12 +66,39 @@ fn the_backup_gets_the_undelivered_alerts_and_no_old_one() {
 
         running.alertmanager = Some((alertmanager(&running), false));
         let sent = running.run_for(SETTLED);
-        let names = |prefix| -> Vec<&str> {
-            sent.iter().filter_map(|line| line.strip_prefix(prefix)?.split(' ').next()).collect()
-        };
         let paged = ["AcceptedOnce", "AcceptedTwice", "PendingOnce", "PendingTwice"];
-        assert_eq!(names("team firing "), paged, "{sent:?}");
+        assert_eq!(names(&sent, "team firing "), paged, "{sent:?}");
         let incidents = paged.into_iter().chain(["BackupOnce", "BackupTwice"]);
-        assert_eq!(names("team resolved "), sorted(incidents));
+        let mut resolved = names(&sent, "team resolved ");
+        // Since 0.9.0 it may be firing for OldMissed*. The scenario `missed` checks its resolve.
+        resolved.retain(|name| *name != "PagesMissed");
+        assert_eq!(resolved, sorted(incidents));
+    }
+}
+
+#[test]
+fn a_pending_event_and_a_pending_resolve_are_forwarded() {
+    for fixture in Fixture::all("missed") {
+        let mut running = Running::start(recovered(fixture));
+        running.apply_current_rules();
+        assert_eq!(firing(&running.engine), ["PagesMissed", "Pending"]);
+        assert_eq!(due(&mut running, Refill::Nothing), ["Pending", "Resolving"]);
+    }
+}
+
+#[test]
+fn the_backup_is_told_of_a_queued_miss_and_of_no_old_one() {
+    for fixture in Fixture::all("missed") {
+        let mut running = Running::start(recovered(fixture));
+        running.apply_current_rules();
+        running.alertmanager = Some((alertmanager(&running), false));
+
+        // The fixture's groups flush every second, which is costly for hours.
+        running.set_group_interval(MINUTE);
+        let sent = running.run_for(150 * MINUTE);
+        assert_eq!(names(&sent, "team firing "), ["PagesMissed", "Pending"]);
+        assert_eq!(names(&sent, "team resolved "), ["PagesMissed", "PagesMissed", "Pending"]);
+        let summaries = running.summaries.concat();
+        assert!(summaries.contains("Queued") && !summaries.contains("Told"), "{summaries}");
     }
 }

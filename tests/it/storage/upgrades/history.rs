@@ -54,6 +54,7 @@ async fn every_row_is_kept_and_every_notification_is_named() {
         "once",
         "events",
         "backup",
+        "missed",
     ];
     let fixtures = scenarios.into_iter().flat_map(Fixture::sampled);
     let (mut named, mut versions) = (0, Vec::new());

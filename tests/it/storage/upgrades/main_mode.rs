@@ -4,6 +4,7 @@
 use serde_json::{Value, json};
 
 use super::{Fixture, RECEIVER, notifications, resend, sorted, text};
+use crate::backup::protection::heartbeat::Switch;
 use crate::harness::{
     Alertmanager, Prometheus, Release, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually,
     in_own_network,
@@ -19,18 +20,46 @@ fn config(receiver: &Sink) -> String {
         .replace("RECEIVER", &receiver.address().to_string())
 }
 
+async fn start_prometheus(tocsin: &Tocsin) -> Prometheus {
+    let static_configs = json!([{ "targets": [ALERTMANAGER, tocsin.address()] }]);
+    let config = json!({
+        "global": { "evaluation_interval": "1s", "external_labels": { "site": "eu" } },
+        "rule_files": ["rules.yml"],
+        "alerting": { "alertmanagers": [{ "static_configs": static_configs }] },
+    });
+    let flags = [
+        format!("--web.listen-address={PROMETHEUS}"),
+        "--web.external-url=http://prometheus.example:9090".to_owned(),
+        "--rules.alert.resend-delay=5s".to_owned(),
+    ];
+    let rules = "groups: [{name: all, rules: [{alert: Watchdog, expr: vector(1)}, \
+                 {alert: Idle, expr: vector(0) > 0, labels: {severity: critical}}]}]";
+    Prometheus::start_with("3.", &config.to_string(), rules, &flags).await
+}
+
+async fn start_alertmanager(pager: &Sink) -> Alertmanager {
+    let flags = [
+        format!("--web.listen-address={ALERTMANAGER}"),
+        "--cluster.listen-address=127.0.0.1:9094".to_owned(),
+        "--cluster.settle-timeout=0s".to_owned(),
+    ];
+    Alertmanager::start_with(Release::Newest, &config(pager), &flags).await
+}
+
 /// tocsin after the upgrade, with the fixture's config. Its deadline is long, so only the stored
 /// data can make it page.
 struct Upgraded {
     tocsin: Tocsin,
     receiver: Sink,
+    switch: Switch,
 }
 
 impl Upgraded {
     async fn start(fixture: Fixture, poll_interval: &str) -> Self {
         let receiver = Sink::start_at(RECEIVER.parse().expect("an address")).await;
+        let switch = Switch::start().await;
         let what_pages = match fixture.scenario {
-            "pagers" | "held" => "--delivery.pagers=webhook",
+            "pagers" | "held" | "missed" => "--delivery.pagers=webhook",
             "failing" | "counters" => "--delivery.pagers=webhook,pagerduty",
             _ => "--delivery.must-page=severity=\"critical\"",
         };
@@ -38,12 +67,13 @@ impl Upgraded {
             .flag(format!("--prometheus.url=http://{PROMETHEUS}"))
             .flag(format!("--prometheus.poll-interval={poll_interval}"))
             .flag(what_pages)
+            .flag(format!("--heartbeat.url={}", switch.url("a")))
             .flag("--delivery.confirm-interval=1s")
             .flag("--delivery.fallback-after=1h")
             .flag("--history.retention.time=36500d")
             .flag("--data.retention=36500d");
         fixture.unpack(builder.directory());
-        Self { tocsin: builder.start().await, receiver }
+        Self { tocsin: builder.start().await, receiver, switch }
     }
 
     /// Waits for the resolve of an alert, which must have the key under which the release paged it.
@@ -132,20 +162,8 @@ async fn check_silent_scenario(fixture: Fixture) {
     })
     .await;
 
-    let static_configs = json!([{ "targets": [ALERTMANAGER, site.tocsin.address()] }]);
-    let config = json!({
-        "global": { "evaluation_interval": "1s", "external_labels": { "site": "eu" } },
-        "rule_files": ["rules.yml"],
-        "alerting": { "alertmanagers": [{ "static_configs": static_configs }] },
-    });
-    let flags = [
-        format!("--web.listen-address={PROMETHEUS}"),
-        "--web.external-url=http://prometheus.example:9090".to_owned(),
-        "--rules.alert.resend-delay=5s".to_owned(),
-    ];
     // The Alertmanager has restarted, so it gets no resolve until Watchdog has been resent.
-    let rules = "groups: [{name: all, rules: [{alert: Watchdog, expr: vector(1)}]}]";
-    let mut prometheus = Prometheus::start_with("3.", &config.to_string(), rules, &flags).await;
+    let mut prometheus = start_prometheus(&site.tocsin).await;
     site.wait_for_resolve("RuleEngineSilent").await;
 
     eventually("the Alertmanager gets the resolve", || async {
@@ -198,12 +216,7 @@ async fn wait_for_warnings(tocsin: &Tocsin, expected: &[&str]) {
 async fn check_pagers_scenario(fixture: Fixture) {
     let pager = Sink::start().await;
     pager.set_reply_at("/team", Reply::Status(403));
-    let flags = [
-        format!("--web.listen-address={ALERTMANAGER}"),
-        "--cluster.listen-address=127.0.0.1:9094".to_owned(),
-        "--cluster.settle-timeout=0s".to_owned(),
-    ];
-    let mut alertmanager = Alertmanager::start_with(Release::Newest, &config(&pager), &flags).await;
+    let mut alertmanager = start_alertmanager(&pager).await;
     let mut site = Upgraded::start(fixture, "15s").await;
     resend(&site.tocsin, &["Overdue"]).await;
     wait_for_warnings(&site.tocsin, &["database (webhook)", "team (webhook)"]).await;
@@ -320,6 +333,30 @@ async fn outcomes_and_a_held_alert_are_kept() {
             let alertmanager = Sink::start_at(ALERTMANAGER.parse().expect("an address")).await;
             alertmanager.wait_for_body(|body| body.to_string().contains("\"Held\"")).await;
             assert_eq!(site.receiver.count(), 0);
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn the_heartbeat_continues_and_no_old_event_pages() {
+    in_own_network(module_path!(), "the_heartbeat_continues_and_no_old_event_pages", async {
+        for fixture in Fixture::all("missed") {
+            let pager = Sink::start().await;
+            let mut alertmanager = start_alertmanager(&pager).await;
+            let mut site = Upgraded::start(fixture, "1s").await;
+            let mut prometheus = start_prometheus(&site.tocsin).await;
+            site.switch.wait_for_beat().await;
+            pager.wait_for_body(|body| body["groupLabels"]["alertname"] == "Watchdog").await;
+
+            assert_eq!(site.tocsin.stop().await, Some(0));
+            prometheus.kill().await;
+            alertmanager.kill().await;
+            let sent = [notifications(&pager), notifications(&site.receiver)].concat();
+            for old in ["Queued", "Resolved", "Resolving", "Succeeded", "Told"] {
+                assert!(!sent.contains(&format!("team firing {old}")), "{sent:?}");
+            }
         }
     })
     .await;

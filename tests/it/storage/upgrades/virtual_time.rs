@@ -46,14 +46,16 @@ pub(super) struct Running {
     responses: Scheduled,
     records: Vec<Vec<u8>>,
     sent: Vec<String>,
+    /// The summary of each firing alert that was notified.
+    pub(super) summaries: Vec<String>,
     /// With true if it accepts requests.
     pub(super) alertmanager: Option<(Destination, bool)>,
 }
 
 impl Running {
     fn new(engine: Engine, now: Timestamp) -> Self {
-        let (responses, records, sent) = Default::default();
-        Self { engine, now, responses, records, sent, alertmanager: None }
+        let (responses, records, sent, summaries) = Default::default();
+        Self { engine, now, responses, records, sent, summaries, alertmanager: None }
     }
 
     pub(super) fn start(engine: Engine) -> Self {
@@ -95,9 +97,16 @@ impl Running {
         self.handle(Event::Alerts { alerts, path: None });
     }
 
-    fn set_group_interval(&mut self, interval: Duration) {
+    pub(super) fn set_group_interval(&mut self, interval: Duration) {
         let mut definition = self.engine.delivery().plan().expect("a plan").definition().clone();
         definition.routes[0].group_interval = Some(interval);
+        self.handle(Event::PlanApplied(Plan::new(definition).expect("a plan").into()));
+    }
+
+    /// Applies the stored plan with this release's rules, as the daemon does at startup.
+    pub(super) fn apply_current_rules(&mut self) {
+        let mut definition = self.engine.delivery().plan().expect("a plan").definition().clone();
+        definition.options.paging_revision = Some(tocsin::engine::Options::PAGING_REVISION);
         self.handle(Event::PlanApplied(Plan::new(definition).expect("a plan").into()));
     }
 
@@ -135,6 +144,9 @@ impl VirtualRun for Running {
         for alert in notification.alerts.iter() {
             let status = if notification.is_resolved(alert) { "resolved" } else { "firing" };
             self.sent.push(format!("{receiver} {status} {}{mark}", alert.name()));
+            if !notification.is_resolved(alert) {
+                self.summaries.push(alert.summary().to_owned());
+            }
         }
         self.responses.respond(self.now, notification.delivery, DeliveryOutcome::Delivered(None));
     }
