@@ -27,7 +27,9 @@ use super::http::min_rate::SendMonitor;
 use super::http::refusals;
 use super::http::request_body::BodyLimits;
 use super::http::response::{self, Response};
-use super::http::route::{NoRoute, Route, is_push, push_path, redirect, route, strip_route_prefix};
+use super::http::route::{
+    NoRoute, Route, is_push, push_path, redirect, route, routed_path, strip_route_prefix,
+};
 use super::http::web_config::WebConfig;
 use super::metrics::{self, ApiMetrics};
 use super::ui_files::UiFiles;
@@ -94,7 +96,7 @@ impl Api {
     pub async fn handle(&self, request: Request<impl IncomingBody>) -> Response {
         let started = Instant::now();
         let method = request.method().clone();
-        let path = request.uri().path().to_owned();
+        let path = routed_path(&self.config.route_prefix, &method, request.uri().path());
         let below = strip_route_prefix(&self.config.route_prefix, &path);
         let found = below.map_or(Err(NoRoute::NotFound), |below| route(&method, below));
         let in_api_v2 = below.is_some_and(|below| below.starts_with("/api/v2/"));

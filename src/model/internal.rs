@@ -23,8 +23,8 @@ pub use super::json::{
     AlertStatus, AlertmanagerConfig, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ApiTime,
     ClusterStatus, GettableAlert, GettableSilence, MAX_ESCAPE_BYTES, PeerStatus, PostableAlert,
     PostableMatcher, PostableSilence, ReceiverReference, RequestError, Rfc3339Error, SilenceStatus,
-    VersionInfo, decode_alerts, decode_alerts_v1, decode_silence, escaped_len, push_alert,
-    push_alert_end, push_alerts, push_json, push_labels, push_text, write_json,
+    VersionInfo, decode_alerts, decode_silence, escaped_len, push_alert, push_alert_end,
+    push_alerts, push_json, push_labels, push_text, write_json,
 };
 pub use super::labels::{
     Iter as LabelIter, LabelMap, LabelSetBuilder, is_legacy_label_name, to_legacy_label_name,

@@ -234,6 +234,23 @@ pub fn is_push(method: &Method, path: &str) -> bool {
     *method == Method::POST && path.trim_end_matches('/').ends_with("/alerts")
 }
 
+/// The path by which a request is routed. A push may have repeated slashes, because `curl --fail`
+/// takes a redirect for success. Those in the route prefix must stay.
+#[must_use]
+pub(crate) fn routed_path(prefix: &str, method: &Method, path: &str) -> String {
+    if is_push(method, path) && path.contains("//") && !prefix.contains("//") {
+        merge_slashes(path)
+    } else {
+        path.to_owned()
+    }
+}
+
+fn merge_slashes(path: &str) -> String {
+    let mut letters: Vec<char> = path.chars().collect();
+    letters.dedup_by(|next, previous| (*previous, *next) == ('/', '/'));
+    letters.into_iter().collect()
+}
+
 /// The path that accepts pushes under this route prefix.
 #[must_use]
 pub fn push_path(prefix: &str) -> String {
@@ -262,12 +279,10 @@ pub fn redirect(prefix: &str, method: &Method, uri: &Uri) -> Option<(StatusCode,
     if uri.path() == "/" && is_read {
         return Some((StatusCode::FOUND, prefix.parse().ok()?));
     }
-    let mut path: Vec<u8> = uri.path().into();
-    path.dedup_by(|next, previous| (*previous, *next) == (b'/', b'/'));
-    let mut location = String::from_utf8(path).ok()?;
+    let mut location = merge_slashes(uri.path());
     route(method, strip_route_prefix(prefix, &location)?).ok()?;
     location.extend(uri.query().into_iter().flat_map(|query| ["?", query]));
-    // After a 301, a client would repeat a push as a GET and count its 200 as delivered.
+    // After a 301, a client would repeat a write as a GET, and take its 200 for success.
     let status =
         if is_read { StatusCode::MOVED_PERMANENTLY } else { StatusCode::PERMANENT_REDIRECT };
     Some((status, location.parse().ok()?))

@@ -24,8 +24,7 @@ use crate::explain::RelabelDrops;
 use crate::forward::{leads_through, tocsin_path};
 use crate::history::PushOrigin;
 use crate::model::{
-    Alert, LabelSet, MatcherMode, RequestError, Timestamp, decode_alerts, decode_alerts_v1,
-    format_label_set,
+    Alert, LabelSet, MatcherMode, RequestError, Timestamp, decode_alerts, format_label_set,
 };
 use crate::net::Peer;
 
@@ -77,12 +76,6 @@ impl Intake {
                 Rejection::of_request(status, reason, body),
             );
         };
-        // API v1 ignores `Content-Type` and `Accept`.
-        let is_v2 = api == PushApi::V2;
-        if is_v2 && let Some(rejection) = response::check_content_type(request.headers()) {
-            reject(rejection.status(), "the Content-Type is not application/json", &[]);
-            return rejection;
-        }
         let not_acceptable = response::check_accept(request.headers());
         let path = tocsin_path(request.headers());
         let push = PushOrigin::from_sender(&client);
@@ -94,8 +87,11 @@ impl Intake {
                 return api.error(error.status(), &error.to_string());
             }
         };
-        // go-openapi checks `Accept` only if the request has no body.
-        if let Some(rejection) = not_acceptable.filter(|_| is_v2 && body.as_ref().is_empty()) {
+        // API v2 checks `Accept` only if the request has no body.
+        if let Some(rejection) = not_acceptable
+            && api == PushApi::V2
+            && body.as_ref().is_empty()
+        {
             return rejection;
         }
         if looped {
@@ -106,7 +102,7 @@ impl Intake {
         let timeout = daemon.resolve_timeout();
         let decode =
             || accept(api, body.as_ref(), push, (&rules, timeout), now, metrics, &self.drops);
-        let batch = match run_sized(body.as_ref().len(), decode) {
+        let mut batch = match run_sized(body.as_ref().len(), decode) {
             Ok(batch) => batch,
             Err(error) => {
                 let response = api.undecodable(&error);
@@ -115,18 +111,42 @@ impl Intake {
             }
         };
         drop(body);
-        daemon.record_dropped(batch.dropped, &rules, now);
+        daemon.record_dropped(std::mem::take(&mut batch.dropped), &rules, now);
+        self.store(api, daemon, metrics, &client, batch, path).await
+    }
+
+    /// Stores the valid alerts, and reports the others.
+    async fn store(
+        &self,
+        api: PushApi,
+        daemon: &Handle,
+        metrics: &ApiMetrics,
+        client: &str,
+        batch: Batch,
+        path: Arc<str>,
+    ) -> Response {
         let pushed = if batch.alerts.is_empty() {
             PushOutcome::Accepted
         } else {
             daemon.push(batch.alerts, path, batch.push).await
         };
         if matches!(pushed, PushOutcome::Full(_)) {
-            reject(StatusCode::SERVICE_UNAVAILABLE, "the alert store is full", &[]);
+            let status = StatusCode::SERVICE_UNAVAILABLE;
+            let rejection = Rejection::of_request(status, "the alert store is full", &[]);
+            self.rejections.record(daemon, metrics, client, rejection);
         }
+
         let errors: Vec<String> = batch.invalid.iter().map(|(_, error)| error.clone()).collect();
-        self.rejections.record(daemon, metrics, &client, Rejection::of_alerts(batch.invalid));
-        api.response(pushed, &errors)
+        let (status, response) = match (api, &pushed, batch.first_unlabeled) {
+            (PushApi::V2, PushOutcome::Accepted, Some(index)) => {
+                let error = RequestError::required(&format!("{index}.labels"));
+                (StatusCode::UNPROCESSABLE_ENTITY, api.undecodable(&error))
+            }
+            _ => (StatusCode::BAD_REQUEST, api.response(pushed, &errors)),
+        };
+        let rejection = Rejection::of_alerts(status, batch.invalid);
+        self.rejections.record(daemon, metrics, client, rejection);
+        response
     }
 
     /// Records a push to a path that accepts none.
@@ -183,6 +203,8 @@ struct Batch {
     dropped: Vec<(LabelSet, usize)>,
     /// The labels and the error of each invalid alert.
     invalid: Vec<(LabelSet, String)>,
+    /// The index of the first alert without the field `labels`.
+    first_unlabeled: Option<usize>,
 }
 
 /// Decodes, validates and relabels a body.
@@ -195,12 +217,11 @@ fn accept(
     metrics: &ApiMetrics,
     drops: &RelabelDrops,
 ) -> Result<Batch, RequestError> {
-    let posted = match api {
-        PushApi::V1 => decode_alerts_v1(body)?,
-        PushApi::V2 => decode_alerts(body)?,
-    };
+    let posted = decode_alerts(body)?;
+    let first_unlabeled = posted.iter().position(|alert| !alert.has_labels_field);
     let alerts = Vec::with_capacity(posted.len());
-    let mut batch = Batch { push, alerts, dropped: Vec::new(), invalid: Vec::new() };
+    let mut batch =
+        Batch { push, alerts, dropped: Vec::new(), invalid: Vec::new(), first_unlabeled };
     let mut firing = 0;
     let mut resolved = 0;
     for posted in posted {

@@ -1,4 +1,4 @@
-//! What differs between a push to API v2 and one to API v1, which many scripts still use.
+//! The responses to a push. API v1, which many scripts still use, differs from v2 only in these.
 
 use http::StatusCode;
 use http::header::RETRY_AFTER;
@@ -56,6 +56,9 @@ impl PushApi {
     pub(super) fn undecodable(self, error: &RequestError) -> Response {
         let response = response::undecodable(error);
         match self {
+            Self::V1 if response.status() == StatusCode::UNPROCESSABLE_ENTITY => {
+                self.error(StatusCode::BAD_REQUEST, &error.message)
+            }
             Self::V1 => self.error(response.status(), &error.message),
             Self::V2 => response,
         }

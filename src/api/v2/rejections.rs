@@ -25,8 +25,8 @@ pub(super) struct Rejection {
 }
 
 impl Rejection {
-    pub(super) fn of_alerts(alerts: Vec<(LabelSet, String)>) -> Self {
-        Self { status: StatusCode::BAD_REQUEST, alerts }
+    pub(super) fn of_alerts(status: StatusCode, alerts: Vec<(LabelSet, String)>) -> Self {
+        Self { status, alerts }
     }
 
     /// A whole request was rejected. Reads as many labels from `body` as it can.
@@ -37,9 +37,12 @@ impl Rejection {
             labels: BTreeMap<String, serde_json::Value>,
         }
         let body = if body.len() <= MAX_SALVAGED_BYTES { body } else { &[] };
-        let salvaged: Vec<Salvaged> = serde_json::from_slice(body).unwrap_or_default();
+        let salvaged: Vec<Option<Salvaged>> = match serde_json::from_slice(body) {
+            Ok(list) => list,
+            Err(_) => vec![serde_json::from_slice(body).ok()],
+        };
         let reason = truncate_for_display(reason);
-        let alerts = salvaged.iter().take(MAX_RECORDED_ALERTS).map(|alert| {
+        let alerts = salvaged.iter().flatten().take(MAX_RECORDED_ALERTS).map(|alert| {
             let labels =
                 alert.labels.iter().filter_map(|(name, value)| Some((&**name, value.as_str()?)));
             (labels.collect(), reason.to_string())
@@ -66,7 +69,14 @@ impl RejectionLog {
         let Rejection { status, alerts } = rejection;
         let Some((labels, reason)) = alerts.first() else { return };
         metrics.rejected.with_label_values(&[status.as_str()]).inc();
-        daemon.warn_of_rejected_push(client, reason);
+
+        let warning = match labels.get("alertname") {
+            Some(name) if alerts.len() > 1 => format!("{name:.100} and others: {reason}"),
+            Some(name) => format!("{name:.100}: {reason}"),
+            None => reason.clone(),
+        };
+        daemon.warn_of_rejected_push(client, &warning);
+
         if let Some(suppressed) = self.0.admit(status, Instant::now()) {
             tracing::warn!(
                 component = "intake",

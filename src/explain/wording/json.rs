@@ -281,7 +281,7 @@ fn notes(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Vec<St
         notes.push(format!("The alert fired again {} later, at {at}.", seconds(later)));
     }
     for (name, value) in &evidence.content.annotations {
-        if value.ends_with(" bytes)") && value.contains("… (cut by tocsin: ") {
+        if value.contains("… (cut by tocsin: ") {
             let name = truncate_for_display(name);
             notes.push(format!("The annotation {name} was truncated on arrival: an alert's annotations are limited to 64 KiB."));
         }

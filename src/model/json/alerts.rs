@@ -1,21 +1,19 @@
-//! Decodes the body of `POST /api/v2/alerts`.
+//! Decodes a push to API v2 or v1.
 
-use std::borrow::Cow;
 use std::fmt;
-use std::marker::PhantomData;
 use std::sync::Arc;
 
 use serde::Deserialize;
-use serde::de::{
-    DeserializeOwned, Deserializer, Error as _, IgnoredAny, MapAccess, SeqAccess, Visitor,
-};
+use serde::de::value::MapAccessDeserializer;
+use serde::de::{Deserializer, Error as _, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
+use super::annotations::truncate_annotations;
 use super::fast_path;
-use super::generator_url::is_valid_url;
+use super::generator_url::is_forwardable_url;
 use super::object::{Fields, Name, read_object, set_unless_null, skip};
-use super::posted::{MAX_ALERTS, MAX_FIELD_BYTES, PostedAlert};
+use super::posted::{MAX_ALERTS, PostedAlert};
 use super::request::{Pairs, RequestError, Text, decode};
-use crate::model::{LabelSet, TimeError, Timestamp, quote};
+use crate::model::{LabelSet, Timestamp};
 
 /// Decodes a push. As in Alertmanager, one malformed alert rejects the whole request.
 pub fn decode_alerts(body: &[u8]) -> Result<Vec<PostedAlert>, RequestError> {
@@ -24,116 +22,92 @@ pub fn decode_alerts(body: &[u8]) -> Result<Vec<PostedAlert>, RequestError> {
 
 /// The general decoder, for any JSON that the fast path does not handle.
 fn decode_general(body: &[u8]) -> Result<Vec<PostedAlert>, RequestError> {
-    decode_list::<Element>(body)
-}
-
-/// Decodes a list of alerts. `E` is an alert in the format of one API version.
-pub(super) fn decode_list<E: DeserializeOwned + Into<Element>>(
-    body: &[u8],
-) -> Result<Vec<PostedAlert>, RequestError> {
-    let Some(posted) = decode::<PostedAlerts<E>>("alerts", body)? else { return Ok(Vec::new()) };
+    let Some(posted) = decode::<PostedAlerts>("alerts", body)? else { return Ok(Vec::new()) };
     posted.error.map_or(Ok(posted.alerts), Err)
 }
 
 /// The alerts up to the first malformed one. The rest are skipped without allocating.
-struct PostedAlerts<E> {
+#[derive(Default)]
+struct PostedAlerts {
     alerts: Vec<PostedAlert>,
     error: Option<RequestError>,
-    format: PhantomData<E>,
 }
 
-impl<E: Into<Element>> PostedAlerts<E> {
-    fn push(&mut self, element: Option<E>) -> Result<(), RequestError> {
+impl PostedAlerts {
+    fn push(&mut self, element: Option<AlertFields<'_>>) -> Result<(), RequestError> {
         let number = self.alerts.len();
         if number == MAX_ALERTS {
             let message = format!("more than {MAX_ALERTS} alerts in one request");
             return Err(RequestError { status: 413, code: 413, message });
         }
-        let Element { mut alert, has_labels } =
-            element.ok_or_else(|| RequestError::required(&number.to_string()))?.into();
-        match self.alerts.last() {
-            // Alerts of one rule have the same URL, so share the allocation.
-            Some(last) if last.generator_url == alert.generator_url => {
-                alert.generator_url = Arc::clone(&last.generator_url);
-            }
-            _ if !is_valid_url(&alert.generator_url) => {
-                let url = quote(&*alert.generator_url);
-                let message = format!("{number}.generatorURL in body must be of type uri: {url}");
-                return Err(RequestError::invalid(601, message));
-            }
-            _ => {}
-        }
-        if !has_labels {
-            return Err(RequestError::required(&format!("{number}.labels")));
-        }
-        self.alerts.push(alert);
+
+        let fields = element.ok_or_else(|| RequestError::required(&number.to_string()))?;
+        self.alerts.push(fields.into_alert(self.alerts.last()));
         Ok(())
     }
 }
 
-impl<'de, E: Deserialize<'de> + Into<Element>> Deserialize<'de> for PostedAlerts<E> {
+impl<'de> Deserialize<'de> for PostedAlerts {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct AlertsVisitor<E>(PhantomData<E>);
-        impl<'de, E: Deserialize<'de> + Into<Element>> Visitor<'de> for AlertsVisitor<E> {
-            type Value = PostedAlerts<E>;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a sequence")
-            }
-
-            fn visit_seq<A: SeqAccess<'de>>(
-                self,
-                mut elements: A,
-            ) -> Result<Self::Value, A::Error> {
-                let mut posted =
-                    PostedAlerts::<E> { alerts: Vec::new(), error: None, format: PhantomData };
-                while posted.error.is_none()
-                    && let Some(element) = elements.next_element()?
-                {
-                    posted.error = posted.push(element).err();
-                }
-                // Consume the rest, so that a later syntax error takes precedence.
-                while elements.next_element::<IgnoredAny>()?.is_some() {}
-                Ok(posted)
-            }
-        }
-        deserializer.deserialize_seq(AlertsVisitor(PhantomData))
+        deserializer.deserialize_any(AlertsVisitor)
     }
 }
 
-pub(super) struct Element {
-    alert: PostedAlert,
-    /// Whether the `labels` field is present, even if empty.
-    has_labels: bool,
+struct AlertsVisitor;
+
+impl<'de> Visitor<'de> for AlertsVisitor {
+    type Value = PostedAlerts;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a JSON array of alerts")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<PostedAlerts, A::Error> {
+        let mut posted = PostedAlerts::default();
+        while posted.error.is_none()
+            && let Some(element) = elements.next_element()?
+        {
+            posted.error = posted.push(element).err();
+        }
+
+        // Consume the rest, so that a later syntax error takes precedence.
+        while elements.next_element::<IgnoredAny>()?.is_some() {}
+        Ok(posted)
+    }
+
+    /// PowerShell encodes a piped list of one alert as that alert.
+    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<PostedAlerts, A::Error> {
+        let alert = AlertFields::deserialize(MapAccessDeserializer::new(map))?.into_alert(None);
+        if !alert.has_labels_field {
+            let message = "the object has no \"labels\", expected a JSON array of alerts";
+            return Err(A::Error::custom(message));
+        }
+        Ok(PostedAlerts { alerts: vec![alert], error: None })
+    }
 }
 
 /// `startsAt` or `endsAt`. The zero time means that it was not given.
-pub(super) struct AlertTime(Timestamp);
+struct AlertTime(Timestamp);
 
-impl AlertTime {
-    pub(super) fn parse(text: &str) -> Result<Self, TimeError> {
+impl<'de> Deserialize<'de> for AlertTime {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let Text(text) = Text::deserialize(deserializer)?;
         // An unset shell variable must not end the alert in 1970.
         if text.is_empty() {
             return Ok(Self(Timestamp::ZERO));
         }
-        Timestamp::parse(text).map(Self)
-    }
-}
-
-impl<'de> Deserialize<'de> for AlertTime {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Self::parse(&Text::deserialize(deserializer)?.0).map_err(D::Error::custom)
+        Timestamp::parse(&text).map(Self).map_err(D::Error::custom)
     }
 }
 
 /// The JSON fields of an alert.
 #[derive(Default)]
-pub(super) struct AlertFields<'a> {
-    pub(super) labels: Option<Pairs<'a>>,
-    pub(super) annotations: Option<Pairs<'a>>,
-    pub(super) starts_at: Option<AlertTime>,
-    pub(super) ends_at: Option<AlertTime>,
-    pub(super) generator_url: Option<Text<'a>>,
+struct AlertFields<'a> {
+    labels: Option<Pairs<'a>>,
+    annotations: Option<Pairs<'a>>,
+    starts_at: Option<AlertTime>,
+    ends_at: Option<AlertTime>,
+    generator_url: Option<Text<'a>>,
 }
 
 impl<'de> Fields<'de> for AlertFields<'de> {
@@ -149,60 +123,42 @@ impl<'de> Fields<'de> for AlertFields<'de> {
     }
 }
 
-impl<'de> Deserialize<'de> for Element {
+impl<'de> Deserialize<'de> for AlertFields<'de> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        read_object(deserializer).map(Self::new)
+        read_object(deserializer)
     }
 }
 
-impl Element {
-    pub(super) fn new(fields: AlertFields<'_>) -> Self {
-        let has_labels = fields.labels.is_some();
-        let mut pairs = fields.labels.unwrap_or_default().0;
+impl AlertFields<'_> {
+    fn into_alert(self, previous: Option<&PostedAlert>) -> PostedAlert {
+        let has_labels_field = self.labels.is_some();
+        let mut pairs = self.labels.unwrap_or_default().0;
         let mut labels = LabelSet::from_pairs(&mut pairs);
         // Only now, because an empty value also overrides an earlier one of the same name.
         if pairs.iter().any(|(_, value)| value.is_empty()) {
             labels = labels.iter().filter(|(_, value)| !value.is_empty()).collect();
         }
-        let mut annotations = fields.annotations.unwrap_or_default().0;
-        truncate_annotations(&mut annotations);
-        let alert = PostedAlert {
-            labels,
-            annotations: LabelSet::from_pairs(&mut annotations),
-            starts_at: fields.starts_at.map(|time| time.0).filter(|time| !time.is_zero()),
-            ends_at: fields.ends_at.map(|time| time.0).filter(|time| !time.is_zero()),
-            generator_url: Arc::from(&*fields.generator_url.unwrap_or_default().0),
-        };
-        Self { alert, has_labels }
-    }
-}
 
-/// Truncates oversized annotations and marks the cut, because rejecting the alert would lose a
-/// page. The shortest annotations are kept whole.
-fn truncate_annotations(annotations: &mut Vec<(Cow<'_, str>, Cow<'_, str>)>) {
-    // The packed form adds up to 8 bytes for the two lengths.
-    let size = |(name, value): &(Cow<'_, str>, Cow<'_, str>)| name.len() + value.len() + 8;
-    if annotations.iter().map(size).sum::<usize>() <= MAX_FIELD_BYTES {
-        return;
-    }
-    annotations.sort_by_key(size);
-    let mut budget = MAX_FIELD_BYTES;
-    let mut kept = 0;
-    for annotation in &mut *annotations {
-        if let Some(left) = budget.checked_sub(size(annotation)) {
-            budget = left;
-            kept += 1;
-            continue;
+        let mut annotations = self.annotations.unwrap_or_default().0;
+        truncate_annotations(&mut annotations);
+
+        let Text(url) = self.generator_url.unwrap_or_default();
+        let generator_url = match previous {
+            // Alerts of one rule have the same URL, so share the allocation.
+            Some(alert) if *alert.generator_url == *url => Arc::clone(&alert.generator_url),
+            _ if is_forwardable_url(&url) => Arc::from(url),
+            _ => Arc::default(),
+        };
+
+        PostedAlert {
+            labels,
+            has_labels_field,
+            annotations: LabelSet::from_pairs(&mut annotations),
+            starts_at: self.starts_at.map(|time| time.0).filter(|time| !time.is_zero()),
+            ends_at: self.ends_at.map(|time| time.0).filter(|time| !time.is_zero()),
+            generator_url,
         }
-        let (name, value) = annotation;
-        let mark = format!("… (cut by tocsin: {} bytes)", value.len());
-        if let Some(left) = budget.checked_sub(name.len() + mark.len() + 8) {
-            *value = (value[..value.floor_char_boundary(left)].to_owned() + &mark).into();
-            kept += 1;
-        }
-        break;
     }
-    annotations.truncate(kept);
 }
 
 #[cfg(test)]

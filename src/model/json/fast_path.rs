@@ -12,7 +12,7 @@ use std::sync::Arc;
 use memchr::{memchr, memchr2};
 use xxhash_rust::xxh64::xxh64;
 
-use super::generator_url::is_valid_url;
+use super::generator_url::is_forwardable_url;
 use super::posted::{MAX_ALERTS, MAX_FIELD_BYTES, PostedAlert};
 use crate::model::labels::SortedLabels;
 use crate::model::{HashedMap, LabelSet, Timestamp};
@@ -108,6 +108,7 @@ impl<'a> Reader<'a> {
         })?;
         (length - self.rest.len() <= MAX_ALERT_BYTES).then_some(PostedAlert {
             labels: labels?,
+            has_labels_field: true,
             annotations: annotations.unwrap_or_default(),
             starts_at: starts_at.filter(|time| !time.is_zero()),
             ends_at: ends_at.filter(|time| !time.is_zero()),
@@ -177,7 +178,7 @@ impl<'a> Reader<'a> {
             urls.clear();
         }
         self.reuse_or_read(urls.entry(hash).or_default(), |reader| {
-            reader.text().filter(|url| is_valid_url(url)).map(Arc::from)
+            reader.text().filter(|url| is_forwardable_url(url)).map(Arc::from)
         })
     }
 

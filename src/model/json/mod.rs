@@ -1,7 +1,7 @@
 //! Encodes and decodes the JSON of API v2, and pushes to API v1.
 
 mod alerts;
-mod alerts_v1;
+mod annotations;
 mod api_v2;
 mod encode;
 mod fast_path;
@@ -17,7 +17,6 @@ mod time;
 mod tests;
 
 pub use alerts::decode_alerts;
-pub use alerts_v1::decode_alerts_v1;
 pub use api_v2::{
     AlertStatus, AlertmanagerConfig, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ClusterStatus,
     GettableAlert, GettableSilence, PeerStatus, PostableAlert, PostableMatcher, PostableSilence,

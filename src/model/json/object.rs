@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, Visitor};
 
-use super::request::Text;
+use super::request::{Text, in_field};
 
 /// A type that is filled in one field at a time.
 pub(super) trait Fields<'de> {
@@ -69,7 +69,7 @@ impl<'de, T: Fields<'de>> Visitor<'de> for Object<'_, T> {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
         while let Some(Text(name)) = map.next_key()? {
-            self.0.read(Name(&name), &mut map)?;
+            self.0.read(Name(&name), &mut map).map_err(|error| in_field(&name, &error))?;
         }
         Ok(())
     }

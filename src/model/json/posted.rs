@@ -14,13 +14,15 @@ pub(super) const MAX_FIELD_BYTES: usize = 64 << 10;
 pub struct PostedAlert {
     /// The labels, without those whose value is empty.
     pub labels: LabelSet,
+    /// API v2 has different responses for missing labels and empty ones.
+    pub has_labels_field: bool,
     /// The annotations, empty ones included.
     pub annotations: LabelSet,
     /// `None` if `startsAt` is missing or the zero time.
     pub starts_at: Option<Timestamp>,
     /// `None` if `endsAt` is missing or the zero time.
     pub ends_at: Option<Timestamp>,
-    /// May be empty.
+    /// Empty if it is missing, or if an Alertmanager would reject it.
     pub generator_url: Arc<str>,
 }
 
@@ -30,6 +32,12 @@ pub enum AlertError {
     /// The alert ends before it starts.
     #[error("start time must be before end time")]
     EndsBeforeStart,
+    /// The alert has no end, and would time out before it starts.
+    #[error(
+        "start time must be before end time: startsAt {0} is in the future; check the sender's \
+         time zone and clock"
+    )]
+    StartsInFuture(Timestamp),
     /// No label has a value.
     #[error("at least one label pair required")]
     NoLabels,
@@ -66,6 +74,9 @@ impl PostedAlert {
         let starts_at = self.starts_at.or(self.ends_at).unwrap_or(now);
         let timeout = self.ends_at.is_none();
         let ends_at = self.ends_at.unwrap_or(now + resolve_timeout);
+        if ends_at < starts_at && timeout {
+            return Err(AlertError::StartsInFuture(starts_at));
+        }
         if ends_at < starts_at {
             return Err(AlertError::EndsBeforeStart);
         }

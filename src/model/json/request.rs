@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::go::push_json;
 use crate::model::encoding::decode_text;
+use crate::model::{quote, truncate_for_display};
 
 /// The limit for the fields of an object and the elements of a list, which take far more space in
 /// memory than in a request. This many labels would exceed the size limit anyway.
@@ -34,7 +35,7 @@ impl RequestError {
     }
 
     /// A required field is missing.
-    pub(super) fn required(name: &str) -> Self {
+    pub(crate) fn required(name: &str) -> Self {
         Self::invalid(602, format!("{name} in body is required"))
     }
 
@@ -139,6 +140,11 @@ impl<'a> Pairs<'a> {
     }
 }
 
+/// Adds a field's name to an error in its value.
+pub(super) fn in_field<E: serde::de::Error>(name: &str, error: &E) -> E {
+    E::custom(format_args!("{}: {error}", quote(&*truncate_for_display(name))))
+}
+
 fn too_many_fields<E: serde::de::Error>() -> E {
     E::custom(format_args!("an object has more than {MAX_ELEMENTS} fields"))
 }
@@ -155,7 +161,9 @@ impl<'de: 'a, 'a> Deserialize<'de> for Pairs<'a> {
 
             fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Pairs<'de>, A::Error> {
                 let mut pairs = Vec::with_capacity(16);
-                while let Some((Text(name), value)) = fields.next_entry::<_, Option<Text<'_>>>()? {
+                while let Some(Text(name)) = fields.next_key()? {
+                    let value: Option<Text<'_>> =
+                        fields.next_value().map_err(|error| in_field(&name, &error))?;
                     if pairs.len() == MAX_ELEMENTS {
                         return Err(too_many_fields());
                     }

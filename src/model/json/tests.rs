@@ -128,25 +128,24 @@ fn malformed_bodies_get_alertmanager_error_codes() {
     let cases = [
         ("", "422 602 alerts in body is required".to_owned()),
         (" \n", "422 602 alerts in body is required".to_owned()),
-        ("[{}]", "422 602 0.labels in body is required".to_owned()),
-        (
-            r#"[{"labels":{"a":"b"}},{"labels":null}]"#,
-            "422 602 1.labels in body is required".to_owned(),
-        ),
         ("[null]", "422 602 0 in body is required".to_owned()),
         (
-            r#"[{"labels":{},"generatorURL":"foo"}]"#,
-            "422 601 0.generatorURL in body must be of type uri: \"foo\"".to_owned(),
+            r#"{"alerts":[]}"#,
+            because(
+                "the object has no \"labels\", expected a JSON array of alerts at line 1 column 13",
+            ),
         ),
         ("[{\"a", because("EOF while parsing a string at line 1 column 4")),
         (
             r#"[{"labels":{"a":1}}]"#,
-            because("invalid type: integer `1`, expected a string at line 1 column 17"),
+            because(
+                "\"labels\": \"a\": invalid type: integer `1`, expected a string at line 1 column 17",
+            ),
         ),
         (
             r#"[{"endsAt":"yesterday"}]"#,
             because(
-                "\"yesterday\" is not a time: expected RFC 3339, such as 2006-01-02T15:04:05.000Z at line 1 column 23",
+                "\"endsAt\": \"yesterday\" is not a time: expected RFC 3339, such as 2006-01-02T15:04:05.000Z at line 1 column 23",
             ),
         ),
     ];

@@ -361,7 +361,7 @@ async fn the_store_stays_within_its_byte_limit_and_can_be_freed() {
     let annotations_shown = &shown[0]["annotations"];
     let dump = annotations_shown["dump"].as_str().expect("a string");
     assert!(
-        dump.len() < 65_536 && dump.ends_with("xxx… (cut by tocsin: 3000000 bytes)"),
+        dump.len() < 65_536 && dump.contains("xxx… (cut by tocsin: 2934534 bytes) …xxx"),
         "{}",
         dump.len()
     );

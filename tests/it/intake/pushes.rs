@@ -43,14 +43,6 @@ fn exchanges() -> Vec<(String, &'static str)> {
             post(&mixed),
             "400 application/json \"start time must be before end time\\nat least one label pair required\\nat least one label pair required\\ninvalid label set: invalid name \\\"\\\"\\ninvalid annotations: invalid name \\\"\\\"\"\n",
         ),
-        (
-            with(""),
-            r#"415 application/json {"code":415,"message":"unsupported media type \"application/octet-stream\", only [application/json] are allowed"}"#,
-        ),
-        (
-            with("Content-Type: text/plain\r\n"),
-            r#"415 application/json {"code":415,"message":"unsupported media type \"text/plain\", only [application/json] are allowed"}"#,
-        ),
         (with("Content-Type: application/json\r\nAccept: text/html\r\n"), "200 - "),
         (
             request(
@@ -74,10 +66,6 @@ fn exchanges() -> Vec<(String, &'static str)> {
         (
             post("[{}]"),
             r#"422 application/json {"code":602,"message":"0.labels in body is required"}"#,
-        ),
-        (
-            post(r#"[{"labels":{"a":"1"}},{"labels":{"a":"2"},"generatorURL":"foo"}]"#),
-            r#"422 application/json {"code":601,"message":"1.generatorURL in body must be of type uri: \"foo\""}"#,
         ),
         (
             request("PUT /api/v2/alerts", JSON, "[]"),
@@ -117,7 +105,7 @@ async fn assert_responses(who: &str, api: &Api) {
 async fn responses_match_alertmanager() {
     let tocsin = TocsinBuilder::forwarding_to(&[]).start().await;
     assert_responses("tocsin", &tocsin).await;
-    assert_eq!(tocsin.metric("tocsin_alerts_invalid_total", &[]).await, Some(5.0));
+    assert_eq!(tocsin.metric("tocsin_alerts_invalid_total", &[]).await, Some(7.0));
     tocsin.assert_balance().await;
 }
 

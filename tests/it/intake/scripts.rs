@@ -1,12 +1,29 @@
 //! Pushes as shell scripts write them.
 
 mod api_v1;
+mod both_apis;
 
 use reqwest::Method;
 
-use crate::harness::{TocsinBuilder, ago};
+use crate::harness::{Api, TocsinBuilder, ago};
 
 pub(crate) const ROUTING: &str = "route: {receiver: a}\nreceivers: [{name: a}]\n";
+/// What `curl -d` sends.
+const FORM: (&str, &str) = ("content-type", "application/x-www-form-urlencoded");
+const PATHS: [&str; 4] =
+    ["/api/v1/alerts", "/api/v2/alerts", "//api/v1/alerts", "/api//v2/alerts/"];
+
+/// Returns the response's status and body. Fails if there was a redirect, which curl does not follow.
+async fn post(api: &Api, path: &str, headers: &[(&str, &str)], body: &str) -> (u16, String) {
+    let mut request = api.request(Method::POST, path).body(body.to_owned());
+    for (name, value) in headers {
+        request = request.header(*name, *value);
+    }
+
+    let response = request.send().await.expect("a response");
+    assert_eq!(response.url().path(), path);
+    (response.status().as_u16(), response.text().await.expect("a body"))
+}
 
 #[tokio::test]
 async fn an_empty_time_counts_as_not_given() {

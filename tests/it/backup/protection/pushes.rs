@@ -12,16 +12,15 @@ async fn both_checks_name_the_client_and_the_reason() {
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
     let push = |client| tocsin.request(Method::POST, "/api/v2/alerts").header("user-agent", client);
     let number = json!([{ "labels": { "alertname": "ExportFailed", "exit_code": 2 } }]);
-    for request in [push("export").json(&number), push("cron").body("[]"), push("cron").body("[]")]
-    {
+    for request in [push("export").json(&number), push("cron").body(""), push("cron").body("")] {
         assert!(request.send().await.expect("a response").status().is_client_error());
     }
 
     let warnings = [
         "Forwarding works, with warnings",
         "! Pushes",
-        "rejected a push from export at 127.0.0.1: ",
-        "rejected a push from cron at 127.0.0.1: the Content-Type is not application/json",
+        "rejected a push from export at 127.0.0.1: ExportFailed: ",
+        "rejected a push from cron at 127.0.0.1: alerts in body is required",
     ];
     wait_for_check(&tocsin, 1, &warnings).await;
     let output = tocsin.command(&["check", "--forwarding"]).await;

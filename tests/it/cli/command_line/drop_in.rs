@@ -50,7 +50,7 @@ async fn the_root_and_repeated_slashes_redirect() {
     for (method, path, status, location) in [
         (Method::GET, "/", 302, Some("/am")),
         (Method::GET, "/am//api/v2/alerts?active=true", 301, Some("/am/api/v2/alerts?active=true")),
-        (Method::POST, "//am/api/v2/alerts", 308, Some("/am/api/v2/alerts")),
+        (Method::POST, "//am/api/v2/silences", 308, Some("/am/api/v2/silences")),
         (Method::GET, "//example.org/", 404, None),
         (Method::GET, "/api/v2/alerts", 404, None),
     ] {
@@ -58,10 +58,11 @@ async fn the_root_and_repeated_slashes_redirect() {
         let found = response.headers().get("location").map(|value| value.to_str().expect("ASCII"));
         assert_eq!((response.status().as_u16(), found), (status, location), "{path}");
     }
-    // A client that follows redirects gets through, like the kubelet and Prometheus.
+    // A client that follows redirects gets through, like the kubelet.
     let following = Api::new(tocsin.port());
     assert_eq!(following.request(Method::GET, "/").send().await.expect("a response").status(), 200);
-    let push = following.request(Method::POST, "/am//api/v2/alerts").json(&firing(0..1));
+
+    let push = root.request(Method::POST, "//am//api/v2/alerts").json(&firing(0..1));
     assert_eq!(push.send().await.expect("a response").status(), 200);
     assert_eq!(tocsin.firing("n").await, ["0"]);
 }

@@ -84,7 +84,7 @@ async fn a_rejected_push_is_logged_counted_and_explained() {
             400,
             "start time must be before",
         ),
-        (2, "BadUrl", alert("BadUrl", "generatorURL", json!("no url")), 422, "generatorURL"),
+        (2, "BadList", json!([firing("BadList")[0], null]), 422, "1 in body is required"),
         (3, "Lost", firing("Lost"), 404, "push to /api/v2/alerts"),
     ] {
         for _ in 0..2 {

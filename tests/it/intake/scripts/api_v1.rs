@@ -3,12 +3,10 @@
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::ROUTING;
-use crate::harness::{Alertmanager, Api, Release, TocsinBuilder, eventually, firing};
+use super::{FORM, ROUTING};
+use crate::harness::{Alertmanager, Api, Release, TocsinBuilder, eventually};
 
 const PATH: &str = "/api/v1/alerts";
-/// What `curl -d` sends.
-const FORM: (&str, &str) = ("content-type", "application/x-www-form-urlencoded");
 
 /// One body per line. Each `$` becomes a label with the line's number.
 const DECODABLE: &str = r#"[]
@@ -16,28 +14,20 @@ null
 [{"labels":{$}}] trailing
 [{"LABELS":{$,"empty":"","null":null},"annotations":null,"generatorURL":null,"endsAt":null}]
 [{"status":"resolved","labels":{$},"annotations":{"a":"<\"é\n","b":""},"generatorURL":"http://h/?a=1%"}]
-[{"labels":{"replaced":"1"},"labels":{$}}]
 [{"labels":{$},"startsAt":"2001-01-01T1:00:00.123456789Z","endsAt":"2090-01-01T00:00:00Z"}]
 [{"labels":{$},"startsAt":"0001-01-01T00:00:00Z","endsAt":"0001-01-01T00:00:00Z"}]
 [{"labels":{$},"endsAt":"2090-01-01T00:00:00+00:00"}]
 [{"labels":{$},"endsAt":"2001-01-01T00:00:00-05:00"}]
-[{"labels":{$},"startsAt":"2090-01-01T00:00:00Z"}]
 [{},{"labels":null},{"labels":{"a":""}},{"labels":{$}}]"#;
 
-/// The first body is empty.
-const UNDECODABLE: &str = r#"
-{"labels":{$}}
+/// tocsin words these errors itself. The first body is empty.
+const REJECTED: &str = r#"
+{"alerts":[]}
 [{"labels":{$}},]
 [{"labels":{$}},{"labels":{"code":2}}]
-[{"labels":{$}},{"labels":{"a-b":"1"}}]
-[{"labels":{$},"annotations":{"a b":"1"}}]
 [{"labels":{$},"generatorURL":1}]
 [{"labels":{$},"startsAt":1}]
-[{"labels":{$},"startsAt":"2001-01-01"}]
-[{"labels":{$},"startsAt":"2001-01-01T00:00Z"}]
-[{"labels":{$},"startsAt":"2001-01-01T00:00:00"}]
-[{"labels":{$},"startsAt":"2001-01-01 00:00:00Z"}]
-[{"labels":{$},"startsAt":"2001-01-01T00:00:00+0200"}]
+[{"labels":{$},"startsAt":"2090-01-01T00:00:00Z"}]
 [{"labels":{$},"startsAt":"2001-02-30T00:00:00Z"}]"#;
 
 async fn push(api: &Api, headers: &[(&str, &str)], body: &str) -> (u16, Value) {
@@ -71,7 +61,7 @@ async fn responses_and_alerts_match_an_alertmanager_with_api_v1() {
     let tocsin = TocsinBuilder::new(ROUTING).start().await;
     let real = alertmanager.api();
 
-    for (number, line) in DECODABLE.lines().chain(UNDECODABLE.lines()).enumerate() {
+    for (number, line) in DECODABLE.lines().chain(REJECTED.lines()).enumerate() {
         let body = line.replace('$', &format!(r#""n":"{number}""#));
         for header in [FORM, ("content-type", "application/json"), ("accept", "text/html")] {
             let mut theirs = push(&real, &[header], &body).await;
@@ -85,7 +75,7 @@ async fn responses_and_alerts_match_an_alertmanager_with_api_v1() {
     }
 
     assert_eq!(listed(&tocsin).await, listed(&real).await);
-    assert_eq!(tocsin.firing("n").await.len(), 8);
+    assert_eq!(tocsin.firing("n").await.len(), 7);
     let (name, labels) = ("alertmanager_alerts_received_total", ["firing", "v1"]);
     assert_eq!(tocsin.metric(name, &labels).await, real.metric(name, &labels).await);
 }
@@ -128,38 +118,6 @@ async fn an_alert_with_any_link_reaches_old_and_new_alertmanagers() {
             assert_eq!(alert["generatorURL"].as_str(), expected, "{alert}");
         }
     }
-}
-
-#[tokio::test]
-async fn only_an_allowed_site_can_push() {
-    let allowed = "http://allowed.example";
-    let flag = format!("--web.cors.origin={allowed}");
-    let tocsin = TocsinBuilder::new(ROUTING).flag(flag).start().await;
-    let body = firing(0..1).to_string();
-
-    // A browser sends these without a preflight.
-    let (text, other) = (("content-type", "text/plain"), ("origin", "http://other.example"));
-    for headers in [
-        &[other][..],
-        &[FORM, ("origin", "null")],
-        &[text, ("sec-fetch-site", "cross-site")],
-        &[text, other, ("x-forwarded-for", "10.0.0.1")],
-        &[text, other, ("host", "other.example")],
-    ] {
-        assert_eq!(push(&tocsin, headers, &body).await.0, 403, "{headers:?}");
-    }
-    assert_eq!(tocsin.firing("n").await, [""; 0]);
-
-    for origin in [other.1, allowed] {
-        let preflight = tocsin.request(Method::OPTIONS, PATH).header("origin", origin);
-        let preflight = preflight.header("access-control-request-method", "POST");
-        let response = preflight.send().await.expect("a response");
-        let is_allowed = response.headers().contains_key("access-control-allow-origin");
-        assert_eq!(is_allowed, origin == allowed);
-    }
-    let accepted = push(&tocsin, &[("origin", allowed)], &body).await;
-    assert_eq!(accepted, (200, json!({ "status": "success" })));
-    assert_eq!(tocsin.firing("n").await, ["0"]);
 }
 
 #[tokio::test]

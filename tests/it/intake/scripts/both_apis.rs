@@ -1,0 +1,106 @@
+//! API v1 and v2 accept the same pushes.
+
+use reqwest::Method;
+
+use super::{FORM, PATHS, ROUTING, post};
+use crate::harness::{TocsinBuilder, firing};
+
+/// One body per line. Each `&` becomes a label with the push's number.
+const ACCEPTED: &str = r#"{"labels":{&}}
+[{"labels":{&},"generatorURL":"web1.example.org"}]
+[{"labels":{&},"generatorURL":"http://${HOSTNAME}/logs"}]
+[{"labels": {&}, "generatorURL": "http://web1/disk/95%"}]
+[{"labels":{&,"host.name":"web1"},"annotations":{"runbook-url":"none"}}]
+[{"labels":{&},"startsAt":"2001-01-01"}]
+[{"labels":{&},"startsAt":"2001-01-01T00:00Z"}]
+[{"labels":{&},"startsAt":"2001-01-01 00:00:00"}]
+[{"labels":{&},"startsAt":"2001-01-01T00:00:00+0200"}]"#;
+
+#[tokio::test]
+async fn a_sloppy_push_fires_without_its_unusable_link() {
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    let mut count = 0;
+    for path in PATHS {
+        for line in ACCEPTED.lines() {
+            for headers in [&[FORM][..], &[]] {
+                count += 1;
+                let body = line.replace('&', &format!(r#""n":"{count}""#));
+                assert_eq!(post(&tocsin, path, headers, &body).await.0, 200, "{path} {body}");
+            }
+        }
+    }
+
+    assert_eq!(tocsin.firing("n").await.len(), count);
+    for alert in tocsin.json("/api/v2/alerts").await.as_array().expect("a list") {
+        assert_eq!(alert.get("generatorURL"), None);
+    }
+}
+
+#[tokio::test]
+async fn an_alert_without_labels_costs_no_other() {
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    for (api, status, error) in [
+        ("v1", 400, "at least one label pair required"),
+        ("v2", 422, "1.labels in body is required"),
+    ] {
+        let body = format!(r#"[{{"labels":{{"n":"{api}"}}}},{{"labels":null}}]"#);
+        let response = post(&tocsin, &format!("/api/{api}/alerts"), &[], &body).await;
+        assert!(response.0 == status && response.1.contains(error), "{response:?}");
+    }
+    assert_eq!(tocsin.firing("n").await, ["v1", "v2"]);
+}
+
+#[tokio::test]
+async fn a_rejection_names_the_field_and_the_check_names_the_alert() {
+    let tocsin = TocsinBuilder::forwarding_to(&[]).start().await;
+    for path in &PATHS[..2] {
+        for (name, body, error) in [
+            ("Number", r#"[{"labels":{&,"exit_code":2}}]"#, "exit_code"),
+            ("Lines", r#"{"labels":{&},"annotations":{"stderr":["a"]}}"#, "stderr"),
+            ("Epoch", r#"[{"labels":{&},"endsAt":1800000000}]"#, "endsAt"),
+            ("East", r#"[{"labels":{&},"startsAt":"2100-01-01"}]"#, "is in the future"),
+        ] {
+            let body = body.replace('&', &format!(r#""alertname":"{name}""#));
+            let response = post(&tocsin, path, &[], &body).await;
+            assert!(response.0 == 400 && response.1.contains(error), "{response:?}");
+
+            let check = tocsin.json("/api/v1/check").await.to_string();
+            assert!(check.contains(name) && check.contains(error), "{check}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn only_an_allowed_site_can_push() {
+    let allowed = "http://allowed.example";
+    let flag = format!("--web.cors.origin={allowed}");
+    let tocsin = TocsinBuilder::new(ROUTING).flag(flag).start().await;
+    let body = firing(0..1).to_string();
+
+    // A browser sends these without a preflight.
+    let (text, other) = (("content-type", "text/plain"), ("origin", "http://other.example"));
+    for headers in [
+        &[other][..],
+        &[FORM, ("origin", "null")],
+        &[text, ("sec-fetch-site", "cross-site")],
+        &[text, other, ("x-forwarded-for", "10.0.0.1")],
+        &[text, other, ("host", "other.example")],
+    ] {
+        for path in PATHS {
+            assert_eq!(post(&tocsin, path, headers, &body).await.0, 403, "{path} {headers:?}");
+        }
+    }
+    assert_eq!(tocsin.firing("n").await, [""; 0]);
+
+    for (path, success) in [("/api/v1/alerts", r#"{"status":"success"}"#), ("/api/v2/alerts", "")] {
+        for origin in [other.1, allowed] {
+            let preflight = tocsin.request(Method::OPTIONS, path).header("origin", origin);
+            let preflight = preflight.header("access-control-request-method", "POST");
+            let response = preflight.send().await.expect("a response");
+            let is_allowed = response.headers().contains_key("access-control-allow-origin");
+            assert_eq!(is_allowed, origin == allowed);
+        }
+        assert_eq!(post(&tocsin, path, &[("origin", allowed)], &body).await, (200, success.into()));
+    }
+    assert_eq!(tocsin.firing("n").await, ["0"]);
+}
