@@ -2,13 +2,19 @@
 
 use std::ffi::OsString;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::Args;
+use http::StatusCode;
+use tokio::time::Instant;
 
 use crate::cli::amtool::{Amtool, annotations, equalities};
 use crate::cli::selector::selector_in;
 use crate::cli::time::parse_api_time;
-use crate::client::{ApiTime, PostableAlert, Timestamp};
+use crate::client::{ApiError, ApiTime, ApiV2, PostableAlert, SendError, Timestamp};
+use crate::model::printable_line;
+
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Add {
@@ -41,10 +47,49 @@ impl Add {
             starts_at: self.start,
             generator_url: self.generator_url,
         };
+
+        let deadline = Instant::now() + self.amtool.timeout;
         self.amtool.run(async |client| {
-            client.post_alerts(&[alert]).await?;
+            post_until(&client, &[alert], deadline).await?;
             Ok(ExitCode::SUCCESS)
         })
+    }
+}
+
+/// Retries while the server restarts, because a script does not push its event again.
+async fn post_until(
+    client: &ApiV2,
+    alerts: &[PostableAlert],
+    deadline: Instant,
+) -> Result<(), ApiError> {
+    let mut has_warned = false;
+    loop {
+        let Err(error) = client.post_alerts(alerts).await else { return Ok(()) };
+        // The last attempt needs some time too, or its timeout would hide the cause.
+        if !is_temporary(&error) || Instant::now() + RETRY_INTERVAL * 2 > deadline {
+            return Err(error);
+        }
+
+        if !has_warned {
+            eprintln!("Warning: {}; retrying until --timeout", printable_line(&error.to_string()));
+            has_warned = true;
+        }
+        tokio::time::sleep(RETRY_INTERVAL).await;
+    }
+}
+
+fn is_temporary(error: &ApiError) -> bool {
+    match error {
+        ApiError::Send { source, .. } => matches!(
+            source,
+            SendError::Refused
+                | SendError::Resolve(_)
+                | SendError::Connect(_)
+                | SendError::Closed(_)
+        ),
+        // tocsin responds with this while it shuts down.
+        ApiError::Unexpected { status, .. } => *status == StatusCode::SERVICE_UNAVAILABLE,
+        ApiError::Refused { .. } => false,
     }
 }
 

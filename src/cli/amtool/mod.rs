@@ -62,7 +62,7 @@ pub(super) struct Amtool {
     pub(super) output: Output,
     /// Timeout for the whole command.
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = parse_flag_duration)]
-    timeout: Duration,
+    pub(super) timeout: Duration,
     /// File with the CA, client certificate and credentials, in http_config format. Also read from
     /// TOCSIN_HTTP_CONFIG_FILE or amtool's configuration file.
     #[arg(long = "http.config.file", value_name = "FILE")]
