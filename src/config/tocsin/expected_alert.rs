@@ -21,6 +21,8 @@ pub struct ExpectedAlertConfig {
     pub matchers: Matchers,
     /// The longest acceptable time between two matching pushes.
     pub within: Duration,
+    /// Whether a resolve counts too, as for a job that resolves its alert after each success.
+    pub count_resolved: bool,
     /// Added to the alert that is raised.
     pub labels: LabelSet,
 }
@@ -69,6 +71,7 @@ fn decode(fields: &mut Fields<'_>, mode: MatcherMode) -> ExpectedAlertConfig {
         name,
         matchers: decode_matchers(fields, "matchers", mode),
         within: within.unwrap_or_default(),
+        count_resolved: fields.get_or_default("count_resolved"),
         labels: super::decode_labels(
             fields,
             mode,

@@ -105,12 +105,14 @@ impl Monitor {
         resolved
     }
 
-    /// Records a push from a rule engine.
+    /// Records a push.
     pub(crate) fn receive(&mut self, now: Timestamp, alerts: &[Alert]) -> Vec<Alert> {
         let mut resolved = Vec::new();
         for entry in &self.entries {
-            let counts =
-                |alert: &Alert| entry.matchers.matches(&alert.labels) && !alert.is_resolved_at(now);
+            let counts = |alert: &Alert| {
+                entry.matchers.matches(&alert.labels)
+                    && (entry.count_resolved || !alert.is_resolved_at(now))
+            };
             if alerts.iter().any(counts)
                 && let Some(state) = self.states.get_mut(&entry.name)
             {
@@ -257,6 +259,17 @@ mod tests {
         assert_eq!(push(&mut monitor, 3, "Up", 3), []);
         assert_eq!(push(&mut monitor, 3, "Other", 9), []);
         assert_eq!(firing(&mut monitor, 3..=5), [5]);
+    }
+
+    #[test]
+    fn with_count_resolved_both_successes_and_failures_count() {
+        let mut monitor = started(&States::new(), 0, "within: 5m, count_resolved: true");
+        push(&mut monitor, 3, "Up", 2);
+        push(&mut monitor, 4, "Other", 3);
+        assert_eq!(firing(&mut monitor, 4..=8), [8]);
+
+        push(&mut monitor, 9, "Up", 1000);
+        assert_eq!(firing(&mut monitor, 9..=14), [14]);
     }
 
     #[test]
