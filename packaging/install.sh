@@ -24,6 +24,7 @@ is_upgrade=false
 # A rename replaces the binary at once, so a full disk leaves the old one.
 install -m 755 "$binary" /usr/bin/tocsin.new
 mv /usr/bin/tocsin.new /usr/bin/tocsin
+install -m 755 "$here/../examples/alert-on-failure" /usr/bin/alert-on-failure
 "$here/setup.sh" "$here/../examples/compose/tocsin"
 [ -e /etc/tocsin/prometheus.yml ] || install -m 644 "$here/prometheus.yml" /etc/tocsin/prometheus.yml
 [ -e /etc/default/tocsin ] || install -D -m 644 "$here/default" /etc/default/tocsin

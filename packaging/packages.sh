@@ -24,6 +24,7 @@ packaging/third_party.py
 root=$work/root
 put() { install -D -m "$1" "$2" "$root/$3"; }
 put 755 "$packages/tocsin" usr/bin/tocsin
+put 755 examples/alert-on-failure usr/bin/alert-on-failure
 put 644 packaging/tocsin.service usr/lib/systemd/system/tocsin.service
 put 644 packaging/tocsin.socket usr/lib/systemd/system/tocsin.socket
 put 644 packaging/default etc/default/tocsin

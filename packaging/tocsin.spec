@@ -50,6 +50,7 @@ fi
 %attr(700,tocsin,tocsin) %dir /var/lib/tocsin
 %dir /etc/tocsin
 %doc /usr/share/doc/tocsin
+/usr/bin/alert-on-failure
 /usr/bin/tocsin
 /usr/lib/systemd/system/tocsin.*
 /usr/share/bash-completion/completions/tocsin

@@ -351,7 +351,9 @@ after_permanent() {
   systemd-analyze verify /usr/lib/systemd/system/tocsin.{service,socket}
 
   local as_job=(setpriv --reuid=www-data --regid=www-data --init-groups)
-  "${as_job[@]}" sh -c "$(sed -n 's/.* www-data //p' /etc/cron.d/export)"
+  # The job is not installed, so it exits with 127.
+  "${as_job[@]}" env -i PATH=/usr/bin:/bin "$(grep ^TOCSIN_URL= /etc/cron.d/export)" \
+    sh -c "$(sed -n 's/.* www-data //p' /etc/cron.d/export)" || [ $? = 127 ]
   "${as_job[@]}" test ! -r /etc/tocsin/fallback.yml
   retry shows alertmanager-0:9093/api/v2/alerts ExportFailed
 
