@@ -2,6 +2,7 @@
 
 mod api_v1;
 mod both_apis;
+mod generated;
 mod wrapper;
 
 use reqwest::Method;
