@@ -14,6 +14,7 @@ mod mail_server;
 mod mock_server;
 mod namespace;
 mod peers;
+mod preload;
 mod proxy;
 mod releases;
 mod service;
@@ -45,6 +46,7 @@ pub(crate) use mock_server::{
 };
 pub(crate) use namespace::{in_own_network, shell, spawn_logged};
 pub(crate) use peers::{Alertmanager, NO_CLUSTERING, Prometheus, cluster_flags};
+pub(crate) use preload::compile_library;
 pub(crate) use proxy::{Proxy, ProxyMode};
 pub(crate) use releases::{Package, Release, alertmanagers, peers_directory, program};
 pub(crate) use service::Service;

@@ -2,18 +2,17 @@
 
 mod blocking_calls;
 
-use std::path::Path;
 use std::time::Duration;
 
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::net::unix::pipe;
-use tokio::process::Command;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::harness::{
-    DEADLINE, Reply, Sink, Tocsin, TocsinBuilder, eventually, firing, free_addr, numbers,
+    DEADLINE, Reply, Sink, Tocsin, TocsinBuilder, compile_library, eventually, firing, free_addr,
+    numbers,
 };
 
 /// It must outlast the minute after which a peer first records its contact.
@@ -201,14 +200,40 @@ async fn a_peer_starts_although_reading_a_state_file_hangs() {
     tocsin.wait_for_log(&["Cannot read the time of the last peer contact", "timed out"]).await;
 }
 
-/// Compiles a library for `LD_PRELOAD`, and returns its path.
-async fn compile(directory: &Path, source: &str) -> String {
-    std::fs::write(directory.join("disk.c"), source).expect("a file");
-    let mut cc = Command::new("cc");
-    cc.args(["-shared", "-fPIC", "-fno-builtin", "-o", "disk.so", "disk.c"]);
-    let compiled = cc.current_dir(directory).output().await.expect("a C compiler");
-    assert!(compiled.status.success(), "{compiled:?}");
-    directory.join("disk.so").display().to_string()
+/// The journal reports a hung disk at the moment when it stops the waiting.
+async fn assert_waited_for_the_disk(tocsin: &Tocsin) {
+    assert_eq!(tocsin.metric("tocsin_journal_durable", &[]).await, Some(0.0));
+}
+
+async fn start_and_hang_the_disk(builder: TocsinBuilder) -> Tocsin {
+    let library = compile_library(builder.directory(), HUNG_DISK).await;
+    let tocsin = builder.environment("LD_PRELOAD", library).start().await;
+    tocsin.set_file("hung", "");
+    tocsin
+}
+
+/// A page that a crash forgets would never be resolved.
+#[tokio::test]
+async fn a_page_waits_for_its_record_until_the_disk_counts_as_hung() {
+    let sink = Sink::start().await;
+    let tocsin = start_and_hang_the_disk(builder(Mode::Standalone, &sink)).await;
+    let paged = async {
+        sink.wait_for_body(|body| body["status"] == "firing").await;
+        assert_waited_for_the_disk(&tocsin).await;
+    };
+    let alerts = firing(0..1);
+    assert_eq!(tokio::join!(tocsin.push(&alerts), paged).0, Ok(200));
+}
+
+/// The engine gets this push in two parts, and accepts nothing of the second.
+#[tokio::test]
+async fn a_large_push_that_fills_the_store_counts_every_rejection_and_waits_for_the_disk() {
+    let builder = TocsinBuilder::forwarding_to(&[]).flag("--alerts.max=10");
+    let tocsin = start_and_hang_the_disk(builder).await;
+    let push = tocsin.request(reqwest::Method::POST, "/api/v2/alerts").json(&firing(0..1001));
+    let response = push.send().await.expect("a response").text().await.expect("a body");
+    assert!(response.contains("991 new alerts were rejected"), "{response}");
+    assert_waited_for_the_disk(&tocsin).await;
 }
 
 #[tokio::test]
@@ -216,7 +241,7 @@ async fn compile(directory: &Path, source: &str) -> String {
 async fn long_every_alert_on_a_slow_disk_survives_a_kill() {
     let (directory, sink) = (tempfile::tempdir().expect("a directory"), Sink::start().await);
     let builder = TocsinBuilder::forwarding_to(&[sink.address().to_string()]);
-    let library = compile(directory.path(), SLOW_DISK).await;
+    let library = compile_library(directory.path(), SLOW_DISK).await;
     let mut tocsin = builder.environment("LD_PRELOAD", library).start().await;
     tocsin.set_file("slow", "");
     for number in 0..10 {
@@ -236,7 +261,7 @@ async fn long_every_alert_on_a_slow_disk_survives_a_kill() {
 #[ignore = "long"]
 async fn long_a_hung_disk_stops_no_page() {
     let directory = tempfile::tempdir().expect("a directory");
-    let library = compile(directory.path(), HUNG_DISK).await;
+    let library = compile_library(directory.path(), HUNG_DISK).await;
 
     in_every_mode(|mode, size| {
         let library = library.clone();

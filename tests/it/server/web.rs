@@ -4,12 +4,14 @@
 use std::net::TcpListener;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::Path;
+use std::time::Duration;
 
 use reqwest::{Certificate, Client, Identity, Method};
 use tokio::net::UnixDatagram;
 
 use crate::harness::{
-    Authority, CertifiedKey, DEADLINE, LOOPBACK, Sink, Tocsin, TocsinBuilder, eventually, firing,
+    Authority, CertifiedKey, DEADLINE, LOOPBACK, Sink, Tocsin, TocsinBuilder, compile_library,
+    eventually, firing,
 };
 
 const NO_ALERTMANAGERS: &str = "alerting: {}\n";
@@ -279,20 +281,40 @@ async fn systemd_is_notified_of_startup_reload_and_shutdown() {
     assert_eq!(received(&socket).await.trim(), "STOPPING=1");
 }
 
+/// Blocks the thread that runs the engine while the file `hung` exists.
+const HUNG_WORKER: &str = r#"
+#include <sys/epoll.h>
+#include <unistd.h>
+
+int epoll_wait(int poll, struct epoll_event *events, int count, int timeout) {
+    while (!access("hung", F_OK)) usleep(10000);
+    return epoll_pwait(poll, events, count, timeout, 0);
+}
+"#;
+
 #[tokio::test]
-async fn the_watchdog_is_pinged_repeatedly() {
+async fn the_watchdog_is_pinged_only_while_the_engine_responds() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("notify");
     let socket = UnixDatagram::bind(&path).expect("a socket");
     let mut tocsin = TocsinBuilder::new(NO_ALERTMANAGERS)
         .environment("NOTIFY_SOCKET", path.to_str().expect("a path"))
         .environment("WATCHDOG_USEC", "1000000")
+        .environment("LD_PRELOAD", compile_library(directory.path(), HUNG_WORKER).await)
         .build();
     tocsin.spawn();
     while received(&socket).await.trim() != "READY=1" {}
     for _ in 0..3 {
         assert_eq!(received(&socket).await.trim(), "WATCHDOG=1");
     }
+
+    tocsin.set_file("hung", "");
+    eventually("the pings stop", || async {
+        tokio::time::timeout(Duration::from_secs(1), received(&socket)).await.err()
+    })
+    .await;
+    std::fs::remove_file(tocsin.directory().join("hung")).expect("a file");
+    assert_eq!(received(&socket).await.trim(), "WATCHDOG=1");
 }
 
 #[tokio::test]

@@ -1,9 +1,8 @@
-//! File systems that lack directory sync or `flock`, imitated by a preloaded library.
+//! File systems on which a sync or `flock` is missing or fails, imitated by a preloaded library.
 
 use serde_json::json;
-use tokio::process::Command;
 
-use crate::harness::{Tocsin, TocsinBuilder, ago, firing, numbers};
+use crate::harness::{Tocsin, TocsinBuilder, ago, compile_library, firing, numbers};
 
 const LIBRARY: &str = "
 #include <errno.h>
@@ -24,20 +23,32 @@ int flock(int file, int operation) {
 }
 ";
 
+/// Fails the syncs of regular files or of directories, while a file of that name exists.
+const FAILING_SYNCS: &str = r#"
+#include <errno.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+int fsync(int file) {
+    struct stat status;
+    fstat(file, &status);
+    if (access(S_ISDIR(status.st_mode) ? "directories" : "files", F_OK)) return 0;
+    errno = EIO;
+    return -1;
+}
+
+int fdatasync(int file) { return fsync(file); }
+"#;
+
+async fn start_with(source: &str) -> Tocsin {
+    let builder = TocsinBuilder::new("route: {receiver: team}\nreceivers: [{name: team}]\n");
+    let library = compile_library(builder.directory(), source).await;
+    builder.environment("LD_PRELOAD", library).start().await
+}
+
 /// Starts a tocsin whose directory syncs and locks fail with these error numbers.
 async fn start(sync_error: &str, lock_error: &str) -> Tocsin {
-    let builder = TocsinBuilder::new("route: {receiver: team}\nreceivers: [{name: team}]\n")
-        .file("lacking.c", LIBRARY)
-        .environment("LD_PRELOAD", "./lacking.so");
-    let compiled = Command::new("cc")
-        .args(["-shared", "-fPIC", "-o", "lacking.so", "lacking.c"])
-        .args([format!("-DSYNC_ERROR={sync_error}"), format!("-DLOCK_ERROR={lock_error}")])
-        .current_dir(builder.directory())
-        .output()
-        .await
-        .expect("a C compiler");
-    assert!(compiled.status.success(), "{compiled:?}");
-    builder.start().await
+    start_with(&LIBRARY.replace("SYNC_ERROR", sync_error).replace("LOCK_ERROR", lock_error)).await
 }
 
 #[tokio::test]
@@ -70,4 +81,17 @@ async fn a_directory_sync_that_fails_is_still_an_error() {
     let tocsin = start("EIO", "ENOLCK").await;
     assert_eq!(tocsin.push(&firing(0..3)).await, Ok(200));
     tocsin.wait_for_log(&["kept in memory only", "Input/output error"]).await;
+}
+
+/// `kill -9` keeps unsynced writes, so only a sync that fails shows that tocsin calls it.
+#[tokio::test]
+async fn a_push_is_durable_only_if_its_file_and_its_directory_were_synced() {
+    for failing in ["files", "directories"] {
+        let mut tocsin = start_with(FAILING_SYNCS).await;
+        tocsin.set_file(failing, "");
+        // Each run begins a new segment, whose name needs a sync of the directory.
+        tocsin.crash_and_restart().await;
+        assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+        assert_eq!(tocsin.metric("tocsin_journal_durable", &[]).await, Some(0.0), "{failing}");
+    }
 }
