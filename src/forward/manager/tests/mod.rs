@@ -1,5 +1,6 @@
 //! Tests of the manager in virtual time, with mock Alertmanagers and the engine as the store.
 
+mod interruptions;
 mod outages;
 mod probes;
 mod rejections;
@@ -21,6 +22,7 @@ use crate::discovery::TargetGroup;
 use crate::engine::{Engine, Event, StoreLimits};
 use crate::forward::chain::PeerInfo;
 use crate::forward::config::SetConfig;
+use crate::forward::known_targets::KnownTargets;
 use crate::forward::post::{
     Api, BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, PostResponse,
     StatusResponse,
@@ -42,6 +44,8 @@ enum Behavior {
     LoginPage,
     Hangs,
     Slow(Duration),
+    /// Only status requests take this long.
+    SlowStatus(Duration),
     /// The request's task panics after this time.
     Panics(Duration),
     Rejects(&'static str),
@@ -160,7 +164,7 @@ impl Post for Client {
             };
             let mut response = status(200);
             match network.behavior(&request.url) {
-                Behavior::Up => {}
+                Behavior::Up | Behavior::SlowStatus(_) => {}
                 Behavior::Down => {
                     network.open.lock().expect("lock is not poisoned").remove(&*request.url);
                     return Err(failed("connection refused"));
@@ -228,7 +232,13 @@ impl Post for Client {
         let started = network.started.lock().expect("lock is not poisoned");
         let at = started.iter().find(|(host, _)| url.contains(*host)).map_or(0, |(_, at)| *at);
         let api = Api::V2 { started_at: Timestamp::from_unix(at, 0) };
-        Box::pin(std::future::ready(Ok(StatusResponse { api, ..StatusResponse::default() })))
+        let behavior = network.behavior(&url);
+        Box::pin(async move {
+            if let Behavior::SlowStatus(pause) = behavior {
+                tokio::time::sleep(pause).await;
+            }
+            Ok(StatusResponse { api, ..StatusResponse::default() })
+        })
     }
 
     fn firing(&self, _url: Arc<str>, _timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>> {
@@ -244,6 +254,7 @@ impl Post for Client {
 
 struct EngineStore {
     engine: Mutex<Engine>,
+    known: watch::Sender<KnownTargets>,
     /// Whether each reported request was accepted.
     attempted: Mutex<Vec<bool>>,
     /// Whether each reported change started an outage, and its time.
@@ -259,6 +270,10 @@ impl EngineStore {
 }
 
 impl Store for EngineStore {
+    fn known_targets(&self) -> BoxFuture<watch::Sender<KnownTargets>> {
+        Box::pin(std::future::ready(self.known.clone()))
+    }
+
     fn destinations(&self, active: Vec<Destination>) -> BoxFuture<()> {
         self.handle(Event::Destinations(active))
     }
@@ -353,6 +368,7 @@ impl Rig {
         adjust(&mut options);
         let store = Arc::new(EngineStore {
             engine: Mutex::new(Engine::new(StoreLimits::default())),
+            known: watch::Sender::default(),
             attempted: Mutex::default(),
             outages: Mutex::default(),
             clock: Arc::clone(&clock),
