@@ -9,3 +9,6 @@ pub(super) mod recovery;
 pub(super) mod set_aside;
 pub(super) mod state_files;
 pub(super) mod unreadable;
+
+#[cfg(test)]
+mod tests;

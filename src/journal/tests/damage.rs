@@ -2,7 +2,9 @@
 //! possible.
 
 use super::*;
-use crate::journal::frame::{FILE_HEADER_BYTES, FRAME_HEADER_BYTES, FileKind, file_header};
+use crate::journal::frame::{
+    FILE_HEADER_BYTES, FRAME_HEADER_BYTES, FileKind, FrameKind, file_header, push_frame,
+};
 
 const FIRST: &str = "00000000000000000001.log";
 
@@ -139,13 +141,7 @@ async fn a_torn_end_before_the_next_segment_is_not_damage() {
     bytes.extend_from_slice(b"a commit that failed");
     disk.replace(FIRST, bytes);
     let mut second = file_header(FileKind::Log, 4).to_vec();
-    crate::journal::frame::push_frame(
-        &mut second,
-        4,
-        crate::journal::frame::FrameKind::Commit,
-        4,
-        b"four",
-    );
+    push_frame(&mut second, 4, FrameKind::Commit, 4, b"four");
     disk.replace("00000000000000000004.log", second);
     let (contents, report) = recovered(&disk);
     assert_eq!(contents.records, ["one", "two", "three", "four"]);
@@ -243,4 +239,38 @@ fn other_files_are_left_alone_and_temporary_ones_removed() {
     assert_eq!(contents, Contents::default());
     assert!(disk.read("00000000000000000009.snapshot.tmp").is_none());
     assert_eq!(disk.list().unwrap().len(), 3);
+}
+
+#[tokio::test]
+async fn damage_at_the_end_of_an_older_segment_is_kept_rather_than_truncated() {
+    let disk = three_records().await;
+    let (journal, ..) = open(disk.clone(), options());
+    append_synced(&journal, "four").await;
+    let mut bytes = disk.read(FIRST).unwrap();
+    bytes[offset(3) - 1] ^= 1;
+    disk.replace(FIRST, bytes);
+
+    let (contents, report) = recovered(&disk);
+    assert_eq!(contents.records, ["one", "two", "four"]);
+    assert_eq!((report.cut_bytes, report.damaged), (0, vec![FIRST.to_owned()]));
+}
+
+#[tokio::test]
+async fn a_hole_in_the_last_commit_of_an_older_segment_costs_only_its_record() {
+    let mut bytes = file_header(FileKind::Log, 1).to_vec();
+    push_frame(&mut bytes, 1, FrameKind::Commit, 1, b"one");
+    push_frame(&mut bytes, 1, FrameKind::Record, 2, b"two");
+    bytes[offset(1) - 1] ^= 1;
+    let disk = SimulatedDisk::new();
+    disk.replace(FIRST, bytes);
+    disk.replace(&FileKind::Log.name(3), file_header(FileKind::Log, 3).to_vec());
+    assert_eq!(recovered(&disk).0.records, ["two"]);
+}
+
+#[tokio::test]
+async fn positions_continue_after_a_damaged_snapshot_whose_log_is_gone() {
+    let disk = SimulatedDisk::new();
+    disk.replace(&FileKind::Snapshot.name(7), b"damaged".to_vec());
+    let (journal, ..) = open(disk, options());
+    assert_eq!(append_synced(&journal, "next").await.get(), 8);
 }
