@@ -348,6 +348,22 @@ mod tests {
         assert_eq!(error.status(), StatusCode::REQUEST_TIMEOUT);
     }
 
+    #[tokio::test]
+    async fn limits_a_body_without_a_content_length() {
+        let error = limits().read(Request::new(chunked(2))).await.unwrap_err();
+        assert_eq!(error.status(), StatusCode::PAYLOAD_TOO_LARGE);
+    }
+
+    #[test]
+    fn a_large_body_must_retry_rather_than_evict_a_small_one() {
+        let budget = Arc::<MemoryBudget>::default();
+        let small = budget.reserve();
+        small.grow(100).unwrap();
+        let error = budget.reserve().grow(MAX_LARGE_TOTAL_BYTES).unwrap_err();
+        assert_eq!(error.status(), StatusCode::SERVICE_UNAVAILABLE);
+        assert!(small.grow(100).is_ok());
+    }
+
     /// A body of `count` chunks of 100 kB.
     fn chunked(count: usize) -> body::Body {
         let mut chunks = std::iter::repeat_n(Bytes::from_static(&[b'x'; 100_000]), count);

@@ -179,3 +179,27 @@ fn version(file: &Path) -> Option<FileVersion> {
         ((metadata.mtime(), metadata.mtime_nsec()), (metadata.ctime(), metadata.ctime_nsec()));
     Some((metadata.dev(), metadata.ino(), metadata.size(), times.0, times.1))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_password_stays_required_while_the_file_is_rewritten() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let users = format!("basic_auth_users: {{me: '{}'}}", bcrypt::hash("secret", 4).unwrap());
+        std::fs::write(&file, &users).unwrap();
+        let config = WebConfig::load(Some(file.path())).unwrap();
+
+        std::fs::write(&file, "").unwrap();
+        let finish_writing = async {
+            tokio::time::sleep(Duration::from_millis(500)).await;
+            std::fs::write(&file, &users).unwrap();
+        };
+        let (settings, ()) = tokio::join!(config.settings(), finish_writing);
+        assert!(settings.auth.is_required());
+
+        std::fs::write(&file, "").unwrap();
+        assert!(!config.settings().await.auth.is_required(), "a file that stays empty applies");
+    }
+}
