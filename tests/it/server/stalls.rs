@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use crate::harness::{
     DEADLINE, Reply, Sink, Tocsin, TocsinBuilder, compile_library, eventually, firing, free_addr,
-    numbers,
+    numbers, wait_for_check,
 };
 
 /// It must outlast the minute after which a peer first records its contact.
@@ -223,6 +223,23 @@ async fn a_page_waits_for_its_record_until_the_disk_counts_as_hung() {
     };
     let alerts = firing(0..1);
     assert_eq!(tokio::join!(tocsin.push(&alerts), paged).0, Ok(200));
+}
+
+#[tokio::test]
+async fn a_secret_file_on_a_hung_disk_fails_the_check_and_its_metric() {
+    let sink = Sink::start().await;
+    let config =
+        "route: {receiver: a}\nreceivers: [{name: a, webhook_configs: [{url_file: data-url}]}]";
+    let builder =
+        TocsinBuilder::new(config).file("data-url", format!("http://{}/", sink.address()));
+    let library = compile_library(builder.directory(), HUNG_DISK).await;
+    let tocsin = builder.environment("LD_PRELOAD", library).start().await;
+    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+    wait_for_check(&tocsin, 0, &[]).await;
+
+    tocsin.set_file("hung", "");
+    wait_for_check(&tocsin, 1, &["no result in time"]).await;
+    tocsin.wait_for_metric("tocsin_protected", 0.0).await;
 }
 
 /// The engine gets this push in two parts, and accepts nothing of the second.

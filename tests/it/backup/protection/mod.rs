@@ -2,6 +2,7 @@
 
 mod changes;
 mod chores;
+mod drill;
 pub(crate) mod heartbeat;
 mod mistakes;
 mod modes;

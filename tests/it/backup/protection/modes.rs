@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::paging;
 use crate::harness::{
     MockServer, Reply, Sink, TocsinBuilder, eventually, firing, notified, ok, wait_for_check,
+    wait_for_finding,
 };
 
 #[tokio::test]
@@ -105,6 +106,44 @@ async fn an_alertmanager_that_accepts_only_empty_pushes_is_failing() {
     wait_for_check(&tocsin, 1, &["✗ Alertmanagers", "accepts no alerts", "403"]).await;
     is_blocking.store(false, Ordering::Relaxed);
     tocsin.wait_for_metric("tocsin_alertmanager_failing", 0.0).await;
+}
+
+/// A `prometheus.yml` with one entry for each sink.
+fn with_long_timeouts(sinks: &[&Sink]) -> String {
+    let entries = sinks.iter().map(|sink| {
+        json!({ "timeout": "10m", "static_configs": [{ "targets": [sink.address().to_string()] }] })
+    });
+    json!({ "alerting": { "alertmanagers": Value::from_iter(entries) } }).to_string()
+}
+
+#[tokio::test]
+async fn one_entry_that_works_does_not_hide_another_that_has_never_responded() {
+    let (working, hung) = (Sink::start().await, Sink::start().await);
+    hung.set_handler(|_| Reply::Never);
+    let tocsin = TocsinBuilder::new(&with_long_timeouts(&[&working, &hung])).start().await;
+    wait_for_finding(&tocsin, "1 of 1 accept alerts").await;
+    assert_eq!(tocsin.command(&["check", "--forwarding"]).await.status.code(), Some(1));
+}
+
+#[tokio::test]
+async fn alerts_that_wait_behind_a_hung_request_fail_the_check_before_its_timeout() {
+    let sink = Sink::start().await;
+    let config = with_long_timeouts(&[&sink]);
+    let tocsin = TocsinBuilder::new(&config).flag("--delivery.fallback-after=1s").start().await;
+    wait_for_finding(&tocsin, "1 of 1 accept alerts").await;
+    sink.set_reply(Reply::Held);
+    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+    sink.wait_for(1).await;
+    assert_eq!(tocsin.push(&firing(1..2)).await, Ok(200));
+    wait_for_check(&tocsin, 1, &["✗ Alertmanagers", "alerts are stuck in its queue"]).await;
+}
+
+#[tokio::test]
+async fn a_config_that_notifies_no_one_is_not_protected() {
+    let config = "route: {receiver: none}\nreceivers: [{name: none}]\n";
+    let tocsin = TocsinBuilder::new(config).start().await;
+    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+    wait_for_check(&tocsin, 1, &["no route leads to an integration"]).await;
 }
 
 #[tokio::test]

@@ -74,6 +74,23 @@ fn a_retryable_failure_fails_the_check_for_an_hour() {
 }
 
 #[test]
+fn a_permanent_failure_or_a_rejected_key_still_fails_the_check_after_an_hour() {
+    let (error, reason) = ("410 Gone".to_owned(), FailureReason::ClientError);
+    let permanent = DeliveryOutcome::Failed { error, reason, unconfirmed: false };
+    let (error, reason) = ("403 Forbidden".to_owned(), FailureReason::AuthError);
+    let retryable = DeliveryOutcome::Retry { error, reason, unconfirmed: false, after: None };
+    for failure in [permanent, retryable] {
+        let mut world = protected();
+        world.run(1);
+        world.backup_failure = Some(failure);
+        world.drill();
+        world.restart(MINUTE * 120);
+        world.run(2);
+        assert_shows(&mut world, false, "backup (webhook) rejected its last request");
+    }
+}
+
+#[test]
 fn new_settings_need_a_drill_but_keep_the_heartbeat_even_if_the_clock_is_set_back() {
     let mut world = protected();
     world.now = world.now - MINUTE * 60;
