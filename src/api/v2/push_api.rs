@@ -75,3 +75,19 @@ impl PushApi {
         response::json(status, body)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_push_that_was_not_stored_must_be_retried_even_if_it_has_an_invalid_alert() {
+        for api in [PushApi::V1, PushApi::V2] {
+            for pushed in [PushOutcome::Full(1), PushOutcome::Stopping, PushOutcome::Stale] {
+                let response = api.response(pushed, &["no labels".to_owned()]);
+                assert_eq!(response.status(), 503, "{api:?}, {pushed:?}");
+                assert!(response.headers().contains_key(RETRY_AFTER));
+            }
+        }
+    }
+}

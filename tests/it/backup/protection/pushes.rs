@@ -33,6 +33,19 @@ async fn both_checks_name_the_client_and_the_reason() {
 }
 
 #[tokio::test]
+async fn a_full_store_and_an_oversized_body_are_named() {
+    let tocsin = TocsinBuilder::forwarding_to(&[]).flag("--alerts.max=1").start().await;
+    assert_eq!(tocsin.push(&firing(0..2)).await, Ok(503));
+    wait_for_check(&tocsin, 1, &["rejected a push", "the alert store is full"]).await;
+
+    let oversized = "POST /api/v2/alerts HTTP/1.1\r\nHost: localhost\r\nUser-Agent: export\r\n\
+                     Content-Type: application/json\r\nContent-Length: 1000000000\r\n\
+                     Connection: close\r\n\r\n";
+    assert!(tocsin.raw_request(oversized).await.starts_with("HTTP/1.1 413"));
+    wait_for_check(&tocsin, 1, &["from export at 127.0.0.1: the request body is larger"]).await;
+}
+
+#[tokio::test]
 async fn a_push_without_the_password_counts_unless_it_is_empty() {
     let users =
         format!("basic_auth_users: {{me: '{}'}}", bcrypt::hash("secret", 4).expect("a hash"));
