@@ -15,6 +15,7 @@ use tokio::time::Instant;
 
 use super::connection::Connection;
 use super::rule_table;
+use super::terminal::{self, Screen};
 use crate::api::v1::check::{DrillResponse, RulePage};
 use crate::daemon::{DrillResult, Link, LinkStatus, RuleAnswer, Verdict};
 use crate::model::{parse_flag_duration, printable_line};
@@ -85,7 +86,8 @@ impl Check {
         }
         let is_delivered = results.iter().all(|result| result.delivered);
         if self.drill && !self.json {
-            println!("{}", results.iter().map(render_result).collect::<String>());
+            let lines: String = results.iter().map(render_result).collect();
+            println!("{}", Screen::stdout().fit(&lines));
         }
         let verdict =
             self.repeat(began, &mut progress, |verdict| self.passes(verdict) || !is_delivered)?;
@@ -94,7 +96,7 @@ impl Check {
             let output = Output { verdict: &verdict, drill: self.drill.then_some(results), rules };
             super::exit_unless_written(rule_table::write_json(&output));
         } else {
-            print!("{}", render(&verdict, self.forwarding));
+            print!("{}", Screen::stdout().fit(&render(&verdict, self.forwarding)));
             if self.rules {
                 rule_table::print(&self.read_rules()?);
             }
@@ -194,7 +196,7 @@ impl Progress {
 
     fn print_once(&mut self, line: String) {
         if !self.0.contains(&line) {
-            eprintln!("{}", printable_line(&line));
+            terminal::note(&printable_line(&line));
             self.0.insert(line);
         }
     }

@@ -11,6 +11,7 @@ use jiff::tz::TimeZone;
 
 use super::connection::Connection;
 use super::selector::selector;
+use super::terminal::Screen;
 use super::time::{format_local, parse_time, zone};
 use crate::explain::response::{Answer, Explanation, NoAlert, Position, Summary};
 use crate::model::{LabelMap, WordedOutcome, printable, printable_line, truncate_for_display};
@@ -65,7 +66,8 @@ impl Explain {
             let response: Explanation = self.connection.decode(response)?;
             (render(&response, self.at, self.verbose), response.verdict.answer)
         };
-        print!("{}", printable(if self.json { &json } else { &text }));
+        let shown = if self.json { json } else { Screen::stdout().fit(&text) };
+        print!("{}", printable(&shown));
         Ok(ExitCode::from(exit_code(&answer.summary)))
     }
 }

@@ -6,6 +6,7 @@ use std::ffi::OsString;
 use anyhow::anyhow;
 use clap::error::{ContextKind, ErrorKind};
 
+use super::terminal;
 use crate::config::nearest;
 use crate::model::{Matchers, printable_line};
 
@@ -52,7 +53,7 @@ pub(super) fn selector_error(
 /// Follows an empty result with the hint for a mistyped subcommand, if there is one.
 pub(super) fn note_subcommand(command: &str, arguments: &[String]) {
     if let Some(hint) = subcommand_hint(command, arguments) {
-        eprintln!("{hint}");
+        terminal::note(&hint);
     }
 }
 
@@ -68,7 +69,8 @@ pub(super) fn note_no_match(what: &str, matchers: &Matchers, flags: &[(&str, &st
     }
 
     if !filters.is_empty() {
-        eprintln!("Note: no {what} matches {}.", printable_line(&filters.join(" and ")));
+        let filters = printable_line(&filters.join(" and "));
+        terminal::note(&format!("Note: no {what} matches {filters}."));
     }
 }
 

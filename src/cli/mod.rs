@@ -39,6 +39,7 @@ mod selector;
 mod serve;
 mod silence;
 mod template_render;
+mod terminal;
 mod test;
 mod time;
 mod unack;

@@ -7,21 +7,18 @@ use clap::Args;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use super::amtool::Table;
 use super::connection::Connection;
 use super::explain::labels;
 use super::hints;
 use super::markdown;
-use super::replay::wrap;
 use super::selector::selector;
+use super::terminal::Screen;
 use super::time::{Since, parse_since, parse_time};
 use crate::history::Zone;
 use crate::model::{self, Got, PageOutcome, format_duration, printable, printable_line};
 use crate::report::response::{self, Named, Outage, PagedRow, Pair, Problem};
 
 const CHAT_COUNTS: &str = "Messages to chat count as pages. --receiver selects one pager.";
-/// The width of the notes and reasons in text.
-const MAX_COLUMNS: usize = 100;
 
 /// Summarize pages, noisy alerts and failed deliveries for an on-call review.
 ///
@@ -77,7 +74,8 @@ impl Report {
                     &[("receiver", receiver)],
                 );
             }
-            Layout { report: &report, is_markdown: self.markdown }.render()
+            let screen = if self.markdown { Screen::PIPE } else { Screen::stdout() };
+            Layout { report: &report, is_markdown: self.markdown, screen }.render()
         };
         print!("{}", printable(&shown));
         Ok(ExitCode::SUCCESS)
@@ -88,6 +86,7 @@ impl Report {
 struct Layout<'a> {
     report: &'a response::Report,
     is_markdown: bool,
+    screen: Screen,
 }
 
 /// A row's name, and its figures for both periods.
@@ -132,21 +131,16 @@ impl Layout<'_> {
             self.figures(["Flapping alert", "Flaps"], flapping.collect(), report.more.flapping),
             self.figures(["Escalation", "Count"], escalations.collect(), report.more.escalations),
         ];
-        sections.into_iter().filter(|section| !section.is_empty()).collect::<Vec<_>>().join("\n")
+        let sections = Vec::from_iter(sections.into_iter().filter(|section| !section.is_empty()));
+        self.screen.fit(&sections.join("\n"))
     }
 
     /// A note can have an alert's or a receiver's name in it.
     fn notes(self) -> String {
         let has_chat = self.report.paging.is_none() && self.report.pages.receivers.len() > 1;
         let notes = self.report.notes.iter().map(String::as_str);
-        let lines = notes.chain(has_chat.then_some(CHAT_COUNTS)).flat_map(|note| {
-            if self.is_markdown {
-                vec![format!("- {}", self.quote(note))]
-            } else {
-                wrap("- ", "  ", note, MAX_COLUMNS)
-            }
-        });
-        lines.map(|line| line + "\n").collect()
+        let notes = notes.chain(has_chat.then_some(CHAT_COUNTS));
+        notes.map(|note| format!("- {}\n", self.quote(note))).collect()
     }
 
     /// The tables that answer what was missed.
@@ -209,17 +203,15 @@ impl Layout<'_> {
             cells
         });
         let headings = ["Should have paged", "Firings", "Last", "Outcome", "Why"];
-        if self.is_markdown {
+        if self.is_markdown || rows.is_empty() {
             return self.table(&headings, cells.collect(), more);
         }
-        let mut reasons = std::iter::once(None).chain(rows.iter().map(why));
-        let mut text = String::new();
-        for line in self.table(&headings[..4], cells.collect(), more).lines() {
-            let reason = reasons.next().flatten().map(|why| wrap("  ", "  ", &why, MAX_COLUMNS));
-            let lines = std::iter::once(line.to_owned()).chain(reason.into_iter().flatten());
-            text.extend(lines.map(|line| line + "\n"));
+
+        let mut lines = self.text_rows(&headings[..4], cells.collect());
+        for (line, row) in lines.iter_mut().skip(1).zip(rows) {
+            line.extend(why(row).map(|why| format!("  {}\n", printable_line(&why))));
         }
-        text
+        lines.concat() + &self.more(more)
     }
 
     fn outage(self, outage: &Outage) -> Vec<String> {
@@ -315,16 +307,23 @@ impl Layout<'_> {
         if rows.is_empty() {
             return String::new();
         }
-        let gap = if self.is_markdown { "\n" } else { "" };
-        let more = if more > 0 { format!("{gap}and {more} more\n") } else { String::new() };
+        let more = self.more(more);
         if self.is_markdown {
             let rows: String = rows.iter().map(|row| markdown::row(row)).collect();
             let rule = "---|".repeat(headings.len());
             return format!("| {} |\n|{rule}\n{rows}{more}", headings.join(" | "));
         }
-        let mut table = Table::new(headings);
-        rows.into_iter().for_each(|row| table.row(row));
-        table.text().lines().flat_map(|line| [line.trim_end(), "\n"]).chain([&*more]).collect()
+        self.text_rows(headings, rows).concat() + &more
+    }
+
+    fn text_rows(self, headings: &[&str], mut rows: Vec<Vec<String>>) -> Vec<String> {
+        rows.insert(0, headings.iter().copied().map(String::from).collect());
+        self.screen.table(&rows)
+    }
+
+    fn more(self, count: usize) -> String {
+        let gap = if self.is_markdown { "\n" } else { "" };
+        if count > 0 { format!("{gap}and {count} more\n") } else { String::new() }
     }
 
     /// Makes a user's string inert.
@@ -375,7 +374,8 @@ mod tests {
     const MARKUP: &str = "<b>|`[x](http://a)\n# @all";
 
     fn render(report: Value, is_markdown: bool) -> String {
-        Layout { report: &serde_json::from_value(report).unwrap(), is_markdown }.render()
+        let screen = if is_markdown { Screen::PIPE } else { Screen { columns: 100 } };
+        Layout { report: &serde_json::from_value(report).unwrap(), is_markdown, screen }.render()
     }
 
     #[test]

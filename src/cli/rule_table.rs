@@ -4,6 +4,7 @@ use std::io::{self, BufWriter, Write};
 
 use serde::Serialize;
 
+use super::terminal::{FOLD, Screen};
 use crate::daemon::{Level, RuleAnswer};
 use crate::model::{printable, printable_line};
 
@@ -23,11 +24,22 @@ pub(super) fn print(rules: &[RuleAnswer]) {
             format!("{title:titles$}  {result:results$}  ")
         }
     };
-    println!("\n{}Receivers", columns("Rule", "Result", "Backup"));
+
+    let screen = Screen::stdout();
     let next_line = format!("\n{}", columns("", "", ""));
+    let print_row = |first: &str, details: &[String]| {
+        let mut row = format!("{first}{}", details.join(&next_line));
+        if !row.lines().all(|line| screen.fits(line)) {
+            row = first.trim_end().to_owned();
+            row.extend(details.iter().map(|line| format!("\n{FOLD}{line}")));
+        }
+        print!("{}", screen.fit(&row));
+    };
+
+    println!("");
+    print_row(&columns("Rule", "Result", "Backup"), &["Receivers".to_owned()]);
     for rule in rules {
-        let first = columns(&title(rule), rule.outcome.as_str(), &backup(rule));
-        println!("{first}{}", details(rule).join(&next_line));
+        print_row(&columns(&title(rule), rule.outcome.as_str(), &backup(rule)), &details(rule));
     }
 }
 

@@ -7,7 +7,6 @@ mod names;
 mod show;
 
 use std::collections::HashSet;
-use std::io::IsTerminal as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -19,10 +18,10 @@ use serde_json::Value;
 use self::entry::{is_announcement, short_result, shown_time};
 use self::json::{list, text};
 use self::names::names;
-use crate::cli::amtool::Table;
 use crate::cli::connection::Connection;
 use crate::cli::hints;
 use crate::cli::selector::selector;
+use crate::cli::terminal::{self, Screen};
 use crate::cli::time::{Since, format_local, parse_since, parse_time, zone};
 use crate::history;
 use crate::model::{printable, printable_line};
@@ -33,8 +32,6 @@ const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
 const FOLLOW_WINDOW: Duration = Duration::from_mins(15);
 /// The most events that `--follow` requests per poll.
 const MAX_FOLLOW_EVENTS: usize = 1000;
-/// On a terminal, a longer row has its result on a line of its own.
-const MAX_ROW_CHARS: usize = 120;
 
 /// List past notifications and their results.
 #[derive(Debug, Args)]
@@ -131,8 +128,11 @@ impl History {
             .then(|| self.fetch(&query, Since::Ago(FOLLOW_WINDOW), MAX_FOLLOW_EVENTS))
             .transpose()?;
         let response = self.fetch(&query, self.since, self.limit)?;
-        let shown =
-            if self.json { format!("{response}\n") } else { render(&response, self.failed) };
+        let shown = if self.json {
+            format!("{response}\n")
+        } else {
+            render(&response, self.failed, Screen::stdout())
+        };
         print!("{}", printable(&shown));
         print_notes(&response);
         if !self.json && events(&response).next().is_none() {
@@ -186,7 +186,7 @@ impl History {
             for event in events(&response).filter(|event| event["outcome"] != "pending") {
                 let key = event.to_string();
                 if !shown.contains(&key) {
-                    println!("{}", row(event).join("  "));
+                    print!("{}", Screen::stdout().table(&[row(event).into()]).concat());
                 }
                 known.insert(key);
             }
@@ -254,34 +254,18 @@ fn outcome_name(outcome: &str) -> String {
 /// the list.
 fn print_notes(response: &Value) {
     for note in response["notes"].as_array().into_iter().flatten() {
-        eprintln!("Note: {}", printable_line(text(note)));
+        terminal::note(&format!("Note: {}", printable_line(text(note))));
     }
 }
 
-fn table(response: &Value) -> String {
-    let mut table = Table::new(&["ID", &format!("Time ({})", zone()), "To", "Alerts", "Why"]);
-    let mut results = vec!["Result".to_owned()];
-    for event in events(response) {
-        let [cells @ .., result] = row(event);
-        table.row(cells);
-        results.push(result);
-    }
-
-    // Programs expect one line for each entry.
-    let may_fold = std::io::stdout().is_terminal();
-    let mut lines = Vec::new();
-    for (cells, result) in table.text().lines().zip(results) {
-        let line = format!("{cells}{result}\n");
-        if may_fold && line.trim_end().chars().count() > MAX_ROW_CHARS {
-            lines.push(format!("{}\n    {result}\n", cells.trim_end()));
-        } else {
-            lines.push(line);
-        }
-    }
-    lines.concat()
+fn table(response: &Value, screen: Screen) -> String {
+    let time = format!("Time ({})", zone());
+    let mut rows = vec![["ID", &time, "To", "Alerts", "Why", "Result"].map(String::from).to_vec()];
+    rows.extend(events(response).map(|event| row(event).to_vec()));
+    screen.table(&rows).concat()
 }
 
-fn render(response: &Value, only_failed: bool) -> String {
+fn render(response: &Value, only_failed: bool, screen: Screen) -> String {
     let counts = response["counts"].as_object().into_iter().flatten();
     // The server counts an unconfirmed notification as failed, although it may have arrived.
     let has_unconfirmed = events(response).any(|event| event["unconfirmed"] == true);
@@ -307,7 +291,7 @@ fn render(response: &Value, only_failed: bool) -> String {
     };
     let is_merged = events(response).any(|event| list(&event["integrations"]).count() > 1);
     let unit = if is_merged { ", counting each integration" } else { "" };
-    format!("{}{counts}{unit}.{more}\n", table(response))
+    table(response, screen) + &screen.fit(&format!("{counts}{unit}.{more}"))
 }
 
 #[cfg(test)]
@@ -332,7 +316,8 @@ mod tests {
     fn the_total_does_not_call_an_unconfirmed_notification_failed() {
         let total = |unconfirmed: bool| {
             let event = json!({ "outcome": "failed", "unconfirmed": unconfirmed });
-            let text = render(&json!({ "events": [event], "counts": { "failed": 1 } }), false);
+            let response = json!({ "events": [event], "counts": { "failed": 1 } });
+            let text = render(&response, false, Screen::PIPE);
             text.lines().last().unwrap().to_owned()
         };
         assert_eq!([total(false), total(true)], ["1 failed.", "1 failed or without a response."]);

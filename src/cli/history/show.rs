@@ -12,6 +12,7 @@ use super::entry::{result, shown_time, time};
 use super::json::{list, text};
 use crate::cli::connection::Connection;
 use crate::cli::explain;
+use crate::cli::terminal::Screen;
 use crate::cli::time::format_local;
 use crate::engine::PlanDefinition;
 use crate::model::{LabelSet, printable, printable_line};
@@ -36,7 +37,7 @@ impl Show {
         let response = self.connection.get_ok(&format!("/api/v1/history/{}", self.id), &[])?;
         let requested = list(&response["notifications"]).next_back().context(UNEXPECTED_FORMAT)?;
         if !self.as_test {
-            print!("{}", render(&response, requested));
+            print!("{}", Screen::stdout().fit(&render(&response, requested)));
             return Ok(ExitCode::SUCCESS);
         }
         if response["event"]["alertmanager"].is_string() {

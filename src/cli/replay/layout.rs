@@ -1,7 +1,7 @@
 //! Lays out a replay report as plain text or Markdown.
 
 use crate::cli::markdown::{self, code};
-use crate::model::printable_line;
+use crate::cli::terminal::wrap;
 
 /// The width of plain text.
 const MAX_COLUMNS: usize = 120;
@@ -82,25 +82,6 @@ impl Report {
             blocks.push(table(&["Result", "Change", "Alert", "Configuration"], items));
         }
         blocks.join("\n")
-    }
-}
-
-/// Breaks `text` into lines, at spaces if possible. The first starts with `first`, the others with
-/// `rest`, which has the same width.
-pub(in crate::cli) fn wrap(first: &str, rest: &str, text: &str, columns: usize) -> Vec<String> {
-    let text = printable_line(text);
-    let width = columns - rest.len();
-    let mut left = text.as_str();
-    let mut lines = Vec::new();
-    loop {
-        let prefix = if lines.is_empty() { first } else { rest };
-        let Some((limit, _)) = left.char_indices().nth(width) else {
-            lines.push(format!("{prefix}{left}"));
-            return lines;
-        };
-        let end = left[..limit].rfind([' ', ',']).map_or(limit, |index| index + 1);
-        lines.push(format!("{prefix}{}", left[..end].trim_end()));
-        left = left[end..].trim_start();
     }
 }
 

@@ -18,7 +18,6 @@ use clap::{Args, ValueEnum};
 
 use self::differences::{Difference, Kind, Side, differences};
 use self::files::ConfigFiles;
-pub(super) use self::layout::wrap;
 use self::receivers::changed_integrations;
 use self::report::Comparison;
 use self::self_check::SelfCheck;

@@ -147,14 +147,44 @@ async fn the_timeline_omits_a_long_response_and_a_terminal_gets_narrow_rows() {
     .await;
     assert!(!text.contains("echo"), "{text}");
 
-    let command = format!("'{}' history {}", binary(), tocsin.connection_flags().join(" "));
-    let on_terminal = Command::new("script")
-        .args(["-qc", &command, "/dev/null"])
-        .stdin(Stdio::null())
-        .output()
-        .await;
-    let shown = String::from_utf8(on_terminal.expect("script").stdout).expect("UTF-8");
+    let shown = on_terminal(&tocsin, "history").await;
     assert!(shown.contains("\n    accepted in "), "{shown}");
     let piped = tocsin.printed(&["history"]).await;
     assert!(piped.contains("first notification  accepted in "), "{piped}");
+}
+
+/// What a command prints to a terminal of 100 columns.
+async fn on_terminal(tocsin: &Tocsin, arguments: &str) -> String {
+    let flags = tocsin.connection_flags().join(" ");
+    let command = format!("stty cols 100; '{}' {arguments} {flags}", binary());
+    let mut script = Command::new("script");
+    script.args(["-qc", &command, "/dev/null"]).stdin(Stdio::null());
+    String::from_utf8(script.output().await.expect("script").stdout).expect("UTF-8")
+}
+
+#[tokio::test]
+#[ignore = "needs script"]
+async fn output_fits_a_terminal_and_a_pipe_gets_whole_lines() {
+    let error = "the routing key of this service is unknown, so ask its owner for a new one today";
+    let service = MockServer::start(move |_| (400, Vec::new(), error.to_owned())).await;
+    let config = format!(
+        "route: {{receiver: database-platform-on-call, group_wait: 0s}}\n\
+         receivers: [{{name: database-platform-on-call, webhook_configs: [{{url: 'http://{}/'}}]}}]",
+        service.address()
+    );
+    let tocsin = TocsinBuilder::new(&config).start().await;
+    let labels = json!({ "alertname": "ReplicationLag", "instance": "db-".repeat(50) });
+    tocsin.push(&json!([{ "labels": labels }])).await.expect("a response");
+    wait_for_headline(&tocsin, "ReplicationLag", "FAILED").await;
+
+    for command in ["history", "report", "explain ReplicationLag", "check --drill"] {
+        let shown = on_terminal(&tocsin, command).await;
+        let mut prose = shown.lines().filter(|line| !line.trim_start().starts_with('`'));
+        assert!(prose.all(|line| line.chars().count() <= 100), "{shown}");
+        assert!(Vec::from_iter(shown.split_whitespace()).join(" ").contains(error), "{shown}");
+
+        let piped = tocsin.command(&Vec::from_iter(command.split(' '))).await.stdout;
+        let piped = String::from_utf8(piped).expect("UTF-8");
+        assert!(piped.lines().any(|line| line.len() > 100 && line.contains(error)), "{piped}");
+    }
 }
