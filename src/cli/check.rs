@@ -204,9 +204,12 @@ impl Progress {
 
 fn render_result(result: &DrillResult) -> String {
     let DrillResult { integration, state, delivered, response } = result;
-    let (mark, outcome) = if *delivered { ('✓', "delivered") } else { ('✗', "failed") };
-    let colon = if response.is_empty() { "" } else { ": " };
-    printable_line(&format!("{mark} {integration} {state} {outcome}{colon}{response}")) + "\n"
+    let line = if *delivered {
+        format!("✓ {integration} {state} delivered")
+    } else {
+        format!("✗ {integration} {state} failed: {response}")
+    };
+    printable_line(&line) + "\n"
 }
 
 fn render(verdict: &Verdict, is_forwarding_only: bool) -> String {
@@ -275,6 +278,20 @@ mod tests {
         let link = "! Alertmanagers  one is down\n";
         assert_eq!(render(&verdict, false), format!("PROTECTED  Yes.\n\n{link}"));
         assert_eq!(render(&verdict, true), format!("Forwarding works, with warnings\n\n{link}"));
+    }
+
+    #[test]
+    fn a_drill_shows_only_the_response_of_a_failure() {
+        let line = |delivered: bool| {
+            let result = json!({
+                "integration": "sms", "state": "firing", "delivered": delivered, "response": "{}",
+            });
+            render_result(&serde_json::from_value(result).unwrap())
+        };
+        assert_eq!(
+            [true, false].map(line),
+            ["✓ sms firing delivered\n", "✗ sms firing failed: {}\n"]
+        );
     }
 
     #[test]

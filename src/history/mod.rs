@@ -42,11 +42,11 @@ pub use query::timeline::{Slots, Strip, Timeline, TimelineRequest};
 pub use query::transfer::ExportWriter;
 pub use query::upstream::UpstreamHistory;
 pub use rebuild::replay_journal;
-pub(crate) use records::MAX_RESPONSE_CHARS;
 pub use records::{
     DecisionRecord, Escalation, ForwardRecord, NotificationOutcome, NotificationRecord,
     UpstreamRecord, describe_attempts,
 };
+pub(crate) use records::{MAX_RESPONSE_CHARS, SENT_BY_ALERTMANAGER};
 pub use rules::{Rule, Rules};
 #[cfg(feature = "internals")]
 pub use types::Firing;

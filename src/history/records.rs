@@ -286,6 +286,8 @@ impl NotificationRecord {
 /// The longest response to a delivered notification that a list shows, with its latency. Some
 /// services return the whole message.
 pub(crate) const MAX_RESPONSE_CHARS: usize = 50;
+/// The stored reason of a notification in an Alertmanager's log.
+pub(crate) const SENT_BY_ALERTMANAGER: &str = "sent by Alertmanager";
 
 /// Why an alert's page waited, or was sent again.
 #[derive(Debug, Clone, Copy)]

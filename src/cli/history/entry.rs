@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::json::{list, text};
-use crate::history::{MAX_RESPONSE_CHARS, describe_attempts};
+use crate::history::{MAX_RESPONSE_CHARS, SENT_BY_ALERTMANAGER, describe_attempts};
 use crate::model::{Timestamp, ui_url};
 
 /// Returns when the notification was delivered, or else when its group was flushed.
@@ -11,13 +11,20 @@ pub(super) fn shown_time(entry: &Value) -> &str {
     entry["deliveredAt"].as_str().unwrap_or_else(|| text(&entry["at"]))
 }
 
-/// Formats the response or error, with the retries, the delay and the warnings.
+/// Formats the response or error in full, with its source and the reason for a backup's page.
 pub(super) fn result(entry: &Value) -> String {
-    result_with(entry, text(&entry["reason"]))
+    let mut reason = text(&entry["reason"]).to_owned();
+    if let Some(url) = entry["alertmanager"].as_str().filter(|url| !url.is_empty()) {
+        reason = format!("{reason} (read from {})", ui_url(url));
+    }
+
+    let mut result = result_with(entry, &reason);
+    result.extend(entry["fallbackReason"].as_str().map(|reason| format!("; reason: {reason}")));
+    result
 }
 
-/// Like [`result`], without the long body of a successful response. Some services return the whole
-/// message.
+/// The result in a list. It omits what the other columns say, and the long body of a successful
+/// response. Some services return the whole message.
 pub(super) fn short_result(entry: &Value) -> String {
     let reason = text(&entry["reason"]);
     let is_delivered = matches!(text(&entry["outcome"]), "notified" | "resolved");
@@ -25,7 +32,8 @@ pub(super) fn short_result(entry: &Value) -> String {
         Some(millis) if is_delivered && reason.chars().count() > MAX_RESPONSE_CHARS => {
             result_with(entry, &format!("accepted in {millis} ms"))
         }
-        _ => result(entry),
+        _ if reason == SENT_BY_ALERTMANAGER => String::new(),
+        _ => result_with(entry, reason),
     }
 }
 
@@ -42,16 +50,14 @@ pub(super) fn is_announcement(entry: &Value) -> bool {
     entry["escalation"]["when"] == "acknowledged"
 }
 
+/// Adds the retries, the delay and the warnings.
 fn result_with(entry: &Value, reason: &str) -> String {
     let attempts = entry["attempts"].as_u64().unwrap_or_default() as u32;
     let failed = if entry["unconfirmed"] == true { "NO RESPONSE" } else { "FAILED" };
     let mut parts = vec![match (text(&entry["outcome"]), attempts) {
         ("failed", 2..) => format!("{failed} {attempts}×: {reason}"),
         ("failed", _) => format!("{failed}: {reason}"),
-        _ => match entry["alertmanager"].as_str().filter(|url| !url.is_empty()) {
-            Some(url) => format!("{reason} (read from {})", ui_url(url)),
-            None => reason.to_owned(),
-        },
+        _ => reason.to_owned(),
     }];
     if let Some((delivered, flushed)) = time(&entry["deliveredAt"]).zip(time(&entry["at"])) {
         parts.extend(describe_attempts(
@@ -60,7 +66,6 @@ fn result_with(entry: &Value, reason: &str) -> String {
             text(&entry["lastError"]),
         ));
     }
-    parts.extend(entry["fallbackReason"].as_str().map(|reason| format!("reason: {reason}")));
     let rule = &entry["escalation"];
     if let Some(from) = rule["from"].as_str() {
         let how = if is_announcement(entry) { "announced for" } else { "escalated from" };

@@ -330,14 +330,15 @@ mod tests {
             "integrations": ["team/slack[0]"], "alertmanager": "http://am:9093/api/v2/alerts",
         });
         let row = row(&event);
-        assert_eq!(
-            [&row[2], &row[4], &row[5]],
-            [
-                "team/slack[0]",
-                "notified by Alertmanager",
-                "sent by Alertmanager (read from http://am:9093)"
-            ]
-        );
+        assert_eq!([&row[2], &row[4], &row[5]], ["team/slack[0]", "notified by Alertmanager", ""]);
+        assert_eq!(entry::result(&event), "sent by Alertmanager (read from http://am:9093)");
+    }
+
+    #[test]
+    fn only_show_repeats_why_the_backup_was_paged() {
+        let event = json!({ "outcome": "notified", "reason": "200 OK", "fallbackReason": "down" });
+        assert_eq!(row(&event)[5], "200 OK");
+        assert_eq!(entry::result(&event), "200 OK; reason: down");
     }
 
     #[test]

@@ -12,7 +12,7 @@ use crate::engine::Report;
 use crate::history::event::HistoryEvent;
 use crate::history::format::schema::millis;
 use crate::history::format::{notified, upstream};
-use crate::history::records::NotificationOutcome;
+use crate::history::records::{NotificationOutcome, SENT_BY_ALERTMANAGER};
 use crate::history::rules::Rule;
 use crate::model::{
     Alert, Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, HashedMap,
@@ -83,7 +83,7 @@ impl RowWriter<'_> {
             NotificationOutcome::UpstreamResolved
         };
         let reason = match entry.sends_resolved || !entry.firing.is_empty() {
-            true => "sent by Alertmanager",
+            true => SENT_BY_ALERTMANAGER,
             false => "not sent, because of send_resolved: false",
         };
         let cause = entry.resolved.first().map_or("", |_| upstream::resolves(entry.sends_resolved));

@@ -61,7 +61,8 @@ receivers:
     wait_for_verdict(&sidecar, "Lost", "PAGED   Alertmanager notified broken (webhook)").await;
     let listed = eventually("the history lists the second notification", || async {
         let listed = sidecar.printed(&["history"]).await;
-        let is_sent = |line: &str| line.contains("Lost") && line.contains("sent by Alertmanager");
+        let is_sent =
+            |line: &str| line.contains("Lost") && line.contains("notified by Alertmanager");
         listed.lines().any(is_sent).then_some(listed)
     })
     .await;
