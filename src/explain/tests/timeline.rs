@@ -194,3 +194,20 @@ fn the_strip_and_the_history_follow_the_last_facts_of_a_firing() {
         assert_eq!(listed(&tocsin, false, "chat"), "");
     }
 }
+
+#[test]
+fn a_probable_page_keeps_the_time_at_which_it_was_seen() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    tocsin.fire("Disk");
+    for (second, stage) in [(40, PageStage::Flushed), (340, PageStage::GroupInterval)] {
+        tocsin.run_until(at(second));
+        end_at_failing_pager(&mut tocsin, &["Disk"], stage, PageEvidence::Success);
+    }
+
+    let times = |since| {
+        let search = Search { since: Some(at(since)), ..Search::default() };
+        let entries = tocsin.sources().history.unwrap().search(&search).unwrap().entries;
+        Vec::from_iter(entries.iter().map(|entry| entry.at))
+    };
+    assert_eq!([0, 100].map(times), [vec![at(40)], vec![]]);
+}

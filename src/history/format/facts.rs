@@ -112,13 +112,7 @@ impl LastFacts {
         is_alert: impl Fn(u64) -> bool,
         is_wanted: impl Fn(&FiringFacts) -> bool,
     ) -> rusqlite::Result<Self> {
-        let mut query = connection.prepare("SELECT id, facts FROM facts WHERE at >= ?")?;
-        let (mut rows, mut wanted) = (query.query([since])?, HashSet::<u32>::new());
-        while let Some(row) = rows.next()? {
-            if rmp_serde::from_slice(row.get_ref(1)?.as_blob()?).is_ok_and(|it| is_wanted(&it)) {
-                wanted.insert(row.get(0)?);
-            }
-        }
+        let wanted = wanted_rows(connection, since, is_wanted)?;
         if wanted.is_empty() {
             return Ok(Self::default());
         }
@@ -162,6 +156,29 @@ impl LastFacts {
         Ok(found)
     }
 
+    /// Dates the firings whose last facts are wanted by their first such facts since a time.
+    pub(crate) fn date_by_first(
+        &mut self,
+        connection: &Connection,
+        since: i64,
+        is_wanted: impl Fn(&FiringFacts) -> bool,
+    ) -> rusqlite::Result<()> {
+        if !self.rows.values().any(|facts| is_wanted(facts)) {
+            return Ok(());
+        }
+
+        let wanted = wanted_rows(connection, since, is_wanted)?;
+        lists::visit(connection, TABLE, since, |item, alerts| {
+            for (alert, _) in alerts.iter().filter(|_| wanted.contains(&item.id)) {
+                let Some(index) = self.index((alert, item.target)) else { continue };
+                let (.., last_row, at) = &mut self.firings[index];
+                if wanted.contains(last_row) {
+                    *at = item.at.min(*at);
+                }
+            }
+        })
+    }
+
     fn index(&self, firing: Firing) -> Option<usize> {
         self.firings.binary_search_by_key(&firing, |(alert, key, ..)| (*alert, *key)).ok()
     }
@@ -181,4 +198,20 @@ impl LastFacts {
     pub(crate) fn bytes(&self) -> usize {
         size_of_val(&self.firings[..]) + 4 * size_of::<FiringFacts>() * self.rows.len()
     }
+}
+
+/// The rows with wanted facts that have been used since a time.
+fn wanted_rows(
+    connection: &Connection,
+    since: i64,
+    is_wanted: impl Fn(&FiringFacts) -> bool,
+) -> rusqlite::Result<HashSet<u32>> {
+    let mut query = connection.prepare("SELECT id, facts FROM facts WHERE at >= ?")?;
+    let (mut rows, mut wanted) = (query.query([since])?, HashSet::<u32>::new());
+    while let Some(row) = rows.next()? {
+        if rmp_serde::from_slice(row.get_ref(1)?.as_blob()?).is_ok_and(|it| is_wanted(&it)) {
+            wanted.insert(row.get(0)?);
+        }
+    }
+    Ok(wanted)
 }

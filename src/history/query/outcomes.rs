@@ -10,6 +10,9 @@ use crate::history::format::schema::timestamp;
 use crate::history::records::NotificationOutcome;
 use crate::model::{FiringFacts, HashedMap, IntegrationId, PageOutcome};
 
+/// How long before the period a firing's page is looked for.
+const PAGE_LOOKBACK_MILLIS: i64 = 24 * 3_600_000;
+
 /// Returns the entries from `since` on. Firings share one if their facts were recorded together.
 pub(super) fn entries(
     connection: &Connection,
@@ -29,7 +32,12 @@ pub(super) fn entries(
         }
     };
     let is_alert = |alert| alerts.is_none_or(|wanted| wanted.contains_key(&alert));
-    let found = LastFacts::find(connection, since, is_alert, |facts| outcome(facts).is_some())?;
+    let mut found = LastFacts::find(connection, since, is_alert, |facts| outcome(facts).is_some())?;
+
+    // Later facts, such as the firing's end, do not move its page.
+    let is_page = |facts: &FiringFacts| facts.judge().outcome() == PageOutcome::ProbablyPaged;
+    found.date_by_first(connection, since.saturating_sub(PAGE_LOOKBACK_MILLIS), is_page)?;
+
     let mut shared = BTreeMap::<_, Vec<u64>>::new();
     for (alert, facts, at) in found.iter() {
         shared.entry((at, facts)).or_default().push(alert);
