@@ -185,29 +185,33 @@ async fn simulate(
     stop: &CancellationToken,
     steps: impl Future<Output = anyhow::Result<()>>,
 ) -> anyhow::Result<ExitCode> {
-    let is_interactive = std::io::stdin().is_terminal();
     let seen = async {
         steps.await?;
-        if is_interactive {
+        if is_interactive() {
             return std::future::pending().await;
         }
         request(&endpoint(tocsin)?, Method::GET, "/").await
     };
-    let deadline = if is_interactive { Duration::MAX } else { DEADLINE };
+    let deadline = if is_interactive() { Duration::MAX } else { DEADLINE };
     tokio::select! {
         never = rule_engine(tocsin, stand_ins) => never,
         () = stop.cancelled() => Ok(interrupted()),
         seen = tokio::time::timeout(deadline, seen) => {
             seen.context("timed out waiting for the notifications")??;
-            print_line("Done. In a terminal, the demo runs until Ctrl-C.");
+            print_line("\nDone. In a terminal, the demo runs until Ctrl-C.");
             Ok(ExitCode::SUCCESS)
         }
     }
 }
 
+/// Without a terminal, the demo exits after its last step.
+fn is_interactive() -> bool {
+    std::io::stdin().is_terminal()
+}
+
 /// On a terminal, Ctrl-C is the demo's normal end.
 fn interrupted() -> ExitCode {
-    if std::io::stdin().is_terminal() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if is_interactive() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 /// Evaluates the rules periodically. Returns only if the client cannot be built.

@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::stand_ins::{PAGER, StandIns};
-use super::{PAGERS, endpoint, print_line, program, request};
+use super::{PAGERS, endpoint, is_interactive, print_line, program, request};
 use crate::client::{Client, Endpoint, PushOptions};
 use crate::daemon::{Verdict, clock};
 use crate::model::{Alert, LabelSet, Timestamp};
@@ -53,6 +53,13 @@ pub(super) async fn tell(
     if let Some(page) = stand_ins.page("ShopDown") {
         print_line(&format!("\n   │ {}", page.replace('\n', "\n   │ ")));
     }
+    if is_interactive() {
+        suggest_commands(tocsin, mocks);
+    }
+    Ok(())
+}
+
+fn suggest_commands(tocsin: SocketAddr, mocks: SocketAddr) {
     let program = program();
     print_line(&format!(
         "\nIn another terminal, ask why, check each link, audit the rules, and repair the pager:\n\n  \
@@ -61,7 +68,6 @@ pub(super) async fn tell(
          {program} audit --prometheus.url=http://{mocks} --delivery.pagers={PAGERS}\n  \
          curl -X POST http://{mocks}/pager/work\n"
     ));
-    Ok(())
 }
 
 /// Polls `path`, and returns the first response that `is_done`.

@@ -118,10 +118,10 @@ async fn the_demo_exits_after_notifying_and_leaves_no_files() {
         "backup        [FIRING:1] ShopDown: The shop does not respond",
         "│ Sent by tocsin because ",
         "8. Backup paged",
-        " explain ShopDown --tocsin.url=",
     ] {
         assert!(stdout_text.contains(arrived), "{arrived:?} is not in {stdout_text}");
     }
+    assert!(!stdout_text.contains(" explain ShopDown"), "its server is gone: {stdout_text}");
     let readme = crate::docs::markdown::Page::read("README.md").blocks;
     let mut from_demo = readme.iter().skip_while(|block| block.text != "cargo run -- demo\n");
     for shown in from_demo.nth(1).expect("the demo's output").text.split(['\n', '…']) {
