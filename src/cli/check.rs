@@ -30,7 +30,7 @@ const NO_BACKUP: &str =
 
 /// Check that a page would arrive, and show what to change if not.
 ///
-/// The running server checks each link from the rule engine to the pager. Exit codes: 0 PROTECTED,
+/// The running server checks each link from the sender to the pager. Exit codes: 0 PROTECTED,
 /// even with warnings; 1 NOT PROTECTED, a failed drill, or no response.
 #[derive(Debug, Args)]
 pub(super) struct Check {

@@ -86,8 +86,13 @@ fn outcome_name(worded: &WordedOutcome) -> String {
 
 /// The firing's outcome, where it has one. An older server sends no label either.
 fn headline(verdict: &Summary) -> Option<String> {
-    let label = || Some(verdict.label.clone()).filter(|label| !label.is_empty());
-    verdict.outcome.as_ref().map(outcome_name).or_else(label)
+    match (&verdict.outcome, verdict.label.as_str()) {
+        (Some(outcome), _) => Some(outcome_name(outcome)),
+        (None, "") => None,
+        // The JSON keeps the older name.
+        (None, "FALLBACK") => Some("BACKUP PAGED".to_owned()),
+        (None, label) => Some(label.to_owned()),
+    }
 }
 
 fn verdict_lines(tally: Option<String>, Answer { summary, answer }: &Answer) -> [Vec<String>; 2] {
@@ -262,6 +267,12 @@ mod tests {
         let response =
             json!({ "verdict": { "answer": "silenced", "text": "By ana.", "until": null } });
         assert!(render(&response, None, false).starts_with("SILENCED   By ana.\n"));
+    }
+
+    #[test]
+    fn the_backup_has_the_same_name_without_an_outcome() {
+        let response = json!({ "verdict": { "label": "FALLBACK", "text": "By SMS." } });
+        assert!(render(&response, None, false).starts_with("BACKUP PAGED   By SMS.\n"));
     }
 
     #[test]

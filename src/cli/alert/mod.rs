@@ -14,8 +14,7 @@ pub(super) enum Alert {
     Query(query::Query),
     /// Add an alert.
     Add(add::Add),
-    /// Resolve alerts by hand. An alert that still fires in its rule engine returns with the next
-    /// resend.
+    /// Resolve alerts by hand. An alert returns if its sender pushes it again.
     Expire(expire::Expire),
 }
 

@@ -54,7 +54,7 @@ pub(super) struct Demo {
     /// exit.
     #[arg(long, value_name = "DIR")]
     write: Option<PathBuf>,
-    /// Run only the simulated rule engine, Alertmanager and receivers. Start tocsin yourself with
+    /// Run only the simulated Prometheus, Alertmanager and receivers. Start tocsin yourself with
     /// the files from --write.
     #[arg(long, conflicts_with = "write")]
     stand_ins: bool,

@@ -63,7 +63,7 @@ impl Sentences<'_> {
                 self.zone.time(*until)
             ),
             Caveat::InGrace { pushed_at, until } => format!(
-                "The rule engine has not resent the alert since {}. It is firing only through \
+                "The sender has not resent the alert since {}. It is firing only through \
                  --alerts.timeout-grace, until {}.",
                 self.zone.time(*pushed_at),
                 self.zone.time(*until)
@@ -77,11 +77,11 @@ impl Sentences<'_> {
                     "The alert had already ended when tocsin first recorded it, {} after its \
                      endsAt. If it should be firing, check the clock of {}.",
                     seconds(*late),
-                    if sender.is_empty() { "its client" } else { sender }
+                    if sender.is_empty() { "its sender" } else { sender }
                 )
             }
             Caveat::Disagreement(found) => format!(
-                "Two rule engines disagree: {} resolves the alert, and {} keeps it firing.",
+                "Two senders disagree: {} resolves the alert, and {} keeps it firing.",
                 host(&found.resolved_by),
                 host(&found.fired_by)
             ),
@@ -133,7 +133,7 @@ impl Sentences<'_> {
             ),
             UnsentResolve::Held => format!(
                 "tocsin is holding back the backup's resolve, so the incident stays open at {names}. It \
-                 sends the resolve once the rule engine has pushed for three of the alert's \
+                 sends the resolve once the sender has pushed for three of the alert's \
                  validities without it, or after a day. With --prometheus.url, a rule that is gone or \
                  inactive for as long counts too; tocsin checks that every 5m."
             ),

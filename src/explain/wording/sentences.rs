@@ -479,13 +479,13 @@ impl Sentences<'_> {
         parts.join(" ")
     }
 
-    /// Assumes Prometheus, unless another client is recorded.
+    /// Assumes Prometheus, unless another sender is recorded.
     fn sender(&self) -> &'static str {
         let client = &self.evidence.content.origin.sender;
         if client.is_empty() || client.starts_with("Prometheus/") {
             "Prometheus"
         } else {
-            "the client"
+            "the sender"
         }
     }
 

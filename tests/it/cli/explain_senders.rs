@@ -100,7 +100,7 @@ async fn a_scripts_alert_is_not_attributed_to_prometheus() {
     alertmanager.set_reply(Reply::Status(503));
     let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
     for (name, agent, sender) in
-        [("Export", "curl/8.14.1", "The client"), ("Disk", "Prometheus/3.5.3", "Prometheus")]
+        [("Export", "curl/8.14.1", "The sender"), ("Disk", "Prometheus/3.5.3", "Prometheus")]
     {
         let request =
             tocsin.request(reqwest::Method::POST, "/api/v2/alerts").header("user-agent", agent);

@@ -121,7 +121,7 @@ async fn a_404_from_the_alertmanager_suggests_path_prefix() {
     .await;
     let (text, code) = wait_for_headline(&tocsin, "Disk", "UNKNOWN").await;
     assert!(
-        text.contains("path_prefix") && text.contains("The client may have") && code == Some(3),
+        text.contains("path_prefix") && text.contains("The sender may have") && code == Some(3),
         "{text}"
     );
     assert!(tocsin.printed(&["queues"]).await.contains("path_prefix"));
