@@ -20,12 +20,9 @@ pub(super) async fn facts() -> Facts {
 }
 
 fn subcommands(help: &str) -> impl Iterator<Item = &str> {
-    let section = help
-        .lines()
-        .skip_while(|line| *line != "Commands:")
-        .skip(1)
-        .take_while(|line| !line.is_empty());
-    section
+    let sections = help.split("\n\n").filter(|section| section.starts_with("Commands"));
+    sections
+        .flat_map(str::lines)
         .filter_map(|line| line.strip_prefix("  ")?.split(' ').next())
         .filter(|name| !["", "help"].contains(name))
 }
