@@ -20,6 +20,9 @@ use crate::net::{HttpClient, Request, Response};
 
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
+/// In the help, these flags follow those of the command.
+const HEADING: &str = "Connection";
+
 /// The flags that locate the server.
 #[derive(Debug, Clone, Args)]
 pub(super) struct Connection {
@@ -29,16 +32,17 @@ pub(super) struct Connection {
         long = "tocsin.url",
         alias = "alertmanager.url",
         value_name = "URL",
-        default_value = "http://127.0.0.1:9095"
+        default_value = "http://127.0.0.1:9095",
+        help_heading = HEADING
     )]
     url: String,
     /// File with the CA, client certificate and credentials, in http_config format. Also read from
     /// TOCSIN_HTTP_CONFIG_FILE or amtool's configuration file.
-    #[arg(long = "http.config.file", value_name = "FILE")]
+    #[arg(long = "http.config.file", value_name = "FILE", help_heading = HEADING)]
     http_config: Option<OsString>,
     /// Timeout for a response.
     #[arg(long, value_name = "DURATION", default_value = "10s",
-        value_parser = crate::model::parse_flag_duration)]
+        value_parser = crate::model::parse_flag_duration, help_heading = HEADING)]
     timeout: Duration,
 }
 

@@ -1,22 +1,29 @@
-//! `tocsin -h` and `tocsin help`: one screen. clap's own help, `--help`, has every flag and command.
+//! The help. `tocsin -h` and `tocsin help` fit one screen, and `--help` has every flag and command.
 
 use std::ffi::OsString;
 use std::path::Path;
 
+use clap::Command;
+
+use super::terminal::Screen;
 use crate::daemon::Options;
 
-pub(super) const SHORT: &str = "\
+const INTRODUCTION: &str = "\
 tocsin forwards and routes alerts, and pages you when Alertmanager does not.
-Start with `tocsin audit`. It only reads, and needs no configuration.
+Start with `tocsin audit`. It only reads, and needs no configuration.";
 
+pub(super) const RECIPES: &str = "\
 Protect a Prometheus. fallback.yml names a backup, in Alertmanager's format:
   tocsin --prometheus.url=http://localhost:9090 --config.file=fallback.yml \\
     --delivery.pagers=pagerduty
 Add 127.0.0.1:9095 to Prometheus's alerting.alertmanagers, reload it, and run:
   tocsin check --drill --wait=2m
 Forward from a socket to discovered Alertmanagers (see prometheus.yml.example):
-  tocsin --config.file=prometheus.yml --web.listen-address=unix:tocsin.sock
+  tocsin --config.file=prometheus.yml --web.listen-address=unix:tocsin.sock";
 
+const USAGE: &str = "Usage: tocsin [OPTIONS]\n       tocsin <COMMAND>";
+
+const MAIN_COMMANDS: &str = "\
 Commands:
   demo          Watch a pager break and tocsin page instead
   audit         Show whom each rule would notify, and which reach no one
@@ -31,8 +38,48 @@ Commands:
 Web UI: http://localhost:9095/. More: `tocsin help COMMAND`, `tocsin --help`.
 ";
 
+/// The commands of `--help`, by job.
+const GROUPS: [(&str, &[&str]); 4] = [
+    (
+        "Commands for setting up",
+        &["demo", "audit", "check", "check-config", "notify", "completion"],
+    ),
+    ("Commands for being on call", &["explain", "ack", "unack", "silence", "history", "report"]),
+    ("Commands for forwarding", &["alert", "queues", "rejected"]),
+    (
+        "Commands for replacing Alertmanager (--config.file=alertmanager.yml)",
+        &["config", "cluster", "template", "test", "replay", "compare"],
+    ),
+];
+
 pub(super) const NO_CONFIGURATION: &str =
     "prometheus.yml: No such file or directory. Pass --config.file, or try `tocsin audit`.";
+
+pub(super) fn short() -> String {
+    format!("{INTRODUCTION}\n\n{RECIPES}\n\n{MAIN_COMMANDS}")
+}
+
+/// Lays out `tocsin --help`. clap cannot group commands, so this hides its list.
+fn long(program: Command) -> String {
+    let mut lines = Vec::new();
+    for (heading, names) in GROUPS {
+        lines.push(format!("\n{heading}:"));
+        for command in names.iter().filter_map(|name| program.find_subcommand(name)) {
+            let about = command.get_about().unwrap_or_default();
+            lines.push(format!("  {:14}{about}", command.get_name()));
+        }
+    }
+
+    let mut flags =
+        program.mut_subcommands(|command| command.hide(true)).help_template("{all-args}");
+    let commands = Screen::stdout().fit(&lines.join("\n"));
+    format!("{INTRODUCTION}\n\n{RECIPES}\n\n{USAGE}\n{commands}\n{}", flags.render_help())
+}
+
+/// The end of a command's help.
+pub(super) fn examples(lines: &[&str]) -> String {
+    format!("Examples:\n  {}", lines.join("\n  "))
+}
 
 /// Returns true if the server would fail for lack of the file that it reads by default.
 pub(super) fn lacks_default_file(options: &Options) -> bool {
@@ -40,9 +87,13 @@ pub(super) fn lacks_default_file(options: &Options) -> bool {
     options.config_files == [default] && matches!(default.try_exists(), Ok(false))
 }
 
-/// Returns true if the arguments, which start with the program's name, ask for [`SHORT`].
-pub(super) fn is_short(arguments: &[OsString]) -> bool {
-    matches!(arguments, [_, word] if word == "-h" || word == "help")
+/// Returns the program's help if the arguments, which start with its name, ask for that.
+pub(super) fn requested(arguments: &[OsString], program: fn() -> Command) -> Option<String> {
+    match arguments {
+        [_, word] if word == "-h" || word == "help" => Some(short()),
+        [_, word] if word == "--help" => Some(long(program())),
+        _ => None,
+    }
 }
 
 /// Rewrites `tocsin help COMMAND` to `tocsin COMMAND --help`.

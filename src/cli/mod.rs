@@ -60,16 +60,6 @@ pub use serve::serve_until;
 use crate::daemon::{self, Options};
 use crate::model::printable;
 
-const EXAMPLES: &str = "\
-Examples:
-  tocsin demo                                    Try tocsin with simulated alerts
-  tocsin audit                                   Show whom each of Prometheus's rules would notify
-  tocsin --prometheus.url=URL --config.file=FILE Page this file's receivers if Alertmanager does not
-  tocsin check --drill --wait=2m                 Prove that a page would arrive
-  tocsin --config.file=prometheus.yml            Forward alerts to this file's Alertmanagers
-  tocsin --config.file=alertmanager.yml          Notify receivers, in place of Alertmanager
-  tocsin explain alertname=DiskFull --at 03:12   Find out why an alert did or did not page";
-
 /// A Prometheus-side notifier sidecar. It forwards alerts durably to every Alertmanager, and pages
 /// a backup when Alertmanager does not. It can also notify receivers in Alertmanager's place.
 #[derive(Debug, Parser)]
@@ -79,7 +69,7 @@ Examples:
     args_conflicts_with_subcommands = true,
     disable_help_subcommand = true
 )]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = help::RECIPES)]
 pub struct CommandLine {
     #[command(flatten)]
     options: Options,
@@ -95,18 +85,33 @@ enum Command {
     /// Everything runs in one process on loopback. A simulated day takes five minutes and repeats
     /// until Ctrl-C, and the demo deletes its files afterwards. If standard input is not a
     /// terminal, it exits 0 once the backup has been paged, or 1 after two minutes.
+    #[command(after_help = help::examples(&["tocsin demo", "tocsin demo --write=my-setup"]))]
     Demo(demo::Demo),
+    #[command(after_help = help::examples(&[
+        "tocsin audit --prometheus.url=http://localhost:9090",
+        "tocsin audit --delivery.pagers=pagerduty --delivery.must-page=severity=critical",
+    ]))]
     Audit(audit::Audit),
+    #[command(after_help = help::examples(&[
+        "tocsin check --drill --wait=2m",
+        "tocsin check --forwarding --tocsin.url=unix:tocsin.sock",
+    ]))]
     Check(check::Check),
     /// Validate configuration files exactly as startup and reload do.
+    #[command(after_help = help::examples(&["tocsin check-config --lint fallback.yml"]))]
     CheckConfig(check_config::CheckConfig),
     /// List, add and resolve alerts (amtool-compatible).
     #[command(subcommand)]
     Alert(alert::Alert),
+    #[command(after_help = help::examples(&["tocsin ack DiskFull instance=db1 --for=2h"]))]
     Ack(ack::Ack),
     Unack(unack::Unack),
     /// List, add, update and expire silences (amtool-compatible).
     #[command(subcommand)]
+    #[command(after_help = help::examples(&[
+        "tocsin silence add DiskFull instance=db1 --duration=2h --comment=Resizing",
+        "tocsin silence query DiskFull",
+    ]))]
     Silence(silence::Silence),
     /// Show the running configuration and test its routes (amtool-compatible).
     #[command(subcommand)]
@@ -117,8 +122,14 @@ enum Command {
     /// Show each Alertmanager's queue, last response and rejected alerts.
     Queues(queues::Queues),
     Rejected(rejected::Rejected),
+    #[command(after_help = help::examples(&["tocsin explain DiskFull instance=db1 --at=03:12"]))]
     Explain(explain::Explain),
+    #[command(after_help = help::examples(&[
+        "tocsin history --failed",
+        "tocsin history DiskFull --since=7d",
+    ]))]
     History(history::History),
+    #[command(after_help = help::examples(&["tocsin report --since=14d --markdown"]))]
     Report(report::Report),
     Compare(compare::Compare),
     /// Send test notifications.
@@ -144,8 +155,8 @@ pub fn command() -> clap::Command {
 /// commands use 1 for both, and `explain` and `compare` use 2 for both. `audit` fails with 3.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let arguments: Vec<OsString> = expand_negations(arguments).collect();
-    if help::is_short(&arguments) {
-        print!("{}", help::SHORT);
+    if let Some(help) = help::requested(&arguments, CommandLine::command) {
+        print!("{help}");
         return ExitCode::SUCCESS;
     }
     let arguments = match amtool::normalise(help::expand(arguments), CommandLine::command) {
@@ -184,7 +195,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
 fn dispatch(command_line: CommandLine, is_bare: bool) -> anyhow::Result<ExitCode> {
     match command_line.command {
         None if is_bare && help::lacks_default_file(&command_line.options) => {
-            eprintln!("{}", help::SHORT);
+            eprintln!("{}", help::short());
             Err(anyhow::anyhow!(help::NO_CONFIGURATION))
         }
         None => serve::run(command_line.options),
@@ -375,6 +386,35 @@ mod tests {
                     .any(|argument| argument.get_long() == Some(switch)),
                 "{switch} is not a flag"
             );
+        }
+    }
+
+    #[test]
+    fn the_long_help_lists_each_command_once() {
+        let arguments = ["tocsin", "--help"].map(OsString::from);
+        let help = help::requested(&arguments, CommandLine::command).unwrap();
+        for command in CommandLine::command().get_subcommands() {
+            assert_eq!(help.matches(&format!("\n  {command} ")).count(), 1, "{command}");
+        }
+    }
+
+    #[test]
+    fn each_main_command_has_valid_examples_and_its_own_flags_first() {
+        let short = help::short();
+        let listed = short.split_once("Commands:\n").unwrap().1.lines();
+        let commands = listed.map_while(|line| line.split_whitespace().next());
+        for command in commands.chain(["alert add"]) {
+            let arguments = Vec::from_iter(command.split(' ').chain(["--help"]));
+            let help = parse(&arguments).unwrap_err().to_string();
+            let (own_flags, _) = help.split_once("--help").unwrap();
+            assert!(!own_flags.contains("--timeout <"), "{help}");
+
+            let (_, examples) = help.split_once("Examples:\n").expect(command);
+            for example in examples.split("  tocsin ").skip(1) {
+                let words = example.split_whitespace().take_while(|word| *word != "#");
+                assert!(example.starts_with(command), "{example}");
+                parse(&Vec::from_iter(words)).expect(example);
+            }
         }
     }
 

@@ -57,7 +57,7 @@ const WEB: &str = "Web server";
 const STORAGE: &str = "Storage";
 const ALERTS: &str = "Alerts";
 const FORWARDING: &str = "Forwarding to Alertmanagers";
-const DELIVERY: &str = "Local delivery and fallback";
+const DELIVERY: &str = "Paging the backup";
 const HEARTBEAT: &str = "Heartbeat";
 const NOTIFICATIONS: &str = "Notifications and silences";
 const LOGGING: &str = "Logging";
@@ -67,8 +67,9 @@ const IGNORED: &str = "Accepted for Alertmanager compatibility";
 #[derive(Debug, Clone, Args)]
 pub struct Options {
     /// Configuration file: a prometheus.yml (forward to the Alertmanagers in its `alerting`
-    /// section), an alertmanager.yml (notify its receivers) or a tocsin.yml (escalations and
-    /// heartbeats). Pass the flag once for each file.
+    /// section), an alertmanager.yml (its receivers are the backup, or get every alert if tocsin
+    /// does not forward) or a tocsin.yml (escalations and heartbeats). Pass the flag once for each
+    /// file.
     #[arg(long = "config.file", help_heading = CONFIGURATION, value_name = "FILE",
         default_value = "prometheus.yml",
         default_value_if("prometheus_url", ArgPredicate::IsPresent, None))]

@@ -8,11 +8,17 @@ use std::process::ExitCode;
 
 use clap::Subcommand;
 
+use super::help;
+
 #[derive(Debug, Subcommand)]
 pub(super) enum Alert {
     /// List alerts. Shows only active ones by default.
     Query(query::Query),
     /// Add an alert.
+    #[command(after_help = help::examples(&[
+        "tocsin alert add ExportFailed severity=critical --end=+2h",
+        "tocsin alert add ExportFailed severity=critical --end=-1m    # Resolve it",
+    ]))]
     Add(add::Add),
     /// Resolve alerts by hand. An alert returns if its sender pushes it again.
     Expire(expire::Expire),

@@ -42,39 +42,46 @@ pub(super) enum Output {
     Json,
 }
 
+/// In the help, these flags follow those of the command.
+const HEADING: &str = "Connection and output";
+
 /// The flags of every amtool-compatible command.
 #[derive(Debug, Args)]
 pub(super) struct Amtool {
     /// Time format, as a Go layout.
-    #[arg(long = "date.format", value_name = "LAYOUT", default_value = "2006-01-02 15:04:05 MST")]
+    #[arg(long = "date.format", value_name = "LAYOUT", default_value = "2006-01-02 15:04:05 MST",
+        help_heading = HEADING)]
     date_format: String,
     /// Print the server's URL first.
     #[arg(short, long, num_args = 0..=1, require_equals = true, default_missing_value = "true",
-        default_value_t = false, action = clap::ArgAction::Set, value_name = "BOOL")]
+        default_value_t = false, action = clap::ArgAction::Set, value_name = "BOOL",
+        help_heading = HEADING)]
     verbose: bool,
     /// URL of tocsin or Alertmanager: http://HOST:PORT, optionally with USER:PASSWORD@ before the
     /// host, or unix:PATH. Also read from TOCSIN_URL or amtool's configuration file. `tocsin alert`
     /// and `tocsin silence` default to the local sidecar, 127.0.0.1:9095.
-    #[arg(long = "alertmanager.url", alias = "tocsin.url", value_name = "URL")]
+    #[arg(long = "alertmanager.url", alias = "tocsin.url", value_name = "URL",
+        help_heading = HEADING)]
     pub(super) url: Option<String>,
     /// Output format.
-    #[arg(short, long, value_enum, default_value = "simple")]
+    #[arg(short, long, value_enum, default_value = "simple", help_heading = HEADING)]
     pub(super) output: Output,
     /// Timeout for the whole command.
-    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = parse_flag_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = parse_flag_duration,
+        help_heading = HEADING)]
     pub(super) timeout: Duration,
     /// File with the CA, client certificate and credentials, in http_config format. Also read from
     /// TOCSIN_HTTP_CONFIG_FILE or amtool's configuration file.
-    #[arg(long = "http.config.file", value_name = "FILE")]
+    #[arg(long = "http.config.file", value_name = "FILE", help_heading = HEADING)]
     http_config: Option<OsString>,
     /// Warn if the Alertmanager is too old for negative matchers.
     #[arg(long = "version-check", num_args = 0..=1, require_equals = true,
         default_missing_value = "true", default_value_t = true, action = clap::ArgAction::Set,
-        value_name = "BOOL")]
+        value_name = "BOOL", help_heading = HEADING)]
     version_check: bool,
     /// Syntax of matchers and label names: classic-mode or utf8-strict-mode.
     #[arg(long = "enable-feature", value_name = "FEATURES", default_value = "",
-        value_parser = matcher_mode)]
+        value_parser = matcher_mode, help_heading = HEADING)]
     pub(super) mode: MatcherMode,
 }
 
