@@ -1,5 +1,6 @@
 //! `GET /api/v1/history`: notifications and decisions not to notify, newest first.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -67,13 +68,15 @@ pub(super) fn find(
     let only_failures = query.boolean("failures", false);
     // With outcomes or local delivery, other entries show what became of these firings.
     let only_forwards = live.delivery.is_none() && !live.has_outcomes;
+    let lists_unforwarded = only_failures && only_forwards;
     let search = Search {
         labels: filter(query, mode)?,
         text: text("text").unwrap_or_default(),
         receiver: text("receiver"),
         outcome: text("outcome"),
         only_failures,
-        unforwarded_at: (only_failures && only_forwards).then(clock::now),
+        unforwarded_at: lists_unforwarded.then(clock::now),
+        pending: if lists_unforwarded { live.pending_hashes() } else { HashSet::new() },
         since: time(query, "since")?,
         until: time(query, "at")?,
         limit: number(query, "limit")?,

@@ -46,9 +46,9 @@ pub(crate) async fn get(
             matchers: filter(&query, mode)?,
             receiver: receiver.map(String::from),
             must_page,
-            alert: None,
             // One receiver's pages do not show who got a firing.
             paging: paging.filter(|_| receiver.is_none()),
+            ..Scope::default()
         };
         let alertmanagers = live.alertmanagers.clone();
         let request = Request {

@@ -16,7 +16,7 @@ use crate::engine::mute::inhibit::Target;
 use crate::engine::mute::silence_table::StoredSilence;
 use crate::engine::protection::fallback::spared::Spared;
 use crate::engine::store::disagreements::Disagreement;
-use crate::model::{Alert, AlertId, Change, PagesMissed, Silence, Timestamp};
+use crate::model::{Alert, AlertId, Change, PagesMissed, Silence, Timestamp, hash_labels};
 
 /// The firing alerts and their notification status at one time.
 #[derive(Debug, Clone)]
@@ -195,6 +195,16 @@ impl StatusView {
             known.extend(self.members(group).filter(was_notified).map(|(alert, _)| alert.id));
         }
         known
+    }
+
+    /// The label hashes of the alerts whose firing tocsin is still trying to forward.
+    pub(crate) fn pending_hashes(&self) -> HashSet<u64> {
+        let is_pending = |live: &&LiveAlert| {
+            live.restored_until.is_none() && (live.pending != 0 || self.alertmanagers.is_empty())
+        };
+        let firing = self.alerts.iter().filter(is_pending).map(|live| &live.alert);
+        let late = self.late_events.iter().map(|(alert, _)| alert);
+        firing.chain(late).map(|alert| hash_labels(&alert.labels)).collect()
     }
 
     /// The firing alerts of a group.

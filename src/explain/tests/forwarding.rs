@@ -61,6 +61,30 @@ fn an_unreachable_alertmanager_may_have_the_alert_from_prometheus() {
     assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "from tocsin: connection refused.");
 }
 
+/// For each firing that was not forwarded, newest first: whether the history lists it as waiting.
+fn are_waiting(tocsin: &Instance) -> Vec<bool> {
+    let sources = tocsin.sources();
+    let pending = sources.live.pending_hashes();
+    let search = Search { unforwarded_at: Some(tocsin.now), pending, ..Search::default() };
+    let entries = sources.history.unwrap().search(&search).unwrap().entries;
+    entries.iter().map(|entry| entry.why == "waiting").collect()
+}
+
+#[test]
+fn an_event_waits_until_its_end_and_then_stays_lost() {
+    for hosts in [&["down"][..], &[]] {
+        let mut tocsin = sidecar(hosts);
+        tocsin.push("Export", at(0), at(70));
+        assert_eq!(tocsin.explain("Export")["verdict"]["label"], "WAITING");
+        assert_eq!(are_waiting(&tocsin), [true]);
+
+        tocsin.run_until(at(200));
+        assert_eq!(tocsin.explain("Export")["verdict"]["label"], "NOT FORWARDED");
+        tocsin.fire("Export");
+        assert_eq!(are_waiting(&tocsin), [true, false]);
+    }
+}
+
 #[test]
 fn an_event_is_pending_past_its_timeout() {
     for is_restarted in [false, true] {
@@ -83,6 +107,8 @@ fn an_event_is_pending_past_its_timeout() {
         assert_verdict(&answer, "unknown", 3, "down has not accepted the alert from tocsin");
         assert_verdict(&answer, "unknown", 3, "keeps retrying");
         assert!(!answer["next"].to_string().contains("Drop"), "{answer:#}");
+        assert_eq!(answer["verdict"]["label"], "WAITING");
+        assert_eq!(are_waiting(&tocsin), [true]);
         report(&mut tocsin, "down", &state, ChangeOutcome::Delivered);
         assert!(!tocsin.explain("Export").to_string().contains("keeps retrying"));
     }

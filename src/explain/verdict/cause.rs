@@ -4,7 +4,7 @@ use smol_str::SmolStr;
 
 use super::confirmation;
 use super::escalations::{excluded, not_escalated};
-use super::types::{Cause, Delivery, Failure, Hold, Kind, RuleKind, Wait};
+use super::types::{Cause, Delivery, Failure, Hold, Kind, RuleKind, Unforwarded, Wait};
 use crate::daemon::UpstreamStatus;
 use crate::engine::{DecisionReason, NotifyStatus};
 use crate::explain::evidence::{AlertEvidence, CurrentState, IntegrationStatus, Mode, distinct};
@@ -270,6 +270,26 @@ fn not_forwarded(evidence: &AlertEvidence) -> Option<Cause<'_>> {
     let is_meant_for_another = discovered.iter().any(|url| **url == *dropped.url)
         && discovered.iter().any(|url| !evidence.is_dropped_for(url));
     (!is_meant_for_another).then_some(Cause::RelabelledAway(dropped))
+}
+
+/// `None` unless tocsin only forwards, and no Alertmanager has accepted the alert.
+pub(super) fn unforwarded(evidence: &AlertEvidence, cause: &Cause<'_>) -> Option<Unforwarded> {
+    if evidence.config.routing.mode != Mode::Never {
+        return None;
+    }
+
+    // A job's resolve after a success had no firing to lose.
+    let has_fired_and_ended = evidence.current.is_none() && !evidence.is_first_seen_resolved();
+    match cause {
+        Cause::NotAccepted { .. } | Cause::NoAlertmanager => Some(Unforwarded::Waiting),
+        Cause::RejectedUpstream { .. } => Some(Unforwarded::Lost),
+        Cause::ResolvedFirst { .. } | Cause::ExpiredDuringDowntime(_)
+            if has_fired_and_ended && evidence.missing.is_history_complete() =>
+        {
+            Some(Unforwarded::Lost)
+        }
+        _ => None,
+    }
 }
 
 /// Returns the cause if nothing was attempted or decided.

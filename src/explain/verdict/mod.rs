@@ -11,7 +11,7 @@ mod types;
 
 pub(super) use types::{
     Attempts, Cause, Caveat, Delivery, Doubt, Failure, Hold, Impact, Kind, MuteEffect,
-    NotEscalated, RuleKind, UnsentResolve, Verdict, Wait,
+    NotEscalated, RuleKind, Unforwarded, UnsentResolve, Verdict, Wait,
 };
 
 use super::evidence::AlertEvidence;
@@ -39,6 +39,7 @@ pub(super) fn decide(evidence: &AlertEvidence) -> Verdict<'_> {
         awaits_pager: confirmation::awaits_pager(evidence),
         progress: confirmation::progress(evidence),
         unconfirmed: confirmation::unconfirmed(evidence),
+        unforwarded: cause::unforwarded(evidence, &cause),
         cause,
         local,
         doubt,

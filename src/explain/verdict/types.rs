@@ -33,6 +33,14 @@ pub(crate) struct Verdict<'a> {
     /// The part of the configuration that decided `local`, or else `cause`.
     pub(crate) rule: Option<(RuleKind, Rule)>,
     pub(crate) is_firing_now: bool,
+    pub(crate) unforwarded: Option<Unforwarded>,
+}
+
+/// What a plain forwarder does with an alert that no Alertmanager has accepted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Unforwarded {
+    Waiting,
+    Lost,
 }
 
 /// What decided.

@@ -6,7 +6,8 @@ use super::confirmation::{Upstream, muted};
 use super::text::{capitalize, host, list, seconds, sentence, subject};
 use crate::explain::evidence::{AlertEvidence, Mode, Mute};
 use crate::explain::verdict::{
-    Attempts, Cause, Caveat, Delivery, Doubt, Failure, Hold, Impact, Kind, NotEscalated, Verdict,
+    Attempts, Cause, Caveat, Delivery, Doubt, Failure, Hold, Impact, Kind, NotEscalated,
+    Unforwarded, Verdict,
 };
 use crate::history::{NotificationRecord, Zone};
 use crate::model::{
@@ -51,6 +52,9 @@ impl Sentences<'_> {
         let upstream = self.upstream();
         let place = self.local_place(&upstream);
         let mut parts = Vec::new();
+        if self.verdict.unforwarded == Some(Unforwarded::Waiting) {
+            parts.push("tocsin has stored the alert, and is retrying.".to_owned());
+        }
         if let Some(acknowledgement) = self.evidence.held_back_by() {
             let by = truncate_for_display(&acknowledgement.created_by);
             parts.push(format!("The backup is not paged: {by} acknowledged the alert."));

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::explain::response::{self, Summary};
-use crate::explain::verdict::{Cause, Kind, Verdict};
+use crate::explain::verdict::{Cause, Kind, Unforwarded, Verdict};
 use crate::history::{Gap, Rule, Zone};
 use crate::model::{Progress, Timestamp, WordedOutcome, format_duration};
 
@@ -47,7 +47,11 @@ fn label(kind: Kind, verdict: Option<&Verdict<'_>>) -> &'static str {
         Kind::Nobody | Kind::Resolved => "NOT NOTIFIED",
         Kind::Dropped => "DROPPED",
         Kind::Rejected => "REJECTED",
-        Kind::Unknown => "UNKNOWN",
+        Kind::Unknown => match verdict.and_then(|verdict| verdict.unforwarded) {
+            Some(Unforwarded::Waiting) => "WAITING",
+            Some(Unforwarded::Lost) => "NOT FORWARDED",
+            None => "UNKNOWN",
+        },
     }
 }
 

@@ -51,6 +51,8 @@ pub struct Scope {
     pub must_page: Vec<Matchers>,
     /// Set if the report lists the firings that should have paged.
     pub paging: Option<Arc<Paging>>,
+    /// The alerts that are known to be pending, however recently they arrived.
+    pub pending: HashSet<u64>,
 }
 
 /// What happened in and around a period. Alerts are identified by their label hashes.
@@ -327,7 +329,7 @@ impl Activity {
 
             // Its page counts, but it is no firing that an Alertmanager should have got.
             if !backup_only.contains(&span.alert) {
-                self.add_firing(&span, &forwards, *period.end());
+                self.add_firing(&span, &forwards, scope, *period.end());
             }
         }
         Ok(true)
@@ -348,10 +350,17 @@ impl Activity {
         }
     }
 
-    fn add_firing(&mut self, span: &blocks::Span, forwards: &Forwards, until: Timestamp) {
+    fn add_firing(
+        &mut self,
+        span: &blocks::Span,
+        forwards: &Forwards,
+        scope: &Scope,
+        until: Timestamp,
+    ) {
         let RecordedFiring { accepted_at, resolved_at, .. } = span.times;
         let is_settled = resolved_at.is_some() || accepted_at + PUSH_TIME < until;
-        if is_settled && !span.lacks_start && !forwards.include(span) {
+        let is_known = is_settled || scope.pending.contains(&span.alert);
+        if is_known && !span.lacks_start && !forwards.include(span) {
             self.not_forwarded.push((span.alert, accepted_at));
         }
         self.firings.push((span.alert, span.times));

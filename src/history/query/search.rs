@@ -45,6 +45,8 @@ pub struct Search {
     pub only_failures: bool,
     /// Adds the firings that no Alertmanager had accepted by this time.
     pub unforwarded_at: Option<Timestamp>,
+    /// The label hashes of the alerts that tocsin is still trying to forward.
+    pub pending: HashSet<u64>,
     /// Inclusive.
     pub since: Option<Timestamp>,
     /// Inclusive.

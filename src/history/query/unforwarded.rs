@@ -11,6 +11,9 @@ use crate::history::records::NotificationOutcome;
 use crate::history::rules::Rules;
 use crate::model::{HashedMap, Timestamp};
 
+const WAITING: &str = "No Alertmanager has accepted it yet. tocsin is retrying.";
+const LOST: &str = "No Alertmanager accepted it from tocsin, which has stopped retrying.";
+
 impl History {
     /// Firings share an entry if they arrived together. `None` if the period has too many to read.
     pub(super) fn unforwarded(
@@ -29,25 +32,31 @@ impl History {
             let config = configs.periods.iter().find(|(loaded_at, _)| *loaded_at <= at);
             config.or_else(|| configs.periods.last()).is_none_or(|(_, rules)| rules.forwards())
         };
-        let Some(activity) = self.activity(&(since..=until), Duration::MAX, &Scope::default())?
-        else {
+        let scope = Scope { pending: search.pending.clone(), ..Scope::default() };
+        let Some(activity) = self.activity(&(since..=until), Duration::MAX, &scope)? else {
             return Ok(None);
         };
 
+        // Only an alert's last firing can be pending.
+        let last_arrivals: HashedMap<Timestamp> =
+            activity.firings.iter().map(|(alert, firing)| (*alert, firing.accepted_at)).collect();
         let mut by_arrival = BTreeMap::<_, Vec<u64>>::new();
         for (alert, at) in activity.not_forwarded {
             if was_forwarding(at) && alerts.is_none_or(|wanted| wanted.contains_key(&alert)) {
-                by_arrival.entry(at).or_default().push(alert);
+                let is_waiting =
+                    search.pending.contains(&alert) && last_arrivals.get(&alert) == Some(&at);
+                by_arrival.entry((at, is_waiting)).or_default().push(alert);
             }
         }
 
-        let entries = by_arrival.into_iter().map(|(at, firings)| SearchEntry {
+        let entries = by_arrival.into_iter().map(|((at, is_waiting), firings)| SearchEntry {
             at,
             answered_at: at,
             outcome: NotificationOutcome::NotForwarded,
             alert: firings.first().copied().unwrap_or_default(),
             count: firings.len() as u64,
-            reason: "No Alertmanager accepted it from tocsin.".to_owned(),
+            why: if is_waiting { "waiting" } else { "" }.to_owned(),
+            reason: if is_waiting { WAITING } else { LOST }.to_owned(),
             firings,
             ..SearchEntry::default()
         });

@@ -113,6 +113,17 @@ async fn a_forwarder_names_the_firings_that_no_alertmanager_accepted() {
         sink.bodies().iter().any(|body| body.to_string().contains("Late")).then_some(())
     })
     .await;
+    for (name, headline, listed) in [
+        ("Late", "WAITING   tocsin has stored", "tocsin is retrying"),
+        ("Lost", "NOT FORWARDED", "stopped retrying"),
+    ] {
+        let output = tocsin.command(&["explain", name]).await;
+        assert!(output.stdout.starts_with(headline.as_bytes()), "{output:?}");
+        assert_eq!(output.status.code(), Some(3));
+        let failed = tocsin.printed(&["history", "--failed", name]).await;
+        assert!(failed.contains(listed), "{failed}");
+    }
+
     sink.set_reply(Reply::Ok);
     sink.wait_for(2).await;
     assert_eq!(tocsin.push(&resolved("Late")).await, Ok(200));

@@ -119,7 +119,7 @@ async fn a_404_from_the_alertmanager_suggests_path_prefix() {
             .then_some(())
     })
     .await;
-    let (text, code) = wait_for_headline(&tocsin, "Disk", "UNKNOWN").await;
+    let (text, code) = wait_for_headline(&tocsin, "Disk", "WAITING").await;
     assert!(
         text.contains("path_prefix") && text.contains("The sender may have") && code == Some(3),
         "{text}"
