@@ -9,6 +9,8 @@ use crate::model::Timestamp;
 
 /// An alert flaps if it fires again this soon after it resolved.
 const FLAP_WINDOW: Duration = Duration::from_mins(30);
+/// A `startsAt` that is further in the future does not tell when the alert started.
+const MAX_CLOCK_SKEW_MILLIS: u64 = 1000;
 
 /// The location and retention of the history.
 #[derive(Debug, Clone)]
@@ -33,7 +35,10 @@ pub type Firing = RecordedFiring;
 /// One period in which an alert fired, from its arrival to its resolve or timeout.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct RecordedFiring {
+    /// Its `startsAt`, or its arrival if that came first: an alert fires on arrival.
     pub starts_at: Timestamp,
+    /// How far in the future its `startsAt` was. A push with only an end starts at that end.
+    pub ahead_millis: u64,
     pub accepted_at: Timestamp,
     pub resolved_at: Option<Timestamp>,
     /// True if it resolved because the rule engine stopped resending it.
@@ -44,19 +49,31 @@ pub struct RecordedFiring {
 }
 
 impl RecordedFiring {
-    /// Returns when the alert began to fire. It fires on arrival even if its `startsAt` is later,
-    /// as it is after a push with only an `endsAt`.
+    /// Returns when the alert began to fire. In an older release's export, `starts_at` can be later.
     #[must_use]
     pub fn began(&self) -> Timestamp {
         self.starts_at.min(self.accepted_at)
+    }
+
+    /// The `startsAt` of its first push, by which the engine names its facts.
+    pub(crate) fn pushed_start(&self) -> Timestamp {
+        self.starts_at + Duration::from_millis(self.ahead_millis)
+    }
+
+    /// Returns true if a later state of the alert, with this `startsAt`, belongs to this firing.
+    /// An event with only an end gets a later start with each push.
+    pub(crate) fn includes_start(&self, starts_at: Timestamp) -> bool {
+        let is_by = |limit: Timestamp| starts_at.unix_millis() <= limit.unix_millis();
+        let has_moving_start = self.ahead_millis > MAX_CLOCK_SKEW_MILLIS;
+        is_by(self.pushed_start()) || (has_moving_start && self.resolved_at.is_none_or(is_by))
     }
 
     /// Returns true if this firing claims to have started before the `previous` one ended, so that
     /// the alert has fired once. A rule engine keeps the `startsAt` of an alert that has timed out.
     pub(crate) fn resumes(&self, previous: &Self) -> bool {
         let is_end_recorded = !previous.received_at[1].is_zero();
-        let overlaps = previous.resolved_at.is_some_and(|end| self.starts_at < end);
-        self.starts_at <= previous.starts_at || (is_end_recorded && overlaps)
+        let overlaps = previous.resolved_at.is_some_and(|end| self.pushed_start() < end);
+        self.pushed_start() <= previous.starts_at || (is_end_recorded && overlaps)
     }
 
     /// Returns true if a firing that began at `next` makes the alert flap. A timeout shows only that

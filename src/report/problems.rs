@@ -116,7 +116,7 @@ impl Starts {
         let mut starts: HashedMap<Vec<_>> = alerts.map(|alert| (*alert, Vec::new())).collect();
         for (alert, firing) in &activity.firings {
             if let Some(starts) = starts.get_mut(alert) {
-                starts.push((firing.accepted_at, firing.starts_at));
+                starts.push((firing.accepted_at, firing.pushed_start()));
             }
         }
         Self(starts)

@@ -46,7 +46,7 @@ pub(super) fn find(
         let (times, must_page) = (by_arrival.get(&key)?, activity.must_page.contains(&alert));
         let has_ended = times.resolved_at.is_some();
         let last_at = receivers.values().map(|(_, at)| *at).max()?;
-        let facts = activity.facts.of(alert, times.starts_at);
+        let facts = activity.facts.of(alert, times.pushed_start());
         let facts = facts.filter(|it| it.route == PageRoute::Pagers);
         let (kind, at) = match facts.and_then(|it| it.at_receiver(receiver)) {
             Some(facts) => (facts.unnotified_kind(must_page, has_ended)?, last_at),

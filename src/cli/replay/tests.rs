@@ -49,6 +49,7 @@ fn fired(labels: &[(&str, &str)], from: u64, until: Option<u64>) -> (LabelSet, R
     let resolved_at = until.map(at);
     let times = RecordedFiring {
         starts_at: at(from),
+        ahead_millis: 0,
         accepted_at,
         resolved_at,
         timed_out: false,

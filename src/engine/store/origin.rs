@@ -78,6 +78,17 @@ pub(crate) fn links_to_rule(url: &str) -> bool {
     is_loki || is_vmalert || is_grafana
 }
 
+impl Origin {
+    /// The start that users are shown. An event with only an end is stored and forwarded with that
+    /// end as its start, as in Alertmanager, but it fires on arrival.
+    pub(in crate::engine) fn start_of(self, alert: &Alert) -> Timestamp {
+        match self {
+            Self::Event { fired_at, .. } => alert.starts_at.min(fired_at),
+            Self::RuleEngine | Self::Switch | Self::Backup => alert.starts_at,
+        }
+    }
+}
+
 impl StoredAlert {
     pub(in crate::engine) fn is_event(&self) -> bool {
         matches!(self.origin, Origin::Event { .. })

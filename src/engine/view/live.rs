@@ -106,7 +106,7 @@ impl Engine {
             alerts.push(LiveAlert {
                 id: stored.id,
                 alert: grace.shown(&stored.alert),
-                starts_at: stored.alert.starts_at,
+                starts_at: stored.origin.start_of(&stored.alert),
                 restored_until: stored
                     .alert
                     .is_resolved_at(now)

@@ -10,7 +10,7 @@ use crate::model::{Alert, AlertId, FiringFacts, Timestamp};
 pub struct LiveAlert {
     pub id: AlertId,
     pub alert: Arc<Alert>,
-    /// A copy of `alert.starts_at`, which saves a pointer dereference.
+    /// `alert.starts_at`, or an event's arrival if that came first.
     pub starts_at: Timestamp,
     /// For a restored alert whose `endsAt` has passed: when it resolves unless it is pushed again.
     pub restored_until: Option<Timestamp>,

@@ -20,6 +20,8 @@ const MAX_UNUSABLE_SILENCES: usize = 2;
 #[derive(Debug)]
 pub(crate) struct CurrentState {
     pub(crate) alert: Arc<Alert>,
+    /// See [`LiveAlert::starts_at`].
+    pub(crate) starts_at: Timestamp,
     /// What mutes the alert for all receivers.
     pub(crate) mute: Option<Mute>,
     /// True if tocsin is a fallback and leaves the alert to the Alertmanagers.
@@ -153,6 +155,7 @@ impl CurrentState {
         };
         Self {
             alert: Arc::clone(&alert.alert),
+            starts_at: alert.starts_at,
             mute: Mute::of_alert(live, rules, alert)
                 .or_else(|| muted_in_all(group_mutes).as_ref().map(Mute::of_group)),
             is_covered: alert.is_covered,

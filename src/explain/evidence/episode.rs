@@ -27,8 +27,7 @@ pub(super) fn reconcile(
         return;
     };
     let starts_at = current.alert.starts_at;
-    // An alert that is pushed with only an `endsAt` gets a later `startsAt` with each resend.
-    if last.starts_at.unix_millis() < starts_at.unix_millis() && starts_at <= live.at {
+    if !last.includes_start(starts_at) && starts_at <= live.at {
         last.resolved_at.get_or_insert(starts_at);
         past.firings.insert(
             0,

@@ -278,7 +278,7 @@ fn alertmanagers(sources: &Sources, question: &Question<'_>, labels: &LabelSet) 
 /// Returns the earliest time at which a notification was possible.
 fn began(past: &AlertHistory, current: Option<&CurrentState>, at: Timestamp) -> Timestamp {
     let recorded = past.firings.first().map(RecordedFiring::began);
-    let starts = recorded.into_iter().chain(current.map(|current| current.alert.starts_at));
+    let starts = recorded.into_iter().chain(current.map(|current| current.starts_at));
     starts.fold(at, Timestamp::min)
 }
 

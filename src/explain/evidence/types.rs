@@ -151,11 +151,6 @@ impl AlertEvidence {
         interrupted(&self.past.firings)
     }
 
-    pub(crate) fn starts_at(&self) -> Timestamp {
-        let current = self.current.as_ref().map(|current| current.alert.starts_at);
-        current.or_else(|| Some(self.firing()?.starts_at)).unwrap_or_default()
-    }
-
     /// Returns when the alert resolved, or `None` if it is firing.
     pub(crate) fn ended(&self) -> Option<Timestamp> {
         self.firing()?.resolved_at.filter(|_| self.current.is_none())

@@ -8,6 +8,7 @@ mod fallback;
 mod forwarding;
 mod instance;
 mod missing_evidence;
+mod only_an_end;
 mod period;
 mod reasons;
 mod report;

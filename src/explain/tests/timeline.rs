@@ -150,6 +150,17 @@ pub(super) fn end_at_failing_pager(
     stage: PageStage,
     evidence: PageEvidence,
 ) {
+    record_at_failing_pager(tocsin, alerts, 0, stage, evidence);
+}
+
+/// Likewise for firings that were pushed with this `start`.
+pub(super) fn record_at_failing_pager(
+    tocsin: &mut Instance,
+    alerts: &[&str],
+    start: u64,
+    stage: PageStage,
+    evidence: PageEvidence,
+) {
     let pager = ConfirmationSubject::Integration(pagerduty(0));
     let pager = PagerFacts {
         stage,
@@ -162,7 +173,7 @@ pub(super) fn end_at_failing_pager(
     let recorded = alerts.iter().map(|alert| RecordedFacts {
         at: tocsin.now,
         alert: hash_labels(&labels(alert)),
-        starts_at: at(0),
+        starts_at: at(start),
         facts: Arc::clone(&facts),
     });
     tocsin.note(Report::Facts(recorded.collect()));

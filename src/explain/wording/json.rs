@@ -46,7 +46,7 @@ pub(crate) fn render(evidence: &AlertEvidence, zone: &Zone) -> Explanation {
             stranded: evidence.is_stranded(),
             labels: evidence.labels().into(),
             annotations: (&evidence.content.annotations).into(),
-            starts_at: evidence.starts_at().to_rfc3339_millis(),
+            starts_at: evidence.began.to_rfc3339_millis(),
             generator_url: String::from(&*evidence.content.generator_url),
         },
         verdict: whole_verdict(evidence, &verdict, zone),

@@ -117,7 +117,7 @@ fn changes(evidence: &AlertEvidence) -> Vec<Event> {
     // An event's link need not lead to its sender.
     let link = &evidence.content.generator_url;
     let source = Some(host(link)).filter(|host| !host.is_empty() && links_to_rule(link));
-    let ahead = Some(last.starts_at.since(last.began())).filter(|ahead| ahead.as_secs() > 0);
+    let ahead = Some(last.pushed_start().since(last.starts_at)).filter(|ahead| ahead.as_secs() > 0);
     let parts = [
         source.map(|host| format!("Pushed by {host}")),
         ahead.map(|ahead| {

@@ -163,6 +163,17 @@ pub(crate) struct Span {
     pub(crate) texts: ContentLocation,
 }
 
+impl Span {
+    fn continues(&self, known: &RecordedFiring) -> bool {
+        let starts_at = self.times.pushed_start();
+        if self.lacks_start {
+            known.includes_start(starts_at)
+        } else {
+            known.resolved_at.is_none() && starts_at <= known.pushed_start()
+        }
+    }
+}
+
 /// Returns the firings as known at `until`, of the alerts whose label hashes are wanted.
 pub(crate) fn firings(
     connection: &Connection,
@@ -192,8 +203,10 @@ pub(crate) fn firings(
                 }
                 continue;
             }
+            let starts_at = change.since.min(change.received_at);
             let times = RecordedFiring {
-                starts_at: timestamp(change.since),
+                starts_at: timestamp(starts_at),
+                ahead_millis: change.since.abs_diff(starts_at),
                 accepted_at: timestamp(change.received_at),
                 resolved_at: None,
                 timed_out: false,
@@ -202,8 +215,7 @@ pub(crate) fn firings(
             let lacks_start = change.kind == ChangeKind::StillFiring as u8;
             let span = Span { alert: change.alert, times, lacks_start, texts: (id, number - 1) };
             if let Some(known) = known {
-                let continues = lacks_start || known.times.resolved_at.is_none();
-                if continues && span.times.starts_at <= known.times.starts_at {
+                if span.continues(&known.times) {
                     (known.times.resolved_at, known.times.timed_out) = (None, false);
                     continue;
                 }
@@ -253,13 +265,9 @@ pub(crate) fn some_firings_between(
     Ok(found)
 }
 
-/// Keeps a firing from ending before it starts. Both times come from rule engines: `startsAt` can be
-/// in the future, and a resolve can be backdated.
+/// Keeps a backdated resolve from ending a firing before it starts.
 fn order_times(times: &mut RecordedFiring) {
-    if let Some(resolved_at) = times.resolved_at.filter(|end| *end < times.starts_at) {
-        times.starts_at = times.began();
-        times.resolved_at = Some(resolved_at.max(times.starts_at));
-    }
+    times.resolved_at = times.resolved_at.map(|end| end.max(times.starts_at));
 }
 
 /// A change as [`visit_back`] reports it. Times are in milliseconds.
@@ -417,6 +425,28 @@ mod tests {
             [span.times.starts_at, span.times.resolved_at.unwrap()].map(Timestamp::unix_seconds)
         });
         assert_eq!(Vec::from_iter(times), [[200, 300], [190, 190]]);
+    }
+
+    #[test]
+    fn the_moving_start_of_an_event_with_only_an_end_begins_no_firing() {
+        let file = file();
+        let mut block = Block::default();
+        for (starts_at, at, kind) in [
+            (220, 100, ChangeKind::Firing),
+            (340, 230, ChangeKind::StillFiring),
+            (460, 460, ChangeKind::TimedOut),
+            // Its resolve is notified later.
+            (460, 700, ChangeKind::StillFiring),
+            (460, 460, ChangeKind::TimedOut),
+            (920, 800, ChangeKind::Firing),
+        ] {
+            push(&mut block, &file, 1, &alert(&[("a", "1")], &[], "", starts_at), at, kind);
+        }
+        block.write(&file).unwrap();
+
+        let found = firings(&file, |_| true, i64::MAX).unwrap();
+        let starts = found.iter().map(|span| span.times.starts_at.unix_seconds());
+        assert_eq!(Vec::from_iter(starts), [100, 800]);
     }
 
     #[test]

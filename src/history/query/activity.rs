@@ -341,7 +341,7 @@ impl Activity {
             self.must_page.insert(span.alert);
         }
 
-        let may_page = match self.facts.of(span.alert, span.times.starts_at) {
+        let may_page = match self.facts.of(span.alert, span.times.pushed_start()) {
             Some(recorded) => recorded.may_page(),
             None => scope.paging.as_ref().is_some_and(|paging| paging.of(labels).may_page()),
         };
@@ -383,7 +383,7 @@ impl Activity {
 }
 
 fn read_facts(connection: &Connection, spans: &[blocks::Span]) -> rusqlite::Result<LastFacts> {
-    let firings = spans.iter().map(|span| (span.alert, span.times.starts_at));
+    let firings = spans.iter().map(|span| (span.alert, span.times.pushed_start()));
     let first = spans.iter().map(|span| millis(span.times.began())).min();
     LastFacts::read(connection, firings, first.unwrap_or(i64::MAX)..=i64::MAX)
 }

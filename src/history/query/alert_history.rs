@@ -154,7 +154,7 @@ fn add_facts(
 ) -> rusqlite::Result<()> {
     let spans = all.values().flat_map(|found| found.firings.iter().rev().take(MAX_RESULTS));
     let has_unended = spans.clone().any(|span| span.times.resolved_at.is_none());
-    let firings = spans.map(|span| (span.alert, span.times.starts_at));
+    let firings = spans.map(|span| (span.alert, span.times.pushed_start()));
     let last = LastFacts::read(connection, firings.clone(), since..=i64::MAX)?;
     let then = (has_unended && until < i64::MAX)
         .then(|| LastFacts::read(connection, firings, since..=until))
@@ -163,7 +163,7 @@ fn add_facts(
         for Span { alert, times, .. } in &found.firings {
             // A firing that had ended by then has its final outcome.
             let known = then.as_ref().filter(|_| times.resolved_at.is_none()).unwrap_or(&last);
-            if let Some(facts) = known.of(*alert, times.starts_at) {
+            if let Some(facts) = known.of(*alert, times.pushed_start()) {
                 found.facts.insert(times.starts_at, Arc::clone(facts));
             }
         }

@@ -31,7 +31,7 @@ impl History {
             (i64::MIN, until.map_or(i64::MAX, millis)),
             labels,
             |last, labels, _| {
-                found.push((timestamp(last.since), labels));
+                found.push((timestamp(last.since.min(last.at)), labels));
                 Ok(())
             },
         )?;

@@ -39,7 +39,7 @@ impl Activity {
     pub(super) fn missed_pages(&self, receiver: Option<&str>) -> Vec<ActivityRecord> {
         let mut pages = BTreeMap::<_, Vec<u64>>::new();
         for (alert, times) in &self.firings {
-            let facts = self.facts.of(*alert, times.starts_at);
+            let facts = self.facts.of(*alert, times.pushed_start());
             let Some((facts, end)) = facts.zip(times.resolved_at) else { continue };
             for id in facts.missed_at().filter(|id| receiver.is_none_or(|it| *id.receiver == *it)) {
                 pages.entry((end.max(times.accepted_at), id, facts)).or_default().push(*alert);
@@ -93,7 +93,8 @@ impl<'a> Firings<'a> {
     fn of(activity: &'a Activity) -> Self {
         let own = || activity.notifications.iter().filter(|record| !record.is_upstream());
         let at_pagers = activity.observed.iter().filter(|one| one.pager.is_some());
-        let facts_of = |alert, times: &RecordedFiring| activity.facts.of(alert, times.starts_at);
+        let facts_of =
+            |alert, times: &RecordedFiring| activity.facts.of(alert, times.pushed_start());
         let recorded = activity
             .firings
             .iter()

@@ -181,6 +181,7 @@ impl HistoryReader {
                 serde_json::from_str(&row.get::<_, String>(0)?).unwrap_or_default();
             let times = RecordedFiring {
                 starts_at: timestamp(row.get(1)?),
+                ahead_millis: 0,
                 accepted_at: timestamp(row.get(2)?),
                 resolved_at: row.get::<_, Option<i64>>(3)?.map(timestamp),
                 timed_out: row.get(4)?,

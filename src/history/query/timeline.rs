@@ -146,10 +146,11 @@ struct Judged {
 
 impl Judged {
     fn read(connection: &Connection, spans: &[Span], since: i64) -> rusqlite::Result<Self> {
-        let firings = spans.iter().map(|span| (span.alert, span.times.starts_at));
+        let firings = spans.iter().map(|span| (span.alert, span.times.pushed_start()));
         let last = LastFacts::read(connection, firings, since..=i64::MAX)?;
         let mut judged = Self::default();
-        for span in spans.iter().filter(|span| last.of(span.alert, span.times.starts_at).is_some())
+        for span in
+            spans.iter().filter(|span| last.of(span.alert, span.times.pushed_start()).is_some())
         {
             judged.since.entry(span.alert).or_insert_with(|| millis(span.times.began()));
         }

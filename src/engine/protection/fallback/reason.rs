@@ -19,7 +19,8 @@ const ONLY_TIMED_OUT: &str = "An alert has only timed out, so the problem may pe
 const MAX_REPORT_AGE: Duration = Duration::from_secs(10);
 
 impl Engine {
-    /// Annotates the stranded alerts, or all alerts of a resolve. The stored alerts do not change.
+    /// Annotates the stranded alerts, or all alerts of a resolve, and starts no event after its
+    /// arrival. The stored alerts do not change.
     pub(in crate::engine) fn add_fallback_reasons(&self, notification: &mut Notification) {
         let is_resolve = notification.alerts.iter().all(|alert| notification.is_resolved(alert));
         let mut status = if is_resolve { self.status_after(&notification.alerts) } else { None };
@@ -33,10 +34,19 @@ impl Engine {
             } else {
                 (Notification::FALLBACK_REASON, self.fallback_reason(alert))
             };
-            let Some(text) = text else { return Arc::clone(alert) };
-            let mut annotations = LabelSetBuilder::new(&alert.annotations);
-            annotations.set(name, &text);
-            Arc::new(Alert { annotations: annotations.build(), ..Alert::clone(alert) })
+
+            let mut shown = Arc::clone(alert);
+            if let Some(text) = text {
+                let mut annotations = LabelSetBuilder::new(&alert.annotations);
+                annotations.set(name, &text);
+                Arc::make_mut(&mut shown).annotations = annotations.build();
+            }
+            if let Some(stored) = self.alerts.get(&alert.labels)
+                && stored.is_event()
+            {
+                Arc::make_mut(&mut shown).starts_at = stored.origin.start_of(alert);
+            }
+            shown
         };
         notification.alerts = notification.alerts.iter().map(annotate).collect();
     }
