@@ -104,6 +104,7 @@ class Deployment:
         self.apis: dict[int, str] = {}
         self.peers: dict[int, str] = {}
         self.processes: dict[str, Process] = {}
+        self.commands: dict[str, list[str]] = {}
         self.pager_type = "pagerduty"
         self.fault: Fault | None = None
         # Alertmanager's first request after each of these times gets a 429.
@@ -166,6 +167,7 @@ class Deployment:
 
     async def launch(self, name: str, address: str, *command: str) -> None:
         flag = f"--web.listen-address={address}"
+        self.commands[name] = [*command, flag]
         self.processes[name] = spawn(self.stack, self.directory, name, *command, flag)
         await wait_for(f"http://{address}/-/ready")
 

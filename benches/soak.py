@@ -12,6 +12,7 @@ notifications and report. Needs root and TOCSIN_PEERS.
 
 import asyncio
 import json
+import math
 import random
 import re
 import statistics
@@ -22,12 +23,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from deployment import Deployment, Fault, Rule, minutes, next_start, timed_rule
-from processes import Response, listen_at, stop
+from processes import Response, listen_at, spawn, stop
 
 MINUTE = 60
 END = 35 * MINUTE
-# The last outcome is final about 3m after END, and its `PagesMissed` can wait 17m.
-TOLD_BY = END + 20 * MINUTE
+# Every outcome is final by then, but its `PagesMissed` can wait for the previous one.
+FINAL_AT = END + 4 * MINUTE
+BATCH_INTERVAL = 18 * MINUTE
+MISSED_LINE = r"(\w+) \([^)]*\)(?: and (\d+) more)? fired"
 UPGRADE_AT = 9 * MINUTE
 # An alert ends at the next evaluation, and a notification can be in flight then.
 END_SLACK = 45
@@ -43,12 +46,14 @@ ONE_429 = {f"one-429-{number}": 1 for number in (1, 2, 3)}
 THREE_429S = {"three-429s": 3}
 # The seconds that Prometheus needs to start after an upgrade, if there is one:
 CALM = {"calm": None, "upgrade": 20, "slow-upgrade": 210}
+CRASH_LOOP = "crash-loop"
 TOTALS = {
     "Broken pager, silent chat": list(SILENT_CHAT),
     "Broken pager, some chat": list(SOME_CHAT),
     "Broken pager, busy chat": list(BUSY_CHAT),
     "One 429": list(ONE_429),
     "Three 429s": list(THREE_429S),
+    "Crash loop": [CRASH_LOOP],
     "Calm": list(CALM),
 }
 
@@ -69,8 +74,10 @@ class Result:
     def __str__(self) -> str:
         text = ", ".join(f"{count} {name}" for name, count in self.counts.items())
         if self.delays:
-            median, longest = statistics.median(self.delays), max(self.delays)
-            text += f"; backup after {minutes(median)}, at most {minutes(longest)}"
+            delays = sorted(self.delays)
+            p90 = delays[math.ceil(0.9 * len(delays)) - 1]
+            text += f"; backup after {minutes(statistics.median(delays))} (median)"
+            text += f", {minutes(p90)} (p90), at most {minutes(delays[-1])}"
         return text
 
 
@@ -133,6 +140,19 @@ async def upgrade(site: Deployment, startup: int) -> None:
     await site.start_prometheus()
 
 
+async def crash_loop(site: Deployment, until: int) -> None:
+    """Every Alertmanager is killed 5s after its startup, and is then down for 50s."""
+    names = [f"alertmanager{number}" for number in site.apis]
+    while site.now() < until:
+        for name in names:
+            site.processes[name].kill()
+        await asyncio.sleep(50)
+        for name in names:
+            command = site.commands[name]
+            site.processes[name] = spawn(site.stack, site.directory, name, *command)
+        await asyncio.sleep(5)
+
+
 async def run(site: Deployment, setup: str) -> None:
     site.pager_type = "webhook"
     start = seeded(setup).randrange(4 * MINUTE, 8 * MINUTE)
@@ -146,29 +166,36 @@ async def run(site: Deployment, setup: str) -> None:
     if startup := CALM.get(setup):
         await site.sleep_until(UPGRADE_AT)
         await upgrade(site, startup)
-    await site.sleep_until(END)
-    while site.now() < TOLD_BY and await has_untold_misses(site):
-        await asyncio.sleep(20)
+    if setup == CRASH_LOOP:
+        await site.sleep_until(start)
+        await crash_loop(site, start + 18 * MINUTE)
+
+    await site.sleep_until(FINAL_AT if site.program else END)
+    batches = [it.at for it in site.messages if "PagesMissed" in it.firing]
+    if batches:
+        await site.sleep_until(batches[-1] + BATCH_INTERVAL)
 
 
-async def has_untold_misses(site: Deployment) -> bool:
-    if not site.program:
-        return False
-    history = json.loads(await site.tocsin("history", "--failed", "--json"))
-    missed: int = history["counts"].get("missed", 0)
-    return sum(int(it["summary"].split()[0]) for it in site.pages_missed) < missed
+def named(site: Deployment) -> Counter[str]:
+    """How many firings of each name the backup was told of. The rest are under ""."""
+    counts = Counter[str]()
+    for batch in site.pages_missed:
+        counts[""] += int(re.findall(r"\d+", batch["summary"])[0])
+        for name, more in re.findall(MISSED_LINE, batch["description"]):
+            counts[name] += 1 + int(more or 0)
+            counts[""] -= 1 + int(more or 0)
+    return counts
 
 
-def told(site: Deployment, lost: dict[str, Firing]) -> set[str]:
-    """Those that a `PagesMissed` lists, or counts after another of the same name."""
+def told(site: Deployment, fired: dict[str, Firing], lost: set[str]) -> set[str]:
+    """The lost ones that a `PagesMissed` lists, or counts after another of the name."""
     text = "\n".join(it["description"] for it in site.pages_missed)
-    counted = Counter[str]()
-    for name, more in re.findall(r"(\w+)\{[^}]*\} and (\d+) more", text):
-        counted[name] += int(more)
-    found = {key for key in lost if f'key="{key}"' in text}
-    for key in sorted(lost.keys() - found):
-        if counted[lost[key].name] > 0:
-            counted[lost[key].name] -= 1
+    listed = {key for key in fired if f"key={key}," in text}
+    counted = named(site) - Counter(fired[key].name for key in listed)
+    found = listed & lost
+    for key in sorted(lost - found):
+        if counted[fired[key].name] > 0:
+            counted[fired[key].name] -= 1
             found.add(key)
     return found
 
@@ -237,23 +264,25 @@ async def observe(site: Deployment, setup: str, reference: Deployment) -> Result
     lost = missed - in_time(backup)
     needless = set(filter(is_needless, backup))
     first = backup.keys() - needless
-    got = await reported(site)
+    got, lost_and_told = await reported(site), told(site, fired, lost)
     keys = {
         "should page": expected,
         "lost by Alertmanager": missed,
         "lost": lost,
-        "lost and untold": lost - told(site, {key: fired[key] for key in lost}),
+        "paged and skipped by the reference": in_time(pager) - expected,
+        "lost and untold": lost - lost_and_told,
         "lost and not reported": lost - got.keys(),
         "lost and reported as such": {it for it in lost if got.get(it) == "no_one"},
         "backup pages": set(backup),
         "needless": needless,
         "delivered later by the pager": first & pager.keys(),
-        "skipped by the reference": first - pager.keys() - expected,
+        "backup pages skipped by the reference": first - pager.keys() - expected,
     } | await outcomes(site, setup, lost)
     site.write("observed.json", {name: sorted(it) for name, it in keys.items()})
     counts = Counter({name: len(it) for name, it in keys.items()})
     site.write("pages-missed.json", site.pages_missed)
     counts["PagesMissed notifications"] = len(site.pages_missed)
+    counts["named but not lost"] = named(site).total() - len(lost_and_told)
     counts["reopened incidents"] = reopened_incidents(site)
     counts["inconsistent reads"] = sum(it.inconsistent_reads for it in site.proxies)
     return Result(counts, [backup[key] - site.fired_at[key] for key in first])
