@@ -206,7 +206,7 @@ fn long_polled_outages() {
     simulate(true, long_seeds());
 }
 
-fn simulate_answers(seeds: impl Iterator<Item = u64>) {
+fn simulate_answers(seeds: impl Iterator<Item = u64>) -> Totals {
     let mut totals = Totals::default();
     for seed in seeds {
         let mut run = Run::new(seed);
@@ -218,6 +218,7 @@ fn simulate_answers(seeds: impl Iterator<Item = u64>) {
         }
     }
     totals.assert_true();
+    totals
 }
 
 #[test]
@@ -225,7 +226,8 @@ fn the_answers_are_true() {
     // In seed 801, tocsin restarts just before a rejection. In 1079, a firing resumes long after its timeout.
     // In 1360, an outage ends just before its time for the backup. In 60, an alert joins a group that has
     // waited already. The pager fails during a time interval in 7, and just after one in 86.
-    simulate_answers(seeds::up_to(4).chain(seeds::unless_sample([7, 60, 86, 801, 1079, 1360])));
+    simulate_answers(seeds::up_to(4).chain(seeds::unless_sample([7, 60, 86, 801, 1079, 1360])))
+        .assert_counts("outages");
 }
 
 #[test]

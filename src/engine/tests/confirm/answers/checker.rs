@@ -4,20 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
-use crate::engine::dispatch::nflog::alert_hash;
+use super::firing::{
+    CHECK_INTERVAL, Firing, GROUP_INTERVAL, LAG, failed_requests, hung_requests, is_pager,
+    mentions, second,
+};
 use crate::engine::tests::confirm::must_page::routing;
-use crate::engine::tests::sim::{Answer, START, Sent, secs};
+use crate::engine::tests::sim::{START, secs};
 use crate::engine::tests::world::{DEADLINE, Link, MINUTE, STEP, Views, World, labels_of};
 use crate::model::PageOutcome::{
     self, BackupPaged, Missed, NoPageDue, Paged, ProbablyPaged, Unknown, Waiting,
 };
 use crate::model::{Fingerprint, FiringFacts, LostEvidence, PageReason, Timestamp, hash_labels};
-
-const GROUP_WAIT: u64 = 30;
-const GROUP_INTERVAL: u64 = 5 * MINUTE;
-const CHECK_INTERVAL: u64 = 3 * STEP;
-/// The views lag behind the world by up to two reads.
-const LAG: u64 = 2 * MINUTE + STEP;
 
 #[derive(Debug, Default)]
 pub(crate) struct Totals {
@@ -26,206 +23,83 @@ pub(crate) struct Totals {
     /// them that were not paged.
     probable: usize,
     wrongly_probable: usize,
-    /// The firings that `PagesMissed` has named, and those of them with a documented wrong outcome.
-    told: usize,
-    wrongly_told: usize,
-    /// The missed firings that it has left out, because they were muted or rerouted.
-    untold: usize,
+    /// How many firings needed each exemption, and how many were lost or named in a `PagesMissed`.
+    counts: BTreeMap<&'static str, usize>,
     pub(crate) failures: Vec<String>,
 }
 
 impl Totals {
+    pub(super) fn count(&mut self, what: &'static str) {
+        *self.counts.entry(what).or_default() += 1;
+    }
+
+    /// Pins the counts for CI's seeds, so that no exemption grows unnoticed.
+    pub(crate) fn assert_counts(&self, name: &str) {
+        if !crate::seeds::is_sample() {
+            insta::assert_debug_snapshot!(name, self.counts);
+        }
+    }
+
     pub(crate) fn assert_true(&self) {
-        let Self { outcomes, probable, wrongly_probable, told, wrongly_told, untold, failures } =
-            self;
+        let Self { outcomes, probable, wrongly_probable, counts, failures } = self;
         println!("{outcomes:?}; Probably paged was wrong in {wrongly_probable} of {probable}");
-        println!(
-            "PagesMissed named {told}, of which {wrongly_told} wrongly, and left out {untold}"
-        );
+        println!("{counts:#?}");
         assert!(
             failures.is_empty(),
             "{} failures:\n{}",
             failures.len(),
             failures[..failures.len().min(12)].join("\n")
         );
-        assert!(!outcomes.is_empty());
+        assert!(!outcomes.is_empty() || !counts.is_empty());
         assert!(*wrongly_probable <= probable.div_ceil(20));
     }
-}
-
-/// All times are seconds since the start.
-#[derive(Debug, Default)]
-struct Firing {
-    name: &'static str,
-    began_at: u64,
-    ended_at: Option<u64>,
-    next_at: Option<u64>,
-    /// How long it has been routed to a pager and unmuted without a break, and the longest such time.
-    due_for: u64,
-    longest_due: u64,
-    /// The last step in which it was muted, or had no route to a pager.
-    excused_at: Option<u64>,
-    /// Whether Alertmanager's log still listed an earlier firing when it began.
-    is_in_old_log: bool,
-    /// Whether tocsin read the Alertmanagers while it fired.
-    was_read: bool,
-    /// Whether only tocsin was locked out at some time between its start and its last read.
-    was_locked_out: bool,
-    /// The time that its last reason gave for the backup.
-    backup_at: Option<u64>,
-    /// Whether that reason was an outage.
-    was_unaccepted: bool,
-    false_since: Option<u64>,
-    /// The outcome once it had ended and been read.
-    settled: Option<PageOutcome>,
 }
 
 pub(crate) struct AnswerChecker {
     views: Views,
     names: &'static [&'static str],
-    firings: Vec<Firing>,
-    has_log: bool,
-    /// Whether a receiver has been broken.
-    has_failed: bool,
-    /// The last step in which a program had just started, or an Alertmanager was down or cut off.
-    disturbed_at: Option<u64>,
-}
-
-fn second(at: Timestamp) -> u64 {
-    at.since(START).as_secs()
-}
-
-fn is_pager(receiver: &str) -> bool {
-    matches!(receiver, "team" | "second")
-}
-
-/// When these messages listed the alert, and whether as firing, oldest first.
-fn mentions<'a>(messages: impl Iterator<Item = &'a Sent>, name: &str) -> Vec<(u64, bool)> {
-    requests(messages.filter(|it| it.is_confirmed), name)
-}
-
-/// Likewise, whether or not they got a response.
-fn requests<'a>(messages: impl Iterator<Item = &'a Sent>, name: &str) -> Vec<(u64, bool)> {
-    let to_pagers = messages.filter(|it| is_pager(&it.notification.integration.receiver));
-    let mut all = Vec::from_iter(to_pagers.filter_map(|Sent { at, notification, .. }| {
-        let alert = notification.alerts.iter().find(|alert| alert.name() == name)?;
-        Some((second(*at), !notification.is_resolved(alert)))
-    }));
-    all.sort_unstable();
-    all
-}
-
-fn failed_requests(world: &World) -> impl Iterator<Item = &Sent> {
-    world.alertmanagers.iter().flat_map(|it| &it.sim.failed)
-}
-
-fn hung_requests(world: &World) -> impl Iterator<Item = &Sent> {
-    world.alertmanagers.iter().flat_map(|it| &it.sim.sent).filter(|it| !it.is_confirmed)
-}
-
-impl Firing {
-    /// The first message for this firing.
-    fn sent_at(&self, mentions: &[(u64, bool)]) -> Option<u64> {
-        let period = self.began_at + 1..self.next_at.unwrap_or(u64::MAX);
-        mentions.iter().find(|(at, fires)| *fires && period.contains(at)).map(|(at, _)| *at)
-    }
-
-    /// Returns true if the receiver had an open incident at some time of this firing.
-    fn was_known(&self, mentions: &[(u64, bool)]) -> bool {
-        let before = mentions.iter().rfind(|(at, _)| *at < self.began_at);
-        let period = self.began_at..=self.next_at.unwrap_or(u64::MAX);
-        before.is_some_and(|(_, fires)| *fires)
-            || mentions.iter().any(|(at, fires)| *fires && period.contains(at))
-    }
-
-    /// Returns true if a page at or after its end can go unseen. In the log, that takes a resolve
-    /// before the next read. In the counters, a retry can pass for another notification.
-    fn has_hidden_page(&self, world: &World, has_log: bool) -> bool {
-        let mentions = self.at_pager(world);
-        let is_late = |at: &u64| self.ended_at.is_some_and(|ended_at| *at >= ended_at);
-        let Some(sent_at) = self.sent_at(&mentions).filter(is_late) else { return false };
-        if has_log {
-            let unread = sent_at..=sent_at + MINUTE;
-            return mentions.iter().any(|(at, fires)| !fires && unread.contains(at));
-        }
-        let failed = requests(failed_requests(world), self.name);
-        failed.iter().any(|&(at, fires)| fires && (at..at + GROUP_INTERVAL).contains(&sent_at))
-    }
-
-    /// Returns true if an Alertmanager has lost the log entry that ended the alert's last incident.
-    fn has_stale_log(&self, world: &World) -> bool {
-        let hash = alert_hash(&labels_of(self.name));
-        let lost_at =
-            world.alertmanagers.iter().filter_map(|it| it.revived_at.get(&hash).copied()).max();
-        let last_page =
-            self.at_pager(world).into_iter().rfind(|(at, fires)| *fires && *at < self.began_at);
-        last_page.is_some_and(|(at, _)| lost_at.map(second) > Some(at))
-    }
-
-    fn at_pager(&self, world: &World) -> Vec<(u64, bool)> {
-        mentions(world.alertmanagers.iter().flat_map(|it| &it.sim.sent), self.name)
-    }
-
-    /// Returns true if the backup was paged since the last check, and before the time that it showed.
-    fn was_paged_early(&self, world: &World) -> bool {
-        let mut pages = mentions(world.sidecar.sent.iter(), self.name);
-        pages.retain(|(at, _)| at + CHECK_INTERVAL >= world.elapsed());
-        // Only an Alertmanager that has returned can make the alert overdue.
-        let has_outage_ended = self.was_unaccepted && world.is_overdue(self.name);
-        !has_outage_ended && self.sent_at(&pages).is_some_and(|at| self.backup_at > Some(at + STEP))
-    }
-
-    fn was_rejected(&self, world: &World) -> bool {
-        let failed = mentions(failed_requests(world), self.name);
-        self.was_due_in(&failed)
-    }
-
-    fn has_timed_out(&self, world: &World) -> bool {
-        let hung =
-            hung_requests(world).filter(|it| second(it.at) + GROUP_INTERVAL < world.elapsed());
-        self.was_due_in(&requests(hung, self.name))
-    }
-
-    fn was_due_in(&self, requests: &[(u64, bool)]) -> bool {
-        let sent_at = self.sent_at(requests).filter(|at| self.ended_at.is_none_or(|end| *at < end));
-        sent_at.is_some_and(|at| self.excused_at.is_none_or(|excused| excused + DEADLINE < at))
-            && self.longest_due > GROUP_WAIT
-    }
+    pub(super) firings: Vec<Firing>,
+    pub(super) has_log: bool,
 }
 
 impl AnswerChecker {
     pub(crate) fn attach(world: &mut World, names: &'static [&'static str]) -> Self {
         let first = &world.alertmanagers[0];
         let has_log = first.is_clustered && first.has(Link::ClusterPort);
-        Self {
-            views: Views::attach(world),
-            names,
-            firings: Vec::new(),
-            has_log,
-            has_failed: false,
-            disturbed_at: None,
+        Self { views: Views::attach(world), names, firings: Vec::new(), has_log }
+    }
+
+    /// Follows the firings and the faults. Call this or [`Self::check`] after every step.
+    pub(super) fn observe(&mut self, world: &mut World) {
+        self.views.record(world);
+        self.names.iter().for_each(|name| self.follow(world, name));
+
+        let (now, all) = (world.elapsed(), &world.alertmanagers);
+        let is_new = |at: Timestamp| at > START && second(at) + STEP >= now;
+        let is_outage = all.iter().all(|it| it.started_at.is_none_or(is_new));
+        let is_locked_out = all.iter().any(|it| it.has(Link::Direct) && !it.has(Link::Push));
+        // A startup lasts until the next read.
+        let is_starting = |at: Timestamp| at > START && second(at) + MINUTE >= now;
+        let is_disturbed = is_starting(world.sidecar.engine.delivery.grace.started_at)
+            || all.iter().any(|it| !it.has(Link::Push) || it.started_at.is_none_or(is_starting));
+
+        for firing in &mut self.firings {
+            if firing.ended_at.is_some_and(|at| at + 2 * LAG < now) {
+                continue;
+            }
+            firing.was_locked_out |= is_locked_out;
+            if is_disturbed && firing.settled.is_none() {
+                firing.disturbed_at = Some(now);
+            }
+            if is_outage && firing.ended_at.is_none() {
+                firing.outage_at = Some(now);
+            }
         }
     }
 
-    /// Call after every step.
     pub(crate) fn check(&mut self, world: &mut World) -> Result<(), String> {
-        self.views.record(world);
+        self.observe(world);
         let now = world.elapsed();
-        let is_new = |at: Timestamp| at > START && second(at) + STEP >= now;
-        for one in &world.alertmanagers {
-            self.has_failed |= one.sim.answers.values().any(|it| *it != Answer::Ok);
-            if !one.has(Link::Push)
-                || one.started_at.is_none_or(is_new)
-                || is_new(world.sidecar.engine.delivery.grace.started_at)
-            {
-                self.disturbed_at = Some(now);
-            }
-        }
-        self.names.iter().for_each(|name| self.follow(world, name));
-        if world.alertmanagers.iter().any(|it| it.has(Link::Direct) && !it.has(Link::Push)) {
-            let unsettled = self.firings.iter_mut().filter(|it| it.settled.is_none());
-            unsettled.for_each(|it| it.was_locked_out = true);
-        }
         for index in 0..self.firings.len() {
             if now.is_multiple_of(CHECK_INTERVAL)
                 && self.firings[index].ended_at.is_none_or(|at| now < at + 20 * MINUTE)
@@ -235,51 +109,6 @@ impl AnswerChecker {
             }
         }
         if now.is_multiple_of(20 * MINUTE) { self.compare_views(world) } else { Ok(()) }
-    }
-
-    /// Repairs the backup, waits for the last `PagesMissed`, and judges all of them.
-    pub(crate) fn check_told(
-        &mut self,
-        world: &mut World,
-        totals: &mut Totals,
-    ) -> Result<(), String> {
-        world.sidecar.answers.clear();
-        world.firing.clone().into_keys().for_each(|name| world.resolve(name));
-        for _ in 0..25 * MINUTE / STEP {
-            world.step();
-            self.views.record(world);
-            self.names.iter().for_each(|name| self.follow(world, name));
-        }
-
-        let told = told_of_misses(world)?;
-        for name in self.names {
-            let (mut required, mut allowed, mut wrong) = (0, 0, 0);
-            for (index, firing) in self.firings.iter().enumerate() {
-                if firing.name != *name || self.facts(firing).judge().outcome() != Missed {
-                    continue;
-                }
-                self.check_truth(world, firing, Missed)
-                    .map_err(|error| self.describe(world, index, error))?;
-                allowed += 1;
-                // tocsin can notice the end of a mute a deadline late.
-                let noticed_by = firing.excused_at.map(|at| at + DEADLINE + MINUTE);
-                required += usize::from(noticed_by < firing.ended_at);
-                let was_paged = firing.sent_at(&firing.at_pager(world)).is_some();
-                wrong += usize::from(was_paged || firing.longest_due == 0);
-            }
-
-            let count = told.get(*name).copied().unwrap_or_default();
-            let is_calm = !self.has_failed && self.disturbed_at.is_none();
-            if !(required..=allowed).contains(&count) || (is_calm && count > 0) {
-                return Err(format!(
-                    "PagesMissed named {name} {count} times, for {required} to {allowed} misses"
-                ));
-            }
-            totals.told += count;
-            totals.wrongly_told += wrong.min(count);
-            totals.untold += allowed - count;
-        }
-        Ok(())
     }
 
     /// Asks again after a reload that removes every route to a pager, and a restart of tocsin.
@@ -295,6 +124,9 @@ impl AnswerChecker {
             if self.facts(firing).judge().outcome() != outcome && !self.may_change(world, firing) {
                 return Err(self.describe(world, index, "changed by a reload and a restart"));
             }
+            if let Ok(Some(exemption)) = self.check_truth(world, firing, outcome) {
+                totals.count(exemption);
+            }
             *totals.outcomes.entry(outcome).or_default() += 1;
             if outcome == ProbablyPaged && firing.longest_due > GROUP_INTERVAL {
                 totals.probable += 1;
@@ -304,21 +136,19 @@ impl AnswerChecker {
         Ok(())
     }
 
-    fn facts(&self, firing: &Firing) -> &FiringFacts {
+    pub(super) fn facts(&self, firing: &Firing) -> &FiringFacts {
         &self.views.recorded[&(hash_labels(&labels_of(firing.name)), START + secs(firing.began_at))]
     }
 
-    fn describe(&self, world: &World, index: usize, error: &str) -> String {
+    pub(super) fn describe(&self, world: &World, index: usize, error: &str) -> String {
         let firing = &self.firings[index];
-        let (pager, backup) =
-            (firing.at_pager(world), mentions(world.sidecar.sent.iter(), firing.name));
+        let (pager, backup) = (firing.at_pager(world), firing.at_backup(world));
         let failed = mentions(failed_requests(world), firing.name);
         format!(
-            "{error} at {}s, log: {}, disturbed at {:?}: {:?} {firing:?}; pager {pager:?}, failed {failed:?}, backup {backup:?}",
+            "{error} at {}s, log: {}: {:?} {firing:?}; pager {pager:?}, failed {failed:?}, backup {backup:?}",
             world.elapsed(),
             self.has_log,
-            self.disturbed_at,
-            self.facts(firing).judge().reason,
+            self.facts(firing),
         )
     }
 
@@ -375,18 +205,23 @@ impl AnswerChecker {
         if firing.was_paged_early(world) || backup_at.is_some_and(|at| at + LAG < now) {
             return Err("the time that it gave for the backup did not hold");
         }
-        let is_calm = !self.has_failed && self.disturbed_at.is_none();
-        // Alertmanager itself loses the page of an alert whose last resolve was muted.
-        if is_calm && matches!(outcome, Unknown | Missed) && !firing.is_in_old_log {
-            return Err("in doubt without a fault");
-        }
         if firing.settled.is_some_and(|it| it != outcome) && !self.may_change(world, firing) {
             return Err("changed after its end");
         }
-        let truth = self.check_truth(world, firing, outcome);
+        let is_in_doubt = matches!(outcome, Unknown | Missed);
+        let has_paged_backup = firing.sent_at(&firing.at_backup(world)).is_some();
+        // Alertmanager itself loses the page of an alert whose last resolve was muted.
+        if (is_in_doubt || has_paged_backup)
+            && !firing.is_in_old_log
+            && !firing.has_met_fault(world)
+        {
+            return Err("in doubt or sent to the backup without a fault");
+        }
+
+        let truth = self.check_truth(world, firing, outcome).map(drop);
         let firing = &mut self.firings[index];
         (firing.backup_at, firing.was_unaccepted) = (backup_at, is_unaccepted);
-        let is_read = |at: u64| at.max(self.disturbed_at.unwrap_or(0)) + LAG <= now;
+        let is_read = |at: u64| at.max(firing.disturbed_at.unwrap_or(0)) + LAG <= now;
         if firing.ended_at.is_some_and(is_read) {
             firing.settled = Some(outcome);
         }
@@ -399,7 +234,7 @@ impl AnswerChecker {
         let outcome = self.facts(firing).judge().outcome();
         let mut sent = world.alertmanagers.iter().flat_map(|it| &it.sim.sent);
         match (firing.settled, outcome) {
-            (Some(Unknown), _) => self.disturbed_at >= Some(firing.began_at),
+            (Some(Unknown), _) => firing.disturbed_at.is_some(),
             (_, Paged) => firing.sent_at(&firing.at_pager(world)) >= firing.ended_at,
             (Some(Missed), Unknown) => {
                 !self.has_log && sent.any(|it| Some(second(it.at)) >= firing.ended_at)
@@ -414,43 +249,52 @@ impl AnswerChecker {
         }
     }
 
+    /// Returns the exemption that a wrong outcome needs. docs/reference/outcomes.md lists them.
     fn check_truth(
         &self,
         world: &World,
         firing: &Firing,
         outcome: PageOutcome,
-    ) -> Result<(), &'static str> {
-        let (pager, backup) =
-            (firing.at_pager(world), mentions(world.sidecar.sent.iter(), firing.name));
+    ) -> Result<Option<&'static str>, &'static str> {
+        let (pager, backup) = (firing.at_pager(world), firing.at_backup(world));
         // A dead man's switch is sent all the time, and wakes no one.
         let was_paged = firing.sent_at(&pager).is_some() && firing.name != "Watchdog";
-        let is_undisturbed = self.disturbed_at.is_none();
-        Err(match outcome {
-            // docs/backup/limitations.md lists these.
-            Paged if firing.has_stale_log(world) => return Ok(()),
-            Missed | NoPageDue if firing.has_hidden_page(world, self.has_log) => return Ok(()),
-            Missed if !firing.was_read && firing.longest_due == 0 => return Ok(()),
-            NoPageDue if !firing.was_read && was_paged => return Ok(()),
 
-            Paged if !firing.was_known(&pager) => "Paged, but the pager does not have it",
+        let hidden = || {
+            firing.has_hidden_page(world, self.has_log).then_some("wrong: a late page went unseen")
+        };
+        let unread = (!firing.was_read).then_some("wrong: between two reads");
+        let disturbed =
+            firing.disturbed_at.map(|_| "wrong: a restart or an outage hid the request");
+        let (error, exemption) = match outcome {
+            Paged if !firing.was_known(&pager) => (
+                "Paged, but the pager does not have it",
+                firing.has_stale_log(world).then_some("wrong: the log lost a resolve"),
+            ),
             BackupPaged if !firing.was_known(&backup) => {
-                "Backup paged, but the backup does not have it"
+                ("Backup paged, but the backup does not have it", None)
             }
-            Missed if was_paged || firing.sent_at(&backup).is_some() => "Missed, but delivered",
-            Missed if firing.longest_due == 0 => "Missed, but never due",
-            NoPageDue if was_paged && self.has_log && is_undisturbed => "No page due, but paged",
-            NoPageDue if firing.was_rejected(world) => "No page due, but rejected",
-            NoPageDue if is_undisturbed && firing.has_timed_out(world) => {
-                "No page due, but its request hung"
+            Missed if firing.sent_at(&backup).is_some() => ("Missed, but the backup has it", None),
+            Missed if was_paged => ("Missed, but delivered", hidden()),
+            Missed if firing.longest_due == 0 => ("Missed, but never due", unread),
+            NoPageDue if was_paged && self.has_log => {
+                ("No page due, but paged", hidden().or(unread).or(disturbed))
             }
-            NoPageDue if firing.due_for > 2 * DEADLINE && !was_paged => "No page due, but overdue",
-            Unknown if self.has_log && is_undisturbed && firing.was_rejected(world) => {
-                "Unknown, but rejected"
+            NoPageDue if firing.was_rejected(world) => ("No page due, but rejected", hidden()),
+            NoPageDue if firing.has_timed_out(world) => {
+                ("No page due, but its request hung", hidden().or(disturbed))
             }
-            Waiting if firing.ended_at.is_some() => "Waiting after its end",
-            ProbablyPaged if self.has_log && is_undisturbed => "Probably paged, with the log",
-            _ => return Ok(()),
-        })
+            NoPageDue if firing.due_for > 2 * DEADLINE && !was_paged => {
+                ("No page due, but overdue", None)
+            }
+            Unknown if self.has_log && firing.was_rejected(world) => {
+                ("Unknown, but rejected", disturbed)
+            }
+            Waiting if firing.ended_at.is_some() => ("Waiting after its end", None),
+            ProbablyPaged if self.has_log => ("Probably paged, with the log", None),
+            _ => return Ok(None),
+        };
+        if exemption.is_some() { Ok(exemption) } else { Err(error) }
     }
 
     /// Every view must give the outcome of the facts that were checked against the truth.
@@ -540,30 +384,6 @@ impl AnswerChecker {
         }
         Ok(())
     }
-}
-
-/// How many firings of each name the backup has read of in a `PagesMissed`.
-fn told_of_misses(world: &World) -> Result<BTreeMap<String, usize>, String> {
-    let (mut counts, mut last_at) = (BTreeMap::new(), Timestamp::ZERO);
-    for Sent { at, notification, .. } in &world.sidecar.pages_missed {
-        let alert = &notification.alerts[0];
-        if notification.is_resolved(alert) {
-            continue;
-        }
-        if *at < last_at + secs(15 * MINUTE) {
-            return Err(format!("a second PagesMissed within 15m, at {}s", second(*at)));
-        }
-        last_at = *at;
-
-        let lines = alert.annotations.get("description").unwrap().lines();
-        let lists = lines.filter_map(|line| Some(line.split_once(": ")?.0));
-        for item in lists.flat_map(|list| list.split(", ")) {
-            let (name, rest) = item.split_once('{').unwrap();
-            let more = rest.split(' ').find_map(|word| word.parse::<usize>().ok());
-            *counts.entry(name.to_owned()).or_default() += 1 + more.unwrap_or_default();
-        }
-    }
-    Ok(counts)
 }
 
 /// Returns true if the Alertmanagers' configuration would page for the alert at this moment.

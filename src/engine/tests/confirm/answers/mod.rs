@@ -1,9 +1,13 @@
 //! What the views answer about each firing, from a real history.
 
 mod checker;
+mod firing;
 mod pages_missed;
+mod run;
 mod scenarios;
+mod self_tests;
 mod simulation;
+mod told;
 
 use std::ops::Range;
 

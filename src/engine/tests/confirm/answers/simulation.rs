@@ -2,11 +2,13 @@
 
 use fastrand::Rng;
 
-use super::checker::{AnswerChecker, Totals};
+use super::checker::Totals;
 use super::long_seeds;
+use super::run::Run;
+use super::told::check_incidents;
 use crate::engine::tests::confirm::failing_pagers::{Setup, config, quiet_site};
 use crate::engine::tests::confirm::simulation::every;
-use crate::engine::tests::sim::Answer;
+use crate::engine::tests::sim::{Answer, secs};
 use crate::engine::tests::world::{MINUTE, STEP, World};
 use crate::seeds;
 
@@ -20,15 +22,15 @@ enum Faults {
     Programs,
 }
 
-fn change_alerts(world: &mut World, random: &mut Rng) {
+fn change_alerts(run: &mut Run, random: &mut Rng) {
     for (name, minutes) in ALERTS.into_iter().zip([10, 3, 6, 12, 4]) {
-        match (every(random, minutes), world.firing.contains_key(name)) {
+        match (every(random, minutes), run.world.firing.contains_key(name)) {
             (false, _) => {}
-            (true, false) => world.fire(name),
-            (true, true) => world.resolve(name),
+            (true, false) => run.world.fire(name),
+            (true, true) => run.world.resolve(name),
         }
         if every(random, 90) {
-            world.copy_silence(name, world.elapsed() + random.u64(60..900));
+            run.silence(name, random.u64(60..900));
         }
     }
 }
@@ -65,44 +67,114 @@ fn inject_faults(world: &mut World, random: &mut Rng, faults: Faults) {
     }
 }
 
+/// Faults that are over within a minute or two, as in a deploy or a crash loop.
+fn inject_brief_faults(world: &mut World, random: &mut Rng) {
+    // Only the requests of one step fail.
+    world.alertmanagers.iter_mut().for_each(|it| it.sim.answers.clear());
+    if every(random, 1) {
+        let answer = random.choice([Answer::Retry, Answer::Retry, Answer::Refuse]).unwrap();
+        world.answer(random.choice(["team", "chat"]).unwrap(), answer);
+    }
+
+    let is_down = world.alertmanagers[0].started_at.is_none();
+    if every(random, if is_down { 1 } else { 20 }) {
+        world.restart_alertmanagers();
+    } else if every(random, 15) {
+        world.kill_alertmanagers();
+    }
+    if every(random, 20) {
+        world.kill_sidecar();
+        world.confirm();
+    }
+}
+
+fn site(setup: Setup, random: &mut Rng) -> World {
+    let chat = random.choice(["slack", "webhook"]).unwrap();
+    let mut world = quiet_site(setup, &config(chat), Answer::Ok);
+    world.read_phase = random.u64(..MINUTE / STEP) * STEP;
+    world
+}
+
 fn run(seed: u64, faults: Faults, totals: &mut Totals) -> Result<(), String> {
     let mut random = Rng::with_seed(seed);
     let setup = if seed.is_multiple_of(2) { Setup::Log } else { Setup::Counters };
-    let mut world =
-        quiet_site(setup, &config(random.choice(["slack", "webhook"]).unwrap()), Answer::Ok);
-    world.read_phase = random.u64(..MINUTE / STEP) * STEP;
-    world.poll_prometheus();
-    let mut checker = AnswerChecker::attach(&mut world, &ALERTS);
-    world.step();
-    while world.elapsed() < 55 * MINUTE {
-        change_alerts(&mut world, &mut random);
-        inject_faults(&mut world, &mut random, faults);
-        world.step();
-        checker.check(&mut world)?;
+    let mut run = Run::new(site(setup, &mut random), &ALERTS);
+    while run.world.elapsed() < 55 * MINUTE {
+        change_alerts(&mut run, &mut random);
+        inject_faults(&mut run.world, &mut random, faults);
+        run.step();
+        run.answers.check(&mut run.world)?;
     }
-    checker.check_told(&mut world, totals)?;
-    checker.finish(&mut world, totals)
+
+    run.drain();
+    run.check_told(totals)?;
+    run.answers.finish(&mut run.world, totals)?;
+    run.world.sidecar.advance(secs(70 * MINUTE));
+    check_incidents(&run.world.sidecar.pages_missed)
 }
 
-fn simulate(faults: Faults, seeds: impl Iterator<Item = u64>) {
+/// One or two Alertmanagers with a log. Only `PagesMissed` is judged.
+fn run_with_reloads(seed: u64, has_faults: bool, totals: &mut Totals) -> Result<(), String> {
+    let mut random = Rng::with_seed(seed);
+    let setup = if seed.is_multiple_of(3) { Setup::Log } else { Setup::Counters };
+    let mut world = site(setup, &mut random);
+    world.alertmanagers[0].is_clustered = true;
+    let mut run = Run::new(world, &ALERTS);
+    while run.world.elapsed() < 55 * MINUTE {
+        change_alerts(&mut run, &mut random);
+        if every(&mut random, 15) {
+            run.reload();
+        }
+        if has_faults {
+            inject_brief_faults(&mut run.world, &mut random);
+        }
+        run.wait(STEP);
+    }
+
+    run.drain();
+    run.check_told(totals)
+}
+
+fn simulate_with(
+    run: impl Fn(u64, &mut Totals) -> Result<(), String>,
+    seeds: impl Iterator<Item = u64>,
+) -> Totals {
     let mut totals = Totals::default();
     for seed in seeds {
-        if let Err(error) = run(seed, faults, &mut totals) {
+        if let Err(error) = run(seed, &mut totals) {
             totals.failures.push(format!("seed {seed}: {error}"));
         }
     }
     totals.assert_true();
+    totals
+}
+
+fn simulate(faults: Faults, seeds: impl Iterator<Item = u64>) -> Totals {
+    simulate_with(|seed, totals| run(seed, faults, totals), seeds)
+}
+
+#[test]
+fn reloads_cause_no_pages_missed() {
+    simulate_with(|seed, totals| run_with_reloads(seed, false, totals), seeds::up_to(4))
+        .assert_counts("reloads");
+}
+
+#[test]
+fn the_backup_is_told_of_the_pages_that_brief_faults_lose() {
+    simulate_with(|seed, totals| run_with_reloads(seed, true, totals), seeds::up_to(12))
+        .assert_counts("brief_faults");
 }
 
 #[test]
 fn nothing_is_missed_or_unknown_on_a_calm_day() {
-    simulate(Faults::None, seeds::up_to(6));
+    simulate(Faults::None, seeds::up_to(6)).assert_counts("calm");
 }
 
 #[test]
 fn the_outcomes_are_true_beside_broken_receivers() {
     // In seeds 91 and 1269, the counters hide a retry that succeeds after the firing's end.
-    simulate(Faults::Receivers, seeds::up_to(12).chain(seeds::unless_sample([91, 1269])));
+    simulate(Faults::Receivers, seeds::up_to(12).chain(seeds::unless_sample([91, 1269])))
+        .assert_counts("broken_receivers");
 }
 
 #[test]
@@ -113,7 +185,8 @@ fn the_outcomes_are_true_across_outages_lockouts_and_restarts() {
     simulate(
         Faults::Programs,
         seeds::up_to(12).chain(seeds::unless_sample([28, 29, 338, 417, 1502])),
-    );
+    )
+    .assert_counts("broken_programs");
 }
 
 #[test]
@@ -132,4 +205,10 @@ fn long_runs_with_broken_receivers() {
 #[ignore = "long"]
 fn long_runs_with_outages_lockouts_and_restarts() {
     simulate(Faults::Programs, long_seeds());
+}
+
+#[test]
+#[ignore = "long"]
+fn long_runs_with_brief_faults() {
+    simulate_with(|seed, totals| run_with_reloads(seed, true, totals), long_seeds());
 }

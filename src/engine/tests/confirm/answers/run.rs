@@ -1,0 +1,84 @@
+//! A world, the checker of its answers, and a reference Alertmanager with the same alerts.
+
+use super::checker::{AnswerChecker, Totals};
+use super::firing::GROUP_WAIT;
+use super::told::ToldChecker;
+use crate::engine::Event;
+use crate::engine::tests::sim::{START, secs};
+use crate::engine::tests::world::{Alertmanager, MINUTE, STEP, World};
+use crate::model::{Alert, Timestamp};
+
+pub(super) struct Run {
+    pub(super) world: World,
+    pub(super) answers: AnswerChecker,
+    /// It gets every push, silence and reload, and has no faults.
+    reference: Alertmanager,
+}
+
+impl Run {
+    pub(super) fn new(mut world: World, names: &'static [&'static str]) -> Self {
+        world.poll_prometheus();
+        let reference = Alertmanager::new(world.alertmanagers[0].definition(), 0, START);
+        let answers = AnswerChecker::attach(&mut world, names);
+        world.step();
+        Self { world, answers, reference }
+    }
+
+    pub(super) fn silence(&mut self, name: &str, seconds: u64) {
+        let silence = self.world.copy_silence(name, self.world.elapsed() + seconds);
+        self.reference.advance_to(self.world.now());
+        self.reference.sim.handle(Event::Delivery(silence));
+    }
+
+    pub(super) fn reload(&mut self) {
+        let now = self.world.now();
+        let running = self.world.alertmanagers.iter_mut().filter(|it| it.started_at.is_some());
+        running.chain([&mut self.reference]).for_each(|it| reload(it, now));
+    }
+
+    pub(super) fn step(&mut self) {
+        let now = self.world.now();
+        let stored = self.world.sidecar.engine.alerts().iter().map(|stored| &*stored.alert);
+        let pushed = stored.filter(|it| it.updated_at == now && it.labels.get("name").is_some());
+        let pushed: Vec<Alert> = pushed.cloned().collect();
+        if !pushed.is_empty() {
+            self.reference.receive(pushed, now);
+        }
+
+        self.world.step();
+        self.reference.advance_to(self.world.now());
+    }
+
+    pub(super) fn wait(&mut self, seconds: u64) {
+        for _ in 0..seconds / STEP {
+            self.step();
+            self.answers.observe(&mut self.world);
+        }
+    }
+
+    /// Repairs the backup, ends every firing, and waits for the last `PagesMissed`.
+    pub(super) fn drain(&mut self) {
+        self.world.sidecar.answers.clear();
+        self.world.firing.clone().into_keys().for_each(|name| self.world.resolve(name));
+        self.wait(25 * MINUTE);
+    }
+
+    pub(super) fn check_told(&self, totals: &mut Totals) -> Result<(), String> {
+        let Self { world, answers, reference } = self;
+        ToldChecker { answers, world, reference }.check(totals)
+    }
+}
+
+/// Alertmanager builds its groups again, and flushes one with an old alert at once.
+pub(super) fn reload(alertmanager: &mut Alertmanager, now: Timestamp) {
+    alertmanager.advance_to(now);
+    alertmanager.reload(&alertmanager.definition());
+
+    let dispatcher = &mut alertmanager.sim.engine.delivery.dispatcher;
+    for slot in dispatcher.slots() {
+        let Some(group) = dispatcher.group(slot).filter(|it| it.flush.is_none()) else { continue };
+        let is_old = group.members.iter().any(|it| it.alert.starts_at + secs(GROUP_WAIT) < now);
+        dispatcher.schedule(slot, Some(if is_old { now } else { now + secs(GROUP_WAIT) }));
+    }
+    alertmanager.advance_to(now);
+}

@@ -1,0 +1,167 @@
+//! Judges `PagesMissed` against a reference Alertmanager that has no faults.
+//!
+//! A page is *lost* if only the reference sent it. Any other name in a `PagesMissed` is *needless*.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::checker::{AnswerChecker, Totals};
+use super::firing::{Firing, GROUP_INTERVAL, GROUP_WAIT, LAG, mentions, second};
+use crate::engine::tests::sim::{Sent, secs};
+use crate::engine::tests::world::{Alertmanager, DEADLINE, MINUTE, World};
+use crate::model::{Alert, PageOutcome, Timestamp};
+
+/// From the end of a firing until its outcome is final.
+const RETRY_TIME: u64 = GROUP_WAIT + GROUP_INTERVAL;
+
+pub(super) struct ToldChecker<'a> {
+    pub(super) answers: &'a AnswerChecker,
+    pub(super) world: &'a World,
+    pub(super) reference: &'a Alertmanager,
+}
+
+impl ToldChecker<'_> {
+    /// Every firing must have ended, and the backup must have had time to get the last batch.
+    pub(super) fn check(&self, totals: &mut Totals) -> Result<(), String> {
+        let named = self.named_firings()?;
+        let mut result = Ok(());
+        for (index, firing) in self.answers.firings.iter().enumerate() {
+            let class = match (self.is_lost(firing), named.contains(&index)) {
+                (true, true) => Ok("lost and told"),
+                (true, false) => self.why_untold(firing).ok_or("lost and untold"),
+                (false, true) => self.why_needless(firing).ok_or("named without a fault"),
+                (false, false) => Ok("neither lost nor named"),
+            };
+            totals.count(class.unwrap_or_else(|error| error));
+            if let Err(error) = class {
+                result = Err(self.answers.describe(self.world, index, error));
+            }
+        }
+        result
+    }
+
+    fn is_lost(&self, firing: &Firing) -> bool {
+        self.reference_page(firing).is_some() && !self.was_delivered(firing)
+    }
+
+    fn reference_page(&self, firing: &Firing) -> Option<u64> {
+        firing.sent_at(&mentions(self.reference.sim.sent.iter(), firing.name))
+    }
+
+    fn was_delivered(&self, firing: &Firing) -> bool {
+        firing.was_known(&firing.at_pager(self.world))
+            || firing.was_known(&firing.at_backup(self.world))
+    }
+
+    fn why_untold(&self, firing: &Firing) -> Option<&'static str> {
+        let (world, ended_at) = (self.world, firing.ended_at?);
+        let is_paged_since = |&(at, fires): &(u64, bool)| {
+            fires && (ended_at..ended_at + RETRY_TIME + LAG).contains(&at)
+        };
+        let has_failed = firing.was_rejected(world) || firing.has_timed_out(world);
+        let is_missed = self.answers.facts(firing).judge().outcome() == PageOutcome::Missed;
+
+        // tocsin can notice the end of a mute a deadline late.
+        if firing.excused_at.is_some_and(|at| at + DEADLINE + MINUTE >= ended_at) {
+            Some("untold: muted near its end")
+        } else if firing.at_backup(world).iter().any(is_paged_since) {
+            Some("untold: it has paged the backup since")
+        } else if is_missed {
+            None
+        } else if !has_failed && firing.outage_at.is_none() {
+            Some("untold: it met no flush, and no outage")
+        } else if !self.answers.has_log {
+            Some("untold: there is no log")
+        } else if firing.was_locked_out {
+            Some("untold: a lockout hid the fault")
+        } else {
+            None
+        }
+    }
+
+    fn why_needless(&self, firing: &Firing) -> Option<&'static str> {
+        let world = self.world;
+        if !firing.has_met_fault(world) {
+            None
+        } else if self.was_delivered(firing) {
+            let is_hidden = firing.disturbed_at.is_some()
+                || firing.sent_at(&firing.at_pager(world)).is_none()
+                || firing.has_hidden_page(world, self.answers.has_log);
+            is_hidden.then_some("needless: a page or an open incident went unseen")
+        } else if firing.longest_due == 0 {
+            (!firing.was_read).then_some("needless: muted between two reads")
+        } else if firing.outage_at.is_some() {
+            Some("needless: the reference skipped it, in an outage")
+        } else {
+            Some("needless: the reference skipped it, beside another fault")
+        }
+    }
+
+    /// A batch only counts the firings of each name, so the likeliest ones stand for them.
+    fn named_firings(&self) -> Result<BTreeSet<usize>, String> {
+        let (mut named, mut previous_at) = (BTreeSet::new(), 0);
+        for alert in batches(self.world) {
+            let raised_at = second(alert.starts_at);
+            let is_in_batch =
+                |at: u64| at + RETRY_TIME <= raised_at && at + RETRY_TIME + 2 * LAG >= previous_at;
+
+            for name in names(alert) {
+                let candidates = self.answers.firings.iter().enumerate().filter(|(index, it)| {
+                    it.name == name
+                        && it.ended_at.is_some_and(is_in_batch)
+                        && !named.contains(index)
+                });
+                let likeliest = candidates.min_by_key(|(_, it)| {
+                    let outcome = self.answers.facts(it).judge().outcome();
+                    let is_settled = !matches!(outcome, PageOutcome::Missed | PageOutcome::Unknown);
+                    let is_required = self.is_lost(it) && self.why_untold(it).is_none();
+                    (is_settled, !is_required, !self.is_lost(it), self.why_needless(it).is_none())
+                });
+                let (index, _) = likeliest
+                    .ok_or_else(|| format!("no firing of {name} to name at {raised_at}s"))?;
+                named.insert(index);
+            }
+            previous_at = raised_at;
+        }
+        Ok(named)
+    }
+}
+
+/// Each `PagesMissed` that the backup got as firing.
+pub(super) fn batches(world: &World) -> impl Iterator<Item = &Alert> {
+    let all = world.sidecar.pages_missed.iter().map(|it| &it.notification);
+    all.filter(|it| !it.is_resolved(&it.alerts[0])).map(|it| &*it.alerts[0])
+}
+
+/// The name of each firing in a batch.
+pub(super) fn names(batch: &Alert) -> Vec<&str> {
+    let mut names = Vec::new();
+    let lines = batch.annotations.get("description").unwrap().lines();
+    let lists = lines.filter_map(|line| Some(line.split_once(": ")?.0));
+    for item in lists.flat_map(|list| list.split(", ")) {
+        let (name, rest) = item.split_once('{').unwrap();
+        let more = rest.split(' ').find_map(|word| word.parse::<usize>().ok());
+        names.extend(vec![name; 1 + more.unwrap_or_default()]);
+    }
+    names
+}
+
+/// Each batch opens one incident, at least 15m after the previous one, and closes it.
+pub(super) fn check_incidents(sent: &[Sent]) -> Result<(), String> {
+    let (mut is_open, mut opened_at) = (BTreeMap::new(), Timestamp::ZERO);
+    for Sent { at, notification, .. } in sent {
+        let fires = !notification.is_resolved(&notification.alerts[0]);
+        let is_known = is_open.insert(&notification.group_key, fires).is_some();
+        if !fires {
+            continue;
+        }
+        if is_known || *at < opened_at + secs(15 * MINUTE) {
+            return Err(format!("a second PagesMissed at {}s", second(*at)));
+        }
+        opened_at = *at;
+    }
+
+    if is_open.into_values().any(|it| it) {
+        return Err("a PagesMissed is never resolved".to_owned());
+    }
+    Ok(())
+}
