@@ -9,5 +9,7 @@ pub(super) struct Clock {
     pub(super) began_at: Timestamp,
     /// tocsin's startup, or the last jump of the clock.
     pub(super) running_since: Timestamp,
+    /// That jump, or zero. If the host was suspended, an Alertmanager on it has stood still too.
+    pub(super) jumped_at: Timestamp,
     pub(super) fallback_after: Duration,
 }

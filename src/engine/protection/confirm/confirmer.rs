@@ -79,7 +79,12 @@ impl Confirmer {
             stored: None,
             stored_failing: FailingPagers::new(),
             recalled: Vec::new(),
-            clock: Clock { began_at: started_at, running_since: started_at, fallback_after },
+            clock: Clock {
+                began_at: started_at,
+                running_since: started_at,
+                jumped_at: Timestamp::ZERO,
+                fallback_after,
+            },
             entries: BTreeMap::new(),
             overdue: Vec::new(),
             facts: FactReader::default(),
@@ -107,7 +112,9 @@ impl Confirmer {
             self.entries.clear();
             self.facts = FactReader::default();
             self.ends = Ends::default();
-            self.clock.running_since = now;
+            (self.clock.running_since, self.clock.jumped_at) = (now, now);
+        } else if !self.entries.is_empty() && forwarded.running_since > self.clock.running_since {
+            self.clock.jumped_at = forwarded.running_since;
         }
 
         self.clock.began_at = now;

@@ -97,10 +97,10 @@ impl Deadline {
         self.since = self.since.max(at);
     }
 
-    /// Startups of tocsin and of the Alertmanagers together postpone the start by at most one
+    /// The Alertmanagers' startups and jumps of the clock together postpone the start by at most one
     /// deadline, so that a crash loop cannot hold a page back.
     pub(super) fn starts_at(self, expected: &Expectation, round: &Round<'_>) -> Timestamp {
-        round.running_since.clamp(self.since, self.since + length(expected, round))
+        round.notifying_since.clamp(self.since, self.since + length(expected, round))
     }
 
     pub(super) fn ends_at(self, expected: &Expectation, round: &Round<'_>) -> Timestamp {

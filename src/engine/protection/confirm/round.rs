@@ -16,6 +16,8 @@ pub(super) struct Round<'a> {
     /// The latest of tocsin's startup, a jump of its clock, and the startup of the longest-running
     /// Alertmanager.
     pub(super) running_since: Timestamp,
+    /// Likewise, without tocsin's startup, which costs the Alertmanagers no time.
+    pub(super) notifying_since: Timestamp,
     /// tocsin's own startup, or the jump of its clock.
     pub(super) own_startup: Timestamp,
     /// Whether the counters decide, because an Alertmanager that may have notified has no log.
@@ -27,7 +29,7 @@ pub(super) struct Round<'a> {
 
 impl<'a> Round<'a> {
     pub(super) fn new(all: &'a BTreeMap<Arc<str>, Source>, clock: Clock) -> Self {
-        let Clock { began_at, running_since, fallback_after } = clock;
+        let Clock { began_at, running_since, jumped_at, fallback_after } = clock;
         let sources: Vec<_> =
             all.iter().filter(|(_, source)| !source.is_down(began_at, fallback_after)).collect();
         let statuses = sources.iter().filter_map(|(_, source)| source.status.as_ref());
@@ -35,6 +37,7 @@ impl<'a> Round<'a> {
         Self {
             began_at,
             running_since: running_since.max(first_startup),
+            notifying_since: jumped_at.max(first_startup),
             own_startup: running_since,
             by_counters: sources.iter().any(|(_, source)| source.no_log.is_some()),
             fallback_after,

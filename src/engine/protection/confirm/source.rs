@@ -122,7 +122,7 @@ impl Source {
         is_log_optional: bool,
     ) -> Vec<(LogKey, LogEntry)> {
         let Reading { started_at, plan, reports_time_mutes, state, counters, recount } = reading;
-        let Clock { began_at: now, running_since, fallback_after } = clock;
+        let Clock { began_at: now, running_since, fallback_after, .. } = clock;
         let root = plan.routes.get(0);
         let deadline =
             root.map_or(Duration::ZERO, |it| normal_deadline(&it.options, fallback_after));
@@ -145,7 +145,8 @@ impl Source {
             self.counters.read(counters, started_at, running_since, fallback_after, now);
         }
 
-        let read_before = self.log_read_at.unwrap_or(running_since);
+        // A silence that ended while tocsin was down restarts a deadline too.
+        let read_before = self.log_read_at.unwrap_or(running_since - deadline);
         let state = match state {
             Ok(state) => {
                 self.log_read_at = Some(now);

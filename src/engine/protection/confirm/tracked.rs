@@ -124,10 +124,12 @@ impl Tracked {
         self.deadline.kind = kind;
     }
 
-    /// Returns true if the pager has delivered anything while the alert was waiting. Without a log,
-    /// only the tally remembers that across a restart.
+    /// Returns true if the pager has delivered anything while the alert was waiting. With the log,
+    /// only a recent delivery counts. Without it, only the tally remembers one across a restart.
     pub(super) fn has_seen_delivery(&self, pager: &IntegrationHealth, round: &Round<'_>) -> bool {
-        pager.delivered_at > self.deadline.waiting_since
+        let counts =
+            round.by_counters || round.began_at < pager.delivered_at + round.fallback_after;
+        (counts && pager.delivered_at > self.deadline.waiting_since)
             || (self.tally.has_success && !round.has_any_log())
     }
 
@@ -373,7 +375,8 @@ impl Tracked {
         round: &Round<'_>,
     ) -> DeadlineCheck {
         self.presence.update(unmuted.starts_at.is_some(), round);
-        let starts_at = self.deadline.starts_at(&self.expected, round);
+        // Only the Alertmanagers get a resolve that is sent while tocsin is down.
+        let starts_at = self.deadline.starts_at(&self.expected, round).max(round.own_startup);
         let liveness = self.presence.liveness(forwarded, self.evidence.resolved_at(), starts_at);
         if liveness == Liveness::MayHaveEnded {
             // Alertmanager does not notify an alert that has ended, so a page could be false.

@@ -612,3 +612,56 @@ fn a_restart_does_not_blame_the_pager_that_works() {
     world.run(30);
     assert!(!world.is_overdue("noise"));
 }
+
+/// At 1:00, `b` joins a paged group that is flushed again at 5:30.
+fn with_waiting_alert(chat: &str) -> World {
+    let mut world = site(Setup::Log, &config(chat), Answer::Ok);
+    world.fire("a");
+    world.run(1);
+    world.fire("b");
+    world
+}
+
+#[test]
+fn a_restart_of_tocsin_does_not_postpone_the_deadline() {
+    let mut world = with_waiting_alert("webhook");
+    world.answer("team", Answer::Refuse);
+    world.run(7);
+    world.kill_sidecar();
+    assert_paged_within(&mut world, "b", 2 * MINUTE);
+}
+
+#[test]
+fn a_silence_while_tocsin_was_down_restarts_the_deadline() {
+    let mut world = with_waiting_alert("webhook");
+    world.run(5);
+    world.silence("b", 6 * MINUTE);
+    world.restart_sidecar(2 * MINUTE);
+    world.run(12);
+    assert_eq!((world.states("b"), world.pages()), (vec!["confirmed at 10:30".into()], vec![]));
+}
+
+#[test]
+fn a_suspended_host_gives_alertmanager_its_time_again() {
+    let mut world = with_waiting_alert("webhook");
+    world.run(2);
+    // Alertmanager's timers stand still too, so its flush comes late.
+    world.alertmanagers.iter_mut().for_each(|it| it.is_frozen = true);
+    world.sidecar.freeze(secs(150));
+    world.run(9);
+    assert_eq!((world.states("b"), world.pages()), (vec!["waiting until 12:00".into()], vec![]));
+}
+
+#[test]
+fn only_a_recent_delivery_spares_a_failing_pager_its_short_deadline() {
+    // A rate-limited pager rejects one request, and has just accepted another.
+    for (delivered_at, page) in [(2, "5:50 b"), (4, "6:40 b")] {
+        let mut world = with_waiting_alert("slack");
+        world.run(delivered_at);
+        world.fire("apart");
+        world.run(5);
+        world.answer("team", Answer::Refuse);
+        world.run(9);
+        assert_eq!(world.pages(), [page]);
+    }
+}
