@@ -11,9 +11,7 @@ use crate::engine::action::{Action, Notice};
 use crate::engine::report::Report;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::AlertSlot;
-use crate::model::{
-    Alert, AlertId, Change, ChangeOutcome, LabelSet, LogEntry, PagesMissed, Timestamp,
-};
+use crate::model::{Alert, AlertId, Change, ChangeOutcome, LabelSet, LogEntry, Timestamp};
 
 /// How soon an alert that fires again is checked for escalation. The delay lets one check cover a
 /// storm of pushes.
@@ -245,6 +243,5 @@ fn first_flush(group: &AggregationGroup, awaits_sources: bool, now: Timestamp) -
         let since = if awaits_sources { member.firing.began_at } else { Timestamp::ZERO };
         member.alert.starts_at.max(since) + group_wait < now
     });
-    // No other alert can join that group.
-    if is_overdue || PagesMissed::of(&group.labels).is_some() { now } else { now + group_wait }
+    if is_overdue || group.options.is_sent_alone(&group.labels) { now } else { now + group_wait }
 }

@@ -7,12 +7,14 @@ use std::sync::Arc;
 use smol_str::SmolStr;
 
 use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryKey};
-use crate::model::{LabelSet, PagesMissed};
+use crate::model::{LabelSet, PagesMissed, Silence};
 
 #[derive(Debug, Clone, Default)]
 pub struct SilenceOwners {
     /// The entries of the current plan. Empty if it is not a fallback.
     pub(super) entries: Arc<[AlertmanagerEntry]>,
+    /// See `RouteTree::follows_names`.
+    pub(super) follows_names: bool,
     /// By silence ID. A silence that is not in here belongs to all entries.
     pub(in crate::engine) by_id: BTreeMap<SmolStr, BTreeSet<EntryKey>>,
 }
@@ -39,14 +41,22 @@ impl SilenceOwners {
         self.entries.iter().any(AlertmanagerEntry::has_rules)
     }
 
-    /// Returns true if the silence may mute the alert. If its owner is unknown, every entry must
-    /// receive the alert, because a wrong guess would lose a page.
-    pub(super) fn allows(&self, id: &str, labels: &LabelSet) -> bool {
-        let Some(keys) = self.by_id.get(id) else { return true };
-        if PagesMissed::of(labels).is_some() {
-            return true;
+    /// Returns true if a silence that matches the alert applies to it.
+    pub(super) fn applies(&self, silence: &Silence, labels: &LabelSet) -> bool {
+        if PagesMissed::of(labels).is_none() {
+            return self.allows(&silence.id, labels);
         }
 
+        let mut matchers = silence.matcher_sets.iter().flatten();
+        !self.follows_names
+            || silence.is_acknowledgement()
+            || matchers.any(|it| PagesMissed::is_named_by(&it.name, it.kind, &it.value))
+    }
+
+    /// Returns true if the silence may mute the alert. If its owner is unknown, every entry must
+    /// receive the alert, because a wrong guess would lose a page.
+    fn allows(&self, id: &str, labels: &LabelSet) -> bool {
+        let Some(keys) = self.by_id.get(id) else { return true };
         let receives = |entry: &AlertmanagerEntry| !entry.drops(labels);
         let mut owners = self.entries.iter().filter(|entry| keys.contains(&entry.key)).peekable();
         if owners.peek().is_some() {
@@ -83,7 +93,7 @@ mod tests {
             ("removed", vec![keeping("a").key]),
         ];
         let by_id = by_id.map(|(id, keys)| (SmolStr::new(id), BTreeSet::from_iter(keys))).into();
-        let owners = SilenceOwners { entries: entries.into(), by_id };
+        let owners = SilenceOwners { entries: entries.into(), by_id, follows_names: true };
         let muted = |id: &str| {
             ["a", "b", "shared"].map(|env| owners.allows(id, &LabelSet::from_iter([("env", env)])))
         };

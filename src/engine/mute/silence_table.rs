@@ -78,7 +78,7 @@ impl SilenceTable {
 
     /// Returns true if a silence matches an alert that its owner receives, active or not.
     pub(super) fn applies(&self, stored: &StoredSilence, labels: &LabelSet) -> bool {
-        stored.matches(labels) && self.owners.allows(&stored.silence.id, labels)
+        stored.matches(labels) && self.owners.applies(&stored.silence, labels)
     }
 
     /// The entries that receive any of the `alerts` that a silence matches.

@@ -111,6 +111,11 @@ impl OldRules<OfScheduler> {
 }
 
 impl OldRules<OfPlan> {
+    /// Every matching silence mutes `PagesMissed`, and no route leads it to another receiver.
+    pub(in crate::engine) fn ignores_what_names_pages_missed(self) -> bool {
+        self.0.revision <= 1
+    }
+
     pub(in crate::engine) fn pages_despite_acknowledgement(self) -> bool {
         self.0.revision == 0
     }

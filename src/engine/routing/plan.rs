@@ -79,6 +79,8 @@ impl Plan {
         let inhibit_rules =
             definition.inhibit_rules.iter().map(InhibitRule::new).collect::<Result<_, _>>()?;
         let fallback = FallbackPolicy::new(&definition)?;
+        routes.follows_names =
+            fallback.as_ref().is_some_and(|it| !it.old_rules().ignores_what_names_pages_missed());
         Ok(Self { definition, routes, receivers, inhibit_rules, time_intervals, fallback })
     }
 

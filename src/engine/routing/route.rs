@@ -55,13 +55,18 @@ impl RouteOptions {
         labels.build()
     }
 
+    /// Returns true if the alert has a group that no other can join. An update of an open incident
+    /// might wake no one.
+    pub(in crate::engine) fn is_sent_alone(&self, labels: &LabelSet) -> bool {
+        self.fallback.is_some() && PagesMissed::of(labels).is_some()
+    }
+
     /// The labels of the group that an alert with `labels` belongs to.
     #[must_use]
     pub fn group_labels(&self, labels: &LabelSet) -> LabelSet {
         match &self.group_by {
             GroupBy::All => labels.clone(),
-            // An update of an open incident might wake no one.
-            _ if self.fallback.is_some() && PagesMissed::of(labels).is_some() => labels.clone(),
+            _ if self.is_sent_alone(labels) => labels.clone(),
             GroupBy::Labels(names) if names.is_empty() => LabelSet::default(),
             GroupBy::Labels(names) => labels.only(|name| names.iter().any(|by| by == name)),
         }
@@ -136,6 +141,8 @@ pub struct RouteTree {
     defined: usize,
     /// The memory that counts against `MAX_TREE_BYTES`.
     bytes: usize,
+    /// Whether `PagesMissed` follows the routes and silences that name it, and no others.
+    pub(in crate::engine) follows_names: bool,
 }
 
 impl RouteTree {
@@ -175,7 +182,7 @@ impl RouteTree {
                 routes[route_index].index = Some(index);
             }
         }
-        Ok(Self { defined: routes.len(), routes, bytes })
+        Ok(Self { defined: routes.len(), routes, bytes, follows_names: false })
     }
 
     pub(super) fn add_derived(&mut self, route: Route) -> Result<(), PlanError> {
@@ -225,20 +232,40 @@ impl RouteTree {
     /// The indices of the routes that `labels` match, in search order.
     #[must_use]
     pub fn matching(&self, labels: &LabelSet) -> Vec<usize> {
-        if let Some(route) = self.addressed_route(labels) {
-            return vec![route];
+        let mut found = Vec::new();
+        let is_fallback = self.routes.first().is_some_and(|root| root.options.fallback.is_some());
+        if is_fallback && let Some(to) = PagesMissed::of(labels) {
+            let is_diverted = self.follows_names && self.search_by_name(0, labels, &mut found);
+            if !is_diverted {
+                let addressed = self.addressed_route(to).filter(|route| !found.contains(route));
+                found.extend(addressed);
+            }
         }
 
-        let mut found = Vec::new();
-        self.search(0, labels, &mut found);
+        if found.is_empty() {
+            self.search(0, labels, &mut found);
+        }
         found
     }
 
-    /// The fallback's route that a `PagesMissed` names. After a reload, any to its receiver will do.
-    fn addressed_route(&self, labels: &LabelSet) -> Option<usize> {
-        self.routes.first()?.options.fallback.as_ref()?;
-        let to = PagesMissed::of(labels)?;
+    /// Searches only the routes that name `PagesMissed`. Returns true if one does not continue.
+    fn search_by_name(&self, index: usize, labels: &LabelSet, found: &mut Vec<usize>) -> bool {
+        let Some(route) = self.get(index).filter(|it| it.matchers.matches(labels)) else {
+            return false;
+        };
+        if route
+            .matchers
+            .iter()
+            .any(|it| PagesMissed::is_named_by(it.name(), it.kind(), it.value()))
+        {
+            self.search(index, labels, found);
+            return !route.continues;
+        }
+        route.children.iter().any(|child| self.search_by_name(*child, labels, found))
+    }
 
+    /// The route that its firings took. After a reload, any to their receiver will do.
+    fn addressed_route(&self, to: PagesMissed<'_>) -> Option<usize> {
         let has_receiver = |route: &Route| *route.options.receiver == *to.receiver;
         if self.iter().nth(to.route).is_some_and(has_receiver) {
             return Some(to.route);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::engine::{Pagers, Paging};
 use crate::history::Rules;
-use crate::model::{LabelSet, PagesMissed};
+use crate::model::LabelSet;
 
 /// As of the Alertmanagers' present configuration. Empty without `--delivery.pagers`.
 #[derive(Debug, Default)]
@@ -31,11 +31,6 @@ impl Following {
 
 fn routes(paging: &Paging, labels: &LabelSet) -> BTreeSet<(Vec<String>, Arc<str>)> {
     let mut routes = BTreeSet::new();
-    // It goes only to the backup.
-    if PagesMissed::of(labels).is_some() {
-        return routes;
-    }
-
     for entry in paging.entries() {
         let Some(received) = entry.receives(labels) else { continue };
         for plan in entry.plans() {

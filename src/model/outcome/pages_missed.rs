@@ -1,5 +1,6 @@
 //! The labels of `PagesMissed`, the alert that tells the backup of missed pages.
 
+use crate::model::MatchType;
 use crate::model::labels::LabelSet;
 
 const RECEIVER: &str = "tocsin_receiver";
@@ -23,6 +24,13 @@ impl<'a> PagesMissed<'a> {
             return None;
         }
         Some(Self { receiver: labels.get(RECEIVER)?, route: labels.get(ROUTE)?.parse().ok()? })
+    }
+
+    /// Returns true if a matcher that accepts the alert names it, unlike `alertname=~".+"`. Any other
+    /// silence or route is meant for alerts with labels of their own.
+    #[must_use]
+    pub fn is_named_by(label: &str, kind: MatchType, value: &str) -> bool {
+        label == "alertname" && kind.is_positive() && value.contains(Self::NAME)
     }
 
     /// A changed annotation notifies no one, so each `batch` has labels of its own.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::engine::Plan;
-use crate::model::{LabelSet, LabelSetBuilder, MatchType, Matcher, Matchers};
+use crate::model::{LabelSet, LabelSetBuilder, MatchType, Matcher, Matchers, PagesMissed};
 
 const MAX_CASES: usize = 64;
 
@@ -34,6 +34,7 @@ impl<'a> Class<'a> {
         for matcher in matchers {
             match self.known.get(matcher.name()) {
                 Some(value) if !matcher.matches_value(value) => return Some(false),
+                None if selects_only_pages_missed(matcher) => return Some(false),
                 None if !self.assumed.contains(matcher) => result = None,
                 _ => {}
             }
@@ -88,6 +89,12 @@ impl<'a> Class<'a> {
         }
         stopped.or(continuing)
     }
+}
+
+/// Such a route diverts no alert that must page.
+fn selects_only_pages_missed(matcher: &Matcher) -> bool {
+    matcher.kind().is_positive()
+        && (matcher.name(), matcher.value()) == ("alertname", PagesMissed::NAME)
 }
 
 /// Returns true if a sibling that `is_wanted` gets every alert of this route too.
@@ -175,6 +182,8 @@ mod tests {
         let page = "{matchers: [s=a], receiver: pager}";
         for (selector, routes, expected) in [
             ("s=a", page.to_owned(), true),
+            ("s=a", format!("{{matchers: [alertname=PagesMissed]}}, {page}"), true),
+            ("s=a", format!("{{matchers: [alertname!=PagesMissed]}}, {page}"), false),
             ("s=b", page.to_owned(), false),
             ("s=a", "{matchers: [s=a, t=x], receiver: pager}".to_owned(), false),
             ("s=a", format!("{{matchers: [t=x]}}, {page}"), false),

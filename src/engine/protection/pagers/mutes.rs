@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::paging::{Paging, PagingEntry};
 use crate::engine::mute::inhibit::Inhibitor;
 use crate::engine::routing::plan::Plan;
-use crate::engine::store::alerts::{Alerts, Origin, StoredAlert};
+use crate::engine::store::alerts::{Alerts, StoredAlert};
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{Alert, AlertId, LabelSet, Timestamp};
 
@@ -46,10 +46,6 @@ impl CopiedMutes {
 
     /// Stores the latest state of an alert wherever it is a source.
     pub(in crate::engine) fn update(&mut self, paging: &Paging, stored: &StoredAlert) {
-        if stored.origin == Origin::Backup {
-            return;
-        }
-
         let (id, alert) = (stored.id, &stored.alert);
         // When Prometheus dies, a source can time out one resend before its targets. Those must not
         // page in between. A resolve has no validity, so it applies at once.

@@ -60,6 +60,10 @@ impl PagingEntry {
     /// The labels that its Alertmanagers receive, unless its relabeling drops the alert.
     #[must_use]
     pub fn receives(&self, labels: &LabelSet) -> Option<LabelSet> {
+        // It goes only to the backup.
+        if PagesMissed::of(labels).is_some() {
+            return None;
+        }
         if self.rules.has_rules() { self.rules.relabel(labels) } else { Some(labels.clone()) }
     }
 
