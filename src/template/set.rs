@@ -45,10 +45,10 @@ pub enum UiLinks {
 #[derive(Debug, Clone)]
 pub struct FallbackAccess {
     pub links: UiLinks,
-    /// Where to run `ack_command`.
+    /// Where to run a command.
     pub host: String,
-    /// `tocsin ack`, with the flags that it needs there.
-    pub ack_command: String,
+    /// The flags that it needs there, each after a space.
+    pub flags: String,
 }
 
 /// The default templates as a fallback sends them.
@@ -86,8 +86,10 @@ impl TemplateSet {
     /// Never in practice, because they are compiled in.
     pub fn with_fallback_defaults(self, access: &FallbackAccess) -> Result<Self, Error> {
         let mut templates = Self { is_fallback_default: true, ..Self::with_defaults()? };
-        let run = quote(format!("run on {}: {}", access.host, access.ack_command));
-        let run = format!(r#"{{{{ define "_tocsin.fallback.run" }}}}{{{{ {run} }}}}{{{{ end }}}}"#);
+        let (host, flags) = (quote(&access.host), quote(&access.flags));
+        let run = format!(
+            r#"{{{{ define "_tocsin.fallback.run" }}}}on {{{{ {host} }}}}: tocsin {{{{ . }}}}{{{{ {flags} }}}}{{{{ end }}}}"#
+        );
         templates.insert(parse("fallback.tmpl", &format!("{FALLBACK}{run}"), true)?);
         let links = access.links;
         Ok(Self { fallback: Some(Arc::new(FallbackDefaults { templates, links })), ..self })

@@ -26,14 +26,14 @@ impl ExternalUrl {
         // The default URL has the host name, which in a container is an ID.
         let given = options.external_url.as_deref().and_then(|url| Url::parse(url).ok());
         let is_linked = given.as_ref().is_some_and(can_phone_open);
-        let ack_command = match local_url(options, given.as_ref(), listeners) {
-            Some(local) if local != DEFAULT_URL => format!("tocsin ack --tocsin.url={local}"),
-            _ => "tocsin ack".to_owned(),
+        let flags = match local_url(options, given.as_ref(), listeners) {
+            Some(local) if local != DEFAULT_URL => format!(" --tocsin.url={local}"),
+            _ => String::new(),
         };
         let access = FallbackAccess {
             links: if is_linked { UiLinks::Included } else { UiLinks::Omitted },
             host: host_name().unwrap_or_else(|| "tocsin's host".to_owned()),
-            ack_command,
+            flags,
         };
         Self { url: url.into(), access }
     }
@@ -91,7 +91,7 @@ mod tests {
         let command = |address: &str| {
             let listen_addresses = vec![address.parse().unwrap()];
             let options = Options { listen_addresses, ..Options::default() };
-            ExternalUrl::new("", &options, &[]).access.ack_command
+            format!("tocsin ack{}", ExternalUrl::new("", &options, &[]).access.flags)
         };
         assert!(command("unix:tocsin.sock").contains("unix:/"));
         assert_eq!(command("unix:/run/a.sock"), "tocsin ack --tocsin.url=unix:/run/a.sock");

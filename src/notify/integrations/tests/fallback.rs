@@ -25,7 +25,7 @@ const LABELS: &str = "Labels: alertname=VolumeFillingUp, claim=data-postgres-0, 
 
 fn context(links: UiLinks) -> Arc<NotifyContext> {
     let context = NotifyContext::clone(&testing::context());
-    let access = FallbackAccess { links, host: "prom-1".into(), ack_command: "tocsin ack".into() };
+    let access = FallbackAccess { links, host: "prom-1".into(), flags: String::new() };
     let templates = context.templates.clone().with_fallback_defaults(&access).unwrap();
     Arc::new(NotifyContext { templates, ..context })
 }
@@ -337,4 +337,29 @@ async fn a_quoted_name_stays_escaped_for_the_service() {
         let json = send(service, "", UiLinks::Omitted, page.clone()).await.to_string();
         assert!(json.contains(&format!("tocsin ack {argument}")), "{json}");
     }
+}
+
+#[tokio::test]
+async fn pages_missed_has_one_next_step_and_no_labels() {
+    const LINE: &str = "Disk on db1 fired Jan 6 03:10 to 03:11 UTC: It is full";
+    const NEXT: &str = "The pager fails. Run on prom-1: tocsin check";
+    let labels = [("alertname", "PagesMissed"), ("tocsin_batch", "00c0ffee")];
+    let notes =
+        [("description", LINE), ("fallback_status", "The pager fails"), ("summary", "Disk")];
+    let page = |ended| page_of(vec![alert(&labels, &notes, Duration::from_secs(ended))]);
+
+    let expired = "This notice has expired, which does not mean that the pager is repaired. ";
+    for (ended, status, notice) in [(0, "FIRING:1", ""), (5, "EXPIRED", expired)] {
+        let message = send("telegram", "", UiLinks::Omitted, page(ended)).await;
+        assert_eq!(
+            message["text"],
+            format!("[{status}] PagesMissed: Disk\n{LINE}\n{notice}{NEXT}")
+        );
+    }
+    for name in services_with_a_message() {
+        let message = send(name, "", UiLinks::Omitted, page(0)).await.to_string();
+        assert!(message.contains(NEXT) && !message.contains("tocsin ack"), "{name}: {message}");
+    }
+    let (_, html) = email(UiLinks::Omitted, page(0)).await;
+    assert!(html.contains(NEXT) && !html.contains("00c0ffee"), "{html}");
 }
