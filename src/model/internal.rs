@@ -47,7 +47,7 @@ pub use super::outcome::facts::{
 pub use super::outcome::judge::{PageOutcome, PageReason};
 pub use super::outcome::pages_missed::PagesMissed;
 pub use super::outcome::released::{Got, Progress};
-pub use super::outcome::words::WordedOutcome;
+pub use super::outcome::words::{WordedOutcome, utc};
 pub use super::percent::{percent_encode, query_escape};
 pub use super::printable::{printable, printable_line, truncate_for_display};
 pub use super::quote::{Unit, quote, quote_with, unquote, unquote_bytes, unquote_unit};

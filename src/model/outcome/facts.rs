@@ -62,6 +62,9 @@ pub struct PagerFacts {
     pub evidence: PageEvidence,
     /// What stood in the way while the page was due.
     pub obstacle: Option<Obstacle>,
+    /// Whether tocsin was following the notification log while the page was unconfirmed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_log: bool,
 }
 
 /// How far the firing has come at a pager, or had come when it ended.
@@ -186,7 +189,7 @@ impl PagerFacts {
         group_interval: Duration,
     ) -> Self {
         let (stage, evidence) = (PageStage::GroupWait, PageEvidence::NotSent);
-        Self { pager, group_wait, group_interval, stage, evidence, obstacle: None }
+        Self { pager, group_wait, group_interval, stage, evidence, obstacle: None, has_log: false }
     }
 
     /// Notes that a request may have gone unseen.

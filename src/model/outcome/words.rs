@@ -216,7 +216,7 @@ impl Judgment<'_> {
             ),
             PageReason::EndedInGroupWait => format!("It ended within group_wait ({wait})."),
             PageReason::EndedBetweenFlushes => format!(
-                "It ended between two flushes of its group, before Alertmanager notified {to}. No request for it is known to have failed."
+                "It ended between two flushes of its group, before Alertmanager notified {to}. No request for it is known to have failed. To page for such alerts, shorten group_interval or set keep_firing_for."
             ),
         }
     }
@@ -306,7 +306,9 @@ fn backup_names(receivers: &[Arc<str>]) -> String {
     if receivers.is_empty() { "the backup".to_owned() } else { receivers.join(", ") }
 }
 
-fn utc(at: Timestamp, format: &str) -> String {
+/// Formats a time as `strftime` does.
+#[must_use]
+pub fn utc(at: Timestamp, format: &str) -> String {
     let at = jiff::Timestamp::from_second(at.unix_seconds()).unwrap_or_default();
     at.strftime(format).to_string()
 }

@@ -9,7 +9,7 @@ use super::clock::Clock;
 use super::decision::{Decision, PagerHealth};
 use super::expectation::{Expectations, group_keys, muted_routes, normal_deadline};
 use super::firing::{ForwardedFiring, Stage};
-use super::first_in_group::Groups;
+use super::first_in_group::{Groups, OpenGroup};
 use super::forwarded::ForwardedEntry;
 use super::listing::answers::{ListedAlert, Purpose, Question, alertname};
 use super::listing::copied_mutes::CopiedRules;
@@ -149,18 +149,14 @@ impl Entry {
         }
     }
 
-    /// When the pager's receiver was last notified of the alert's group, if it has only one there.
-    pub(super) fn group_notified_at(
-        &self,
-        id: AlertId,
-        pager: &IntegrationId,
-    ) -> Option<Timestamp> {
+    /// The alert's group at the pager's receiver, if it has only one there.
+    pub(super) fn open_group(&self, id: AlertId, pager: &IntegrationId) -> Option<&OpenGroup> {
         let labels = &self.alerts.get(&id)?.labels;
         let keys = BTreeSet::from_iter(group_keys(&self.plans, labels, &pager.receiver));
         if keys.len() > 1 {
             return None;
         }
-        self.logs.activity.notified_at(keys.first()?, &pager.receiver)
+        self.logs.activity.open_group(keys.first()?, &pager.receiver)
     }
 
     pub(super) fn has_read_every_log(&self) -> bool {

@@ -16,22 +16,32 @@ use crate::model::{IntegrationId, LabelSet, LogEntry, LogKey, Timestamp};
 /// What the logs show about the groups, as last read.
 #[derive(Debug, Default)]
 pub(super) struct LogActivity {
-    /// By group key: the receiver and the timestamp of each entry that lists a firing alert.
-    open_groups: HashMap<Arc<str>, Vec<(Arc<str>, Timestamp)>>,
+    /// By group key.
+    open_groups: HashMap<Arc<str>, Vec<OpenGroup>>,
+}
+
+/// A log entry that lists a firing alert. It outlives a group whose resolve was muted or lost.
+#[derive(Debug)]
+pub(super) struct OpenGroup {
+    receiver: Arc<str>,
+    pub(super) notified_at: Timestamp,
+    /// Until when one of its alerts is known to fire.
+    pub(super) firing_until: Timestamp,
 }
 
 impl LogActivity {
-    pub(super) fn add(&mut self, key: &LogKey, entry: &LogEntry) {
+    pub(super) fn add(&mut self, key: &LogKey, entry: &LogEntry, firing_until: Timestamp) {
         if !entry.firing.is_empty() {
+            let receiver = Arc::clone(&key.integration.receiver);
             let open = self.open_groups.entry(Arc::clone(&key.group_key)).or_default();
-            open.push((Arc::clone(&key.integration.receiver), entry.timestamp));
+            open.push(OpenGroup { receiver, notified_at: entry.timestamp, firing_until });
         }
     }
 
-    /// When a receiver was last notified of a group that is still open.
-    pub(super) fn notified_at(&self, key: &str, receiver: &str) -> Option<Timestamp> {
+    /// A receiver's last notification of a group that is still open.
+    pub(super) fn open_group(&self, key: &str, receiver: &str) -> Option<&OpenGroup> {
         let entries = self.open_groups.get(key)?.iter();
-        entries.filter(|(to, _)| **to == *receiver).map(|(_, at)| *at).max()
+        entries.filter(|it| *it.receiver == *receiver).max_by_key(|it| it.notified_at)
     }
 }
 
@@ -103,8 +113,9 @@ impl<'a> Groups<'a> {
         let first_flush = accepted_at..accepted_at + expected.group_wait + round.fallback_after;
         let was_notified = |key: &str| {
             let mut entries = self.log.open_groups.get(key).into_iter().flatten();
-            entries
-                .any(|(to, at)| to == receiver && (*at == accepted_at || !first_flush.contains(at)))
+            entries.any(|OpenGroup { receiver: to, notified_at: at, .. }| {
+                to == receiver && (*at == accepted_at || !first_flush.contains(at))
+            })
         };
 
         for route in routes(self.plans, labels).filter(|it| it.options.receiver == *receiver) {

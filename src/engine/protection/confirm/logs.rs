@@ -137,7 +137,7 @@ impl Logs {
         self.activity = LogActivity::default();
         for ((key, at), (_, entry)) in read {
             // An Alertmanager acts on its own entry, even if a peer had a newer one.
-            self.activity.add(key, entry);
+            self.activity.add(key, entry, index.firing_until(entry));
 
             // Without `send_resolved`, Alertmanager logs a resolve and sends nothing.
             if !entry.firing.is_empty() || sends_resolved(plans, &key.integration) {
@@ -158,6 +158,12 @@ impl Index<'_> {
     fn positions(&self, hash: u64) -> Range<usize> {
         self.firings.partition_point(|firing| firing.hash < hash)
             ..self.firings.partition_point(|firing| firing.hash <= hash)
+    }
+
+    /// The latest end of the alerts that the entry lists as firing.
+    fn firing_until(&self, entry: &LogEntry) -> Timestamp {
+        let listed = entry.firing.iter().flat_map(|hash| &self.firings[self.positions(*hash)]);
+        listed.map(|it| it.forwarded.alert.ends_at).fold(entry.timestamp, Timestamp::max)
     }
 
     fn has(&self, hash: u64) -> bool {

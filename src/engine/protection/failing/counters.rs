@@ -147,6 +147,10 @@ impl SeriesHistory {
         }
     }
 
+    pub(super) const fn has_failed_requests(&self) -> bool {
+        self.counts.failed_requests > 0
+    }
+
     pub(super) fn gave_up_at(&self) -> Timestamp {
         self.given_up.as_ref().map(|it| it.when.seen_at).unwrap_or_default()
     }
@@ -176,6 +180,8 @@ struct LastRead {
 #[derive(Debug, Default)]
 pub(in crate::engine) struct CounterHistory {
     last: Option<LastRead>,
+    /// The last read that showed a reload.
+    pub(in crate::engine) reload_seen_at: Timestamp,
     series: BTreeMap<Series, SeriesHistory>,
 }
 
@@ -200,7 +206,12 @@ impl CounterHistory {
                 has_restarted && started_at < last.started_at.max(last.at - fallback_after)
             }
         };
-        if has_restarted || last.is_some_and(|last| last.reloaded_at != reloaded_at) {
+        let has_reloaded =
+            !has_restarted && last.is_some_and(|last| last.reloaded_at != reloaded_at);
+        if has_reloaded {
+            self.reload_seen_at = now;
+        }
+        if has_restarted || has_reloaded {
             self.series.retain(|known, _| series.contains_key(known));
         }
         let when = Increase { after: last.map_or(started_at, |last| last.at), seen_at: now };

@@ -84,6 +84,8 @@ pub(in crate::engine) struct IntegrationHealth {
     pub(in crate::engine) is_sharing: bool,
     /// How many routed integrations have it.
     series_size: usize,
+    /// Whether the series has counted a failed request, even before tocsin's first read.
+    pub(in crate::engine) has_failed_requests: bool,
     /// The last reads that showed a success of the series, a failed request, and a failure.
     pub(in crate::engine) succeeded_at: Timestamp,
     pub(in crate::engine) request_failed_at: Timestamp,
@@ -127,6 +129,7 @@ impl IntegrationHealth {
         self.series = counted.iter().map(|(series, _)| *series).min().cloned();
         for (_, history) in counted {
             self.counted_since.get_or_insert(reads.now);
+            self.has_failed_requests |= history.has_failed_requests();
             self.succeeded_at = self.succeeded_at.max(history.succeeded_at);
             self.request_failed_at = self.request_failed_at.max(history.request_failed_at);
             self.gave_up_at = self.gave_up_at.max(history.gave_up_at());
@@ -235,14 +238,6 @@ impl EntryHealth {
 
     pub(in crate::engine) fn of(&self, id: Option<&IntegrationId>) -> Option<&IntegrationHealth> {
         self.0.get(id?)
-    }
-
-    /// Returns true if this pager is not failing, and another one of its series is.
-    pub(in crate::engine) fn blames_another(&self, pager: &IntegrationId) -> bool {
-        let Some(own) = self.0.get(pager) else { return false };
-        own.is_sharing
-            && !own.is_failing()
-            && self.0.values().any(|other| other.is_failing() && other.series == own.series)
     }
 
     pub(in crate::engine) fn failing(&self) -> Vec<FailingPager> {

@@ -9,12 +9,13 @@ use crate::engine::protection::pagers::paging::{NoPage, Pages};
 use crate::engine::report::{NotifyRequest, Report, RequestStatus};
 use crate::model::{
     Alert, AlertId, BackupCause, ConfirmationSubject, Fingerprint, FiringFacts, IntegrationId,
-    LabelSetBuilder, Notification, Timestamp,
+    LabelSetBuilder, Notification, PagesMissed, Timestamp,
 };
 
 /// How many different reasons, or failing pagers, one string names.
 const MAX_LISTED: usize = 3;
 const ONLY_TIMED_OUT: &str = "An alert has only timed out, so the problem may persist";
+const REPAIR_UNKNOWN: &str = "It is unknown whether paging works again";
 /// An older report comes from a replay of the journal, and the present state may not explain it.
 const MAX_REPORT_AGE: Duration = Duration::from_secs(10);
 
@@ -23,7 +24,15 @@ impl Engine {
     /// arrival. The stored alerts do not change.
     pub(in crate::engine) fn add_fallback_reasons(&self, notification: &mut Notification) {
         let is_resolve = notification.alerts.iter().all(|alert| notification.is_resolved(alert));
-        let mut status = if is_resolve { self.status_after(&notification.alerts) } else { None };
+        let is_about_misses = PagesMissed::of(&notification.group_labels).is_some();
+        let mut status = if is_about_misses {
+            // One short firing does not show which pager of a type has failed.
+            Some(self.fallback_status().unwrap_or_else(|| REPAIR_UNKNOWN.to_owned()))
+        } else if is_resolve {
+            self.status_after(&notification.alerts)
+        } else {
+            None
+        };
         if notification.alerts.iter().any(|alert| alert.timeout) {
             status = status.map(|status| format!("{ONLY_TIMED_OUT}. {status}"));
         }
@@ -39,6 +48,9 @@ impl Engine {
             if let Some(text) = text {
                 let mut annotations = LabelSetBuilder::new(&alert.annotations);
                 annotations.set(name, &text);
+                if is_about_misses && let Some(status) = &status {
+                    annotations.set(Notification::FALLBACK_STATUS, status);
+                }
                 Arc::make_mut(&mut shown).annotations = annotations.build();
             }
             if let Some(stored) = self.alerts.get(&alert.labels)
@@ -86,7 +98,7 @@ impl Engine {
     pub(in crate::engine) fn backup_cause(&self, id: AlertId, facts: &FiringFacts) -> BackupCause {
         let fallback = self.delivery.fallback.as_ref();
         if fallback.is_some_and(|it| it.backup_only.contains(&id)) {
-            BackupCause::Recorded("A page was missed".into())
+            BackupCause::Recorded("A page was or may have been missed".into())
         } else if fallback.is_some_and(|it| it.overdue.contains(id)) {
             facts.overdue_cause()
         } else if self.delivery.is_fallback_forced() {

@@ -1,4 +1,4 @@
-//! Tells the backup of the firings whose final outcome is Missed, with the alert `PagesMissed`.
+//! Tells the backup of the pages that were or may have been missed, with the alert `PagesMissed`.
 //!
 //! | Question | Module |
 //! |---|---|

@@ -16,7 +16,9 @@ use super::batch::Batch;
 use crate::engine::protection::outcome::open::FiringKey;
 use crate::model::{AlertId, Timestamp};
 
-/// How long a delivered alert keeps firing, and so the shortest time between two.
+/// How long a delivered alert keeps firing. PagerDuty escalates only an open incident, after 30m.
+const OPEN_TIME: Duration = Duration::from_hours(1);
+/// The shortest time between two alerts.
 const INTERVAL: Duration = Duration::from_mins(15);
 /// Every peer has noticed a miss after this time.
 const READ_TIME: Duration = Duration::from_secs(75);
@@ -40,9 +42,12 @@ pub(crate) struct MissedPages {
 pub(crate) struct Queue {
     /// By the second in which their outcomes became final.
     waiting: BTreeMap<Timestamp, Batch>,
-    /// When a delivered alert resolves, and makes way for the next.
+    /// When a delivered alert makes way for the next.
     pub(super) next_at: Timestamp,
     pub(in crate::engine) state: State,
+    /// The earlier alerts that still fire, and when each resolves.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(in crate::engine) open: Vec<(Timestamp, AlertId)>,
 }
 
 /// What has become of a receiver's latest `PagesMissed`.
@@ -58,6 +63,7 @@ impl MissedPages {
     pub(in crate::engine) fn set_clock_back(&mut self, by: Duration) {
         for queue in self.queues.values_mut() {
             queue.next_at = queue.next_at - by;
+            queue.open.iter_mut().for_each(|(at, _)| *at = *at - by);
             for (at, batch) in std::mem::take(&mut queue.waiting) {
                 queue.insert(at - by, batch);
             }
@@ -87,6 +93,16 @@ impl Queue {
     pub(super) fn set_delivered(&mut self, id: AlertId, now: Timestamp) {
         self.state = State::Delivered(id);
         self.next_at = self.next_at.max(now + INTERVAL);
+    }
+
+    /// Lets the next alert follow a delivered one, which keeps firing.
+    pub(super) fn make_way(&mut self, id: AlertId) {
+        self.state = State::Idle;
+        self.open.push((self.next_at - INTERVAL + OPEN_TIME, id));
+    }
+
+    pub(super) fn has_batch_due(&self) -> bool {
+        self.state == State::Idle && !self.waiting.is_empty()
     }
 
     fn insert(&mut self, at: Timestamp, mut batch: Batch) {

@@ -11,21 +11,23 @@ use crate::engine::persist::alerts_record::AlertsRecord;
 use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record;
 use crate::engine::protection::outcome::backup::Receipt;
-use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::Capacity;
-use crate::model::{Alert, AlertId, LabelSet, Matcher, PagesMissed, Timestamp};
+use crate::model::{Alert, AlertId, LabelSet, Timestamp};
 
 const MAX_RETRY_TIME: Duration = Duration::from_hours(24);
 /// A review resolves the alert before it times out.
-const VALIDITY: Duration = Duration::from_hours(25);
+const VALIDITY: Duration = Duration::from_hours(26);
 const RECEIPT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Engine {
     pub(in crate::engine) fn next_missed_review(&self) -> Option<Timestamp> {
-        let due = self.missed.queues.values().map(|queue| match queue.state {
-            State::Idle => self.polled_at,
-            State::Undelivered(_) => self.polled_at + RECEIPT_CHECK_INTERVAL,
-            State::Delivered(_) => queue.next_at,
+        let due = self.missed.queues.values().flat_map(|queue| {
+            let latest = match queue.state {
+                State::Idle => queue.has_batch_due().then_some(self.polled_at),
+                State::Undelivered(_) => Some(self.polled_at + RECEIPT_CHECK_INTERVAL),
+                State::Delivered(_) => Some(queue.next_at),
+            };
+            queue.open.iter().map(|(resolves_at, _)| *resolves_at).chain(latest)
         });
         Some(due.min()?.max(self.delivery.grace.started_at))
     }
@@ -37,14 +39,18 @@ impl Engine {
         }
 
         for (receiver, mut queue) in std::mem::take(&mut self.missed.queues) {
-            let before = queue.state;
+            let before = (queue.state, queue.open.len());
             self.follow_alert(&mut queue, now);
-            if queue.state == State::Idle {
-                self.raise_next(&receiver, &mut queue, now);
+            for (_, id) in queue.open.extract_if(.., |(resolves_at, _)| *resolves_at <= now) {
+                self.resolve_own(id, now);
             }
+            self.missed.is_unrecorded |= (queue.state, queue.open.len()) != before;
 
-            self.missed.is_unrecorded |= queue.state != before || before == State::Idle;
-            if queue.state != State::Idle {
+            if queue.has_batch_due() {
+                self.raise_next(&receiver, &mut queue, now);
+                self.missed.is_unrecorded = true;
+            }
+            if queue.state != State::Idle || !queue.open.is_empty() {
                 self.missed.queues.insert(receiver, queue);
             }
         }
@@ -63,20 +69,18 @@ impl Engine {
     }
 
     fn follow_alert(&mut self, queue: &mut Queue, now: Timestamp) {
-        let (State::Undelivered(id) | State::Delivered(id)) = queue.state else { return };
-        let is_done = if queue.state == State::Delivered(id) {
-            queue.next_at <= now
-        } else if self.has_reached_backup(id) {
-            queue.set_delivered(id, now);
-            false
-        } else {
-            !self.is_worth_retrying(id, now)
-        };
-        if !is_done {
-            return;
+        match queue.state {
+            State::Delivered(id) if queue.next_at <= now => queue.make_way(id),
+            State::Undelivered(id) if self.has_reached_backup(id) => queue.set_delivered(id, now),
+            State::Undelivered(id) if !self.is_worth_retrying(id, now) => {
+                queue.state = State::Idle;
+                self.resolve_own(id, now);
+            }
+            _ => {}
         }
+    }
 
-        queue.state = State::Idle;
+    fn resolve_own(&mut self, id: AlertId, now: Timestamp) {
         if let Some(stored) = self.alerts.get_by_id(id).filter(|it| it.is_firing_at(now)) {
             let resolved = Alert { ends_at: now, updated_at: now, ..Alert::clone(&stored.alert) };
             self.store_own(resolved);
@@ -118,8 +122,8 @@ impl Engine {
 
     fn is_turned_on(&self, labels: &LabelSet) -> bool {
         let Some(plan) = &self.delivery.plan else { return false };
-        let mut routes = 0..plan.routes.iter().len();
-        plan.fallback.is_some() && !routes.any(|route| discards_by_name(plan, route, labels))
+        let mut routes = plan.routes.matching(labels).into_iter();
+        plan.fallback.is_some() && routes.any(|route| plan.integrations_of(route).next().is_some())
     }
 
     /// The limits for pushed alerts do not apply, because a storm is when pages are missed.
@@ -136,13 +140,4 @@ impl Engine {
         self.unwritten_records.extend(record.finish(&mut self.compressor));
         Some(accepted.id)
     }
-}
-
-/// A route that discards everything else, as with `alertname=~".+"`, does not count.
-fn discards_by_name(plan: &Plan, route: usize, labels: &LabelSet) -> bool {
-    let has_name =
-        |it: &Matcher| it.name() == "alertname" && it.value().contains(PagesMissed::NAME);
-    plan.discards(route)
-        && plan.matchers_to(route).any(has_name)
-        && plan.matchers_to(route).all(|matcher| matcher.matches(labels))
 }

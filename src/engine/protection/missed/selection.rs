@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::batch::Batch;
+use super::batch::{Batch, Miss};
 use crate::engine::engine::Engine;
 use crate::engine::protection::outcome::open::FiringKey;
 use crate::engine::protection::pagers::mutes::muting_interval;
-use crate::model::{FiringFacts, PageEvidence, PageOutcome, PageStage, Timestamp};
+use crate::model::{FiringFacts, PageEvidence, PageOutcome, PageReason, PageStage, Timestamp};
 
 impl Engine {
     /// Called as a firing ends, because its acknowledgement and its inhibitor may be gone by the
@@ -46,9 +46,15 @@ impl Engine {
         ended_at: Timestamp,
     ) {
         // A replay lacks some of the evidence, so it takes the queues from the journal.
-        if !self.missed.candidates.remove(&key) || self.is_replaying() || !needed_backup(facts) {
+        if !self.missed.candidates.remove(&key) || self.is_replaying() {
             return;
         }
+        let mut due = facts.clone();
+        due.pagers.retain(|at| !matches!(at.stage, PageStage::Muted(_) | PageStage::Rerouted));
+        if !needed_backup(&due) {
+            return;
+        }
+
         let delivery = &self.delivery;
         let (Some(plan), Some(stored)) = (&delivery.plan, self.alerts.get_by_id(id)) else {
             return;
@@ -61,22 +67,39 @@ impl Engine {
             return;
         }
 
-        let (reason, final_at) = (facts.judge().words(), ended_at + facts.retry_time());
+        let judgment = due.judge();
+        let summary: &str = match judgment.reason {
+            // Nothing else on the page points to the routes.
+            PageReason::NoRoute(_) => &judgment.words(),
+            _ => stored.alert.summary(),
+        };
+        let is_certain = judgment.outcome() == PageOutcome::Missed;
+        let miss = Miss { labels, summary, starts_at, ended_at, is_certain };
+
         let mut receivers = BTreeSet::new();
         for route in plan.routes.matching(labels) {
             let Some(to) = plan.integrations_of(route).next() else { continue };
-            if muting_interval(plan, route, ended_at).is_none() && receivers.insert(&to.receiver) {
-                let queue = self.missed.queues.entry(Arc::clone(&to.receiver)).or_default();
-                queue.add(Batch::new(labels, starts_at, &reason, route), final_at, now);
-                self.missed.is_unrecorded = true;
+            // After a newer page, the end of this firing would read as that page's resolve.
+            let is_outdated =
+                delivery.outcomes.as_ref().is_some_and(|it| it.has_paged_since(key, &to.receiver));
+            let is_muted = muting_interval(plan, route, ended_at).is_some();
+            if is_outdated || is_muted || !receivers.insert(&to.receiver) {
+                continue;
             }
+
+            let queue = self.missed.queues.entry(Arc::clone(&to.receiver)).or_default();
+            queue.add(Batch::new(&miss, route), ended_at + facts.retry_time(), now);
+            self.missed.is_unrecorded = true;
         }
     }
 }
 
-/// Returns true if the firing is Missed at a pager that was still due to get it when it ended.
-fn needed_backup(facts: &FiringFacts) -> bool {
-    let mut due = facts.clone();
-    due.pagers.retain(|at| !matches!(at.stage, PageStage::Muted(_) | PageStage::Rerouted));
-    !due.pagers.is_empty() && due.judge().outcome() == PageOutcome::Missed
+/// `due` has only the pagers that were still due to get the firing when it ended.
+fn needed_backup(due: &FiringFacts) -> bool {
+    match due.judge().outcome() {
+        PageOutcome::Missed => !due.pagers.is_empty(),
+        // The fault that lost the evidence can have lost the page too.
+        PageOutcome::Unknown => due.pagers.iter().any(|at| at.has_log && at.obstacle.is_some()),
+        _ => false,
+    }
 }

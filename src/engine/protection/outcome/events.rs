@@ -150,12 +150,9 @@ impl Engine {
                     facts.backup = self.backup_while_firing(now, key.0, &facts);
                 } else if read.phase == FiringPhase::Firing {
                     facts.phase = FiringPhase::Ended;
-                } else if old.facts.phase == FiringPhase::Ended
-                    && facts.phase == FiringPhase::Read
-                    && old.span.accepted_at.is_none()
-                    && let Some(why) = self.lockout(key.0, key.1, &facts).lost_evidence()
+                } else if old.facts.phase == FiringPhase::Ended && facts.phase == FiringPhase::Read
                 {
-                    facts.pagers.iter_mut().for_each(|at| at.lose_evidence(why));
+                    self.apply_lockout(key, old.span, &mut facts);
                 }
                 self.set_facts(now, key, facts);
             }

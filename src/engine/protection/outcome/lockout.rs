@@ -1,8 +1,11 @@
 //! Whether Prometheus has delivered a firing to an Alertmanager that tocsin cannot reach.
 
+use super::open::{FiringKey, Span};
 use crate::engine::engine::Engine;
 use crate::engine::store::direct_path::DirectPath;
-use crate::model::{AlertId, AtBackup, FiringFacts, LostEvidence, Timestamp};
+use crate::model::{
+    AlertId, AtBackup, FiringFacts, LostEvidence, Obstacle, PageEvidence, Timestamp,
+};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Lockout {
@@ -15,7 +18,7 @@ pub(super) enum Lockout {
 
 impl Lockout {
     /// Why a page may have gone unseen, for a firing that no Alertmanager accepted from tocsin.
-    pub(super) const fn lost_evidence(self) -> Option<LostEvidence> {
+    const fn lost_evidence(self) -> Option<LostEvidence> {
         match self {
             Self::No => None,
             Self::Possible => Some(LostEvidence::NotWatched),
@@ -37,6 +40,22 @@ impl Engine {
                 && before.get(url).is_some_and(|old| old < delivered_at)
             {
                 open.locked_out_at.insert(url.clone(), *at);
+            }
+        }
+    }
+
+    /// Corrects the first read after a firing's end, to which a lockout looks like an outage.
+    pub(super) fn apply_lockout(&self, key: FiringKey, span: Span, facts: &mut FiringFacts) {
+        let lost = self.lockout(key.0, key.1, facts).lost_evidence();
+        for at in &mut facts.pagers {
+            if let (Some(why), None) = (lost, span.accepted_at) {
+                at.lose_evidence(why);
+            }
+
+            let was_locked_out =
+                lost.is_some() || at.evidence == PageEvidence::Lost(LostEvidence::LockedOut);
+            if was_locked_out && at.obstacle == Some(Obstacle::Outage) {
+                at.has_log = false;
             }
         }
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{AlertId, FiringFacts, PageOutcome, Timestamp};
+use crate::model::{AlertId, AtBackup, FiringFacts, PageOutcome, Timestamp};
 
 /// An alert, and its `startsAt` when it began to fire.
 pub(in crate::engine) type FiringKey = (AlertId, Timestamp);
@@ -68,6 +68,14 @@ impl OpenFirings {
     /// The facts of the alert's latest firing.
     pub(in crate::engine) fn latest(&self, id: AlertId) -> Option<&Arc<FiringFacts>> {
         self.of(id).next_back().map(|(_, firing)| &firing.facts)
+    }
+
+    /// Returns true if a later firing of the alert has paged this receiver of the backup.
+    pub(in crate::engine) fn has_paged_since(&self, key: FiringKey, receiver: &Arc<str>) -> bool {
+        let mut later = self.of(key.0).filter(|(other, _)| **other > key);
+        later.any(
+            |(_, it)| matches!(&it.facts.backup, AtBackup::Paged(to, _) if to.contains(receiver)),
+        )
     }
 
     pub(super) fn latest_mut(&mut self, id: AlertId) -> Option<&mut OpenFiring> {

@@ -6,10 +6,12 @@ use serde::Serialize;
 
 use super::values::{self, at};
 use crate::engine::persist::codec::Writer;
+use crate::engine::protection::missed::batch::{Batch, Miss};
+use crate::engine::protection::missed::queue::Queue;
 use crate::engine::protection::outcome::open::{FactChanges, Span, StoredFirings};
 use crate::engine::tests::sim::secs;
 use crate::model::{
-    AlertId, AtBackup, BackupCause, ConfirmationSubject, FiringFacts, FiringPhase, Hold,
+    AlertId, AtBackup, BackupCause, ConfirmationSubject, FiringFacts, FiringPhase, Hold, LabelSet,
     LostEvidence, Obstacle, PageEvidence, PageRoute, PageStage, PagerFacts, UpstreamMute,
 };
 
@@ -23,6 +25,16 @@ pub(super) fn changes() -> FactChanges {
         changed: vec![(facts(), vec![(AlertId(1), at(2))])],
         closed: vec![(AlertId(3), at(4))],
     }
+}
+
+/// It has the fields that are left out while they are empty.
+fn full_queue() -> Queue {
+    let labels = &LabelSet::from_iter([("alertname", "Disk"), ("instance", "a")]);
+    let miss = Miss { labels, summary: "b", starts_at: at(1), ended_at: at(2), is_certain: false };
+    let mut queue = Queue::default();
+    queue.add(Batch::new(&miss, 3), at(4), at(5));
+    queue.open.push((at(6), AlertId(7)));
+    queue
 }
 
 /// The history has the same encoding.
@@ -39,6 +51,8 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
     let forced = || BackupCause::Forced;
     vec![
         sample("StoredFirings", stored),
+        sample("PagerFacts", PagerFacts { has_log: true, ..facts().pagers.remove(0) }),
+        sample("MissedQueue", full_queue()),
         sample("FiringPhase", variants!(FiringPhase: Firing, Ended, Read)),
         sample(
             "PageRoute",

@@ -186,12 +186,17 @@ fn delivery_records() -> Vec<(String, DeliveryRecord)> {
 
 pub(super) fn missed_queues() -> Queues {
     let states = variants!(State: Idle, Undelivered(AlertId(7)), Delivered(AlertId(8)));
-    let labels = [("alertname", "Disk"), ("instance", "a")].into_iter().collect();
+    // A batch as version 10 stored it.
+    let starts_at = at(1).to_rfc3339_millis();
+    let firing = [("__starts_at", starts_at.as_str()), ("alertname", "Disk"), ("instance", "a")];
+    let hash = crate::engine::alert_hash(&firing.into_iter().collect());
+    let stored = serde_json::json!([hash, 2, 1, {"Disk": [1, r#"{instance="a"}"#, "reason"]}]);
+    let batch: Batch = serde_json::from_value(stored).unwrap();
 
     let mut queues = Queues::new();
     for (name, state) in states {
         let queue = queues.entry(name.into()).or_default();
-        queue.add(Batch::new(&labels, at(1), "reason", 2), at(3), at(4));
+        queue.add(batch.clone(), at(3), at(4));
         queue.state = state;
     }
     queues

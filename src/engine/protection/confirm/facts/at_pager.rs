@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::flushes::{self, Excused};
 use super::watch::EntryRead;
 use crate::engine::protection::confirm::tracked::Tracked;
 use crate::engine::protection::failing::health::IntegrationHealth;
@@ -116,8 +117,12 @@ impl<'a> PagerRead<'a> {
 
         let before = at.stage.clone();
         at.stage = self.stage(at);
+        at.has_log = self.read.has_logs.unwrap_or(at.has_log);
         self.note_obstacle(at, &before);
         self.note_lost_evidence(at, &before);
+        if self.has_ended() && at.has_log {
+            self.settle_obstacle(at);
+        }
         if self.read.round.by_counters {
             self.inherit_evidence(at, earlier);
             self.count(at, &before);
@@ -285,21 +290,10 @@ impl<'a> PagerRead<'a> {
         self.health.map(|it| it.request_failed_at.max(it.gave_up_at))
     }
 
-    /// Returns true if another failing pager explains the failures of the series. Both may be broken,
-    /// so the log must also place the firing between two flushes of its group.
-    fn is_bystander(&self, at: &PagerFacts) -> bool {
-        let EntryRead { entry, round, .. } = self.read;
-        let Some(pager) = at.pager.integration() else { return false };
-        if !round.has_logs() || !entry.health.blames_another(pager) {
-            return false;
-        }
-
-        let Some(flushed_at) = entry.group_notified_at(self.id, pager) else { return false };
-        let flushes_until = |time: Timestamp| {
-            let elapsed = i128::from(time.unix_millis() - flushed_at.unix_millis());
-            elapsed.checked_div_euclid(at.group_interval.as_millis().cast_signed())
-        };
-        flushes_until(self.firing.span.began_at) == flushes_until(self.until())
+    fn excused(&self, at: &PagerFacts) -> Excused {
+        let Some(health) = self.health else { return Excused::default() };
+        let fired = self.firing.span.began_at..self.until();
+        flushes::excused(self.read, self.id, fired, at, health).unwrap_or_default()
     }
 
     fn note_obstacle(&self, at: &mut PagerFacts, before: &PageStage) {
@@ -312,21 +306,40 @@ impl<'a> PagerRead<'a> {
         let Some(from) = self.counted_from(at, before) else { return };
         let is_failing = self.has_ended() && self.health.is_some_and(IntegrationHealth::is_failing);
         let mut has_failed = is_failing || self.failed_at() >= Some(from);
-        if self.is_bystander(at) {
+        if (has_failed || at.obstacle.is_some()) && self.excused(at).failed_requests {
             has_failed = false;
             at.obstacle.take_if(|it| *it == Obstacle::FailedRequests);
         }
 
-        let mut statuses = self.read.round.sources.iter().filter_map(|(_, it)| it.status.as_ref());
-        let has_restarted = statuses.all(|it| it.started_at > self.firing.span.began_at);
         let obstacle = match at.stage {
             PageStage::NotAccepted => Some(Obstacle::Outage),
             _ if has_failed => Some(Obstacle::FailedRequests),
             PageStage::Overdue { .. } => Some(Obstacle::Deadline),
-            _ if has_restarted => Some(Obstacle::Outage),
+            _ if self.read.have_all_stopped_since(self.firing.span.began_at) => {
+                Some(Obstacle::Outage)
+            }
             _ => None,
         };
         at.obstacle = at.obstacle.max(obstacle);
+    }
+
+    /// Applies what the log shows only once the firing has ended.
+    fn settle_obstacle(&self, at: &mut PagerFacts) {
+        let was_stranded =
+            matches!(self.firing.facts.backup, AtBackup::Due(_) | AtBackup::Failed(_));
+        if at.obstacle == Some(Obstacle::Outage) && !was_stranded && self.excused(at).outage {
+            at.obstacle = None;
+        }
+
+        // After tocsin's restart, the counters do not show when their requests failed.
+        let may_have_failed = at.evidence == PageEvidence::Lost(LostEvidence::NotWatched)
+            && matches!(at.stage, PageStage::GroupInterval | PageStage::Flushed)
+            && self
+                .health
+                .is_some_and(|it| it.has_failed_requests && it.delivered_at < self.due_at(at));
+        if may_have_failed && !self.excused(at).failed_requests {
+            at.obstacle.get_or_insert(Obstacle::FailedRequests);
+        }
     }
 
     fn note_lost_evidence(&self, at: &mut PagerFacts, before: &PageStage) {
@@ -452,7 +465,10 @@ impl<'a> PagerRead<'a> {
     fn count_late_timeout(&self, at: &mut PagerFacts) {
         let was_hanging = self.health.is_some_and(|it| it.timed_out_at >= self.now)
             && self.read.previous_at < self.until() + at.group_interval;
-        if !was_hanging || matches!(at.stage, PageStage::Muted(_)) || self.is_bystander(at) {
+        if !was_hanging
+            || matches!(at.stage, PageStage::Muted(_))
+            || self.excused(at).failed_requests
+        {
             return;
         }
 

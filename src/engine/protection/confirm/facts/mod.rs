@@ -1,6 +1,7 @@
 //! Adds what a round has shown to the facts of each open firing. None of it strands an alert.
 
 mod at_pager;
+mod flushes;
 mod watch;
 
 use std::collections::{BTreeMap, HashMap};
@@ -172,7 +173,7 @@ fn reroute(facts: &mut FiringFacts, routed: FiringFacts) {
     facts.route = routed.route;
     for mut old in std::mem::replace(&mut facts.pagers, routed.pagers) {
         if let Some(new) = facts.pagers.iter_mut().find(|new| new.pager == old.pager) {
-            (new.evidence, new.obstacle) = (old.evidence, old.obstacle);
+            (new.evidence, new.obstacle, new.has_log) = (old.evidence, old.obstacle, old.has_log);
             if old.stage != PageStage::Rerouted {
                 new.stage = old.stage;
             }

@@ -14,6 +14,7 @@ pub(super) struct Watch {
     running: BTreeMap<Arc<str>, Timestamp>,
     /// The last round that read all of them.
     complete_at: Option<Timestamp>,
+    has_logs: Option<bool>,
 }
 
 /// One entry at the end of a round.
@@ -28,6 +29,24 @@ pub(super) struct EntryRead<'a> {
     pub(super) error: Option<Arc<str>>,
     /// Set if an Alertmanager is found gone, with what it knew. It had stopped by this time.
     pub(super) stopped_by: Option<Timestamp>,
+    /// Whether the last round that read every Alertmanager had their logs.
+    pub(super) has_logs: Option<bool>,
+}
+
+impl EntryRead<'_> {
+    /// Returns true if every Alertmanager has stopped at some point after this time, and this round
+    /// is the first to show it, or the outage lasts.
+    pub(super) fn have_all_stopped_since(&self, time: Timestamp) -> bool {
+        let mut is_current = self.error.is_some() || self.stopped_by.is_some();
+        for (_, source) in &self.round.sources {
+            let started_at = source.status.as_ref().map(|it| it.started_at);
+            if started_at <= Some(time) {
+                return false;
+            }
+            is_current |= started_at > self.complete_at;
+        }
+        is_current
+    }
 }
 
 impl Watch {
@@ -58,9 +77,18 @@ impl Watch {
         };
         if error.is_none() {
             self.complete_at = Some(clock.began_at);
+            self.has_logs = Some(round.has_logs());
         }
 
-        EntryRead { entry, round, previous_at, complete_at, error, stopped_by }
+        EntryRead {
+            entry,
+            round,
+            previous_at,
+            complete_at,
+            error,
+            stopped_by,
+            has_logs: self.has_logs,
+        }
     }
 
     /// Notes which Alertmanagers run. If any has stopped since the previous round, returns the time

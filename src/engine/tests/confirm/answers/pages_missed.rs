@@ -48,17 +48,21 @@ fn the_first_miss_is_told_at_once_and_the_later_ones_together() {
     world.run(20);
     world.kill_sidecar();
     world.run(45);
+    world.kill_sidecar();
+    world.run(90);
 
     let expected = [
-        "7m team: 1 page was missed: a",
-        "23m team: 13 pages were missed: b, c, d, e, f, g, h, i, j, k and 2 more",
-        "27m team: resolved",
-        "43m team: resolved",
+        "7m team: At least 1 page was missed: a",
+        "23m team: At least 13 pages were missed: b, c, d, e, f, g, h, i, j, k and 2 more",
+        "72m team: resolved",
+        "88m team: resolved",
     ];
     assert_eq!(told(&world), expected);
     let first = &world.sidecar.pages_missed[0].notification.alerts[0];
     let description = first.annotations.get("description").unwrap();
-    assert!(description.starts_with(r#"a{name="a"}: Alertmanager did not notify team (webhook)"#));
+    assert_eq!(description, "a (name=a) fired Jan 6 12:00 to 12:00 UTC");
+    let status = first.annotations.get("fallback_status").unwrap();
+    assert!(status.ends_with("failing to notify team (webhook)"), "{status}");
     assert_eq!(first.labels.get("severity"), Some("critical"));
 }
 
@@ -77,7 +81,7 @@ fn it_goes_to_the_receivers_that_the_firing_would_have_reached() {
     world.run(8);
     assert_eq!(
         told(&world),
-        ["7m chat: 2 pages were missed: b, c", "7m team: 1 page was missed: b"]
+        ["7m chat: At least 2 pages were missed: b, c", "7m team: At least 1 page was missed: b"]
     );
 }
 
@@ -106,17 +110,43 @@ fn it_is_not_forwarded_inhibits_nothing_and_is_not_stranded() {
 }
 
 #[test]
-fn a_silence_or_a_route_turns_it_off() {
-    let mut silenced = broken(Vec::new());
-    let mut silence = Box::new(silence(&["alertname=PagesMissed"], 9 * MINUTE));
-    silence.id = "off".into();
-    let event = DeliveryEvent::PeerSilence { silence, expires_at: Timestamp::MAX };
-    silenced.sidecar.handle(Event::Delivery(event));
+fn only_a_silence_that_names_it_applies() {
+    for (matchers, notifications) in [
+        (&["alertname=PagesMissed"][..], 0),
+        (&["alertname=~Other|PagesMissed"], 0),
+        (&["alertname=~.+", "name!=a"], 1),
+        (&["severity=critical", "alertname!=TocsinPagesMissed"], 1),
+    ] {
+        let mut world = broken(Vec::new());
+        let mut silence = Box::new(silence(matchers, 9 * MINUTE));
+        silence.id = "off".into();
+        let event = DeliveryEvent::PeerSilence { silence, expires_at: Timestamp::MAX };
+        world.sidecar.handle(Event::Delivery(event));
 
-    for mut world in [silenced, broken(vec![route("alertname=PagesMissed", "null")])] {
         miss(&mut world, &["a"]);
         world.run(15);
-        assert_eq!(told(&world), NOTHING);
+        assert_eq!(told(&world).len(), notifications, "{matchers:?}");
+    }
+}
+
+#[test]
+fn only_a_route_that_names_it_applies() {
+    let named = |receiver| route("alertname=PagesMissed", receiver);
+    let critical = || route("severity=critical", "null");
+    for (routes, receivers) in [
+        (vec![named("null")], &NOTHING[..]),
+        (vec![critical(), named("chat")], &["chat"]),
+        (vec![critical(), RouteDefinition { parent: 1, ..named("chat") }], &["chat"]),
+        (vec![route("name=b", "null"), RouteDefinition { parent: 1, ..named("chat") }], &["team"]),
+        (vec![RouteDefinition { continues: true, ..named("chat") }, critical()], &["chat", "team"]),
+    ] {
+        let mut world = broken(routes);
+        miss(&mut world, &["a"]);
+        world.run(8);
+        let sent = world.sidecar.pages_missed.iter();
+        let mut told = Vec::from_iter(sent.map(|it| &*it.notification.integration.receiver));
+        told.sort_unstable();
+        assert_eq!(told, receivers);
     }
 }
 
@@ -145,11 +175,11 @@ fn it_is_retried_across_restarts_for_a_day() {
         world.restart_sidecar(hours * 3600);
         world.wait(MINUTE);
         world.sidecar.answers.clear();
-        world.wait(30 * MINUTE);
+        world.wait(75 * MINUTE);
 
         assert_eq!(told(&world).len(), notifications, "{:?}", told(&world));
         if let [page, resolve] = &world.sidecar.pages_missed[..] {
-            assert!(resolve.at >= page.at + secs(15 * MINUTE));
+            assert!(resolve.at >= page.at + secs(60 * MINUTE));
         }
     }
 }
@@ -165,7 +195,10 @@ fn a_broken_integration_does_not_hold_back_the_next_one() {
     world.run(8);
     miss(&mut world, &["b"]);
     world.run(25);
-    assert_eq!(told(&world), ["7m team: 1 page was missed: a", "23m team: 1 page was missed: b"]);
+    assert_eq!(
+        told(&world),
+        ["7m team: At least 1 page was missed: a", "23m team: At least 1 page was missed: b"]
+    );
 }
 
 #[test]

@@ -135,10 +135,8 @@ pub(super) fn batches(world: &World) -> impl Iterator<Item = &Alert> {
 /// The name of each firing in a batch.
 pub(super) fn names(batch: &Alert) -> Vec<&str> {
     let mut names = Vec::new();
-    let lines = batch.annotations.get("description").unwrap().lines();
-    let lists = lines.filter_map(|line| Some(line.split_once(": ")?.0));
-    for item in lists.flat_map(|list| list.split(", ")) {
-        let (name, rest) = item.split_once('{').unwrap();
+    for line in batch.annotations.get("description").unwrap().lines() {
+        let (name, rest) = line.split_once(" fired ").unwrap().0.split_once(' ').unwrap();
         let more = rest.split(' ').find_map(|word| word.parse::<usize>().ok());
         names.extend(vec![name; 1 + more.unwrap_or_default()]);
     }

@@ -1,0 +1,233 @@
+//! Which short firings the backup is told of, beside crashes, restarts and failed requests.
+
+use super::run::reload;
+use super::told::{batches, names};
+use crate::engine::tests::confirm::failing_pagers::{Setup, config, site};
+use crate::engine::tests::confirm::must_page::route;
+use crate::engine::tests::sim::Answer;
+use crate::engine::tests::world::{MINUTE, NOTHING, World};
+use crate::model::PageOutcome;
+
+/// One Alertmanager with a log, at 0:05. Chat has the pager's type.
+fn lone() -> World {
+    let mut world = site(Setup::Counters, &config("webhook"), Answer::Ok);
+    world.alertmanagers[0].is_clustered = true;
+    world.poll_prometheus();
+    world.confirm();
+    world.step();
+    world
+}
+
+/// At 1:00. The group of `a` was paged at 0:35, and is flushed again at 5:35.
+fn with_paged_group() -> World {
+    let mut world = lone();
+    world.fire("a");
+    world.run(1);
+    world
+}
+
+/// Resolves the alert after this many seconds, and returns the names that the backup is told.
+fn told_after(world: &mut World, seconds: u64, name: &'static str) -> Vec<String> {
+    world.wait(seconds);
+    world.resolve(name);
+    world.wait(7 * MINUTE);
+    batches(world).flat_map(names).map(str::to_owned).collect()
+}
+
+#[test]
+fn a_page_that_a_crash_or_a_restart_loses_may_have_been_missed() {
+    for fault in [World::kill_alertmanagers, World::restart_alertmanagers] {
+        let mut world = lone();
+        world.fire("a");
+        world.wait(10);
+        fault(&mut world);
+        assert_eq!(told_after(&mut world, 35, "a"), ["a"]);
+
+        let summary = batches(&world).next().unwrap().summary();
+        assert_eq!(summary, "At least 1 page may have been missed: a");
+        let counts = world.sidecar.engine.delivery().outcome_counts();
+        assert!(counts.contains(&(PageOutcome::Unknown, 1)), "{counts:?}");
+    }
+}
+
+#[test]
+fn a_crash_is_not_told_without_the_log_or_within_group_wait() {
+    for (has_log, seconds) in [(false, 35), (true, 10)] {
+        let mut world = lone();
+        world.alertmanagers[0].is_clustered = has_log;
+        world.fire("a");
+        world.wait(10);
+        world.kill_alertmanagers();
+        assert_eq!(told_after(&mut world, seconds, "a"), NOTHING);
+    }
+}
+
+#[test]
+fn a_restart_is_told_only_if_it_takes_every_replica() {
+    for (replicas, told) in [(1, 0), (2, 1)] {
+        let mut world = site(Setup::Log, &config("webhook"), Answer::Ok);
+        world.poll_prometheus();
+        // No log entry shows when this group is flushed.
+        world.silence("a", 3600);
+        world.fire("a");
+        world.run(1);
+        world.fire("b");
+        for index in 0..replicas {
+            world.wait(15);
+            world.alertmanagers[index].restart(world.sidecar.now);
+        }
+        assert_eq!(told_after(&mut world, 20, "b").len(), told);
+    }
+}
+
+#[test]
+fn a_lockout_is_told_only_if_the_pager_fails_too() {
+    for (answer, locked_out_at, told) in [(Answer::Ok, 10, 0), (Answer::Refuse, 45, 1)] {
+        let mut world = lone();
+        world.answer("team", answer);
+        world.fire("a");
+        world.wait(locked_out_at);
+        world.cut_off();
+        assert_eq!(told_after(&mut world, 25, "a").len(), told);
+    }
+}
+
+#[test]
+fn a_lockout_that_ends_before_the_firing_is_not_told() {
+    let mut world = lone();
+    world.silence("a", 3600);
+    world.fire("a");
+    world.run(1);
+    world.cut_off();
+    world.fire("b");
+    world.run(4);
+    world.repair_links();
+    assert_eq!(told_after(&mut world, MINUTE, "b"), NOTHING);
+}
+
+#[test]
+fn a_restart_of_tocsin_does_not_hide_a_rejected_page() {
+    let mut world = lone();
+    world.answer("team", Answer::Refuse);
+    world.fire("a");
+    world.wait(30);
+    world.kill_sidecar();
+    assert_eq!(told_after(&mut world, MINUTE, "a"), ["a"]);
+}
+
+#[test]
+fn a_restart_of_tocsin_alone_is_not_told() {
+    let mut world = lone();
+    world.silence("a", 3600);
+    world.fire("a");
+    world.run(1);
+    world.fire("b");
+    world.wait(40);
+    world.kill_sidecar();
+    assert_eq!(told_after(&mut world, MINUTE, "b"), NOTHING);
+}
+
+#[test]
+fn a_restart_during_a_silence_is_not_told() {
+    let mut world = lone();
+    world.copy_silence("a", 3 * MINUTE);
+    world.fire("a");
+    world.wait(80);
+    world.restart_alertmanagers();
+    assert_eq!(told_after(&mut world, 4 * MINUTE, "a"), NOTHING);
+}
+
+#[test]
+fn one_failed_request_is_not_told_for_a_firing_between_two_flushes() {
+    for (name, receiver, answer, is_reloaded) in [
+        ("apart", "team", Answer::Retry, false),
+        ("apart", "team", Answer::Retry, true),
+        ("noise", "chat", Answer::Refuse, false),
+    ] {
+        let mut world = with_paged_group();
+        if is_reloaded {
+            reload(&mut world.alertmanagers[0], world.sidecar.now);
+        }
+        world.fire("b");
+        world.fire(name);
+        world.answer(receiver, answer);
+        world.wait(30);
+        world.answer(receiver, Answer::Ok);
+        assert_eq!(told_after(&mut world, 70, "b"), NOTHING);
+    }
+}
+
+#[test]
+fn a_firing_between_two_flushes_is_told_if_its_pager_is_failing() {
+    let mut world = with_paged_group();
+    world.answer("team", Answer::Refuse);
+    world.fire("apart");
+    world.run(3);
+    world.fire("b");
+    assert_eq!(told_after(&mut world, 50, "b"), ["b"]);
+}
+
+#[test]
+fn a_restart_is_told_only_for_a_firing_that_would_have_met_a_flush() {
+    for (minute, told) in [(2, 0), (5, 1)] {
+        let mut world = with_paged_group();
+        world.run(minute);
+        world.fire("b");
+        world.wait(10);
+        world.restart_alertmanagers();
+        assert_eq!(told_after(&mut world, 40, "b").len(), told);
+    }
+}
+
+#[test]
+fn a_flush_that_a_reload_or_a_restart_has_moved_is_not_excused() {
+    let mut reloaded = with_paged_group();
+    reloaded.run(2);
+    reload(&mut reloaded.alertmanagers[0], reloaded.sidecar.now);
+    let mut restarted = with_paged_group();
+    restarted.wait(30);
+    restarted.restart_alertmanagers();
+
+    for mut world in [reloaded, restarted] {
+        world.run(6);
+        world.answer("team", Answer::Refuse);
+        world.fire("b");
+        assert_eq!(told_after(&mut world, 100, "b"), ["b"]);
+    }
+}
+
+#[test]
+fn the_log_entry_of_a_group_that_has_ended_excuses_nothing() {
+    let mut world = with_paged_group();
+    world.silence("a", 3600);
+    world.resolve("a");
+    world.run(7);
+    world.answer("team", Answer::Refuse);
+    world.fire("b");
+    assert_eq!(told_after(&mut world, 50, "b"), ["b"]);
+}
+
+#[test]
+fn one_pagers_delivery_does_not_hide_anothers_miss() {
+    let mut definition = config("slack");
+    definition.routes[1].continues = true;
+    definition.routes.push(route("name=noise", "team"));
+    let mut world = site(Setup::Log, &definition, Answer::Refuse);
+    world.set_pagers(".*/.*");
+    world.confirm();
+    world.fire("noise");
+    assert_eq!(told_after(&mut world, MINUTE, "noise"), ["noise"]);
+}
+
+#[test]
+fn a_miss_is_left_out_if_the_alert_has_paged_the_backup_since() {
+    let mut world = lone();
+    world.answer("team", Answer::Refuse);
+    ["a", "b", "apart"].into_iter().for_each(|name| world.fire(name));
+    world.wait(50);
+    world.resolve("a");
+    world.resolve("b");
+    world.step();
+    world.fire("a");
+    assert_eq!(told_after(&mut world, 3 * MINUTE, "a"), ["b"]);
+}
