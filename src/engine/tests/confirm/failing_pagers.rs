@@ -117,7 +117,6 @@ fn only_the_first_alert_has_to_show_that_the_pager_fails() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn an_inhibited_alert_is_paged_only_after_its_source_ends() {
     for mut world in sites(Answer::Refuse) {
         world.fire("source");
@@ -129,7 +128,6 @@ fn an_inhibited_alert_is_paged_only_after_its_source_ends() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_pager_that_recovers_within_a_minute_is_not_failing() {
     for mut world in sites(Answer::Retry) {
         world.fire("a");
@@ -205,7 +203,6 @@ fn a_pager_that_leaves_the_configuration_is_not_failing() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn one_replica_that_cannot_reach_the_pager_is_no_failure() {
     for is_port_blocked in [false, true] {
         let mut world = site(Setup::Log, &config("slack"), Answer::Ok);
@@ -235,7 +232,6 @@ fn a_delivery_right_after_a_timeout_ends_every_warning() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_replica_is_named_while_it_alone_fails() {
     let mut world = site(Setup::Log, &config("slack"), Answer::Ok);
     for (alert, answers, named) in [
@@ -255,7 +251,6 @@ fn a_replica_is_named_while_it_alone_fails() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn another_receivers_failures_page_only_if_nothing_tells_the_two_apart() {
     for (setup, names_receivers, pages) in
         [(Setup::Log, false, 0), (Setup::Counters, true, 0), (Setup::Counters, false, 2)]
@@ -359,7 +354,6 @@ fn constant_reloads_do_not_hide_a_broken_pager() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn failures_from_before_the_first_read_do_not_count() {
     for mut world in sites(Answer::Refuse) {
         world.fire_elsewhere("b");
@@ -451,7 +445,6 @@ fn a_sidecar_that_keeps_crashing_pages_once() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn an_alertmanager_that_always_dies_before_it_notifies_is_replaced_only_with_its_log() {
     for (broken, pages, warnings) in [(None, 1, 0), (Some(Link::ClusterPort), 0, 1)] {
         let mut world = site(Setup::Counters, &config("slack"), Answer::Ok);
@@ -538,7 +531,6 @@ fn a_storm_that_another_prometheus_inhibits_is_unknown() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn another_groups_delivery_does_not_excuse_a_later_failure() {
     for mut world in sites(Answer::Ok) {
         world.fire("a");

@@ -34,7 +34,6 @@ fn flap(world: &mut World, on: u64, period: u64, minute: u64) {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_new_firing_is_paged_although_the_log_still_lists_the_previous_one() {
     let mut rejected = firing(&upstream());
     rejected.run(10);
@@ -49,7 +48,6 @@ fn a_new_firing_is_paged_although_the_log_still_lists_the_previous_one() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn the_previous_page_confirms_after_a_short_pause_or_while_the_rule_engine_is_down() {
     let mut paused = resolved_under_a_silence(firing(&upstream()));
     paused.run(17);
@@ -70,7 +68,6 @@ fn the_previous_page_confirms_after_a_short_pause_or_while_the_rule_engine_is_do
 }
 
 #[test]
-#[ignore = "slow"]
 fn without_send_resolved_an_open_incident_confirms_a_new_firing() {
     for (send_resolved, pages) in [(false, &[][..]), (true, &["138:00 a"])] {
         let receivers = vec![receiver("team", &[send_resolved])];
@@ -97,7 +94,6 @@ fn a_firing_is_not_new_if_another_replica_kept_it_firing() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_pause_ends_when_the_first_replica_fires_again() {
     for (elsewhere, pages) in [(17, &[][..]), (19, &["28:00 a"])] {
         let mut world = resolved_under_a_silence(firing(&upstream()));
@@ -118,7 +114,6 @@ fn a_flapping_alert_is_paged_in_its_second_firing_if_the_receiver_fails() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn time_does_not_carry_over_a_long_pause_or_a_notification() {
     let mut paused = failing(&upstream());
     flap(&mut paused, 6 * MINUTE, 14 * MINUTE, 60);
@@ -151,7 +146,6 @@ fn flapping_pages_no_one_while_the_receiver_works() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn an_alert_that_only_the_other_replica_resolves_is_not_overdue() {
     // Paged; resolved within `group_wait`; and undelivered, but still valid at its deadline.
     for (answer, seconds) in [(Answer::Ok, 600), (Answer::Ok, 20), (Answer::Refuse, 330)] {

@@ -38,7 +38,6 @@ fn paging(definition: &PlanDefinition) -> World {
 }
 
 #[test]
-#[ignore = "slow"]
 fn an_alert_that_falls_through_to_an_empty_receiver_is_paged() {
     let inherits = RouteDefinition { receiver: None, ..route("name=a", "") };
     let catches_all = RouteDefinition { matchers: Vec::new(), ..route("name=a", "null") };
@@ -59,7 +58,6 @@ fn an_alert_that_falls_through_to_an_empty_receiver_is_paged() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn an_alert_that_reaches_only_chat_is_paged_until_its_route_is_fixed() {
     let mut world = paging(&routing("chat", vec![]));
     world.run(10);
@@ -84,7 +82,6 @@ fn a_route_that_discards_the_alert_is_deliberate_unless_it_also_reaches_chat() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_silence_or_an_inhibition_mutes_a_misrouted_alert_and_a_time_interval_does_not() {
     for root in ["chat", "null"] {
         let [mut silenced, mut inhibited] = [(); 2].map(|()| paging(&routing(root, vec![])));
@@ -103,7 +100,6 @@ fn a_silence_or_an_inhibition_mutes_a_misrouted_alert_and_a_time_interval_does_n
 }
 
 #[test]
-#[ignore = "slow"]
 fn an_alert_is_not_misrouted_while_another_entry_pages_it_or_is_unknown() {
     let other = |root| routing(root, vec![]);
     for (root, is_readable, pages) in

@@ -111,7 +111,6 @@ fn protection_lost_pages_if_no_alertmanager_accepts_it() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn the_copied_inhibition_rules_apply_in_an_outage_and_after_a_restart() {
     for restarts in [false, true] {
         let mut world = protected(&usual());
@@ -148,7 +147,6 @@ fn a_source_need_not_page_and_may_arrive_during_group_wait() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_target_that_returns_just_before_its_source_causes_no_page() {
     let mut world = protected(&usual());
     world.kill_alertmanagers();
@@ -165,7 +163,6 @@ fn a_target_that_returns_just_before_its_source_causes_no_page() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_source_that_times_out_just_before_its_target_causes_no_page() {
     let mut world = protected(&usual());
     world.kill_alertmanagers();
@@ -192,7 +189,6 @@ fn an_alert_that_is_pushed_once_pages_when_its_source_ends() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_time_interval_mutes_only_if_it_mutes_every_route_to_a_pager() {
     let muted = RouteDefinition {
         mute_time_intervals: vec!["noon".into()],
@@ -264,7 +260,6 @@ fn during_a_rollout_an_alert_pages_if_it_would_at_any_alertmanager() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_discard_is_deliberate_only_if_it_is_narrower_than_must_page() {
     let other_team = route("name=~page.*", "team");
     for (selector, discard, pages) in [
@@ -283,7 +278,6 @@ fn a_discard_is_deliberate_only_if_it_is_narrower_than_must_page() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn after_the_last_pager_is_removed_must_page_still_pages() {
     let mut without_pager = with_routes(vec![]);
     without_pager.receivers.retain(|receiver| &*receiver.name != "team");
@@ -333,7 +327,6 @@ fn with_confirm_only_the_fallbacks_own_routes_select_the_alerts() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_dead_prometheus_pages_unless_a_route_discards_it_by_name() {
     for (routes, pages) in [
         (vec![], &["RuleEngineSilent"][..]),
@@ -453,7 +446,6 @@ fn a_plan_without_a_revision_ignores_the_copied_group_wait() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn the_reminder_waits_for_alertmanagers_longer_group_interval() {
     let group_interval = Some(secs(20 * MINUTE));
     let slow = RouteDefinition { group_interval, ..route("name=page", "team") };

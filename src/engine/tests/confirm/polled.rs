@@ -81,7 +81,6 @@ fn a_page_arrives_after_a_restart_while_prometheus_is_blocked() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_rule_that_is_removed_during_a_restart_pages_no_one_and_is_missed() {
     let mut world = polled();
     let mut views = Views::attach(&mut world);

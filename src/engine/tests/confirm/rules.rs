@@ -7,7 +7,6 @@ use crate::engine::{DeliveryEvent, Event, ListedAlert, Question, Report, alert_h
 use crate::model::{ConfirmationState, RelabelConfig};
 
 #[test]
-#[ignore = "slow"]
 fn an_older_entry_confirms_only_until_its_repeat_is_overdue() {
     let mut world = firing(&upstream());
     world.run(60);
@@ -109,7 +108,6 @@ fn an_overdue_alert_stays_so_through_failed_reads_and_reloads() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_whole_deadline_without_evidence_restarts_it() {
     for (link, minutes, page) in [
         (Link::ClusterPort, 5, "8:00 a"),

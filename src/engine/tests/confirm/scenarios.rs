@@ -63,7 +63,6 @@ fn a_delivered_alert_is_confirmed_however_long_it_fires() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_failing_receiver_pages_through_the_fallback_until_it_is_repaired() {
     let mut world = failing(&upstream());
     world.run(7);
@@ -82,7 +81,6 @@ fn a_failing_receiver_pages_through_the_fallback_until_it_is_repaired() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn one_failing_integration_is_enough_unless_it_is_excluded() {
     let mut two_kinds =
         PlanDefinition { receivers: vec![receiver("team", &[true, true])], ..upstream() };
@@ -104,7 +102,6 @@ fn one_failing_integration_is_enough_unless_it_is_excluded() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn an_alert_that_should_notify_no_one_is_not_overdue() {
     let mut silenced = firing(&upstream());
     silenced.silence("a", 3600);
@@ -163,7 +160,6 @@ fn another_sites_alerts_in_the_group_change_nothing() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn peers_confirm_for_one_that_dies_or_restarts() {
     let mut world = World::new(&upstream(), 3);
     world.fire("a");
@@ -199,7 +195,6 @@ fn an_unreadable_log_is_unknown_and_leaves_the_fallback_as_it_is() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_sidecar_without_data_finds_earlier_notifications() {
     let mut world = firing(&upstream());
     world.run(60);
@@ -241,7 +236,6 @@ fn a_killed_sidecar_does_not_page_again_and_still_resolves() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn restarts_of_the_alertmanager_and_of_tocsin_postpone_a_deadline_only_once() {
     let mut world = failing(&upstream());
     for minute in (5..60).step_by(5) {
@@ -287,7 +281,6 @@ fn an_earlier_firing_that_was_resolved_confirms_nothing() {
 
 /// The reader reports a forwarding tocsin, or a port that leads elsewhere, as a failed read.
 #[test]
-#[ignore = "slow"]
 fn one_target_without_evidence_keeps_the_alert_unknown() {
     let mut world = World::new(&upstream(), 2);
     world.answer("team", Answer::Refuse);

@@ -37,7 +37,6 @@ fn add_replica(world: &mut World, definition: PlanDefinition) {
 }
 
 #[test]
-#[ignore = "slow"]
 fn each_alert_is_paged_within_90s_while_nothing_succeeds() {
     for chat in [Answer::Refuse, Answer::Ok] {
         for mut world in sites(shared(), Answer::Refuse) {
@@ -75,7 +74,6 @@ fn an_inconsistent_read_in_a_storm_of_retries_is_no_success() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_busy_chat_delays_the_page_until_the_second_failure() {
     for (answer, first, joining) in
         [(Answer::Refuse, 510, 690), (Answer::Retry, 720, 990), (Answer::Never, 720, 990)]
@@ -96,7 +94,6 @@ fn a_busy_chat_delays_the_page_until_the_second_failure() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn one_rejected_request_pages_for_no_delivered_alert() {
     for (is_resolve, restarts) in [(false, false), (true, false), (false, true)] {
         for mut world in sites(config("webhook"), Answer::Ok) {
@@ -123,7 +120,6 @@ fn one_rejected_request_pages_for_no_delivered_alert() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_watchdog_that_fails_for_2m_pages_for_no_delivered_alert() {
     for mut world in sites(shared(), Answer::Ok) {
         world.fire("Watchdog");
@@ -168,7 +164,6 @@ fn a_replica_that_keeps_restarting_need_not_fail_too() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn nothing_is_paged_while_one_of_three_replicas_delivers() {
     for answer in [Answer::Refuse, Answer::Retry, Answer::Never] {
         for (has_log, broken) in [(true, 1), (true, 2), (false, 1), (false, 2)] {
@@ -195,7 +190,6 @@ fn nothing_is_paged_while_one_of_three_replicas_delivers() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_request_that_a_reload_interrupts_is_repeated_before_the_deadline() {
     for mut world in sites(shared(), Answer::Ok) {
         world.alertmanagers[0].sim.latency = secs(20);
@@ -240,7 +234,6 @@ fn the_counters_behind_a_load_balancer_are_unreadable_for_one_deadline() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn the_first_failure_outlasts_a_restart() {
     for mut world in sites(shared(), Answer::Refuse) {
         world.fire("Watchdog");

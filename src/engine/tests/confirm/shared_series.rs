@@ -213,7 +213,6 @@ fn with_two_pagers(setup: Setup, answer: Answer) -> World {
 }
 
 #[test]
-#[ignore = "slow"]
 fn the_failures_of_a_removed_receiver_are_not_the_remaining_pagers() {
     for setup in SETUPS {
         for answer in [Answer::Retry, Answer::Never] {

@@ -101,7 +101,6 @@ fn the_copied_rules_decide_for_a_misrouted_storm() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn an_alert_that_was_not_asked_about_waits_and_a_log_confirms_it() {
     let mut world = broken_pager();
     world.answer("team", Answer::Ok);

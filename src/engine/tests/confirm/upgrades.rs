@@ -22,7 +22,6 @@ fn sent_upstream(world: &World, name: &str) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_short_outage_pages_only_for_the_new_alert() {
     let mut world = protected(&usual());
     fire_all(&mut world, &numbered("page", 50));
@@ -38,7 +37,6 @@ fn a_short_outage_pages_only_for_the_new_alert() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_long_outage_pages_again_when_alertmanager_would_close_the_incident() {
     for (mut world, pages) in [
         (protected(&usual()), ["10:00 page", "15:00 page"]),
@@ -56,7 +54,6 @@ fn a_long_outage_pages_again_when_alertmanager_would_close_the_incident() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn restarts_during_an_outage_do_not_postpone_the_second_page() {
     let mut world = protected(&usual());
     world.fire("page");
@@ -70,7 +67,6 @@ fn restarts_during_an_outage_do_not_postpone_the_second_page() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_resend_from_before_a_restart_repeats_no_page_once_the_alertmanagers_are_back() {
     let mut world = with_grace();
     world.fire("page");
@@ -102,7 +98,6 @@ fn a_page_does_not_count_after_alertmanager_has_timed_the_alert_out() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn an_upgrade_pages_no_one_and_reopens_no_incident() {
     for restarts_tocsin in [true, false] {
         let mut world = with_grace();
@@ -130,7 +125,6 @@ fn an_upgrade_pages_no_one_and_reopens_no_incident() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn an_alert_that_returns_after_an_upgrade_gets_time_to_be_accepted() {
     for resolves in [true, false] {
         let mut world = with_grace();
@@ -160,7 +154,6 @@ fn an_alert_that_returns_after_an_upgrade_gets_time_to_be_accepted() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn nothing_is_stranded_while_prometheus_starts_and_its_alertmanagers_move() {
     let mut world = with_grace();
     world.silence("page-silenced", 3600);
@@ -180,7 +173,6 @@ fn nothing_is_stranded_while_prometheus_starts_and_its_alertmanagers_move() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn an_alert_that_was_muted_waits_for_a_push_or_for_15_minutes() {
     let mut world = protected(&usual());
     world.silence("page", 6 * MINUTE);
@@ -221,7 +213,6 @@ fn an_alert_that_only_the_grace_keeps_firing_is_not_paged() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_new_firing_pages_although_tocsin_restarts_before_and_after_it() {
     for times_out in [false, true] {
         let mut world = protected(&usual());
@@ -246,7 +237,6 @@ fn a_new_firing_pages_although_tocsin_restarts_before_and_after_it() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_short_pause_does_not_hide_a_long_one() {
     let mut world = protected(&usual());
     world.fire("page");
@@ -267,7 +257,6 @@ fn a_short_pause_does_not_hide_a_long_one() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_firing_between_two_reads_does_not_hide_a_long_pause() {
     let mut world = protected(&usual());
     world.fire("page");
@@ -286,7 +275,6 @@ fn a_firing_between_two_reads_does_not_hide_a_long_pause() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_pause_begins_even_if_no_alertmanager_accepted_the_firing_before_it() {
     let mut world = protected(&usual());
     world.fire("page");
@@ -307,7 +295,6 @@ fn a_pause_begins_even_if_no_alertmanager_accepted_the_firing_before_it() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_pause_is_remembered_while_the_only_log_that_lists_the_alert_is_away() {
     let mut world = protected(&usual());
     world.fire("page");
@@ -327,7 +314,6 @@ fn a_pause_is_remembered_while_the_only_log_that_lists_the_alert_is_away() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn an_older_log_neither_confirms_a_new_firing_nor_withdraws_a_page() {
     let mut world = protected(&usual());
     world.fire("page-again");

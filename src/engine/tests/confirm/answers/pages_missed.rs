@@ -185,7 +185,6 @@ fn it_is_retried_across_restarts_for_a_day() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_broken_integration_does_not_hold_back_the_next_one() {
     let mut world = broken(Vec::new());
     world.fallback.receivers[0] = receiver("team", &[false, false]);

@@ -167,7 +167,6 @@ fn a_page_during_a_lockout_is_not_called_missed() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn an_outage_is_not_called_a_lockout() {
     for delay in [0, 30, 40] {
         for mut site in sites(config("slack"), Answer::Ok) {
