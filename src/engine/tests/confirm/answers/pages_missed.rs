@@ -5,9 +5,9 @@ use crate::engine::tests::confirm::failing_pagers::{Setup, config, site};
 use crate::engine::tests::confirm::must_page::{route, routing};
 use crate::engine::tests::sim::{Answer, START, Sent, matcher, receiver, secs};
 use crate::engine::tests::stages::silence;
-use crate::engine::tests::world::{MINUTE, NOTHING, World, alert};
+use crate::engine::tests::world::{MINUTE, NOTHING, World, alert, selectors};
 use crate::engine::{Action, DeliveryEvent, Event, RouteDefinition};
-use crate::model::{LogEntry, NotifiedBy, Timestamp};
+use crate::model::{ACKNOWLEDGEMENT, LogEntry, NotifiedBy, Timestamp};
 
 /// The pager rejects every request. The backup has these routes, and `source` inhibits `a`.
 fn broken(routes: Vec<RouteDefinition>) -> World {
@@ -245,4 +245,84 @@ fn a_miss_from_before_the_upgrade_is_not_told() {
         world.wait(6 * MINUTE);
         assert_eq!((told(&world).len(), world.sidecar.logged_misses), (notifications, 1));
     }
+}
+
+#[test]
+fn a_firing_that_was_acknowledged_or_silenced_at_its_end_is_left_out() {
+    let mut world = broken(Vec::new());
+    world.confirm();
+    ["a", "b", "c", "d"].into_iter().for_each(|name| world.fire(name));
+    world.wait(45);
+    // Only Alertmanager has this silence, and only tocsin the other two.
+    world.silence("c", 2 * MINUTE);
+    let mut acknowledgement = silence(&["name=a"], 2 * MINUTE);
+    acknowledgement.annotations.insert(ACKNOWLEDGEMENT.to_owned(), "true".to_owned());
+    for (id, silence) in [("a", acknowledgement), ("b", silence(&["name=b"], 2 * MINUTE))] {
+        world.sidecar.handle(Event::SilenceSet { silence: Box::new(silence), new_id: id.into() });
+    }
+
+    world.wait(20);
+    ["a", "b", "c", "d"].into_iter().for_each(|name| world.resolve(name));
+    world.run(8);
+    assert_eq!(told(&world), ["7m team: At least 1 page was missed: d"]);
+}
+
+#[test]
+fn a_misrouted_firing_is_told_with_its_route() {
+    let mut world = broken(Vec::new());
+    world.flags.must_page = selectors("name=noise");
+    world.start();
+    miss(&mut world, &["noise"]);
+    world.run(8);
+    let annotations = &world.sidecar.pages_missed[0].notification.alerts[0].annotations;
+    assert!(annotations.get("description").unwrap().contains("routed it only to chat"));
+}
+
+#[test]
+fn a_later_page_to_one_receiver_does_not_stand_in_for_the_other() {
+    let both = RouteDefinition { continues: true, ..route("name=a", "team") };
+    let mut world = broken(vec![both, route("name=~a", "chat")]);
+    world.sidecar.answers.insert("chat".to_owned(), Answer::Refuse);
+    miss(&mut world, &["a"]);
+    world.step();
+    world.fire("a");
+    world.run(4);
+    world.resolve("a");
+    world.sidecar.answers.clear();
+    world.run(8);
+    assert_eq!(told(&world), ["7m chat: At least 1 page was missed: a"]);
+}
+
+#[test]
+fn a_full_store_does_not_hold_it_back() {
+    let mut world = broken(Vec::new());
+    miss(&mut world, &["a"]);
+    world.sidecar.engine.limits.max_bytes = 1;
+    world.wait(7 * MINUTE);
+    assert_eq!(told(&world).len(), 1);
+}
+
+#[test]
+fn a_clock_that_is_set_back_delays_no_batch_and_no_resolve() {
+    let mut world = broken(Vec::new());
+    miss(&mut world, &["a"]);
+    world.run(8);
+    miss(&mut world, &["b"]);
+    world.run(16);
+    for (minutes, notifications) in [(10, 2), (65, 4)] {
+        world.sidecar.set_clock_back(secs(3 * 3600));
+        world.sidecar.advance(secs(minutes * MINUTE));
+        assert_eq!(world.sidecar.pages_missed.len(), notifications);
+    }
+}
+
+#[test]
+fn a_plan_of_0_9_0_keeps_its_routing() {
+    let mut world = broken(vec![route("alertname=PagesMissed", "chat")]);
+    let mut stored = world.sidecar.engine.delivery().plan().unwrap().definition().clone();
+    stored.options.paging_revision = Some(1);
+    world.sidecar.apply(stored);
+    miss(&mut world, &["a"]);
+    world.run(8);
+    assert_eq!(told(&world), ["7m team: At least 1 page was missed: a"]);
 }
