@@ -7,7 +7,7 @@ from pathlib import Path
 
 SCRIPT_TIMEOUT_SECONDS = 1800
 # With -icount, each instruction takes 1ns on the guest's clock, so a slow host does not trigger the guest's timeouts.
-QEMU = """qemu-system-x86_64 -accel tcg -icount shift=0 -m 4G -nic none -nodefaults -display none -no-reboot
+QEMU = """qemu/run -accel tcg -icount shift=0 -m 4G -nic none -nodefaults -display none -no-reboot
     -kernel vmlinuz -initrd initrd.img -drive file=disk.qcow2,if=virtio -serial file:console.log -device virtio-rng
     -virtfs local,path=share,mount_tag=share,security_model=none,readonly=on -device virtio-serial
     -device virtserialport,chardev=commands,name=commands -device virtserialport,chardev=accepted,name=accepted

@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Runs scenarios, each in a new guest: run.py DIRECTORY SCENARIO...
 
-build_guest.sh and share.sh prepare the directory. A scenario is a file in scenarios/. Its functions named `step_*` run in the guest, in
+unpack_qemu.sh, build_guest.sh and share.sh prepare the directory.
+
+A scenario is a file in scenarios/. Its functions named `step_*` run in the guest, in
 order, until one fails. The guest reboots before a `step_after_a_reboot_*`, and loses power before a `step_after_a_power_cut_*`.
 """
 
