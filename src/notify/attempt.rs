@@ -52,6 +52,8 @@ pub struct Attempt {
     long_fields: Vec<Arc<str>>,
     /// The size of the message as a fraction of the tightest limit.
     usage: f64,
+    /// To shorten a message further than this allows, its text is cut.
+    min_annotation_chars: usize,
     /// Whether a rejection led to the last resort.
     is_rejected: bool,
     /// The fields so far that the message can do without.
@@ -86,6 +88,7 @@ impl Attempt {
             excerpt: None,
             long_fields: Vec::new(),
             usage: 0.0,
+            min_annotation_chars: view::MIN_ANNOTATION_CHARS,
             is_rejected: false,
             optional: Vec::new(),
             mentions: Mentions::default(),

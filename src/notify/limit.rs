@@ -2,7 +2,9 @@
 
 use std::fmt;
 
-use super::truncate;
+use super::{sms, truncate};
+
+const MAX_SMS_CHARS: usize = 1600;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Limit {
@@ -13,9 +15,23 @@ pub(super) enum Limit {
     Utf16(usize),
     /// UTF-16 code units of HTML after its tags and entities are parsed.
     HtmlText(usize),
+    /// The longest SMS that services accept.
+    Sms,
+    /// An SMS that is short enough for carriers to deliver it reliably.
+    ShortSms,
 }
 
 impl Limit {
+    /// The limit of a field that is left at its default.
+    pub(super) fn for_default(self) -> Self {
+        if self == Self::Sms { Self::ShortSms } else { self }
+    }
+
+    /// Replaces the characters that would waste room.
+    pub(super) fn compact(self, text: String) -> String {
+        if matches!(self, Self::Sms | Self::ShortSms) { sms::prefer_gsm(text) } else { text }
+    }
+
     /// The length of `text` as a fraction of the limit. Above 1, it does not fit.
     pub(super) fn usage(self, text: &str) -> f64 {
         let (length, max) = match self {
@@ -24,6 +40,8 @@ impl Limit {
             Self::Chars(max) => (text.chars().count(), max),
             Self::Utf16(max) => (text.encode_utf16().count(), max),
             Self::HtmlText(max) => (html_text_len(text), max),
+            Self::Sms => (text.encode_utf16().count(), MAX_SMS_CHARS),
+            Self::ShortSms => (sms::length(text), sms::capacity(text)),
         };
         length as f64 / max as f64
     }
@@ -42,6 +60,7 @@ impl Limit {
                 });
                 truncate::chars(text, fitting.count())
             }
+            Self::Sms | Self::ShortSms => sms::truncate(text),
         }
     }
 }
@@ -54,6 +73,8 @@ impl fmt::Display for Limit {
             Self::Chars(max) | Self::Utf16(max) | Self::HtmlText(max) => {
                 write!(f, "{max} characters")
             }
+            Self::Sms => write!(f, "{MAX_SMS_CHARS} characters"),
+            Self::ShortSms => write!(f, "{} SMS segments", sms::MAX_SEGMENTS),
         }
     }
 }

@@ -36,6 +36,7 @@ mod response;
 mod runner;
 mod sample;
 mod service;
+mod sms;
 mod start_queue;
 mod structured;
 #[cfg(test)]

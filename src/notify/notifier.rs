@@ -202,7 +202,7 @@ impl Build<'_> {
 
     /// Returns true if `source` only calls a default template, and the config's template files do
     /// not redefine that template or one that it calls.
-    fn is_default(&self, source: &str, field: &Field) -> bool {
+    pub(super) fn is_default(&self, source: &str, field: &Field) -> bool {
         if !calls_default(source) {
             return false;
         }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::view::{self, MIN_ANNOTATION_CHARS, View};
+use super::view::{self, View};
 use crate::notify::ranking::Rank;
 use crate::template::Data;
 
@@ -28,13 +28,18 @@ pub(super) struct Excerpt {
 
 impl Excerpt {
     /// `ranking` comes from [`view::ranking`].
-    pub(super) fn new(whole: &Data, ranking: &[(Rank, usize)], reduction: Reduction) -> Self {
+    pub(super) fn new(
+        whole: &Data,
+        ranking: &[(Rank, usize)],
+        reduction: Reduction,
+        min_annotation_chars: usize,
+    ) -> Self {
         let first = |count: usize| view::select(whole, ranking.get(..count).unwrap_or(ranking));
         let data = match reduction {
             Reduction::Alerts(count) => first(count),
             Reduction::Annotations(chars) => view::shorten(&first(1), chars),
             Reduction::Text(_) | Reduction::Minimal => {
-                view::shorten(&first(1), MIN_ANNOTATION_CHARS)
+                view::shorten(&first(1), min_annotation_chars)
             }
         };
         Self { reduction, view: View::new(Arc::new(data)) }

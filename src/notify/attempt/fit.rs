@@ -12,6 +12,9 @@ use crate::notify::limit::Limit;
 
 /// The most text that is kept when it has to be cut.
 const MAX_CUT_CHARS: usize = 1 << 16;
+/// Even one ordinary alert can exceed an SMS in UCS-2. Its summary then matters more than the labels
+/// and links at the end of the text.
+const MIN_SMS_ANNOTATION_CHARS: usize = 120;
 /// Size grows almost linearly with the number of alerts, so a search usually ends within these
 /// steps. Bisection takes over if it does not.
 const INTERPOLATED_STEPS: usize = 6;
@@ -43,11 +46,13 @@ impl Attempt {
         let ranking = view::ranking(&whole, &self.ranker);
         let first = ranking.first().and_then(|(_, index)| whole.alerts.get(*index));
         let longest = first.map_or(0, |alert| view::longest_text(alert));
-        let reduction = mildest(self.usage, ranking.len(), longest, |reduction| {
-            let built = build_from(self, Some(Excerpt::new(&whole, &ranking, reduction)));
+        let shortest = self.min_annotation_chars;
+        let excerpt = |reduction| Some(Excerpt::new(&whole, &ranking, reduction, shortest));
+        let reduction = mildest(self.usage, ranking.len(), shortest..longest, |reduction| {
+            let built = build_from(self, excerpt(reduction));
             if built.is_ok() { self.usage } else { f64::INFINITY }
         });
-        build_from(self, Some(Excerpt::new(&whole, &ranking, reduction)))
+        build_from(self, excerpt(reduction))
     }
 
     /// Like [`Self::fit`], with a limit on the encoded body.
@@ -71,12 +76,16 @@ impl Attempt {
     /// Declares to [`Self::fit`] that `text` must be within `limit`.
     pub(in crate::notify) fn limit_text(&mut self, text: &str, limit: Limit) {
         self.usage = self.usage.max(limit.usage(text));
+        if limit == Limit::ShortSms {
+            self.min_annotation_chars = MIN_SMS_ANNOTATION_CHARS;
+        }
     }
 
     /// Switches to the minimal message, after the service rejected the full one.
     pub(in crate::notify) fn begin_last_resort(&mut self) {
         let ranking = view::ranking(self.data(), &self.ranker);
-        self.excerpt = Some(Excerpt::new(self.data(), &ranking, Reduction::Minimal));
+        self.excerpt =
+            Some(Excerpt::new(self.data(), &ranking, Reduction::Minimal, MIN_ANNOTATION_CHARS));
         self.is_rejected = true;
     }
 }
@@ -85,12 +94,12 @@ impl Attempt {
 fn mildest(
     mut usage: f64,
     alerts: usize,
-    longest_text: usize,
+    annotation_chars: Range<usize>,
     mut usage_of: impl FnMut(Reduction) -> f64,
 ) -> Reduction {
     let stages = [
         (Reduction::Alerts as fn(usize) -> Reduction, 1..alerts),
-        (Reduction::Annotations, MIN_ANNOTATION_CHARS..longest_text),
+        (Reduction::Annotations, annotation_chars),
         (Reduction::Text, MIN_ANNOTATION_CHARS..MAX_CUT_CHARS),
     ];
     for (reduction, sizes) in stages.into_iter().filter(|(_, sizes)| !sizes.is_empty()) {

@@ -175,7 +175,7 @@ impl Attempt {
 
     fn body(&mut self, field: &Field, limit: Limit, is_required: bool) -> String {
         if self.is_last_resort() {
-            return limit.truncate(&self.minimal_message(field));
+            return limit.truncate(&limit.compact(self.minimal_message(field)));
         }
         let max_chars = self.max_text_chars();
         let mut text = self.render_from(field, Alerts::Shown);
@@ -196,6 +196,7 @@ impl Attempt {
         if is_required || !field.is_html {
             self.keep_mentions(&text);
         }
+        let text = limit.compact(text);
         self.limit_text(&text, limit);
         text
     }

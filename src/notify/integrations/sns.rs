@@ -18,7 +18,7 @@ use crate::notify::service::{self, Service, USER_AGENT};
 
 /// For the message and its attributes together.
 const MAX_MESSAGE_BYTES: usize = 256 * 1024;
-const SMS_LIMIT: Limit = Limit::Bytes(1600);
+const SMS_BYTES: Limit = Limit::Bytes(1600);
 const SUBJECT_LIMIT: Limit = Limit::Utf16(99);
 const ATTRIBUTE_TYPE: &str = "String";
 
@@ -31,6 +31,8 @@ pub(super) struct Sns {
     target_arn: Field,
     subject: Field,
     message: Field,
+    /// Applies if the message goes to a phone number.
+    sms_limit: Limit,
     attributes: Vec<(Field, Field)>,
 }
 
@@ -57,6 +59,9 @@ impl Sns {
         let attributes = attributes.collect();
         let policy =
             ResponsePolicy { details: error_message, check_body, ..ResponsePolicy::default() };
+        let message = build.text("message", &config.message);
+        let is_default = build.fallback_defaults(&config.message).is_some()
+            || build.is_default(&config.message, &message);
         Ok(Self {
             service: Service {
                 client,
@@ -69,7 +74,8 @@ impl Sns {
             phone_number: build.text("phone_number", &config.phone_number),
             target_arn: build.text("target_arn", &config.target_arn),
             subject: build.text("subject", &config.subject),
-            message: build.text("message", &config.message),
+            message,
+            sms_limit: if is_default { Limit::ShortSms } else { Limit::Sms },
             attributes,
         })
     }
@@ -101,6 +107,17 @@ impl Sns {
         }
         attributes.sort_unstable();
         attributes
+    }
+
+    fn message(&self, attempt: &mut Attempt) -> String {
+        if self.phone_number.is_empty() {
+            return attempt.render_body(&self.message, Limit::None);
+        }
+
+        let text = attempt.render_body(&self.message, self.sms_limit);
+        attempt.limit_text(&text, SMS_BYTES);
+        // The last resort is not fitted.
+        SMS_BYTES.truncate(&text)
     }
 
     /// Builds the body of a `Publish` call (AWS query protocol), sorted by parameter name.
@@ -139,8 +156,7 @@ impl Sns {
             }
         }
         let attributes = self.attributes(attempt);
-        let limit = if self.phone_number.is_empty() { Limit::None } else { SMS_LIMIT };
-        let message = attempt.render_body(&self.message, limit);
+        let message = self.message(attempt);
         let sizes =
             attributes.iter().map(|(name, value)| name.len() + ATTRIBUTE_TYPE.len() + value.len());
         attempt.limit_size(message.len() + sizes.sum::<usize>(), MAX_MESSAGE_BYTES);

@@ -8,3 +8,4 @@ mod rejections;
 mod repairs;
 mod responses;
 mod services;
+mod sms;

@@ -8,9 +8,10 @@ use crate::notify::field::Field;
 use crate::notify::limit::Limit;
 use crate::notify::markup::Escaped;
 use crate::notify::notifier::Build;
+use crate::notify::sms;
 use crate::template::UiLinks;
 
-/// A longer acknowledgement link would crowd the alerts out of an SMS.
+/// A longer acknowledgement link would crowd the alerts out of a message.
 const MAX_LINK_BYTES: usize = 800;
 
 #[derive(Debug)]
@@ -82,9 +83,12 @@ impl Templates {
         }
         let mut slots = Vec::new();
         visit_strings(&body, key, "", &mut |key, pointer, source| {
-            let role =
+            let mut role =
                 roles.iter().find(|(known, _)| *known == pointer).map(|(_, role)| role.clone());
             let is_default = default.pointer(pointer).and_then(Value::as_str) == Some(source);
+            if is_default && let Some(Role::Message(limit, _)) = &mut role {
+                *limit = limit.for_default();
+            }
             let mut link = None;
             if has_links
                 && is_default
@@ -180,7 +184,9 @@ impl Slot {
         let link = self.link.as_ref().filter(|_| !attempt.is_last_resort());
         let link = link.map(|link| attempt.render(link)).unwrap_or_default();
         let text = attempt.render_body(&self.field, limit);
-        if link.is_empty() || link.len() > MAX_LINK_BYTES {
+        let max_link =
+            if limit == Limit::ShortSms { sms::capacity(&text) / 2 } else { MAX_LINK_BYTES };
+        if link.is_empty() || link.len() > max_link {
             return text;
         }
         let text = format!("{}\n\n{link}", text.trim_end());

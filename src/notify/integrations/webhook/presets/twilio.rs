@@ -33,7 +33,7 @@ impl Preset for Twilio {
     }
 
     fn roles(&self) -> Vec<(&'static str, Role)> {
-        vec![("/Body", Role::Message(Limit::Utf16(1600), Markup::Plain))]
+        vec![("/Body", Role::Message(Limit::Sms, Markup::Plain))]
     }
 
     fn policy(&self) -> ResponsePolicy {
