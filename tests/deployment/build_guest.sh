@@ -12,7 +12,7 @@ install_packages() {
   local mirror packages=(
     linux-image-amd64 systemd-sysv udev dbus sudo cron curl ca-certificates iproute2 procps python3 jq
     docker.io docker-cli docker-buildx docker-compose prometheus prometheus-alertmanager
-    containernetworking-plugins busybox-static dnsmasq-base
+    containernetworking-plugins busybox-static dnsmasq-base apache2-utils
   )
   mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sort -u | sed -n 1p)
   rm -rf --one-file-system root.partial

@@ -16,11 +16,13 @@ import guide
 from guest import Guest, ScriptError
 
 HERE = Path(__file__).resolve().parent
+GUIDES = ["deploying.md", "kubernetes.md", "notifier/kubernetes.md"]
 
 
 def script_of(scenario: str) -> str:
-    recipes = "".join(guide.functions((HERE / "../../docs" / page).read_text()) for page in ("deploying.md", "kubernetes.md"))
-    return (HERE / "common.sh").read_text() + recipes + (HERE / f"scenarios/{scenario}.sh").read_text()
+    recipes = "".join(guide.functions((HERE / "../../docs" / page).read_text()) for page in GUIDES)
+    setup = (HERE / "cluster/setup.sh").read_text() if scenario.startswith("kubernetes") else ""
+    return (HERE / "common.sh").read_text() + recipes + setup + (HERE / f"scenarios/{scenario}.sh").read_text()
 
 
 def run_step(guest: Guest, script: str, step: str) -> bool:
