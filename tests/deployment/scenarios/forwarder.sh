@@ -8,10 +8,21 @@ step_the_recipe_works() {
   guide_forward_alerts_with_systemd
 }
 
-step_the_cron_job_pushes_and_cannot_read_secrets() {
+has_no_alerts() { [ "$(curl -fsS localhost:9093/api/v2/alerts)" = '[]' ]; }
+
+step_the_cron_job_fires_with_its_output_and_resolves() {
+  printf '#!/bin/sh\necho "The database is locked" >&2\nexit 1\n' | sudo tee /usr/local/bin/export-orders
+  sudo chmod 755 /usr/local/bin/export-orders
   sudo sed -i 's/^0 3/* */' /etc/cron.d/export
   retry is_forwarded ExportFailed
+  prints 'The database is locked' curl -fsS localhost:9093/api/v2/alerts
+
+  sudo sed -i 's/exit 1/exit 0/' /usr/local/bin/export-orders
+  retry has_no_alerts
   sudo rm /etc/cron.d/export
+}
+
+step_the_jobs_user_cannot_read_secrets() {
   sudo -u www-data test -e /etc/tocsin/fallback.yml -a ! -r /etc/tocsin/fallback.yml -a ! -r /etc/tocsin/heartbeat.url
   fails curl -sS --unix-socket /run/tocsin/tocsin.sock localhost/-/ready
 }
