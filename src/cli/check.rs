@@ -17,7 +17,7 @@ use super::connection::Connection;
 use super::rule_table;
 use super::terminal::{self, Screen};
 use crate::api::v1::check::{DrillResponse, RulePage};
-use crate::daemon::{DrillResult, Link, LinkStatus, RuleAnswer, Verdict};
+use crate::daemon::{DrillResult, Link, LinkId, LinkStatus, RuleAnswer, Verdict};
 use crate::model::{parse_flag_duration, printable_line};
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
@@ -78,7 +78,7 @@ impl Check {
             let mut verdict = self.repeat(began, &mut progress, |_| true)?;
             if !self.wait.is_zero() {
                 // The drill is about to prove this link.
-                verdict.links.retain(|link| link.id != "receivers");
+                verdict.links.retain(|link| link.id != LinkId::Receivers);
                 progress.report(&verdict.links);
             }
             eprintln!("Sending a test page. This opens a real incident, and then resolves it.");

@@ -30,7 +30,7 @@ pub use protection::alertmanagers::logs::DeliveryStatus;
 pub(crate) use protection::alertmanagers::logs::Summary as ConfirmationSummary;
 pub use protection::alertmanagers::{UpstreamSilences, UpstreamStatus};
 pub(crate) use protection::audit::{AuditOptions, AuditReport, AuditedSetup};
-pub use protection::check::{DrillError, DrillResult, Link, LinkStatus, Verdict};
+pub use protection::check::{DrillError, DrillResult, Link, LinkId, LinkStatus, Verdict};
 pub(crate) use protection::check::{Level, RECEIVER_NAMES, RuleAnswer, RuleOutcome, count};
 pub(crate) use protection::prometheus::{PolledRules, Rule, RuleHealth, RuleState};
 #[cfg(test)]

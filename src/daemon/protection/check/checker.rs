@@ -10,7 +10,7 @@ use super::facts::{Facts, Rules};
 use super::pagers::PagerRecords;
 use super::protection_lost::Loss;
 use super::receivers::{Receivers, Versions};
-use super::verdict::{Finding, LastPage, Link, Sender, Verdict, integration_name};
+use super::verdict::{Finding, LastPage, Link, LinkId, Sender, Verdict, integration_name};
 use super::watched::Watched;
 use super::{failing, lapse, setup};
 use crate::daemon::Options;
@@ -57,18 +57,18 @@ impl Checker {
         let engine =
             if matches!(facts.rules, Rules::NotPolled) { "Rule engine" } else { "Prometheus" };
         let links = [
-            ("mode", "Mode", setup::mode(&facts.prepared)),
-            ("configuration", "Configuration", observed.configuration.clone()),
-            ("ruleEngine", engine, observed.rule_engine.clone()),
-            ("pushes", "Pushes", observed.pushes.clone()),
-            ("alertmanagers", "Alertmanagers", observed.alertmanagers.clone()),
-            ("pagers", "Pagers", pager_findings(&watched, facts)),
-            ("confirmation", "Confirmation", self.confirmation(facts)),
-            ("coverage", "Coverage", coverage),
-            ("receivers", "Receivers", self.receivers(facts)),
-            ("peers", "Peers", observed.peers.clone()),
-            ("storage", "Storage", observed.storage.clone()),
-            ("heartbeat", "Heartbeat", observed.heartbeat.clone()),
+            (LinkId::Mode, "Mode", setup::mode(&facts.prepared)),
+            (LinkId::Configuration, "Configuration", observed.configuration.clone()),
+            (LinkId::RuleEngine, engine, observed.rule_engine.clone()),
+            (LinkId::Pushes, "Pushes", observed.pushes.clone()),
+            (LinkId::Alertmanagers, "Alertmanagers", observed.alertmanagers.clone()),
+            (LinkId::Pagers, "Pagers", pager_findings(&watched, facts)),
+            (LinkId::Confirmation, "Confirmation", self.confirmation(facts)),
+            (LinkId::Coverage, "Coverage", coverage),
+            (LinkId::Receivers, "Receivers", self.receivers(facts)),
+            (LinkId::Peers, "Peers", observed.peers.clone()),
+            (LinkId::Storage, "Storage", observed.storage.clone()),
+            (LinkId::Heartbeat, "Heartbeat", observed.heartbeat.clone()),
         ];
         let links = links.into_iter().filter_map(|(id, name, found)| Link::new(id, name, found));
         let lapse = lapse::sentence(&facts.lapses);

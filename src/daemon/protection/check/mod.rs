@@ -41,6 +41,6 @@ pub(crate) use self::common::RECEIVER_NAMES;
 pub use self::drill::{DrillError, DrillResult};
 pub(crate) use self::fate::RuleJudge;
 pub(crate) use self::task::{CheckHandle, CheckTask};
-pub use self::verdict::{Link, LinkStatus, Verdict};
+pub use self::verdict::{Link, LinkId, LinkStatus, Verdict};
 pub(crate) use self::verdict::{count, list_up_to};
 pub(crate) use self::watched::Watched;

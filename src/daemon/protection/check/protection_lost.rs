@@ -95,14 +95,15 @@ fn may_raise(daemon: &Handle) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::verdict::{Finding, Link};
+    use super::super::verdict::{Finding, Link, LinkId};
     use super::*;
     use crate::model::Timestamp;
 
     const INTERVAL: Duration = Duration::from_secs(15);
 
     fn verdict(finding: Finding) -> Verdict {
-        Verdict::new(Vec::from_iter(Link::new("", "", vec![finding])), "", Timestamp::ZERO)
+        let link = Link::new(LinkId::Receivers, "", vec![finding]);
+        Verdict::new(Vec::from_iter(link), "", Timestamp::ZERO)
     }
 
     /// The first of these minutes after which the alert is due.

@@ -14,7 +14,7 @@ use super::checker::{CheckMemory, Checker};
 use super::facts::Facts;
 use super::heartbeat::Heartbeat;
 use super::pushes::RejectedPushes;
-use super::verdict::{Finding, Link, Risk, Verdict};
+use super::verdict::{Finding, Link, LinkId, Risk, Verdict};
 use super::{flags, setup};
 use crate::daemon::storage::json_file::JsonFile;
 use crate::daemon::{Handle, Options, clock};
@@ -61,8 +61,11 @@ impl Handle {
         };
         timeout(TIMEOUT, asked).await.ok().flatten().unwrap_or_else(|| {
             let fix = "Try again. Check tocsin's CPU, and the disks with its data and its secrets.";
-            let late =
-                Link::new("server", "Server", vec![Finding::unknown("no result in time", fix)]);
+            let late = Link::new(
+                LinkId::Server,
+                "Server",
+                vec![Finding::unknown("no result in time", fix)],
+            );
             Arc::new(Verdict::new(Vec::from_iter(late), "", clock::now()))
         })
     }

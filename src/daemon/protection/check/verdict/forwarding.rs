@@ -1,0 +1,51 @@
+//! Whether forwarding works: the verdict of `tocsin check --forwarding`.
+
+use super::{Link, LinkId, LinkStatus, Verdict};
+
+impl Verdict {
+    /// Returns true if each entry of `alerting.alertmanagers` has an Alertmanager that accepts
+    /// alerts, and tocsin can store them.
+    #[must_use]
+    pub fn is_forwarding(&self) -> bool {
+        self.has_link(&LinkId::Alertmanagers)
+            && self.forwarding_links().all(|link| link.status.passes())
+    }
+
+    /// The Alertmanagers link, and the others that have a problem with forwarding.
+    pub(crate) fn forwarding_links(&self) -> impl Iterator<Item = &Link> {
+        self.links.iter().filter(|link| match link.id {
+            LinkId::Alertmanagers => true,
+            LinkId::Pushes | LinkId::Storage | LinkId::Server => link.status != LinkStatus::Ok,
+            LinkId::Mode
+            | LinkId::Configuration
+            | LinkId::RuleEngine
+            | LinkId::Pagers
+            | LinkId::Confirmation
+            | LinkId::Coverage
+            | LinkId::Receivers
+            | LinkId::Peers
+            | LinkId::Heartbeat
+            | LinkId::Other(_) => false,
+        })
+    }
+
+    #[must_use]
+    pub fn forwarding_headline(&self) -> String {
+        let is_on = self.has_link(&LinkId::Alertmanagers) || self.has_link(&LinkId::Server);
+        let worst = self.forwarding_links().min_by_key(|link| std::cmp::Reverse(link.status));
+        let Some(worst) = worst.filter(|_| is_on) else {
+            return "Forwarding is off: no Alertmanager is configured".to_owned();
+        };
+
+        let reason = worst.findings.first().map_or("", |finding| &finding.message);
+        match worst.status {
+            LinkStatus::Ok => "Forwarding works".to_owned(),
+            LinkStatus::Warning => "Forwarding works, with warnings".to_owned(),
+            LinkStatus::Unknown => format!("Forwarding is untested: {reason}"),
+            LinkStatus::Failed if worst.id == LinkId::Storage => {
+                format!("Forwarding fails to store alerts: {reason}")
+            }
+            LinkStatus::Failed => format!("Forwarding fails: {reason}"),
+        }
+    }
+}

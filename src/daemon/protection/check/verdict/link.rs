@@ -1,0 +1,47 @@
+//! The links that the check examines.
+
+use serde::{Deserialize, Serialize};
+
+use super::finding::{Finding, LinkStatus};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum LinkId {
+    Mode,
+    Configuration,
+    RuleEngine,
+    Pushes,
+    Alertmanagers,
+    Pagers,
+    Confirmation,
+    Coverage,
+    Receivers,
+    Peers,
+    Storage,
+    Heartbeat,
+    /// The only link of a check that timed out.
+    Server,
+    /// A link of a newer server, which `tocsin check` still prints.
+    #[serde(untagged)]
+    Other(String),
+}
+
+/// One part of the path from a rule to a pager.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Link {
+    pub id: LinkId,
+    pub name: String,
+    /// The worst among the findings.
+    pub status: LinkStatus,
+    /// Worst first. Never empty.
+    pub findings: Vec<Finding>,
+}
+
+impl Link {
+    /// `None` without findings: the link does not apply.
+    pub(crate) fn new(id: LinkId, name: &str, mut findings: Vec<Finding>) -> Option<Self> {
+        findings.sort_by_key(|finding| std::cmp::Reverse(finding.status));
+        let status = findings.first()?.status;
+        Some(Self { id, name: name.to_owned(), status, findings })
+    }
+}

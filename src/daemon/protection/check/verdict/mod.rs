@@ -1,0 +1,145 @@
+//! The result of a check. The field names are part of the JSON API.
+
+mod finding;
+mod forwarding;
+mod link;
+mod text;
+
+use serde::{Deserialize, Serialize};
+
+pub(super) use self::finding::Risk;
+pub use self::finding::{Finding, LinkStatus};
+pub use self::link::{Link, LinkId};
+pub(super) use self::text::{ago, integration_name, list};
+pub(crate) use self::text::{count, list_up_to};
+use crate::model::{Timestamp, printable_line};
+
+/// Whether tocsin protects the alerts, and the evidence.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Verdict {
+    pub protected: bool,
+    /// One sentence: what is protected, or the first reason why not.
+    pub summary: String,
+    pub checked_at: String,
+    pub links: Vec<Link>,
+    /// Whether tocsin's job is to forward, so that it is healthy without being protected.
+    #[serde(default)]
+    pub forwarder: bool,
+    /// For a forwarder, and a tocsin without receivers: whether forwarding works.
+    #[serde(default)]
+    pub forwarding: Option<String>,
+    /// While alerts are overdue, misrouted or stranded: the cause, and what the fallback has sent.
+    #[serde(default)]
+    pub lapse: Option<String>,
+    /// The Alertmanagers' integrations that wake a person.
+    #[serde(default)]
+    pub pagers: Vec<Pager>,
+    #[serde(default)]
+    pub last_page: Option<LastPage>,
+    /// The items of `--delivery.pagers` that match nothing, while others match.
+    #[serde(default)]
+    pub unmatched_pagers: Vec<String>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Pager {
+    /// Such as `oncall (pagerduty)`.
+    pub name: String,
+    pub receiver: String,
+    /// Such as `pagerduty[0]`.
+    pub integration: String,
+    pub last_page_at: Option<String>,
+    /// Since when it has been failing. Its next delivery ends that.
+    pub missed_at: Option<String>,
+}
+
+/// The latest page by a pager of the Alertmanagers. Without one, it is tocsin's own latest
+/// notification, which may be a resolve or a drill.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct LastPage {
+    pub at: String,
+    pub name: String,
+    pub by: Sender,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Sender {
+    Alertmanager,
+    Tocsin,
+}
+
+impl Verdict {
+    /// `promise` is the summary if every link passes.
+    pub(super) fn new(links: Vec<Link>, promise: &str, now: Timestamp) -> Self {
+        let first = |status| links.iter().find(|link| link.status == status);
+        let broken = first(LinkStatus::Failed).or_else(|| first(LinkStatus::Unknown));
+        let reason = broken
+            .and_then(|link| Some(format!("{}: {}", link.name, link.findings.first()?.message)));
+        Self {
+            protected: reason.is_none(),
+            summary: reason.unwrap_or_else(|| promise.to_owned()),
+            checked_at: now.to_rfc3339_millis(),
+            links,
+            forwarder: false,
+            forwarding: None,
+            lapse: None,
+            pagers: Vec::new(),
+            last_page: None,
+            unmatched_pagers: Vec::new(),
+        }
+    }
+
+    pub(super) fn keeps_heartbeat(&self) -> bool {
+        self.links.iter().flat_map(|link| &link.findings).all(|finding| finding.keeps_heartbeat)
+    }
+
+    pub(super) fn has_risk(&self, risk: Risk) -> bool {
+        self.links
+            .iter()
+            .flat_map(|link| &link.findings)
+            .any(|finding| finding.risks.contains(&risk))
+    }
+
+    fn has_link(&self, id: &LinkId) -> bool {
+        self.links.iter().any(|link| link.id == *id)
+    }
+
+    /// Whether tocsin is protected, and why.
+    #[must_use]
+    pub fn headline(&self) -> String {
+        format!("{}  {}", if self.protected { "PROTECTED" } else { "NOT PROTECTED" }, self.summary)
+    }
+
+    /// Returns true for a forwarder without local routes. It is never protected, and not meant to be.
+    #[must_use]
+    pub fn only_forwards(&self) -> bool {
+        self.forwarder && self.has_link(&LinkId::Mode)
+    }
+
+    /// The first lines of `tocsin check`.
+    #[must_use]
+    pub fn headlines(&self) -> Vec<String> {
+        let protection =
+            if self.only_forwards() { self.lapse.clone() } else { Some(self.headline()) };
+        protection.into_iter().chain(self.forwarding.clone()).collect()
+    }
+
+    /// The links that a person should read.
+    pub fn shown_links(&self) -> impl Iterator<Item = &Link> {
+        self.links.iter().filter(|link| !(self.forwarder && link.id == LinkId::Mode))
+    }
+
+    /// The lines of `/-/ready?verbose`: the headlines, and each finding that is not `Ok`.
+    pub(crate) fn lines(&self) -> Vec<String> {
+        let mut lines = self.headlines();
+        for link in self.shown_links() {
+            for it in link.findings.iter().filter(|it| it.status != LinkStatus::Ok) {
+                lines.push(format!("{}: {}. {}", link.name, it.message, it.fix));
+            }
+        }
+        lines.iter().map(|line| printable_line(line.trim())).collect()
+    }
+}
