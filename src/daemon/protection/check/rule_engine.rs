@@ -10,6 +10,7 @@ use crate::daemon::protection::prometheus::{
 };
 use crate::daemon::protection::timers::scaled;
 use crate::model::Timestamp;
+use crate::net::host_name;
 
 const TEMPORARY_RULE: &str = "Route `alertname=\"TocsinProbe\"` to an empty receiver in \
                               Alertmanager. Then add a rule with that name and `expr: vector(1)`, \
@@ -142,14 +143,17 @@ fn polled(observed: &Observation, address: Option<SocketAddr>, now: Timestamp) -
 fn not_listed(observed: &Observation, address: Option<SocketAddr>) -> Finding {
     let add = |target: &str| {
         format!(
-            "Add `- static_configs: [{{targets: ['{target}']}}]` to alerting.alertmanagers, and \
-             reload Prometheus."
+            "Add `- {{static_configs: [{{targets: ['{target}']}}], timeout: 2s}}` to \
+             alerting.alertmanagers, and reload Prometheus."
         )
     };
     let Some(address) = address else {
         return Finding::failed("tocsin is not among its Alertmanagers", NO_TCP);
     };
     let port = address.port();
+    let by_name = format!("{}:{port}", host_name().as_deref().unwrap_or("localhost"));
+    let add_by_name = format!("{} In a container, use its service's name.", add(&by_name));
+
     if address.ip().is_loopback() {
         let listen = format!("Set --web.listen-address=:{port}");
         if let Some(listed) = observed.unidentified_target(port) {
@@ -164,13 +168,14 @@ fn not_listed(observed: &Observation, address: Option<SocketAddr>) -> Finding {
         if let Some(host) = observed.other_host() {
             return Finding::failed(
                 format!("it runs on {host}, but tocsin listens only on {address}"),
-                &format!("{listen}. {}", add(&format!("HOST:{port}"))),
+                &format!("{listen}. {add_by_name}"),
             );
         }
     }
-    let target =
-        if address.ip().is_unspecified() { format!("HOST:{port}") } else { address.to_string() };
-    Finding::failed(format!("{target} is not among its Alertmanagers"), &add(&target))
+    if address.ip().is_unspecified() {
+        return Finding::failed("tocsin is not among its Alertmanagers", &add_by_name);
+    }
+    Finding::failed(format!("{address} is not among its Alertmanagers"), &add(&address.to_string()))
 }
 
 /// Prometheus lists tocsin, and has never had an alert to push to that URL.

@@ -8,7 +8,7 @@ async fn follow_the_recipe(version: &str) {
     start_tocsin(&mut site, &[]).await;
     let cause =
         format!("✗ Prometheus     {} is not among its Alertmanagers", site.tocsin.address());
-    let fix = format!("targets: ['{}']", site.tocsin.address());
+    let fix = format!("[{{targets: ['{}']}}], timeout: 2s}}", site.tocsin.address());
     wait_for_check(&site.tocsin, 1, &[&cause, &fix, "✓ Alertmanagers  1 of 1"]).await;
     let readiness = site.tocsin.get("/-/ready?verbose").await.expect("a 200");
     assert!(readiness.contains("check: NOT PROTECTED  Prometheus: "), "{readiness}");
