@@ -1,4 +1,4 @@
-//! The check's first line, while firing alerts are missed or need the backup.
+//! The check's summary, while firing alerts are missed or need the backup.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -41,12 +41,10 @@ async fn the_commands_that_the_demo_prints_find_nothing_wrong_with_its_setup() {
     // The pager is broken on purpose.
     let checked = run(&command("check --")).await;
     checked.assert(0, &["✓ Prometheus", "✓ Coverage 4 of"]);
-    assert!(
-        checked
-            .problems()
-            .iter()
-            .all(|it| it.starts_with("! Pagers") || it.starts_with("! Confirmation")),
-        "{}",
-        checked.text
-    );
+    let is_about_pager = |line: &str| {
+        line.starts_with("! Pagers")
+            || line.starts_with("! Confirmation")
+            || line.contains("not notified pager (webhook)")
+    };
+    assert!(checked.problems().iter().all(|it| is_about_pager(it)), "{}", checked.text);
 }

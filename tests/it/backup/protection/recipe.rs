@@ -34,7 +34,11 @@ async fn follow_the_recipe(version: &str) {
     wait_for_check(
         &site.tocsin,
         0,
-        &["PROTECTED  ", "Alertmanager had not notified pager (webhook)", "so tocsin paged pager."],
+        &[
+            "PROTECTED\n! DiskFull: ",
+            "Alertmanager had not notified pager (webhook)",
+            "so tocsin paged pager.",
+        ],
     )
     .await;
     let names = site.alertmanagers[0].alerts().await;

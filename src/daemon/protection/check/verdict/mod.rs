@@ -122,9 +122,17 @@ impl Verdict {
     /// The first lines of `tocsin check`.
     #[must_use]
     pub fn headlines(&self) -> Vec<String> {
-        let protection =
-            if self.only_forwards() { self.lapse.clone() } else { Some(self.headline()) };
-        protection.into_iter().chain(self.forwarding.clone()).collect()
+        let mut lines = Vec::new();
+        if self.only_forwards() {
+            lines.extend(self.lapse.clone());
+        } else if self.protected && self.lapse.is_some() {
+            // The summary is a failure, which would seem to contradict the verdict beside it.
+            lines.extend(["PROTECTED".to_owned(), format!("! {}", self.summary)]);
+        } else {
+            lines.push(self.headline());
+        }
+        lines.extend(self.forwarding.clone());
+        lines
     }
 
     /// The links that a person should read.
