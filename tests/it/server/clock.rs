@@ -52,13 +52,13 @@ async fn the_check_warns_of_a_backup_that_has_been_idle_for_30_days() {
     let tocsin = start_sidecar(sink.address().to_string(), &sink).await;
     tocsin.command(&["check", "--drill"]).await;
     set_offset(&tocsin, 29);
-    wait_for_check(&tocsin, 1, &["✓ Receivers      backup (webhook) delivered 29d ago"]).await;
+    wait_for_check(&tocsin, 1, &["✓ Backup         backup (webhook) delivered 29d ago"]).await;
 
     set_offset(&tocsin, 30);
-    let warning = "! Receivers      backup (webhook) last delivered 30d ago";
+    let warning = "! Backup         backup (webhook) last delivered 30d ago";
     wait_for_check(&tocsin, 1, &[warning, "receiver_tests"]).await;
     tocsin.command(&["check", "--drill"]).await;
-    wait_for_check(&tocsin, 1, &["✓ Receivers"]).await;
+    wait_for_check(&tocsin, 1, &["✓ Backup"]).await;
 }
 
 #[tokio::test]

@@ -54,8 +54,7 @@ impl Checker {
         let coverage = self.coverage(facts);
         let watched = Watched::new(&facts.paging, self.options.pagers.as_ref());
         let observed = &facts.observed;
-        let engine =
-            if matches!(facts.rules, Rules::NotPolled) { "Rule engine" } else { "Prometheus" };
+        let engine = if matches!(facts.rules, Rules::NotPolled) { "Senders" } else { "Prometheus" };
         let links = [
             (LinkId::Mode, "Mode", setup::mode(&facts.prepared)),
             (LinkId::Configuration, "Configuration", observed.configuration.clone()),
@@ -65,7 +64,7 @@ impl Checker {
             (LinkId::Pagers, "Pagers", pager_findings(&watched, facts)),
             (LinkId::Confirmation, "Confirmation", self.confirmation(facts)),
             (LinkId::Coverage, "Coverage", coverage),
-            (LinkId::Receivers, "Receivers", self.receivers(facts)),
+            (LinkId::Receivers, facts.receivers_name(), self.receivers(facts)),
             (LinkId::Peers, "Peers", observed.peers.clone()),
             (LinkId::Storage, "Storage", observed.storage.clone()),
             (LinkId::Heartbeat, "Heartbeat", observed.heartbeat.clone()),

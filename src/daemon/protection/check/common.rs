@@ -61,7 +61,7 @@ pub(crate) fn push_errors(urls: &[String]) -> Option<Finding> {
 pub(crate) fn not_arriving(rules: impl IntoIterator<Item = String>, target: &str) -> Finding {
     Finding::warning(
         format!("{target} has not received the firing alerts of {}", list(rules)),
-        "Check where the rule engine sends them, and its relabeling.",
+        "Check where the sender pushes them, and its relabeling.",
     )
     .risking(Risk::NoBackup)
 }

@@ -174,6 +174,11 @@ impl Facts {
         fallback_of(&self.prepared)
     }
 
+    /// tocsin's own receivers are the backup, unless they get every alert.
+    pub(super) fn receivers_name(&self) -> &'static str {
+        if self.notifies() && self.fallback().is_none() { "Receivers" } else { "Backup" }
+    }
+
     /// Returns true if tocsin has receivers, and is not a shadow.
     pub(super) fn notifies(&self) -> bool {
         self.prepared.plan.is_some() && !self.prepared.is_shadow()

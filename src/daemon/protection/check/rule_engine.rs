@@ -43,9 +43,9 @@ pub(super) fn findings(
         findings.push(match daemon.pushes.latest("") {
             Some(push) => Finding::ok(format!("last pushed {}", ago(now, push.at))),
             None if has_pushed => Finding::ok("has pushed before"),
-            None if address.is_none() => Finding::unknown("no rule engine has ever pushed", NO_TCP),
+            None if address.is_none() => Finding::unknown("no sender has ever pushed", NO_TCP),
             None => Finding::unknown(
-                "no rule engine has ever pushed",
+                "no sender has ever pushed",
                 &format!(
                     "Add tocsin to Prometheus's alerting.alertmanagers. If no alert is firing: \
                      {TEMPORARY_RULE}"

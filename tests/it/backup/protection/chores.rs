@@ -31,7 +31,7 @@ async fn a_renamed_backup_and_a_rejected_resolve_keep_the_heartbeat() {
     assert_eq!(site.tocsin.metric("tocsin_backup_untested", &[]).await, Some(1.0));
 
     site.tocsin.command(&["check", "--drill"]).await;
-    let warning = ["! Receivers      renamed (webhook) rejected a resolve", "400"];
+    let warning = ["! Backup         renamed (webhook) rejected a resolve", "400"];
     wait_for_check(&site.tocsin, 0, &warning).await;
     site.tocsin.stop().await;
     site.tocsin.start().await;

@@ -45,7 +45,7 @@ async fn a_page_without_a_response_is_resolved_after_a_pause_and_proves_nothing(
     let [.., page, resolve] = &sink.received()[..] else { panic!("{results}") };
     assert_eq!(resolve.body["status"], "resolved");
     assert!(resolve.at >= page.at + RESOLVE_DELAY);
-    wait_for_check(&tocsin, 1, &["✗ Receivers"]).await;
+    wait_for_check(&tocsin, 1, &["✗ Backup"]).await;
 }
 
 #[tokio::test]
@@ -72,7 +72,7 @@ async fn a_drill_right_after_a_reload_proves_the_new_settings() {
     tocsin.set_file("am.yml", &config("/new"));
     assert_eq!(tocsin.reload().await.0, 200);
     drill(&tocsin).await;
-    wait_for_check(&tocsin, 1, &["✓ Receivers"]).await;
+    wait_for_check(&tocsin, 1, &["✓ Backup"]).await;
 }
 
 #[tokio::test]

@@ -46,12 +46,12 @@ async fn a_receiver_must_deliver_with_its_present_settings() {
     wait_for_check(&site.tocsin, 0, &["! Coverage       time intervals can mute"]).await;
     reload(usual.replace("critical", "critcal")).await;
     let gap = "can end at the backup's root route";
-    wait_for_check(&site.tocsin, 1, &["✗ Coverage", gap, "✓ Receivers"]).await;
+    wait_for_check(&site.tocsin, 1, &["✗ Coverage", gap, "✓ Backup"]).await;
 
-    let changed = ["? Receivers      pager (webhook) is not yet proven with its present settings"];
+    let changed = ["? Backup         pager (webhook) is not yet proven with its present settings"];
     let url = |path: &str| format!("http://{}{path}", site.sink.address());
     reload(usual.replace(&format!("url: '{}'", url("/fallback")), "url_file: secret")).await;
-    wait_for_check(&site.tocsin, 1, &["✗ Receivers", "is unusable", "secret: No such file"]).await;
+    wait_for_check(&site.tocsin, 1, &["✗ Backup", "is unusable", "secret: No such file"]).await;
     site.tocsin.set_file("secret", &url("/one"));
     wait_for_check(&site.tocsin, 1, &changed).await;
     prove(&site.tocsin).await;
@@ -61,7 +61,7 @@ async fn a_receiver_must_deliver_with_its_present_settings() {
     site.sink.set_reply_at("/gone", Reply::Status(404));
     let printed = site.tocsin.printed(&["check", "--drill"]).await;
     assert!(printed.starts_with("✗ pager/webhook[0] firing failed"), "{printed}");
-    wait_for_check(&site.tocsin, 1, &["✗ Receivers      pager (webhook) is failing", "404"]).await;
+    wait_for_check(&site.tocsin, 1, &["✗ Backup         pager (webhook) is failing", "404"]).await;
 }
 
 #[tokio::test]

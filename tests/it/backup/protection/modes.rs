@@ -17,7 +17,7 @@ async fn a_standalone_tocsin_needs_a_push_from_a_rule_engine() {
     let sink = Sink::start().await;
     let mut tocsin = TocsinBuilder::new(&paging(&sink, "/pager")).start().await;
     assert!(tocsin.command(&["alert", "add", "Manual"]).await.status.success());
-    wait_for_check(&tocsin, 1, &["? Rule engine    no rule engine has ever pushed"]).await;
+    wait_for_check(&tocsin, 1, &["? Senders        no sender has ever pushed"]).await;
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
     wait_for_check(&tocsin, 0, &["✓ Receivers      pager (webhook) has not failed"]).await;
     tocsin.stop().await;
@@ -162,7 +162,7 @@ async fn a_drill_is_no_evidence_for_another_key() {
             builder.file("am.yml", config("old")).flag("--config.file=am.yml").start().await;
         wait_for_check(&tocsin, 1, &["has never delivered"]).await;
         tocsin.command(&["check", "--drill"]).await;
-        wait_for_check(&tocsin, 1, &["✓ Receivers"]).await;
+        wait_for_check(&tocsin, 1, &["✓ Backup"]).await;
         tocsin.set_file("am.yml", &config("new"));
         assert_eq!(tocsin.reload().await.0, 200);
         wait_for_check(&tocsin, 1, &["is not yet proven with its present settings"]).await;
@@ -174,7 +174,7 @@ async fn waiting_says_what_for_and_what_to_do_before_the_drill() {
     let sink = Sink::start().await;
     let config = paging(&sink, "/pager").replace("{url:", "{send_resolved: false, url:");
     let tocsin = TocsinBuilder::new(&config).flag("--prometheus.poll-interval=200ms").start().await;
-    let reason = "Waiting. Rule engine: no rule engine has ever pushed\n         Add tocsin to";
+    let reason = "Waiting. Senders: no sender has ever pushed\n         Add tocsin to";
     for arguments in [&["check", "--wait=1s"][..], &["check", "--drill", "--wait=1s"]] {
         eventually("the reason", || async {
             tocsin.command(arguments).await.stderr.starts_with(reason.as_bytes()).then_some(())

@@ -15,7 +15,7 @@ async fn follow_the_recipe(version: &str) {
     assert_eq!(site.tocsin.metric("tocsin_protected", &["expected=\"true\""]).await, Some(0.0));
 
     site.list_all();
-    let unproven = "? Receivers      pager (webhook) has never delivered";
+    let unproven = "? Backup         pager (webhook) has never delivered";
     wait_for_check(&site.tocsin, 1, &["✓ Prometheus", "1 of 2 rules page", unproven]).await;
     prove(&site.tocsin).await;
     let drill = ["+TocsinTestNotification", "-TocsinTestNotification"];
@@ -26,7 +26,7 @@ async fn follow_the_recipe(version: &str) {
     site.tocsin.stop().await;
     site.prometheus.set_rules(&rules(false).replace("vector(1)", "vector(1) > 1")).await;
     site.tocsin.start().await;
-    wait_for_check(&site.tocsin, 0, &["✓ Prometheus", "✓ Confirmation", "✓ Receivers"]).await;
+    wait_for_check(&site.tocsin, 0, &["✓ Prometheus", "✓ Confirmation", "✓ Backup"]).await;
 
     site.sink.set_reply_at("/alertmanager", Reply::Status(403));
     site.prometheus.set_rules(&rules(true)).await;

@@ -38,7 +38,7 @@ async fn a_file_that_is_gone_fails_the_check() {
     ] {
         let tocsin = start(&sink, &integration).await;
         std::fs::remove_file(tocsin.directory().join("token")).expect("the token");
-        wait_for_check(&tocsin, 1, &["✗ Receivers", "is unusable", "token: No such file"]).await;
+        wait_for_check(&tocsin, 1, &["✗ Backup", "is unusable", "token: No such file"]).await;
     }
 }
 
@@ -48,7 +48,7 @@ async fn a_changed_token_warns_until_the_next_delivery_and_an_upgrade_is_no_chan
     let login = "basic_auth: {username_file: token, password_file: empty}";
     let mut tocsin = start(&sink, &webhook(login)).await;
     tocsin.command(&["check", "--drill"]).await;
-    wait_for_check(&tocsin, 1, &["✓ Receivers"]).await;
+    wait_for_check(&tocsin, 1, &["✓ Backup"]).await;
 
     // 0.8.0 stored nothing about tokens.
     let mut stored = stored_evidence(&tocsin).await;
@@ -57,12 +57,12 @@ async fn a_changed_token_warns_until_the_next_delivery_and_an_upgrade_is_no_chan
     version.remove("tokens").expect("its tokens");
     tocsin.set_file("data/check.json", &stored.to_string());
     tocsin.start().await;
-    wait_for_check(&tocsin, 1, &["✓ Receivers"]).await;
+    wait_for_check(&tocsin, 1, &["✓ Backup"]).await;
 
     tocsin.set_file("token", "second");
-    wait_for_check(&tocsin, 1, &["! Receivers", "since its token or password file changed"]).await;
+    wait_for_check(&tocsin, 1, &["! Backup", "since its token or password file changed"]).await;
     tocsin.command(&["check", "--drill"]).await;
-    wait_for_check(&tocsin, 1, &["✓ Receivers"]).await;
+    wait_for_check(&tocsin, 1, &["✓ Backup"]).await;
 }
 
 async fn stored_evidence(tocsin: &Tocsin) -> Value {

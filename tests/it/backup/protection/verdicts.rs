@@ -137,7 +137,7 @@ async fn a_rejected_page_fails_the_check_and_stops_the_heartbeat_until_the_backu
 
     site.sink.set_reply(Reply::Status(401));
     site.prometheus.set_rules(&disk_full(true)).await;
-    wait_for_check(&site.tocsin, 1, &["✗ Receivers", "The backup's page failed too."]).await;
+    wait_for_check(&site.tocsin, 1, &["✗ Backup", "The backup's page failed too."]).await;
     site.prometheus.set_rules(&disk_full(false)).await;
     eventually("its resolve", || async {
         (!site.tocsin.firing("alertname").await.contains(&"DiskFull".to_owned())).then_some(())
@@ -145,7 +145,7 @@ async fn a_rejected_page_fails_the_check_and_stops_the_heartbeat_until_the_backu
     .await;
     site.tocsin.stop().await;
     site.tocsin.start().await;
-    let cause = "✗ Receivers      backup (webhook) rejected its last request";
+    let cause = "✗ Backup         backup (webhook) rejected its last request";
     wait_for_check(&site.tocsin, 1, &[cause, "401", "✓ Prometheus"]).await;
     wait_for_finding(&site.tocsin, "logs are readable").await;
     switch.assert_stopped(HEARTBEAT_PERIOD).await;

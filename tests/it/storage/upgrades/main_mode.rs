@@ -115,7 +115,7 @@ async fn check_main_scenario(fixture: Fixture) {
     // The receiver `database` has been sent nothing but the release's drill.
     let check = site.tocsin.printed(&["check"]).await;
     // That becomes a warning when the fixture is 30 days old.
-    let proofs = [("✓ Receivers", "delivered"), ("! Receivers", "last delivered")];
+    let proofs = [("✓ Backup", "delivered"), ("! Backup", "last delivered")];
     let is_proven = proofs.iter().any(|(link, words)| {
         check.contains(link) && check.contains(&format!("database (webhook) {words}"))
     });
