@@ -186,7 +186,7 @@ fn alert_json<'a>(table: &'a AlertTable, index: usize, common_labels: &LabelSet)
         outcome: table.live.alerts[index].facts.as_ref().map(|facts| facts.judge().worded()),
         fingerprint: alert.fingerprint(),
         state: table.entries[index].state.as_str(),
-        since: alert.starts_at.to_rfc3339_millis(),
+        since: table.live.alerts[index].starts_at.to_rfc3339_millis(),
         summary: truncate_for_display(alert.summary()),
         labels: alert
             .labels
