@@ -1,7 +1,7 @@
 //! The link from tocsin to the Alertmanagers.
 
 use super::common;
-use super::verdict::Finding;
+use super::verdict::{Finding, Subject};
 use crate::config::{AlertmanagerConfig, Config};
 use crate::daemon::protection::prometheus::{
     List, Listed, Observation, ReadError, ReadErrorKind, is_implied, needs_credentials,
@@ -17,6 +17,24 @@ pub(super) struct Forwarding {
     pub(super) queues: Vec<QueueView>,
     /// An alert that was queued before this time is stuck, even if empty requests succeed.
     pub(super) stuck_before: Timestamp,
+}
+
+impl Forwarding {
+    pub(super) fn is_accepting(&self, queue: &QueueView) -> bool {
+        self.error(queue).is_none() && queue.last_response.is_some()
+    }
+
+    /// Why an Alertmanager does not accept alerts.
+    fn error<'a>(&self, queue: &'a QueueView) -> Option<&'a str> {
+        let oldest = queue.oldest.as_deref().and_then(|at| Timestamp::parse(at).ok());
+        if !queue.failing && oldest.is_none_or(|at| at >= self.stuck_before) {
+            return None;
+        }
+        match &queue.last_response {
+            Some(last) if !last.delivered => Some(&last.error),
+            _ => Some("alerts are stuck in its queue"),
+        }
+    }
 }
 
 pub(super) fn alertmanager_findings(
@@ -127,18 +145,20 @@ impl Link<'_> {
         if members.is_empty() {
             return vec![self.none_discovered(entry)];
         }
-        let accepting = members.iter().filter(|queue| self.is_accepting(queue)).count();
+        let accepting = members.iter().filter(|queue| self.forwarding.is_accepting(queue)).count();
         let is_locked_out = self.observed.is_some_and(|observed| {
             members.iter().any(|queue| observed.locked_out.contains(&queue.alertmanager))
         });
         let mut findings = Vec::new();
         for queue in &members {
-            if let Some(error) = self.error(queue) {
-                findings.push(self.failing(queue, error, accepting, is_locked_out));
+            if let Some(error) = self.forwarding.error(queue) {
+                let finding = self.failing(queue, error, accepting, is_locked_out);
+                findings.push(finding.about(Subject::Alertmanager(queue.alertmanager.clone())));
             }
         }
         if accepting > 0 {
-            findings.push(Finding::ok(format!("{accepting} of {} accept alerts", members.len())));
+            let finding = Finding::ok(format!("{accepting} of {} accept alerts", members.len()));
+            findings.push(finding.about(Subject::WorkingMembers));
         } else if findings.is_empty() {
             findings.push(Finding::unknown("no Alertmanager has responded yet", ""));
         }
@@ -156,22 +176,6 @@ impl Link<'_> {
                 "See tocsin's log. If this is Prometheus's own file, its relative paths and its \
                  discovery may not work here. With --prometheus.url, tocsin needs no prometheus.yml.",
             ),
-        }
-    }
-
-    fn is_accepting(&self, queue: &QueueView) -> bool {
-        self.error(queue).is_none() && queue.last_response.is_some()
-    }
-
-    /// Why an Alertmanager does not accept alerts.
-    fn error<'a>(&self, queue: &'a QueueView) -> Option<&'a str> {
-        let oldest = queue.oldest.as_deref().and_then(|at| Timestamp::parse(at).ok());
-        if !queue.failing && oldest.is_none_or(|at| at >= self.forwarding.stuck_before) {
-            return None;
-        }
-        match &queue.last_response {
-            Some(last) if !last.delivered => Some(&last.error),
-            _ => Some("alerts are stuck in its queue"),
         }
     }
 

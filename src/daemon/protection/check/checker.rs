@@ -8,6 +8,7 @@ use super::confirmation::Confirmation;
 use super::coverage::RuleCoverage;
 use super::facts::{Facts, Rules};
 use super::pagers::PagerRecords;
+use super::path::PagingPath;
 use super::protection_lost::Loss;
 use super::receivers::{Receivers, Versions};
 use super::verdict::{Finding, LastPage, Link, LinkId, Sender, Verdict, integration_name};
@@ -88,7 +89,8 @@ impl Checker {
         }
 
         let pagers = self.evidence.pagers.view(facts);
-        Verdict { lapse, pagers, last_page: self.last_page(facts), ..verdict }
+        let verdict = Verdict { lapse, pagers, last_page: self.last_page(facts), ..verdict };
+        Verdict { path: Some(PagingPath::new(&verdict, facts)), ..verdict }
     }
 
     /// Returns true if tocsin forwards, and neither a file nor a flag asks for protection.

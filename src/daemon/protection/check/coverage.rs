@@ -10,7 +10,7 @@ use super::facts::{Facts, Rules};
 use super::fate::{Fate, Judge, is_timed};
 use super::routes::{Class, cases, describe};
 use super::tally::Tally;
-use super::verdict::{Finding, Risk, count, list};
+use super::verdict::{Finding, Risk, Subject, count, list};
 use crate::engine::{PROTECTION_LOST, Pagers, Paging, Plan, RULE_ENGINE_SILENT};
 use crate::model::{LabelSet, Matchers, format_label_set};
 
@@ -156,10 +156,13 @@ impl RuleCoverage {
                 .push(Finding::warning(message, "See `tocsin explain`.").risking(Risk::NoPager));
         }
         match &facts.rules {
-            Rules::NotPolled => findings.push(Finding::warning(
-                "the rules are unknown, so only firing alerts are checked",
-                "Set --prometheus.url.",
-            )),
+            Rules::NotPolled => findings.push(
+                Finding::warning(
+                    "the rules are unknown, so only firing alerts are checked",
+                    "Set --prometheus.url.",
+                )
+                .about(Subject::Choice),
+            ),
             Rules::Unreadable(error) => {
                 findings.push(Finding::unknown(format!("the rules are unknown: {error}"), ""));
             }

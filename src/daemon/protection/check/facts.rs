@@ -44,6 +44,7 @@ pub(super) struct Facts {
     pub(super) silent: LabelSet,
     pub(super) lapses: Vec<(Arc<Alert>, Arc<FiringFacts>)>,
     pub(super) observed: Observed,
+    pub(super) traffic: Traffic,
 }
 
 /// Prometheus's alerting rules.
@@ -89,6 +90,35 @@ pub(super) struct Observed {
     pub(super) heartbeat: Vec<Finding>,
 }
 
+/// The figures of the path. The verdict does not depend on them.
+#[derive(Debug, Default)]
+pub(super) struct Traffic {
+    pub(super) last_push_at: Option<Timestamp>,
+    pub(super) alertmanagers: usize,
+    pub(super) accepting: usize,
+    /// The longest backlog of an Alertmanager that accepts nothing. A sum would count an alert once
+    /// for each replica.
+    pub(super) pending: u64,
+    /// The firing alerts that every Alertmanager rejects.
+    pub(super) rejected: usize,
+}
+
+impl Traffic {
+    async fn collect(daemon: &Handle, forwarding: &Forwarding) -> Option<Self> {
+        let view = daemon.engine.forwarding().await?;
+        let accepting = forwarding.queues.iter().filter(|queue| forwarding.is_accepting(queue));
+        let accepting = Vec::from_iter(accepting.map(|queue| queue.alertmanager.as_str()));
+        let blocked = view.balances.iter().filter(|(to, _)| !accepting.contains(&&*to.url));
+        Some(Self {
+            last_push_at: daemon.pushes.latest("").map(|push| push.at),
+            alertmanagers: forwarding.queues.len(),
+            accepting: accepting.len(),
+            pending: blocked.map(|(_, balance)| balance.pending).max().unwrap_or(0),
+            rejected: usize::try_from(view.missed.refused).unwrap_or(usize::MAX),
+        })
+    }
+}
+
 impl Facts {
     /// Asks the other tasks. `address` is where tocsin listens, and `has_pushed` includes earlier
     /// runs. Returns `None` if the engine has stopped.
@@ -115,6 +145,7 @@ impl Facts {
         let up = up.map(|queue| queue.alertmanager.clone()).collect();
         let active = daemon.engine.active().borrow().clone();
         let forwarding = Forwarding { active, queues, stuck_before: now - options.fallback_after };
+        let traffic = Traffic::collect(daemon, &forwarding).await?;
         let prometheus = daemon.prometheus.as_ref().map(|handle| handle.observed.borrow().clone());
         let polled = prometheus.as_ref();
         let mut alertmanagers = alertmanagers::alertmanager_findings(
@@ -154,6 +185,7 @@ impl Facts {
             silent,
             lapses,
             observed,
+            traffic,
         })
     }
 

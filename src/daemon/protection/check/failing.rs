@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::common::RECEIVER_NAMES;
 use super::facts::Facts;
 use super::routes::cases;
-use super::verdict::{Finding, ago, integration_name, list};
+use super::verdict::{Finding, Subject, ago, integration_name, list};
 use crate::engine::{NoLog, PagerHealth, Plan, Series, muting_interval};
 use crate::model::{IntegrationId, LabelSet, LabelSetBuilder, Timestamp, ui_url};
 
@@ -21,13 +21,14 @@ pub(super) fn of_pagers(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
             Some(command) => format!("`{command}`"),
             None => "`amtool alert add` and labels that route to it".to_owned(),
         };
-        findings.push(Finding::warning(
+        let finding = Finding::warning(
             format!("{name} is failing ({detail}), and has not delivered since"),
             &format!(
                 "See Alertmanager's log, and repair the receiver. Its next delivery clears this \
                  warning. Page it with {test}."
             ),
-        ));
+        );
+        findings.push(finding.about(Subject::FailingPager(name)));
     }
     let uncertain = health.failing.iter().filter(|it| it.is_uncertain);
     if let Some(first) = uncertain.clone().min_by_key(|it| it.since) {

@@ -18,6 +18,7 @@ mod flags;
 mod heartbeat;
 mod lapse;
 mod pagers;
+mod path;
 mod protection_lost;
 mod pushes;
 mod receivers;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::settings::Hashes;
-use super::verdict::{Finding, LinkStatus, Risk, ago, integration_name, list};
+use super::verdict::{Finding, LinkStatus, Risk, Subject, ago, integration_name, list};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::engine::{IntegrationCounts, LastFailure};
 use crate::model::{FailureReason, IntegrationId, Timestamp};
@@ -119,11 +119,12 @@ impl Receivers<'_> {
             if finding.status == LinkStatus::Ok {
                 working.push(finding.message);
             } else {
-                findings.push(finding);
+                let receiver = integration.id.receiver.to_string();
+                findings.push(finding.about(Subject::Receiver(receiver)));
             }
         }
         if !working.is_empty() {
-            findings.push(Finding::ok(list(working)));
+            findings.push(Finding::ok(list(working)).about(Subject::WorkingMembers));
         } else if findings.is_empty() {
             let fix = "Add a pager to the alertmanager.yml, and a route to it.";
             findings.push(Finding::failed("no route leads to an integration", fix));

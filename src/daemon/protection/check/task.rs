@@ -13,6 +13,7 @@ use super::answers::TableCache;
 use super::checker::{CheckMemory, Checker};
 use super::facts::Facts;
 use super::heartbeat::Heartbeat;
+use super::path::PagingPath;
 use super::pushes::RejectedPushes;
 use super::verdict::{Finding, Link, LinkId, Risk, Verdict};
 use super::{flags, setup};
@@ -66,7 +67,11 @@ impl Handle {
                 "Server",
                 vec![Finding::unknown("no result in time", fix)],
             );
-            Arc::new(Verdict::new(Vec::from_iter(late), "", clock::now()))
+            let verdict = Verdict::new(Vec::from_iter(late), "", clock::now());
+            Arc::new(Verdict {
+                path: Some(PagingPath::new(&verdict, &Facts::default())),
+                ..verdict
+            })
         })
     }
 }

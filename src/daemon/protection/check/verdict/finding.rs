@@ -50,6 +50,21 @@ impl Risk {
     ];
 }
 
+/// What a finding is about. The web UI shows one about a member in that member's row.
+#[derive(Debug, Clone, Default)]
+pub(crate) enum Subject {
+    #[default]
+    Link,
+    /// A limit of a valid setup, such as one with only scripts. Nothing needs a repair.
+    Choice,
+    /// The Alertmanagers or receivers that have no problem.
+    WorkingMembers,
+    /// By push URL.
+    Alertmanager(String),
+    FailingPager(String),
+    Receiver(String),
+}
+
 /// One statement about a link.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Finding {
@@ -62,12 +77,25 @@ pub struct Finding {
     pub(super) keeps_heartbeat: bool,
     #[serde(skip)]
     pub(super) risks: Vec<Risk>,
+    #[serde(skip)]
+    pub(crate) subject: Subject,
 }
 
 impl Finding {
     fn new(status: LinkStatus, message: impl AsRef<str>, fix: &str) -> Self {
         let (message, fix) = (printable_line(message.as_ref()), printable_line(fix));
-        Self { status, message, fix, keeps_heartbeat: status.passes(), risks: Vec::new() }
+        Self {
+            status,
+            message,
+            fix,
+            keeps_heartbeat: status.passes(),
+            risks: Vec::new(),
+            subject: Subject::Link,
+        }
+    }
+
+    pub(crate) fn about(self, subject: Subject) -> Self {
+        Self { subject, ..self }
     }
 
     /// Marks a lack of proof that is no reason to wake anyone.

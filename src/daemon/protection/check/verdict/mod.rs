@@ -7,11 +7,12 @@ mod text;
 
 use serde::{Deserialize, Serialize};
 
-pub(super) use self::finding::Risk;
 pub use self::finding::{Finding, LinkStatus};
+pub(super) use self::finding::{Risk, Subject};
 pub use self::link::{Link, LinkId};
 pub(super) use self::text::{ago, integration_name, list};
 pub(crate) use self::text::{count, list_up_to};
+use super::path::PagingPath;
 use crate::model::{Timestamp, printable_line};
 
 /// Whether tocsin protects the alerts, and the evidence.
@@ -40,6 +41,9 @@ pub struct Verdict {
     /// The items of `--delivery.pagers` that match nothing, while others match.
     #[serde(default)]
     pub unmatched_pagers: Vec<String>,
+    /// For the web UI. The commands do not read it.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub path: Option<PagingPath>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -89,6 +93,7 @@ impl Verdict {
             pagers: Vec::new(),
             last_page: None,
             unmatched_pagers: Vec::new(),
+            path: None,
         }
     }
 
