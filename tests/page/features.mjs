@@ -155,7 +155,7 @@ const tests = {
 
   'Delivery shows when each integration last delivered': async ({ page, start, picture }) => {
     const tocsin = await start({ files: { 'tocsin.yml': 'receiver_tests: [{ receiver: payments, every: 1w }]' } });
-    await page.goto(`${tocsin.url}#/delivery`);
+    await page.goto(`${tocsin.url}#/delivery?part=receivers`);
     const payments = page.getByRole('row').filter({ hasText: 'payments' });
     await payments.getByText(/webhook\[0\]: .+ ago/).waitFor();
     await payments.getByText('webhook[1]: never').waitFor();
@@ -538,7 +538,7 @@ const tests = {
     await page.getByRole('link', { name: 'Show 2 silenced' }).waitFor();
     await alertmanager.stop();
     await sidecar.push([alert('QueueFull')]);
-    await page.getByText('is not accepting alerts').waitFor();
+    await page.getByText('accepts no alerts').waitFor();
     await row(page, 'NodeDown').waitFor();
     assert.equal(await page.getByText('Cannot read the silences').count(), 0);
     await page.getByRole('link', { name: 'Silences', exact: true }).click();

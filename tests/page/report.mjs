@@ -96,7 +96,7 @@ export const reportTests = {
     await page.route('**/api/v1/report*', async route => route.fulfill({ json: busyWeek(await (await route.fetch()).json()) }));
     await page.goto(`${tocsin.url}#/report`);
     assert.equal(await words(tile(page, 'Pages')), 'Pages 88 Up from 60');
-    assert.equal(await words(tile(page, 'Acknowledged')), 'Acknowledged 9 Previously unknown');
+    assert.equal(await words(tile(page, 'Acknowledged')), 'Acknowledged 9');
     await card(page, 'Alertmanager outages').getByText(/Down for 3h/).waitFor();
     assert.match(await words(card(page, 'Backup paged')), /NodeDown 3 alerts Sent to backup/);
     await page.getByRole('img', { name: 'The busiest hour starts at 10:00, with 12 pages.' }).waitFor();

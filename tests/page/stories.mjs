@@ -66,7 +66,8 @@ const stories = {
     await checkout.locator('.notified', { hasText: 'pagerduty-sre' }).waitFor();
     await checkout.locator('.failed', { hasText: 'slack-payments' }).waitFor();
     await row(page, 'KafkaConsumerLag').locator('.pending', { hasText: 'email-data' }).waitFor();
-    await page.getByRole('link', { name: 'slack-payments is failing' }).click();
+    await page.locator('.path').getByText(/slack-payments .* is failing/).waitFor();
+    await page.getByRole('link', { name: 'Failed Receivers' }).click();
     await page.getByRole('row', { name: /slack-payments/ }).getByText('503').waitFor();
   },
 
@@ -179,7 +180,7 @@ const stories = {
     await page.goto(url);
     await hasRows(page, ROWS);
     await hold(page, '**/api/v1/groups*');
-    await page.locator('.connection.offline').waitFor({ timeout: 60_000 });
+    await page.getByRole('link', { name: 'Offline' }).waitFor({ timeout: 60_000 });
   },
 
   'a slow server, then none': async ({ page, url }) => {
@@ -417,7 +418,7 @@ const stories = {
   'an address that does not exist': async ({ page, url }) => {
     await page.goto(`${url}#/constructor`);
     await page.getByText('Page not found').waitFor();
-    assert.equal(await page.locator('.connection').count(), 0);
+    await page.locator('.protection').waitFor();
     await page.getByRole('link', { name: 'Go to Alerts' }).click();
     await hasRows(page, ROWS);
   },
@@ -546,7 +547,7 @@ const settings = {
     const tocsin = await startTocsin({ files, flags: ['--delivery.fallback-on=AlertmanagerFailing'] });
     await tocsin.push([firing({ alertname: 'NodeDown' })]);
     const { page, context, errors } = await newPage(browser);
-    const banner = page.getByRole('link', { name: 'An alert that matches --delivery.fallback-on' });
+    const banner = page.locator('.path', { hasText: 'An alert that matches --delivery.fallback-on' });
     await page.goto(tocsin.url);
     await row(page, 'NodeDown').waitFor();
     assert.equal(await banner.count(), 0);

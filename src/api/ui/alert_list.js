@@ -30,6 +30,7 @@ export function alertList(groups, isWaiting, address, feed) {
   const added = groups.length - rows.filter(row => !row.isGone).length;
   const sorted = differingFirst(rows.map(rowLabels));
   const hasOutcomes = rows.some(row => row.outcomes);
+  const shownReasons = new Set();
   const freeze = event => {
     if (event.pointerType === 'mouse' && !isWaiting) frozen ??= groups;
   };
@@ -40,7 +41,7 @@ export function alertList(groups, isWaiting, address, feed) {
       <span class="age">Firing for</span><span class="notifications">${hasOutcomes ? 'Outcome' : 'Notified'}</span>
     </div>
     <ol class="list groups ${hasOutcomes ? 'with-outcomes' : ''}" @pointermove=${freeze} @pointerleave=${unfreeze}>
-      ${rows.map(group => keyed(group.key, groupRow(group, address, feed, sorted)))}
+      ${rows.map(group => keyed(group.key, groupRow(group, address, feed, sorted, shownReasons)))}
     </ol>
   `;
 }
@@ -60,7 +61,7 @@ function rowLabels({ count, alerts, labels }) {
   return count === 1 ? alerts[0].labels : labels;
 }
 
-function groupRow(group, { view, params }, feed, sorted) {
+function groupRow(group, { view, params }, feed, sorted, shownReasons) {
   const name = nameOf(group.labels);
   const isSingle = group.count === 1;
   const labels = sorted(rowLabels(group));
@@ -100,7 +101,7 @@ function groupRow(group, { view, params }, feed, sorted) {
       ${hasHistory && html`<span class="day">${rowStrip(group.key)}</span>`}
       <span class="age">${age(group.since)}</span>
       ${group.isGone && html`<span class="notifications">Resolved or filtered out</span>`}
-      ${!group.isGone && groupStatus(group)}
+      ${!group.isGone && groupStatus(group, shownReasons)}
       ${isOpen && !isSingle && memberList(group, { view, params })}
     </li>
   `;

@@ -13,7 +13,7 @@ import {
   unacknowledgeChosen,
   unfreeze,
 } from './alert_list.js';
-import { CHECK_URL, pagingBanner } from './check.js';
+import { currentPath, pathPicture } from './check.js';
 import { icon } from './icons.js';
 import { parseMatchers, printMatchers } from './matchers.js';
 import { filterButton, message, nameList, number, plural, waitingFor } from './parts.js';
@@ -45,7 +45,7 @@ export const alerts = {
     const query = new URLSearchParams({ limit: PAGE_SIZE });
     for (const name of ['filter', 'text', 'receiver', 'state', 'group', 'limit', 'expand', 'open', 'offset'])
       if (params.has(name)) query.set(name, params.get(name));
-    return { groups: `api/v1/groups?${query}`, check: CHECK_URL };
+    return { groups: `api/v1/groups?${query}` };
   },
 
   enter: unfreeze,
@@ -60,6 +60,7 @@ export const alerts = {
           ${icon('filter')}Filters
         </button>
       </div>
+      ${pathPicture(currentPath(feed), 'compact')}
       ${answer.data ? content(answer, address, feed) : waitingFor(answer)}
     `;
   },
@@ -80,7 +81,6 @@ function toggleFacets() {
 
 function content({ data, isWaiting }, address, feed) {
   return html`
-    ${pagingBanner(data, feed.get('check').data)}
     ${missedNote(missedPages())}
     ${data.held && heldNote(data.held)}
     ${unreadableWarnings(data.unreadable?.filter(one => !data.problems.some(({ name }) => name === one.alertmanager)))}
@@ -107,7 +107,7 @@ function missedNote({ count, since }) {
 function heldNote(names) {
   return html`
     <p class="caution note">
-      ${icon('held')}The rule engine has stopped sending ${nameList(names, 3)}. That may still be firing, so the backup's
+      ${icon('held')}The sender has stopped pushing ${nameList(names, 3)}. That may still be firing, so the backup's
       incident stays open.
     </p>
   `;

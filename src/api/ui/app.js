@@ -9,6 +9,7 @@ import { readAddress } from './address.js';
 import { alertPanel, panelClosed, panelRequests } from './alert.js';
 import { alerts } from './alerts.js';
 import { authorDialog } from './author.js';
+import { CHECK_URL, currentPath, headerVerdict, showInTab } from './check.js';
 import { Feed } from './feed.js';
 import { icon } from './icons.js';
 import { onDemand } from './on_demand.js';
@@ -62,7 +63,7 @@ const MISSING = {
 
 /** There an open alert covers everything. The same width is in layout.css. */
 const phone = matchMedia('(max-width: 760px)');
-const feed = new Feed(draw);
+const feed = new Feed(showResponse, 'check');
 let address = readAddress();
 let isAfterG = false;
 
@@ -76,7 +77,7 @@ function page() {
     <header>
       <a class="brand" href="#/alerts"><img src=${ICON} alt="" width="20" height="20" />tocsin</a>
       <nav aria-label="Views">${TABS.map(tabLink)}</nav>
-      ${connection()}
+      ${headerVerdict(currentPath(feed))}
       <button class="quiet" title="Switch between local time and UTC" @click=${switchZone}>
         ${clock(now(), { seconds: false })} ${zone.shortName}
       </button>
@@ -130,12 +131,10 @@ function tabLink({ view, name, picture }) {
   return html`<a href="#/${view}" aria-current=${isCurrent ? 'page' : null}>${icon(picture)}<span>${name}</span></a>`;
 }
 
-function connection() {
-  // Nothing is asked for there.
-  if (currentView() === MISSING) return null;
-  const { at, error } = feed.health();
-  const text = error ? 'Offline' : at ? 'Live' : 'Loading';
-  return html`<span class="connection ${text.toLowerCase()}" title=${at && `Updated at ${clock(at)}`}>${text}</span>`;
+/** A hidden tab is not drawn, but its icon is still visible. */
+function showResponse() {
+  if (!feed.get('check').isWaiting) showInTab(currentPath(feed));
+  draw();
 }
 
 /** Old answers stay readable, but nobody may take them for new ones. */
@@ -156,7 +155,7 @@ function navigate() {
   const view = currentView();
   view.enter?.(address, before);
   const explained = panelRequests(address.params);
-  feed.request({ ...view.requests(address), ...explained }, view.interval);
+  feed.request({ ...view.requests(address), ...explained, check: CHECK_URL }, view.interval);
   if (before.view !== address.view) scrollTo(0, 0);
   draw();
   followPanel(address.view, explained.alert && `${address.params.get('alert')} ${address.params.get('time')}`);

@@ -1,7 +1,7 @@
-// Does everything arrive? The check, the queue of each Alertmanager, the receivers, and the outcome of every change.
+// Does everything arrive? The path from the senders to a phone, and the details of each of its parts.
 
 import { html } from './html.js';
-import { CHECK_URL, checkList } from './check.js';
+import { currentPath, findingLine, pathPicture } from './check.js';
 import { icon } from './icons.js';
 import { distance, number, plural, waitingFor } from './parts.js';
 import { ruleSection, rulesUrl } from './rules.js';
@@ -17,55 +17,75 @@ const OUTCOMES = {
   rejected: 'Permanently rejected by the Alertmanager',
   pending: 'Not accepted yet; tocsin is retrying',
 };
+const NOT_FAILING = { status: 'ok', message: 'Not failing' };
 const COMPLETE =
   'Every accepted change (an alert firing or resolving) is accounted for.';
 
 export const delivery = {
   title: () => 'Delivery',
-  requests: ({ params }) => ({ queues: 'api/v1/queues', check: CHECK_URL, rules: rulesUrl(params) }),
+  requests: ({ params }) => ({ queues: 'api/v1/queues', rules: rulesUrl(params) }),
 
   show: (feed, { params }) => {
     const answer = feed.get('queues');
-    if (!answer.data) return waitingFor(answer);
+    const queues = answer.data?.data;
     const check = feed.get('check');
     const rules = feed.get('rules').data;
-    const { pagers = [] } = check.data ?? {};
-    const { alertmanagers, undiscovered, relabelDrops, receivers } = answer.data.data;
+    const path = currentPath(feed);
+    const open = path?.parts.find(part => part.id === params.get('part'));
+    const missing = unaccounted(queues?.alertmanagers ?? []);
     return html`
-      <div class="title"><h1>Delivery</h1></div>
-      ${check.data ? checkList(check.data) : waitingFor(check)}
-      ${pagers.length > 0 && pagerTable(pagers)}
-      ${(alertmanagers.length > 0 || undiscovered > 0) && forwarding(alertmanagers, undiscovered)}
-      ${rejectedList(alertmanagers)}
-      ${dropList(relabelDrops)}
-      ${receivers.length > 0 && receiverTable(receivers, answer.data.data.started, pagers.length > 0)}
+      <div class="title"><h1>Delivery</h1><span class="faint">Select a part for its details.</span></div>
+      ${check.data ? pathPicture(path, 'full', open) : waitingFor(check)}
+      ${missing !== 0 && missingWarning(missing)}
+      ${open && (queues ? partDetails(open, queues, check.data) : waitingFor(answer))}
       ${rules && ruleSection(rules, params)}
-      <h2 class="section">This server</h2>
-      ${serverFacts(answer.data.data)}
     `;
   },
 };
 
-function forwarding(alertmanagers, undiscovered) {
+/** A finding about one Alertmanager, pager or receiver is in its row of the table. */
+function partDetails({ id, name, findings }, queues, { pagers }) {
+  const general = findings.filter(finding => !finding.member);
+  const list = general.length > 0 && html`<ul class="list">${general.map(finding => html`<li>${findingLine(finding)}</li>`)}</ul>`;
+  const isWorstInTable = Boolean(findings[0]?.member);
+  // A shadow's receivers get nothing, so they are no part of the path.
+  const hasReceivers = id === (queues.shadow ? 'tocsin' : 'receivers') && queues.receivers.length > 0;
+  return html`
+    <section class="part-details" aria-label="Details">
+      <h2 class="section">${name}</h2>
+      ${!isWorstInTable && list}
+      ${hasReceivers && receiverTable(queues, findings)}
+      ${id === 'tocsin' && [serverFacts(queues), dropList(queues.relabelDrops)]}
+      ${id === 'alertmanagers' && forwarding(queues, findings)}
+      ${id === 'pagers' && pagers.length > 0 && pagerTable(pagers, findings)}
+      ${isWorstInTable && list}
+    </section>
+  `;
+}
+
+function forwarding({ alertmanagers, undiscovered }, findings) {
   const waiting = `${plural(undiscovered, 'alert change')} pending until an Alertmanager is discovered.`;
   return html`
     ${undiscovered > 0 && html`<p class="caution danger">${icon('critical')}${waiting}</p>`}
-    <h2 class="section">Alertmanagers <span class="count">${alertmanagers.length}</span></h2>
-    ${alertmanagers.length > 0 && alertmanagerTable(alertmanagers)}
+    ${alertmanagers.length > 0 && alertmanagerTable(alertmanagers, findings)}
     ${alertmanagers.length > 0 && outcomes(alertmanagers)}
+    ${rejectedList(alertmanagers)}
   `;
 }
 
 /** `accepted` is counted when a change arrives, all else when its outcome is known: so the sum proves something. */
+function unaccounted(alertmanagers) {
+  const counted = one => Object.keys(OUTCOMES).reduce((total, name) => total + (one.outcomes[name] ?? 0), 0);
+  return alertmanagers.reduce((total, one) => total + one.accepted - counted(one), 0);
+}
+
 function outcomes(alertmanagers) {
   const sum = name => alertmanagers.reduce((total, one) => total + (one.outcomes[name] ?? 0), 0);
   const accepted = alertmanagers.reduce((total, one) => total + one.accepted, 0);
-  const missing = accepted - Object.keys(OUTCOMES).reduce((total, name) => total + sum(name), 0);
   const item = ([name, meaning]) => html`
     <div class="${name} ${sum(name) ? '' : 'none'}" title=${meaning}><dt>${name === 'delivered' ? 'forwarded' : name}</dt><dd>${number(sum(name))}</dd></div>
   `;
   return html`
-    ${missing !== 0 && missingWarning(missing)}
     <details class="counters">
       <summary>Forwarding counters</summary>
       <section class="outcomes" aria-label="Outcomes">
@@ -73,7 +93,7 @@ function outcomes(alertmanagers) {
           <div class="total"><dt>accepted</dt><dd>${number(accepted)}</dd></div>
           ${Object.entries(OUTCOMES).map(item)}
         </dl>
-        ${!missing && html`<p class="good">${icon('notified')}${COMPLETE}</p>`}
+        ${!unaccounted(alertmanagers) && html`<p class="good">${icon('notified')}${COMPLETE}</p>`}
       </section>
     </details>
   `;
@@ -84,63 +104,61 @@ function missingWarning(missing) {
   return html`<p class="caution danger" role="alert">${icon('critical')}${text}</p>`;
 }
 
-function alertmanagerTable(alertmanagers) {
+function alertmanagerTable(alertmanagers, findings) {
   return html`
     <table class="cards">
       <thead>
-        <tr><th>Address</th><th>State</th><th class="number">Pending</th><th class="number">Rejected</th></tr>
+        <tr><th>Address</th><th>State</th><th>Last attempt</th><th class="number">Pending</th><th class="number">Rejected</th></tr>
       </thead>
-      <tbody>${problemsFirst(alertmanagers, one => one.failing).map(alertmanagerRow)}</tbody>
+      <tbody>${problemsFirst(alertmanagers, 'alertmanager', findings).map(alertmanagerRow)}</tbody>
     </table>
   `;
 }
 
 function alertmanagerRow(one) {
   const { lastAnswer, backOffUntil } = one;
-  const retry = backOffUntil && html`, retry in ${distance(backOffUntil)}`;
-  const details = lastAnswer && html`Last attempt ${distance(lastAnswer.at)} ago${retry}`;
-  const did = lastAnswer?.delivered ? 'Accepted' : 'Rejected';
-  const fine = lastAnswer ? html`${did} alerts ${distance(lastAnswer.at, 1)} ago` : 'Not used yet';
+  const retry = backOffUntil && html`<small>Retry in ${distance(backOffUntil)}</small>`;
+  const last = lastAnswer ? html`${distance(lastAnswer.at, 1)} ago` : 'None';
+  const usual = lastAnswer ? { status: 'ok', message: 'Up' } : { status: 'unknown', message: 'Not used yet' };
   return html`
     <tr>
       <th scope="row">${new URL(one.alertmanager).host} ${one.tocsin && html`<small>tocsin</small>`}</th>
-      <td data-name="State">${state(one.failing && (lastAnswer?.error || 'No response'), details, fine)}</td>
+      <td data-name="State">${state(one.findings, one.failing ? { status: 'failed', message: lastAnswer?.error || 'No response' } : usual)}</td>
+      <td data-name="Last attempt" class="one-line"><div>${last}${retry}</div></td>
       <td data-name="Pending" class="number">${number(one.outcomes.pending)}</td>
       <td data-name="Rejected" class="number">${number(one.outcomes.rejected)}</td>
     </tr>
   `;
 }
 
-function pagerTable(pagers) {
+function pagerTable(pagers, findings) {
   // Only the notification log has these times.
   const hasTimes = pagers.some(one => one.lastPageAt);
   return html`
-    <h2 class="section">Alertmanager's pagers <span class="count">${pagers.length}</span></h2>
     <table class="cards">
       <thead>
         <tr><th>Name</th><th>State</th>${hasTimes && html`<th>Last confirmed page</th>`}</tr>
       </thead>
-      <tbody>${problemsFirst(pagers, one => one.missedAt).map(one => pagerRow(one, hasTimes))}</tbody>
+      <tbody>${problemsFirst(pagers, 'name', findings).map(one => pagerRow(one, hasTimes))}</tbody>
     </table>
   `;
 }
 
-function pagerRow({ name, receiver, lastPageAt, missedAt }, hasTimes) {
+function pagerRow({ name, receiver, lastPageAt, missedAt, findings }, hasTimes) {
   const link = `#/${hasHistory ? 'history' : 'alerts'}?receiver=${encodeURIComponent(receiver)}`;
-  const missed = missedAt && html`Failing for ${distance(missedAt, 1)}`;
+  const usual = missedAt ? { status: 'warning', message: 'May be failing' } : NOT_FAILING;
   const last = lastPageAt ? html`${distance(lastPageAt, 1)} ago` : 'None';
   return html`
     <tr>
       <th scope="row"><a href=${link}>${name}</a></th>
-      <td data-name="State">${state(missed, 'tocsin has seen no delivery since', html`Not failing`)}</td>
+      <td data-name="State">${state(findings, usual)}</td>
       ${hasTimes && html`<td data-name="Last confirmed page"><span>${last}</span></td>`}
     </tr>
   `;
 }
 
-function receiverTable(receivers, started, isBesidePagers) {
+function receiverTable({ receivers, started }, findings) {
   return html`
-    <h2 class="section">${isBesidePagers ? "tocsin's receivers" : 'Receivers'} <span class="count">${receivers.length}</span></h2>
     <table class="cards">
       <thead>
         <tr>
@@ -148,37 +166,36 @@ function receiverTable(receivers, started, isBesidePagers) {
           <th class="number" title="Since ${clock(started)}">Failed</th>
         </tr>
       </thead>
-      <tbody>${problemsFirst(receivers, one => one.failingSince).map(receiverRow)}</tbody>
+      <tbody>${problemsFirst(receivers, 'name', findings).map(receiverRow)}</tbody>
     </table>
   `;
 }
 
 function receiverRow(one) {
   const link = `#/${hasHistory ? 'history' : 'alerts'}?receiver=${encodeURIComponent(one.name)}`;
-  const fine = one.lastAt ? html`Not failing` : 'Nothing delivered yet';
-  const details = one.failingSince && html`Failing for ${distance(one.failingSince)}, ${plural(one.attempts, 'attempt')}`;
+  const usual = one.lastAt ? NOT_FAILING : { status: 'unknown', message: 'Nothing delivered yet' };
+  const details = one.failingSince && html`<small>${plural(one.attempts, 'attempt')} in ${distance(one.failingSince)}</small>`;
   const last = ({ integration, at }) => html`<div class="one-line">${integration}: ${at ? html`${distance(at, 1)} ago` : 'never'}</div>`;
   return html`
     <tr>
       <th scope="row"><a href=${link}>${one.name}</a></th>
-      <td data-name="State">${state(one.error, details, fine)}</td>
+      <td data-name="State">${state(one.findings, one.error ? { status: 'failed', message: one.error } : usual)}</td>
       <td data-name="Last delivered"><div>${one.integrations.length ? one.lastDelivered.map(last) : 'No integrations'}</div></td>
       <td data-name="Notifications" class="number">${number(one.notified)}</td>
-      <td data-name="Failed" class="number">${number(one.failed)}</td>
+      <td data-name="Failed" class="number"><div>${number(one.failed)}${details}</div></td>
     </tr>
   `;
 }
 
-function problemsFirst(list, isProblem) {
-  return list.toSorted((a, b) => Boolean(isProblem(b)) - Boolean(isProblem(a)));
+/** Gives each member the findings that name its `key`. */
+function problemsFirst(members, key, findings) {
+  const rows = members.map(one => ({ ...one, findings: findings.filter(({ member }) => member === one[key]) }));
+  return rows.toSorted((a, b) => b.findings.length - a.findings.length);
 }
 
-/** `whenFine` is a plain text where nothing has been sent yet. */
-function state(error, details, whenFine) {
-  const isUnused = typeof whenFine === 'string';
-  if (!error)
-    return html`<span class="state">${icon(isUnused ? 'pending' : 'notified')}<span>${whenFine}</span></span>`;
-  return html`<span class="state">${icon('failed')}<span class="bad">${error}<small>${details}</small></span></span>`;
+function state(findings, otherwise) {
+  const shown = findings.length ? findings : [otherwise];
+  return html`<div>${shown.map(({ status, message, fix }) => findingLine({ status, message, fix }))}</div>`;
 }
 
 /** What an Alertmanager has rejected for good. */
@@ -214,16 +231,14 @@ function dropList(drops) {
   `;
 }
 
-function serverFacts({ journal, cluster, started, reloadError, unheard }) {
+function serverFacts({ journal, cluster, started, unheard }) {
   const size = `${number(Math.ceil(journal.bytes / 1e6))} MB`;
-  const place = journal.durable ? 'on disk' : html`<b class="bad">in memory only: a restart loses alerts</b>`;
   const limited = `${plural(unheard.limited, 'alert')}, by --alerts.per-alertname-limit=${unheard.limit}`;
-  const members = cluster && html`<div><dt>Cluster</dt><dd>${cluster.status}, ${plural(cluster.members.length, 'peer')}</dd></div>`;
+  const members = cluster && html`<div><dt>Cluster</dt><dd>${cluster.status}</dd></div>`;
   return html`
     <dl class="facts">
-      <div><dt>Journal</dt><dd>${place}, ${size}</dd></div>
+      <div><dt>Journal</dt><dd>${size}</dd></div>
       <div><dt>Uptime</dt><dd>${distance(started)}</dd></div>
-      ${reloadError && html`<div><dt>Last reload</dt><dd><b class="bad">failed; the previous configuration is active: ${reloadError}</b></dd></div>`}
       ${unheard.unnoticed > 0 && html`<div><dt>Unnoticed</dt><dd title=${OUTCOMES.unnoticed}>${plural(unheard.unnoticed, 'time')}</dd></div>`}
       ${unheard.limited > 0 && html`<div><dt>Dropped</dt><dd>${limited}</dd></div>`}
       ${members}

@@ -87,6 +87,11 @@ export function nameList(names, most) {
   return others > 0 ? `${names.slice(0, most).join(', ')} and ${others} more` : names.join(', ');
 }
 
+/** The server puts commands between backticks, as a terminal shows them. */
+export function withCode(text) {
+  return text.split(/`([^`]+)`/).map((piece, index) => (index % 2 ? html`<code class="command">${piece}</code>` : piece));
+}
+
 /** ` by ana`, or nothing for a silence without an author. */
 export function byAuthor(author) {
   return author && html` by <b title=${author}>${author.split('@')[0] || author}</b>`;

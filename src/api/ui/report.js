@@ -5,7 +5,7 @@ import { linkTo, openLink, replaceLink } from './address.js';
 import { icon } from './icons.js';
 import { asMeant, matchersFor, parseMatchers, printMatchers } from './matchers.js';
 import { loadStyles } from './on_demand.js';
-import { number, plural, waitingFor } from './parts.js';
+import { number, plural, waitingFor, withCode } from './parts.js';
 import { barTable, figure, hourChart } from './report_charts.js';
 import { differingFirst, ownLabels, plainLabels } from './row_labels.js';
 import { seesNotifications } from './settings.js';
@@ -326,7 +326,7 @@ function dayAndTime(time) {
  * @param {(value: number) => string} format
  */
 function comparison({ current, previous }, format) {
-  if (previous === null) return 'Previously unknown';
+  if (previous === null) return '';
   if (current === null) return `Previously ${format(previous)}`;
   if (current === previous) return 'Unchanged';
   return `${current > previous ? 'Up' : 'Down'} from ${format(previous)}`;
@@ -351,7 +351,7 @@ function tile({ field, name, hint, tone, format = number }, totals) {
       <dt>${name}</dt>
       <dd><b class=${current ? tone : null}>${figure(current, format)}</b> ${p90 && html`<small>median</small>`}</dd>
       <dd class="faint">${comparison(totals[field], format)}</dd>
-      ${p90 && html`<dd class="faint">p90 ${figure(p90.current, format)}, ${comparison(p90, format).toLowerCase()}</dd>`}
+      ${p90 && html`<dd class="faint">p90 ${figure(p90.current, format)}${p90.previous !== null && `, ${comparison(p90, format).toLowerCase()}`}</dd>`}
     </div>
   `;
 }
@@ -379,7 +379,7 @@ function pagedRow({ pageOutcome, pageTone, pageReason, alertname, firings, lastA
     <li data-tone=${pageTone}>
       ${icon(picture)}
       ${alertCell({ at: lastAt, alertname, alerts: firings }, 'firing', firings === 1 ? examples[0]?.labels : undefined)}
-      <p class="outcome"><b>${name}</b><small>${pageReason}</small></p>
+      <p class="outcome"><b>${name}</b><small>${withCode(pageReason)}</small></p>
       <time class="faint" datetime=${lastAt}>${dayAndTime(lastAt)}</time>
     </li>
   `;

@@ -2,7 +2,7 @@
 
 import { html } from './html.js';
 import { icon } from './icons.js';
-import { distance, notificationList, plural } from './parts.js';
+import { distance, notificationList, plural, withCode } from './parts.js';
 import { clock } from './time.js';
 
 const MAX_ROUTES = 5;
@@ -25,18 +25,20 @@ const HOLDS = ['acknowledged', 'silenced', 'inhibited', 'muted'];
 /**
  * What became of a group's alerts: their outcomes, or else each receiver's state.
  * @param {{ outcomes?: (Outcome & { count: number })[], notifications: { state: string }[] }} group
+ * @param {Set<string>} [shownReasons] Those of the rows above, which are not repeated. This row's are added.
  */
-export function groupStatus({ outcomes = [], notifications }) {
+export function groupStatus({ outcomes = [], notifications }, shownReasons = new Set()) {
   if (!outcomes.length) return notificationList(notifications);
   const lines = outcomes.map(({ pageOutcome, pageTone, pageReason, count }) => html`
-    <li class="page-outcome" data-tone=${pageTone}>
+    <li class="page-outcome" data-tone=${pageTone} title=${pageReason}>
       ${icon(PAGE_OUTCOMES[pageOutcome].picture)}
       <div>
         <strong>${PAGE_OUTCOMES[pageOutcome].name}</strong>${outcomes.length > 1 && ` (${plural(count, 'alert')})`}
-        ${pageOutcome !== 'paged' && html`<small title=${pageReason}>${pageReason}</small>`}
+        ${pageOutcome !== 'paged' && !shownReasons.has(pageReason) && html`<small>${withCode(pageReason)}</small>`}
       </div>
     </li>
   `);
+  for (const { pageReason } of outcomes) shownReasons.add(pageReason);
   return notificationList(notifications.filter(({ state }) => HOLDS.includes(state)), lines);
 }
 
@@ -74,6 +76,11 @@ const ICONS = {
   misrouted: 'failed',
 };
 /**
+ * The labels that the JSON keeps under an older name.
+ * @type {Record<string, string>}
+ */
+const LABELS = { FALLBACK: 'BACKUP PAGED' };
+/**
  * Every other kind is amber.
  * @type {Record<string, string>}
  */
@@ -84,14 +91,14 @@ const TONES = { notified: 'good', failed: 'failed', overdue: 'failed', misrouted
  * @param {number} [time] The time that it is about, if that is not now.
  */
 export function verdictBox({ kind, label, summary, details, fallback, until, silence, pageOutcome, pageTone }, time) {
-  const { name, picture } = pageOutcome ? PAGE_OUTCOMES[pageOutcome] : { name: label, picture: ICONS[kind] ?? kind };
+  const { name, picture } = pageOutcome ? PAGE_OUTCOMES[pageOutcome] : { name: LABELS[label] ?? label, picture: ICONS[kind] ?? kind };
   return html`
     <div class="verdict ${pageOutcome ?? (fallback ? '' : TONES[kind])}" data-tone=${pageTone} aria-live="polite">
       ${icon(picture)}
       <p>
         <b>${name} ${until && html`<small>${time ? `until ${clock(until)}` : html`${distance(until)} left`}</small>`}</b>
-        ${summary}
-        ${details.map(detail => html`<span class="detail">${detail}</span>`)}
+        ${withCode(summary)}
+        ${details.map(detail => html`<span class="detail">${withCode(detail)}</span>`)}
         ${silence && html`<a href="#/silences?id=${silence}">View silence</a>`}
       </p>
     </div>
