@@ -282,9 +282,10 @@ impl Sim {
 
     /// Recovers a new engine from the snapshot and the journal.
     pub(super) fn recovered(&self) -> Engine {
+        let limits = self.engine.limits.clone();
         let mut engine = match &self.snapshot {
-            Some(snapshot) => Engine::restore(StoreLimits::default(), &snapshot[..]).unwrap(),
-            None => Engine::new(StoreLimits::default()),
+            Some(snapshot) => Engine::restore(limits, &snapshot[..]).unwrap(),
+            None => Engine::new(limits),
         };
         for record in &self.records {
             let replayed = engine.replay(record).unwrap();

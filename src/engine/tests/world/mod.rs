@@ -1,10 +1,11 @@
-//! The main mode in virtual time: Prometheus, its sidecar with the real forwarder, the
+//! A deployment in virtual time: Prometheus, its sidecar with the real forwarder, the
 //! Alertmanagers and their pagers.
 //!
 //! | Question | Module |
 //! |---|---|
 //! | What does Prometheus push, and what do tocsin's polls show? | `prometheus` |
 //! | How is tocsin configured, started and stopped? | `sidecar` |
+//! | What must survive a crash? | `recovery` |
 //! | What happens to a request of the forwarder? | `network` |
 //! | What does an Alertmanager send, count and list? | `alertmanager` |
 //! | When and how are the Alertmanagers read? | `rounds` |
@@ -16,6 +17,7 @@
 mod alertmanager;
 mod network;
 mod prometheus;
+mod recovery;
 mod rounds;
 mod sidecar;
 mod views;
@@ -259,6 +261,10 @@ impl World {
 
     pub(super) fn step(&mut self) {
         self.advance(secs(STEP));
+        self.finish_step();
+    }
+
+    pub(super) fn finish_step(&mut self) {
         self.resend();
         self.poll_if_due();
         self.confirm_if_due();
@@ -278,7 +284,7 @@ impl World {
 
     pub(super) fn run_to_second(&mut self, second: u64) {
         self.wait(second.saturating_sub(self.elapsed()));
-        self.running().for_each(Sidecar::assert_recoverable);
+        self.running().for_each(|it| recovery::assert_recoverable(it));
     }
 
     /// The backup's notifications since the last call, such as `8:00 a` and `15:30 -a`.

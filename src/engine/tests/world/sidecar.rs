@@ -106,20 +106,6 @@ impl Sidecar {
     fn stop_forwarder(&mut self) {
         self.daemon.go_down(Downtime::Kill);
     }
-
-    /// Checks that the journal, and then a snapshot, restore the same state.
-    pub(super) fn assert_recoverable(&mut self) {
-        for _ in 0..2 {
-            let (mut recovered, engine) = (self.recovered(), &self.engine);
-            recovered.poll(self.now);
-            assert_eq!(recovered.delivery().fallback, engine.delivery().fallback);
-            assert_eq!(recovered.delivery().direct, engine.delivery().direct);
-            assert_eq!(recovered.ledger().balance(), engine.ledger().balance());
-            let recovered = (!engine.delivery().options().confirms).then(|| recovered.snapshot());
-            self.checkpoint();
-            assert!(recovered.is_none_or(|it| Some(it.into_bytes()) == self.snapshot));
-        }
-    }
 }
 
 impl World {
