@@ -1,6 +1,11 @@
 //! Events: the alerts of senders that push only when something happens.
 
 mod checker;
+mod observed;
+mod resolves;
+mod run;
 mod scenarios;
+mod script;
 mod sender;
 mod simulation;
+mod site;

@@ -1,25 +1,13 @@
 //! What the simulation's checker does not see: times, texts, and the limits of the promise.
 
 use super::sender::DAY;
-use super::simulation::{definition, world};
+use super::site::{definition, ending, event, notified, with_link, world};
 use crate::engine::Event;
 use crate::engine::tests::sim::{Answer, START, Sim, labels, secs};
-use crate::engine::tests::world::{MINUTE, NOTHING, World, alert, transcript};
+use crate::engine::tests::world::{MINUTE, NOTHING, PROMETHEUS, alert, transcript, upstream};
 use crate::model::{Alert, Destination};
 
-fn event(world: &World, name: &str) -> Alert {
-    let now = world.now();
-    let labels = labels(&[("alertname", name), ("name", name)]);
-    Alert { labels, timeout: true, ..alert(name, "", (now, now + secs(5 * MINUTE)), now) }
-}
-
-fn with_link(world: &World, name: &str, validity: u64) -> Alert {
-    let now = world.now();
-    alert(name, "https://ci.example.org/jobs/1", (now, now + secs(validity)), now)
-}
-
 #[test]
-#[ignore = "slow"]
 fn the_backup_gets_an_event_at_a_hanging_pager_and_its_timeout_starts_again() {
     let mut world = world(true, 1);
     world.answer("team", Answer::Never);
@@ -51,7 +39,6 @@ fn a_hanging_pagers_first_failure_pages_the_backup_with_or_without_the_log() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn an_event_inhibits_nothing_beyond_its_timeout() {
     let mut world = world(true, 1);
     world.run(1);
@@ -70,7 +57,6 @@ fn an_event_inhibits_nothing_beyond_its_timeout() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn an_event_that_is_silenced_before_its_groups_next_flush_pages_no_one() {
     let mut world = world(true, 1);
     world.run(1);
@@ -151,4 +137,36 @@ fn a_pending_event_survives_a_boot_with_the_clock_ahead() {
     sim.set_clock_back(secs(365 * DAY));
     sim.advance(secs(60 * MINUTE));
     assert_eq!(sim.engine.ledger().balance().pending, 1);
+}
+
+#[test]
+fn a_script_on_the_host_of_prometheus_is_resent_after_a_restart() {
+    for downtime in [0, 40] {
+        let mut world = world(true, 1);
+        world.poll_prometheus();
+        world.fire("rule");
+        world.run(2);
+        let generator_url = format!("{PROMETHEUS}/jenkins/job/1").into();
+        world.push(vec![Alert { generator_url, ..with_link(&world, "a", 10 * MINUTE) }]);
+        world.wait(10);
+        world.kill_alertmanagers();
+        world.wait(downtime);
+        world.restart_alertmanagers();
+        world.run(4);
+        assert_eq!(notified(&world), ["rule", "a"], "down for {downtime}s");
+    }
+}
+
+/// With a start in the past, the first would flush the group, and the others end before its next flush.
+#[test]
+fn events_with_only_an_end_page_together_after_an_outage() {
+    let mut world = world(false, 1);
+    world.reload(&upstream());
+    world.kill_alertmanagers();
+    let ends_at = world.now() + secs(5 * MINUTE);
+    world.push(["a", "b", "c"].map(|name| ending(&world, name, ends_at)).into());
+    world.run(2);
+    world.restart_alertmanagers();
+    world.run(4);
+    assert_eq!(notified(&world), ["a b c"]);
 }

@@ -2,9 +2,8 @@
 
 use fastrand::Rng;
 
-use crate::engine::tests::sim::{START, secs};
+use crate::engine::tests::sim::RULE_LINK;
 use crate::engine::tests::world::MINUTE;
-use crate::model::{Alert, MatcherMode, Timestamp, decode_alerts};
 
 pub(super) const RESOLVE_TIMEOUT: u64 = 5 * MINUTE;
 pub(super) const DAY: u64 = 24 * 60 * MINUTE;
@@ -18,10 +17,13 @@ pub(super) enum Mute {
 #[derive(Debug)]
 pub(super) struct Sender {
     pub(super) name: String,
-    /// How many alerts it pushes at once. They share a group.
+    pub(super) group: String,
+    /// How many alerts it pushes at once.
     size: usize,
-    link: &'static str,
-    has_start: bool,
+    pub(super) link: &'static str,
+    pub(super) has_start: bool,
+    /// Whether it bypasses tocsin.
+    pub(super) is_direct: bool,
     /// `None` if it gives no `endsAt`.
     pub(super) validity: Option<u64>,
     /// Whether it pushes to two tocsins in turn.
@@ -29,6 +31,10 @@ pub(super) struct Sender {
     /// What mutes it from the start of the run, and until when.
     pub(super) mute: Option<(Mute, u64)>,
     pub(super) firings: Vec<Firing>,
+    /// When it pushes a resolve although nothing fires.
+    pub(super) successes: Vec<u64>,
+    /// If set, a resolve has no start, and ended this long before its push.
+    pub(super) resolve_age: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -56,7 +62,9 @@ impl Sender {
 
         let mute = if random.bool() { Mute::Silence } else { Mute::Inhibition };
         Self {
+            group: name.clone(),
             name,
+            is_direct: false,
             size: if random.u8(..8) == 0 { 40 } else { 1 },
             link: if random.bool() { "https://ci.example.org/jobs/1" } else { "" },
             has_start: random.bool(),
@@ -64,6 +72,8 @@ impl Sender {
             alternates: random.u8(..6) == 0,
             mute: (random.u8(..4) == 0).then(|| (mute, time(random, MINUTE, 20 * MINUTE))),
             firings,
+            successes: Vec::new(),
+            resolve_age: None,
         }
     }
 
@@ -81,24 +91,66 @@ impl Sender {
         }
     }
 
+    /// A Prometheus that sends only to the Alertmanagers. Its alert fires until the run's `end`.
+    pub(super) fn prometheus(group: &str, end: u64, random: &mut Rng) -> Self {
+        let interval = [60, 60, 120, 150][random.usize(..4)];
+        let pushes = (time(random, 5, 3 * MINUTE)..end).step_by(interval).collect();
+        Self {
+            name: format!("prometheus-{group}"),
+            group: group.to_owned(),
+            link: RULE_LINK,
+            is_direct: true,
+            validity: Some(4 * interval as u64),
+            mute: None,
+            firings: vec![Firing { pushes, resolve: None }],
+            ..Self::rule_engine(end, random)
+        }
+    }
+
+    /// A job that fires after each failure, and resolves after each success.
+    pub(super) fn cron_job(random: &mut Rng) -> Self {
+        let (mut firings, mut successes) = (Vec::<Firing>::new(), Vec::new());
+        let interval = [3 * 60, 7 * 60][random.usize(..2)];
+        for at in (time(random, MINUTE, 4 * MINUTE)..20 * MINUTE).step_by(interval) {
+            let has_failed = random.u8(..3) == 0;
+            match firings.last_mut().filter(|it| it.resolve.is_none()) {
+                Some(firing) if has_failed => firing.pushes.push(at),
+                Some(firing) => firing.resolve = Some(at),
+                None if has_failed => firings.push(Firing { pushes: vec![at], resolve: None }),
+                None => successes.push(at),
+            }
+        }
+
+        Self {
+            size: 1,
+            has_start: true,
+            validity: Some(DAY),
+            alternates: false,
+            mute: None,
+            firings,
+            successes,
+            resolve_age: Some(if random.bool() { MINUTE } else { 0 }),
+            ..Self::random("cron".to_owned(), random)
+        }
+    }
+
     pub(super) fn alert_names(&self) -> impl Iterator<Item = String> {
         (0..self.size).map(|number| format!("{}-{number}", self.name))
     }
 
-    /// Its alerts as the API accepts them.
-    pub(super) fn alerts(&self, firing: &Firing, is_resolve: bool, now: Timestamp) -> Vec<Alert> {
-        let validity = if is_resolve { Some(0) } else { self.validity };
-        let alert = |name: String| {
-            let body = serde_json::json!([{
-                "labels": { "alertname": self.name, "job": self.name, "name": name },
-                "startsAt": self.has_start.then(|| (START + secs(firing.pushes[0])).to_string()),
-                "endsAt": validity.map(|validity| (now + secs(validity)).to_string()),
-                "generatorURL": self.link,
-            }]);
-            let posted = decode_alerts(body.to_string().as_bytes()).unwrap().remove(0);
-            posted.validate(now, secs(RESOLVE_TIMEOUT), MatcherMode::Utf8Strict).unwrap()
-        };
-        self.alert_names().map(alert).collect()
+    /// The index of the last firing that has begun by then.
+    pub(super) fn firing_at(&self, time: u64) -> usize {
+        self.firings.iter().rposition(|it| it.pushes[0] <= time).unwrap_or(0)
+    }
+
+    pub(super) fn last_push(&self, time: u64) -> Option<u64> {
+        self.firings.iter().flat_map(|it| &it.pushes).copied().rfind(|at| *at <= time)
+    }
+
+    pub(super) fn fires_at(&self, time: u64) -> bool {
+        let Some(pushed_at) = self.last_push(time) else { return false };
+        time < pushed_at + self.validity.unwrap_or(RESOLVE_TIMEOUT)
+            && self.firings[self.firing_at(time)].resolve.is_none_or(|at| time < at)
     }
 
     /// When the firing expires, unless it is resolved before.

@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock};
 
 use super::alertmanager::from_peer;
 use super::network::Client;
-use super::{ENTRY, STEP, World, rounds, upstream};
+use super::{ENTRY, World, rounds, upstream};
 use crate::daemon::{self, unproven_entry};
 use crate::engine::tests::sim::{Sim, matcher, secs};
 use crate::engine::tests::simulation::notifier::{Downtime, Notifier};
@@ -166,18 +166,6 @@ impl World {
         self.sidecar.checkpoint();
         self.sidecar.now = self.now() + secs(downtime);
         self.kill_sidecar();
-    }
-
-    /// Likewise, while the other programs run and gossip step by step.
-    pub(crate) fn run_without_sidecar(&mut self, how: Downtime, seconds: u64) {
-        self.sidecar.go_down(how);
-        for _ in 0..seconds / STEP {
-            self.advance(secs(STEP));
-        }
-
-        let now = self.now();
-        self.sidecar.come_up(now);
-        self.start();
     }
 
     pub(crate) fn start_without_data(&mut self) {

@@ -1,0 +1,84 @@
+//! How long the faults of a run may delay a page.
+
+use super::story::Story;
+use super::{GROUP_INTERVAL, GROUP_WAIT, PEER_WAIT, RECONNECT, RESEND_TIME};
+use crate::engine::tests::events::script::Fault;
+use crate::engine::tests::sim::Answer;
+use crate::engine::tests::world::{DEADLINE, FALLBACK_AFTER, MINUTE};
+
+impl Story<'_> {
+    /// When a firing can first page.
+    pub(super) fn unmuted_at(&self, firing: usize) -> u64 {
+        self.sender.firings[firing].pushes[0].max(self.sender.mute.map_or(0, |(_, until)| until))
+    }
+
+    /// When another sender first pushes to the alert's group.
+    fn shared_since(&self) -> Option<u64> {
+        let mut others = self.script.senders.iter().filter(|it| it.name != self.sender.name);
+        let other = others.find(|it| it.group == self.sender.group)?;
+        Some(other.firings.first().map_or(0, |it| it.pushes[0]))
+    }
+
+    /// A fault that touches a firing moves its deadline to the first flush after the repair.
+    pub(super) fn delayed_until(&self, firing: usize, due_at: u64) -> Option<u64> {
+        let pushed_at = self.sender.firings[firing].pushes[0];
+        let unmuted_at = self.unmuted_at(firing);
+        let may_join_group = unmuted_at > pushed_at
+            || self.shared_since().is_some()
+            || (firing > 0 && !self.pager.has_closed_by(pushed_at));
+        let resend = if self.sender.is_direct { RESEND_TIME } else { RECONNECT };
+        let mut wait = PEER_WAIT + if may_join_group { GROUP_INTERVAL } else { GROUP_WAIT };
+        // From then on, a working Alertmanager has the firing, and does not mute it.
+        let mut ready_at = None;
+
+        for (fault, period) in &self.script.faults {
+            let is_over = period.end + resend < pushed_at;
+            let is_unsent = ready_at.is_some_and(|at| period.start <= at);
+            let touches = match fault {
+                _ if period.start > ready_at.map_or(due_at, |at| at + wait) => false,
+                // Its last request still hangs.
+                Fault::Pager(Answer::Never) if may_join_group => {
+                    period.end + GROUP_INTERVAL >= pushed_at
+                }
+                Fault::Pager(_) => period.end >= pushed_at,
+                Fault::TocsinStops | Fault::TocsinCrashes => is_unsent,
+                Fault::OneReplica if self.script.replicas > 1 => ready_at.is_some(),
+                Fault::Link(_) if !is_over => {
+                    is_unsent || period.start <= pushed_at || unmuted_at > pushed_at
+                }
+                // An earlier fault may have shifted the group's flushes.
+                Fault::Link(_) => {
+                    may_join_group
+                        && (self.sender.is_direct
+                            || self.shared_since().is_none_or(|at| at >= period.start))
+                }
+                _ => !is_over || may_join_group,
+            };
+            if touches {
+                ready_at = ready_at.max(Some(unmuted_at.max(period.end + resend)));
+                if matches!(fault, Fault::Pager(_)) {
+                    wait = PEER_WAIT + GROUP_INTERVAL;
+                }
+            }
+        }
+        Some((ready_at? + wait).min(self.backup_deadline(firing).unwrap_or(u64::MAX)))
+    }
+
+    /// The backup does not wait for the repair of a long fault. A mute or a second fault can delay it.
+    fn backup_deadline(&self, firing: usize) -> Option<u64> {
+        let pushed_at = self.sender.firings[firing].pushes[0];
+        if !self.script.has_backup || self.sender.is_direct || self.unmuted_at(firing) > pushed_at {
+            return None;
+        }
+
+        let (fault, period) = self.faults(pushed_at, u64::MAX).next()?;
+        let deadline = if matches!(fault, Fault::Pager(_)) {
+            pushed_at + DEADLINE + 2 * MINUTE
+        } else if self.script.breaks_contact(fault) && !fault.stops_tocsin() {
+            pushed_at.max(period.start + FALLBACK_AFTER) + MINUTE + 15
+        } else {
+            return None;
+        };
+        (period.end > deadline && self.faults(pushed_at, deadline).count() == 1).then_some(deadline)
+    }
+}

@@ -1,0 +1,76 @@
+//! tocsin closes no incident that would have stayed open without it, and the last state is true.
+
+use super::story::{Notice, Story};
+use super::{GROUP_INTERVAL, PEER_WAIT, RECONNECT, RECOVERY, Verdict};
+use crate::engine::tests::events::script::Fault;
+use crate::engine::tests::events::sender::DAY;
+use crate::engine::tests::world::{Condition, MINUTE};
+
+/// How long tocsin repeats a resolve.
+const RESOLVE_WINDOW: u64 = 15 * MINUTE;
+
+impl Story<'_> {
+    /// The notices that closed the pager's incident although the alert had fired ever since its page.
+    pub(super) fn false_resolves(&self) -> impl Iterator<Item = Notice> {
+        self.pager.closings().filter(|closing| {
+            let page = self.pager.pages().filter(|it| it.at <= closing.at).last().unwrap();
+            let since = page.flushed_at.min(closing.flushed_at);
+            (since..=closing.flushed_at).all(|time| self.sender.fires_at(time))
+        })
+    }
+
+    pub(super) fn judge_false_resolves(&self) -> Vec<Verdict> {
+        let judge = |closing: Notice| {
+            let mut faults = self.faults(closing.flushed_at.saturating_sub(RECOVERY), closing.at);
+            let closes_anyway = faults.any(|(_, period)| {
+                let mut others = self.without_tocsin.closings();
+                others.any(|it| (period.start..=period.end + RECOVERY).contains(&it.flushed_at))
+            });
+            if closes_anyway {
+                Verdict::Exempt("false resolve, which the same fault causes without tocsin")
+            } else {
+                Verdict::Violated("false resolve")
+            }
+        };
+        self.false_resolves().map(judge).collect()
+    }
+
+    pub(super) fn judge_last_state(&self) -> Option<Verdict> {
+        let (sender, observed) = (self.sender, self.observed);
+        let last = sender.firings.last()?;
+        if sender.validity.is_none() && observed.firing_in_tocsin.contains(&self.name) {
+            return Some(Verdict::Violated("still waits for the backup"));
+        }
+
+        let Some(resolved_at) = last.resolve else {
+            let is_lost = !observed.firing_in_replicas.iter().all(|it| it.contains(&self.name));
+            return (sender.validity == Some(DAY) && is_lost)
+                .then_some(Verdict::Violated("a replica lacks a firing event"));
+        };
+        if !self.pager.is_open_at(u64::MAX) {
+            return Some(Verdict::Held("resolved"));
+        }
+        Some(self.judge_lost_resolve(resolved_at))
+    }
+
+    fn judge_lost_resolve(&self, resolved_at: u64) -> Verdict {
+        let faults = self.interruptions(resolved_at, GROUP_INTERVAL + PEER_WAIT);
+        for (fault, period) in faults.iter().cloned() {
+            if fault.restarts_alertmanager()
+                && period.start > resolved_at
+                && period.end + RECONNECT >= resolved_at + RESOLVE_WINDOW
+            {
+                return Verdict::Exempt("left open by a restart over 15m after its resolve");
+            }
+            if fault == Fault::Link(Condition::LosesResponses) && period.contains(&resolved_at) {
+                return Verdict::Exempt("left open, since a late copy looked like a newer firing");
+            }
+        }
+        let is_reopened = self.pager.openings().any(|it| it.flushed_at > resolved_at);
+        let is_resent = is_reopened || faults.iter().any(|(it, _)| it.restarts_alertmanager());
+        if self.sender.alternates && is_resent {
+            return Verdict::Exempt("left open, since only the other tocsin had the resolve");
+        }
+        Verdict::Violated("lost resolve")
+    }
+}
