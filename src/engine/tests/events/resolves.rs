@@ -165,3 +165,27 @@ fn a_resolve_with_a_fixed_date_outlasts_an_outage_or_a_restart() {
         assert_eq!(notified(&world), ["a", "-a"], "outage: {is_outage}");
     }
 }
+
+#[test]
+fn an_alertmanager_whose_clock_is_ahead_does_not_prolong_the_wait() {
+    let mut world = shared_incident(&["job"]);
+    world.push(vec![resolve(&world, "job")]);
+    world.run(2);
+    world.restart_alertmanagers();
+    world.alertmanagers[0].started_at = Some(world.now() + secs(DAY));
+    world.reconnect();
+    resend_late(&mut world);
+    assert_eq!(notified(&world), ["db job", "db -job"]);
+}
+
+#[test]
+fn a_resolve_is_repeated_for_15m() {
+    for (minute, repeats) in [(14, 1), (17, 0)] {
+        let mut world = shared_incident(&["job"]);
+        world.push(vec![resolve(&world, "job")]);
+        world.run(minute);
+        restart(&mut world);
+        world.wait(3 * MINUTE);
+        assert_eq!(copies(&world, 0, "job"), 2 + repeats, "at {minute}m");
+    }
+}
