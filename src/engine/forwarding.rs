@@ -9,6 +9,7 @@ use super::store::alerts::{AlertSlot, StoredAlert};
 use super::store::ledger::RecordedOutcome;
 use super::store::ledger::lost_events::Loss;
 use super::store::ledger::recipient::Recipient;
+use super::store::ledger::unnoticed::Unnoticed;
 use crate::model::{
     Accepted, AlertId, Destination, LabelSet, PendingAlerts, Refill, RejectedAlert, Timestamp,
 };
@@ -56,6 +57,11 @@ impl Engine {
         self.report_forwarded(now, destination, &recorded);
         self.revision += u64::from(!recorded.is_empty());
         self.unwritten_records.extend(record::outcomes(now, destination, &recorded, &excused));
+    }
+
+    /// Returns the unnoticed firings since the previous call.
+    pub(crate) fn take_unnoticed(&mut self) -> Option<Unnoticed> {
+        self.ledger.unnoticed.take()
     }
 
     /// Makes rejected alerts due again, if they are still worth sending, and returns their ids.

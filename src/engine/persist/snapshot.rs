@@ -43,7 +43,7 @@ use crate::engine::persist::fallback_snapshot::{
 };
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::ledger::Ledger;
-use crate::engine::store::ledger::kept_events::Kept;
+use crate::engine::store::ledger::kept::Kept;
 use crate::engine::store::ledger::progress::Progress;
 use crate::engine::store::ledger::state::DestinationState;
 use crate::engine::store::limits::{StoreLimits, count_alertnames};

@@ -27,8 +27,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
+use super::kept::Kept;
 use super::{Ledger, RecordedOutcome};
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::restart_grace::RestartGrace;
@@ -36,43 +35,6 @@ use crate::model::{Alert, Change, ChangeOutcome, Destination, Timestamp};
 
 /// A request to a hung Alertmanager, with its handshake and its backoff.
 const LONGEST_RETRY: Duration = Duration::from_secs(30);
-
-/// A kept event's state at one Alertmanager. Snapshots store it as nil, or as the bare time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "Option<Timestamp>", into = "Option<Timestamp>")]
-pub(crate) enum Kept {
-    /// The running process is not known to have it.
-    Unsent,
-    /// It times out there at this time.
-    AcceptedUntil(Timestamp),
-}
-
-impl Kept {
-    pub(super) fn set_clock_back(&mut self, by: Duration) {
-        if let Self::AcceptedUntil(timeout) = self {
-            *timeout = *timeout - by;
-        }
-    }
-
-    fn times_out_by(self, time: Timestamp) -> bool {
-        matches!(self, Self::AcceptedUntil(timeout) if timeout <= time)
-    }
-}
-
-impl From<Option<Timestamp>> for Kept {
-    fn from(stored: Option<Timestamp>) -> Self {
-        stored.map_or(Self::Unsent, Self::AcceptedUntil)
-    }
-}
-
-impl From<Kept> for Option<Timestamp> {
-    fn from(kept: Kept) -> Self {
-        match kept {
-            Kept::Unsent => None,
-            Kept::AcceptedUntil(timeout) => Some(timeout),
-        }
-    }
-}
 
 impl Ledger {
     /// Returns true if the alert is kept for any destination.

@@ -32,7 +32,8 @@
 
 mod backlog;
 mod discovery;
-pub(crate) mod kept_events;
+pub(crate) mod kept;
+mod kept_events;
 pub(crate) mod lost_events;
 pub(crate) mod progress;
 pub(crate) mod recipient;
@@ -40,7 +41,7 @@ mod refill;
 mod rejected;
 mod stale_resolves;
 pub(crate) mod state;
-mod unnoticed;
+pub(crate) mod unnoticed;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -74,7 +75,7 @@ pub struct Ledger {
     /// The combined balance of removed destinations.
     gone: Balance,
     rejected: VecDeque<RejectedAlert>,
-    unnoticed: Option<Unnoticed>,
+    pub(in crate::engine) unnoticed: Option<Unnoticed>,
     pub(in crate::engine) lost_events: LostEvents,
 }
 

@@ -10,24 +10,12 @@
 use std::time::Duration;
 
 use super::Ledger;
-use crate::engine::store::alerts::{Alerts, StoredAlert};
-use crate::model::{Change, Destination, Sequence, Timestamp};
+use super::state::StaleResolves;
+use crate::engine::store::alerts::Alerts;
+use crate::model::{Destination, Sequence, Timestamp};
 
 /// With default timers, Prometheus resends a firing alert at least every 2m.
 const RESEND_TIME: Duration = Duration::from_secs(150);
-
-#[derive(Debug, Clone, Copy)]
-pub(super) struct StaleResolves {
-    /// The last push before the restart was found.
-    last_push: Sequence,
-    pub(super) held_until: Timestamp,
-}
-
-impl StaleResolves {
-    pub(super) fn contains(self, stored: &StoredAlert) -> bool {
-        stored.phase == Change::Resolved && stored.is_event() && stored.newest <= self.last_push
-    }
-}
 
 impl Ledger {
     pub(in crate::engine) fn hold_stale_resolves(

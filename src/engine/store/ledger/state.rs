@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::kept_events::Kept;
+use super::kept::Kept;
 use super::progress::Progress;
-use super::stale_resolves::StaleResolves;
-use crate::engine::store::alerts::AlertSlot;
-use crate::model::{AlertId, Balance, Change, ChangeOutcome, Destination, Timestamp};
+use crate::engine::store::alerts::{AlertSlot, StoredAlert};
+use crate::model::{AlertId, Balance, Change, ChangeOutcome, Destination, Sequence, Timestamp};
 
 /// One destination's part of the ledger.
 #[derive(Debug, Clone)]
@@ -26,6 +25,20 @@ pub(crate) struct DestinationState {
     pub(super) resolves_held_until: Option<Timestamp>,
     /// Set while those are held. Not durable.
     pub(super) stale_resolves: Option<StaleResolves>,
+}
+
+/// See [`super::stale_resolves`].
+#[derive(Debug, Clone, Copy)]
+pub(super) struct StaleResolves {
+    /// The last push before the restart was found.
+    pub(super) last_push: Sequence,
+    pub(super) held_until: Timestamp,
+}
+
+impl StaleResolves {
+    pub(super) fn contains(self, stored: &StoredAlert) -> bool {
+        stored.phase == Change::Resolved && stored.is_event() && stored.newest <= self.last_push
+    }
 }
 
 impl DestinationState {

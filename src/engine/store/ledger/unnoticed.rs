@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use super::Ledger;
-use crate::engine::engine::Engine;
 use crate::engine::store::alerts::{AlertSlot, Alerts};
 use crate::model::{Change, truncate_for_display};
 
@@ -29,12 +28,5 @@ impl Ledger {
         if let Some(stored) = alerts.at(slot).filter(|_| names.len() < MAX_NAMES) {
             names.insert(truncate_for_display(stored.alert.name()).into_owned());
         }
-    }
-}
-
-impl Engine {
-    /// Returns the unnoticed firings since the previous call.
-    pub(crate) fn take_unnoticed(&mut self) -> Option<Unnoticed> {
-        self.ledger.unnoticed.take()
     }
 }
