@@ -30,6 +30,9 @@ use crate::harness::{Api, Sink, Tocsin, TocsinBuilder, eventually};
 /// Longer than the interval of every group.
 const FLUSH_WAIT: Duration = Duration::from_secs(2);
 
+/// An Alertmanager that reports this start gets the events' earlier resolves without a wait.
+const LONG_AGO: f64 = -3600.0;
+
 /// The time `seconds` from now, in RFC 3339.
 fn from_now(seconds: f64) -> String {
     let then = jiff::Timestamp::now() + jiff::SignedDuration::from_secs_f64(seconds);
@@ -82,12 +85,12 @@ fn routes_yml(hook: &Sink, routes: &str) -> String {
 }
 
 async fn mock_alertmanager() -> Sink {
-    mock_alertmanager_at("127.0.0.1:0", 0.0).await
+    mock_alertmanager_at("127.0.0.1:0", LONG_AGO).await
 }
 
-/// An Alertmanager that has just started, with a clock that is `clock_offset` seconds ahead.
-async fn mock_alertmanager_at(address: &str, clock_offset: f64) -> Sink {
-    Sink::start_with_uptime(address.parse().expect("an address"), from_now(clock_offset)).await
+/// An Alertmanager that reports its start as `start` seconds from now.
+async fn mock_alertmanager_at(address: &str, start: f64) -> Sink {
+    Sink::start_with_uptime(address.parse().expect("an address"), from_now(start)).await
 }
 
 /// A standalone tocsin.

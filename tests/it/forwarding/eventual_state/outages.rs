@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::{
-    alert, fires, from_now, mock_alertmanager, mock_alertmanager_at, push, resolved, sent,
+    LONG_AGO, alert, fires, from_now, mock_alertmanager, mock_alertmanager_at, push, resolved, sent,
 };
 use crate::harness::{
     DEADLINE, Reply, Sink, TocsinBuilder, eventually, eventually_within, free_addr,
@@ -95,7 +95,7 @@ async fn a_restarted_alertmanager_receives_firing_alerts_first() {
 #[tokio::test]
 async fn the_log_has_a_restart_and_the_firing_that_it_hid() {
     let address = free_addr().to_string();
-    let alertmanager = mock_alertmanager_at(&address, 0.0).await;
+    let alertmanager = mock_alertmanager_at(&address, LONG_AGO).await;
     let tocsin = sidecar(&address).start().await;
     push(&tocsin, &[fires("shop", "Long", 3600.0)]).await;
     wait_for_alert(&alertmanager, "Long firing").await;
@@ -106,7 +106,7 @@ async fn the_log_has_a_restart_and_the_firing_that_it_hid() {
     push(&tocsin, &[resolved("shop", "Short")]).await;
     drop(alertmanager);
     push(&tocsin, &[resolved("shop", "Long")]).await;
-    let _alertmanager = mock_alertmanager_at(&address, 0.0).await;
+    let _alertmanager = mock_alertmanager_at(&address, LONG_AGO).await;
     tocsin.wait_for_log(&["Alertmanager has restarted"]).await;
     tocsin.wait_for_log(&["ended before", "alerts=Short", "num_alerts=1"]).await;
 }
@@ -230,7 +230,7 @@ async fn an_incident_that_was_never_notified_is_counted() {
     let tocsin = sidecar(&address).start().await;
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
     push(&tocsin, &[resolved("shop", "Down")]).await;
-    let alertmanager = mock_alertmanager_at(&address, 0.0).await;
+    let alertmanager = mock_alertmanager_at(&address, LONG_AGO).await;
     push(&tocsin, &[fires("shop", "Mark", 3600.0)]).await;
     wait_for_alert(&alertmanager, "Mark firing").await;
     tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
