@@ -11,6 +11,9 @@ use super::counters::{CounterHistory, Series, SeriesFailure};
 use super::summary::{FailingPager, FailingSeries};
 use crate::model::{IntegrationId, Timestamp};
 
+/// Alertmanager's retries of one notification are closer together than this.
+const RETRY_GAP: Duration = Duration::from_mins(2);
+
 /// An integration that a route leads to.
 #[derive(Debug)]
 pub(in crate::engine) struct Routed {
@@ -90,6 +93,8 @@ pub(in crate::engine) struct IntegrationHealth {
     pub(in crate::engine) succeeded_at: Timestamp,
     pub(in crate::engine) request_failed_at: Timestamp,
     pub(in crate::engine) failed_at: Timestamp,
+    /// The last failed request before the latest run of them.
+    earlier_failure_at: Timestamp,
     /// The last reads that showed a notification on which an Alertmanager gave up, and one that had hung.
     pub(in crate::engine) gave_up_at: Timestamp,
     pub(in crate::engine) timed_out_at: Timestamp,
@@ -118,6 +123,12 @@ impl IntegrationHealth {
         self.series.is_some()
     }
 
+    /// Returns true if a delivery at this time ended an earlier run of failed requests. It can then
+    /// have come long after its flush.
+    pub(in crate::engine) fn may_have_retried(&self, at: Timestamp) -> bool {
+        (at - RETRY_GAP..at + RETRY_GAP).contains(&self.earlier_failure_at)
+    }
+
     /// When the failure was seen that makes the pager suspect.
     pub(in crate::engine) fn suspected_at(&self) -> Option<Timestamp> {
         self.suspicion.as_ref().map(|failure| failure.when.seen_at)
@@ -131,6 +142,9 @@ impl IntegrationHealth {
             self.counted_since.get_or_insert(reads.now);
             self.has_failed_requests |= history.has_failed_requests();
             self.succeeded_at = self.succeeded_at.max(history.succeeded_at);
+            if history.request_failed_at > self.request_failed_at + RETRY_GAP {
+                self.earlier_failure_at = self.request_failed_at;
+            }
             self.request_failed_at = self.request_failed_at.max(history.request_failed_at);
             self.gave_up_at = self.gave_up_at.max(history.gave_up_at());
             self.timed_out_at = self.timed_out_at.max(history.timed_out_at);

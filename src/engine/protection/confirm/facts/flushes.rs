@@ -41,7 +41,7 @@ pub(super) fn excused(
     let has_reloaded = sources().any(|it| it.counters.reload_seen_at > since);
     let has_restarted = sources().flat_map(|it| &it.status).any(|it| it.started_at > since);
     let has_lasted = flushes_until(group.firing_until) >= flushes_until(fired.start);
-    let is_on_schedule = has_lasted && !has_reloaded;
+    let is_on_schedule = has_lasted && !has_reloaded && !health.may_have_retried(group.notified_at);
 
     // The flushes may have moved, but a retry has made up for the failure.
     let has_recovered = health.delivered_at > fired.start && health.gave_up_at < fired.start;

@@ -197,6 +197,19 @@ fn a_flush_that_a_reload_or_a_restart_has_moved_is_not_excused() {
 }
 
 #[test]
+fn a_page_that_was_retried_does_not_show_when_its_group_is_flushed() {
+    let mut world = lone();
+    world.answer("team", Answer::Retry);
+    world.fire("a");
+    world.wait(80);
+    world.answer("team", Answer::Ok);
+    world.run(5);
+    world.answer("team", Answer::Refuse);
+    world.fire("b");
+    assert_eq!(told_after(&mut world, 50, "b"), ["b"]);
+}
+
+#[test]
 fn the_log_entry_of_a_group_that_has_ended_excuses_nothing() {
     let mut world = with_paged_group();
     world.silence("a", 3600);
