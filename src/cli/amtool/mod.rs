@@ -18,7 +18,7 @@ pub(super) use arguments::{is_command, normalise};
 pub(super) use labels::{annotations, equalities, pairs};
 pub(super) use print::{Table, json_line};
 
-use crate::client::{self, ApiTime, ApiV2, Endpoint};
+use crate::client::{self, ApiError, ApiTime, ApiV2, Endpoint};
 use crate::config::{Authentication, BasicAuth, HttpClientConfig, Position, Secret, Source};
 use crate::daemon::matcher_mode;
 use crate::model::{MatcherMode, parse_flag_duration, printable};
@@ -95,8 +95,20 @@ impl Amtool {
         runtime.block_on(async {
             let client = self.client()?;
             self.check_version(&client).await;
-            command(client).await
+            command(client).await.map_err(|error| self.name_socket(error))
         })
+    }
+
+    /// A request over a Unix socket has the URL `http://localhost`, which misleads in an error.
+    fn name_socket(&self, error: anyhow::Error) -> anyhow::Error {
+        if let Some(ApiError::Send { .. }) = error.downcast_ref::<ApiError>()
+            && let Some(url) = &self.url
+            && let Ok(endpoint) = Endpoint::parse(url)
+            && let Some(path) = endpoint.unix_socket()
+        {
+            return error.context(format!("no response from unix:{}", path.display()));
+        }
+        error
     }
 
     fn client(&self) -> anyhow::Result<ApiV2> {

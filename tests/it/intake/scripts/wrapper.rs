@@ -97,10 +97,14 @@ async fn the_output_and_status_are_passed_on_while_tocsin_is_down() {
     std::fs::create_dir_all(tocsin.directory().join(".config/amtool")).expect("a directory");
     tocsin.set_file(".config/amtool/config.yml", "timeout: 1s");
 
-    for code in [0, 3] {
-        let output = run(&tocsin, &["Export", "sh", "-c", &format!("echo out; exit {code}")]).await;
+    let socket = format!("unix:{}", tocsin.socket().display());
+    for (code, url) in [(0, tocsin.url("")), (3, socket)] {
+        let mut command =
+            wrapper(&tocsin, &["Export", "sh", "-c", &format!("echo out; exit {code}")]);
+        let output = command.env("TOCSIN_URL", &url).output().await.expect("the wrapper");
         assert_eq!((output.status.code(), &output.stdout[..]), (Some(code), &b"out\n"[..]));
-        assert!(String::from_utf8_lossy(&output.stderr).contains("could not push Export"));
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert!(errors.contains("could not push Export") && errors.contains(&url), "{errors}");
     }
 }
 
