@@ -55,6 +55,11 @@ impl RecordedFiring {
         self.starts_at.min(self.accepted_at)
     }
 
+    /// Returns true if it ended as it started, as a resolve without a `startsAt` does.
+    pub(crate) fn has_no_length(&self) -> bool {
+        !self.timed_out && self.resolved_at == Some(self.starts_at)
+    }
+
     /// The `startsAt` of its first push, by which the engine names its facts.
     pub(crate) fn pushed_start(&self) -> Timestamp {
         self.starts_at + Duration::from_millis(self.ahead_millis)

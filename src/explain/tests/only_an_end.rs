@@ -1,6 +1,7 @@
 //! An event that is pushed with only an end has that end as its start.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::fallback::fallback;
 use super::instance::{Instance, at};
@@ -46,4 +47,19 @@ fn it_keeps_its_outcome_if_it_resolves_before_that_end() {
             .map(|it| it["pageOutcome"].clone())
     });
     assert_eq!(outcomes, [["missed"; 2]; 2]);
+}
+
+#[test]
+fn a_resolve_alone_is_no_firing() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    let end = at(0) - Duration::from_mins(1);
+    tocsin.push("Export", end, end);
+    tocsin.fire("Disk");
+    tocsin.run_until(at(100));
+
+    assert_eq!(report_with(&tocsin, 0, |_| {})["totals"]["firings"]["current"], 1);
+    let explained = tocsin.explain("Export").to_string();
+    for claim in ["Started firing", "already firing"] {
+        assert!(!explained.contains(claim), "{explained}");
+    }
 }

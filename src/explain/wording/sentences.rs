@@ -502,6 +502,9 @@ impl Sentences<'_> {
         let unknown = |why: &str| sentence(&format!("The history is incomplete: {why}"));
         match doubt {
             Doubt::Gap(gap) => unknown(&gap.describe(self.zone)),
+            Doubt::BeforeHistory if self.evidence.is_first_seen_resolved() => {
+                unknown("it begins after the alert's startsAt")
+            }
             Doubt::BeforeHistory => unknown("the alert was already firing when it began"),
             Doubt::ConfigNotRecorded => unknown("it lacks the configuration of that time"),
             Doubt::SkippedRecords => {

@@ -114,6 +114,10 @@ fn changes(evidence: &AlertEvidence) -> Vec<Event> {
             changes.push(event(firing.accepted_at, "accepted", "Accepted by tocsin", &detail));
         }
     }
+    if evidence.is_first_seen_resolved() && last.has_no_length() {
+        return changes;
+    }
+
     // An event's link need not lead to its sender.
     let link = &evidence.content.generator_url;
     let source = Some(host(link)).filter(|host| !host.is_empty() && links_to_rule(link));
