@@ -3,7 +3,7 @@
 use super::story::{Notice, Story};
 use super::{GROUP_INTERVAL, PEER_WAIT, RECONNECT, RECOVERY, Verdict};
 use crate::engine::tests::events::script::Fault;
-use crate::engine::tests::events::sender::DAY;
+use crate::engine::tests::events::sender::{DAY, RESOLVE_TIMEOUT};
 use crate::engine::tests::world::{Condition, MINUTE};
 
 /// How long tocsin repeats a resolve.
@@ -28,11 +28,21 @@ impl Story<'_> {
             });
             if closes_anyway {
                 Verdict::Exempt("false resolve, which the same fault causes without tocsin")
+            } else if self.timed_out_behind_retries(closing) {
+                Verdict::Exempt("false resolve, since every response was lost until it timed out")
             } else {
                 Verdict::Violated("false resolve")
             }
         };
         self.false_resolves().map(judge).collect()
+    }
+
+    /// tocsin retries the late events until it gets a response, and the other alerts wait.
+    fn timed_out_behind_retries(&self, closing: Notice) -> bool {
+        let (sender, at) = (self.sender, closing.flushed_at);
+        let validity = sender.validity.unwrap_or(RESOLVE_TIMEOUT);
+        let mut faults = self.faults(at.saturating_sub(RECONNECT), at.saturating_sub(validity));
+        !sender.is_direct && faults.any(|(it, _)| it == Fault::Link(Condition::LosesResponses))
     }
 
     pub(super) fn judge_last_state(&self) -> Option<Verdict> {
