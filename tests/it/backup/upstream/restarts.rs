@@ -1,7 +1,18 @@
 //! tocsin and a real Alertmanager restart together.
 
-use super::{alertmanager_yml, push};
-use crate::harness::{Alertmanager, Release, Sink, TocsinBuilder};
+use super::alertmanager_yml;
+use crate::harness::{Alertmanager, Api, Release, Sink, TocsinBuilder, ago};
+
+/// Pushes a rule engine's alert that ends in `ends_in` seconds.
+async fn push(to: &Api, name: &str, ends_in: i64) {
+    let alerts = serde_json::json!([{
+        "labels": { "alertname": name, "job": "shop" },
+        "startsAt": "2026-01-01T00:00:00Z",
+        "endsAt": ago(-ends_in),
+        "generatorURL": "http://prometheus/graph?g0.expr=up",
+    }]);
+    assert_eq!(to.push(&alerts).await, Ok(200));
+}
 
 #[tokio::test]
 #[ignore = "needs real peers"]
