@@ -107,11 +107,10 @@ impl Story<'_> {
         let pushed_at = firing.pushes[0];
         let page = self.pager.pages().find(|it| (pushed_at..at).contains(&it.at));
         let Some(page) = page else {
-            if self
-                .faults(pushed_at.max(at.saturating_sub(DEADLINE + READ_TIME)), at)
-                .next()
-                .is_some()
-            {
+            let since = at.saturating_sub(DEADLINE + READ_TIME);
+            let is_delayed =
+                since <= pushed_at && self.delayed_until(sender.firing_at(at), at).is_some();
+            if is_delayed || self.faults(pushed_at.max(since), at).next().is_some() {
                 return Verdict::Held("the backup stood in after a fault");
             }
             if self.may_still_be_failing(at) {

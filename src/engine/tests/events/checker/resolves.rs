@@ -1,13 +1,15 @@
 //! tocsin closes no incident that would have stayed open without it, and the last state is true.
 
 use super::story::{Notice, Story};
-use super::{GROUP_INTERVAL, PEER_WAIT, RECONNECT, RECOVERY, Verdict};
+use super::{GROUP_INTERVAL, PEER_WAIT, RECONNECT, RECOVERY, RESEND_TIME, Verdict};
 use crate::engine::tests::events::script::Fault;
 use crate::engine::tests::events::sender::{DAY, RESOLVE_TIMEOUT};
 use crate::engine::tests::world::{Condition, MINUTE};
 
 /// How long tocsin repeats a resolve.
 const RESOLVE_WINDOW: u64 = 15 * MINUTE;
+const OUTDATED_RESOLVE: Verdict =
+    Verdict::Exempt("ended by an old resolve, which only the other tocsin had");
 
 impl Story<'_> {
     /// The notices that closed the pager's incident although the alert had fired ever since its page.
@@ -30,6 +32,8 @@ impl Story<'_> {
                 Verdict::Exempt("false resolve, which the same fault causes without tocsin")
             } else if self.timed_out_behind_retries(closing) {
                 Verdict::Exempt("false resolve, since every response was lost until it timed out")
+            } else if self.may_get_outdated_resolve(closing.flushed_at) {
+                OUTDATED_RESOLVE
             } else {
                 Verdict::Violated("false resolve")
             }
@@ -45,6 +49,20 @@ impl Story<'_> {
         !sender.is_direct && faults.any(|(it, _)| it == Fault::Link(Condition::LosesResponses))
     }
 
+    /// Without responses, a tocsin that has only the last resolve cannot see that the alert fires again.
+    fn may_get_outdated_resolve(&self, at: u64) -> bool {
+        let sender = self.sender;
+        let mut resolves =
+            sender.firings[..sender.firing_at(at)].iter().filter_map(|it| it.resolve);
+        let Some(resolved_at) = resolves.next_back() else { return false };
+        let mut delays = self.interruptions(resolved_at, RESEND_TIME).into_iter();
+        sender.alternates
+            && delays.any(|(fault, it)| {
+                fault == Fault::Link(Condition::LosesResponses)
+                    && (it.start..=it.end + RECOVERY).contains(&at)
+            })
+    }
+
     pub(super) fn judge_last_state(&self) -> Option<Verdict> {
         let (sender, observed) = (self.sender, self.observed);
         let last = sender.firings.last()?;
@@ -54,6 +72,9 @@ impl Story<'_> {
 
         let Some(resolved_at) = last.resolve else {
             let is_lost = !observed.firing_in_replicas.iter().all(|it| it.contains(&self.name));
+            if self.judge_false_resolves().contains(&OUTDATED_RESOLVE) {
+                return None;
+            }
             return (sender.validity == Some(DAY) && is_lost)
                 .then_some(Verdict::Violated("a replica lacks a firing event"));
         };
@@ -76,6 +97,17 @@ impl Story<'_> {
                 return Verdict::Exempt("left open, since a late copy looked like a newer firing");
             }
         }
+
+        let pushed_at = self.sender.firings[self.sender.firing_at(resolved_at)].pushes[0];
+        if let [(first, period), later @ ..] = &faults[..]
+            && self.script.breaks_contact(*first)
+            && period.start <= pushed_at
+            && later.iter().any(|(it, _)| it.restarts_alertmanager())
+            && self.pager.pages().all(|it| it.at < pushed_at)
+        {
+            return Verdict::Exempt("left open, since an unaccepted firing's resolve is sent once");
+        }
+
         let is_reopened = self.pager.openings().any(|it| it.flushed_at > resolved_at);
         let is_resent = is_reopened || faults.iter().any(|(it, _)| it.restarts_alertmanager());
         if self.sender.alternates && is_resent {
