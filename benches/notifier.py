@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Compare tocsin with Prometheus's own notifier: notifier.py TOCSIN DIRECTORY.
+"""Compare forwarding with direct pushes: notifier.py TOCSIN DIRECTORY prometheus|events.
 
-Each case runs at two sites at once. Prometheus sends to three clustered Alertmanagers,
-at one site directly, and at the other only through tocsin. It takes about 25m, and leaves
+Each case runs at two sites at once. The senders push to Alertmanager directly at one,
+and only through tocsin at the other. Prometheus sends to three clustered Alertmanagers,
+and scripts push their events to one. Either part takes about 25m, and leaves
 each site's logs and messages in DIRECTORY.
 Needs root, and TOCSIN_PEERS=$(tests/peers.sh).
 """
@@ -14,6 +15,7 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from signal import SIGHUP
 
+import notifier_events
 from counter_proxy import copy
 from deployment import Deployment, minutes, next_start, peer, timed_rule
 from processes import Response, free_address, listen_at, read_request
@@ -22,6 +24,7 @@ from processes import Response, free_address, listen_at, read_request
 # multiples of group_interval, every resolve would race with a flush.
 FIRINGS = {f"f{n}": (n * 10, n * 10 + 60 + n * 11 % 28 * 11) for n in range(28)}
 FAULT_AT, END = 60, 1380
+COLUMNS = "pages lost | resolves lost | extra pages | extra resolves | worst delay"
 STANDING = "".join(f'standing{{n="{n}"}} 1\n' for n in range(1000))
 ALERTMANAGER = """
 route:
@@ -112,21 +115,6 @@ class Site(Deployment):
             await self.start_tocsin()
         await self.start_prometheus()
 
-    def result(self) -> list[str]:
-        """The lost pages, the lost resolves, the extra messages and the worst delay."""
-        pages, unresolved, extra = self.first_pages("pager"), 0, 0
-        for name in pages:
-            states = [
-                bool(it.firing) for it in self.messages if f'"{name}"' in it.group
-            ]
-            unresolved += states[-1]
-            extra += len(states) - len(set(states))
-        delay = max((at - FIRINGS[name][0] for name, at in pages.items()), default=0)
-        return [
-            *map(str, [len(FIRINGS) - len(pages), unresolved, extra]),
-            minutes(delay),
-        ]
-
 
 async def healthy(_: Site) -> None:
     pass
@@ -187,31 +175,61 @@ FAULTS: list[Callable[[Site], Awaitable[None]]] = [
 CASES = {fault.__name__: fault for fault in FAULTS}
 
 
-async def measure(site: Site, case: str) -> list[str]:
+async def run(site: Site, case: str) -> dict[str, int]:
+    """Return the start of each firing."""
     await site.set_up()
     await site.sleep_until(FAULT_AT)
     await CASES[case](site)
     await site.sleep_until(END)
-    return site.result()
+    return {name: start for name, (start, _) in FIRINGS.items()}
 
 
-async def compare(stack: ExitStack, directory: Path, began: int, case: str) -> str:
-    programs = {"prometheus": "", "tocsin": str(Path(sys.argv[1]).resolve())}
-    sites = [Site(stack, directory / side, began, it) for side, it in programs.items()]
-    results = await asyncio.gather(*(measure(site, case) for site in sites))
+def result(site: Deployment, starts: dict[str, int]) -> list[str]:
+    """The values of COLUMNS."""
+    pages = site.first_pages("pager")
+    unresolved = extra_pages = extra_resolves = 0
+    for name in pages:
+        states = [bool(it.firing) for it in site.messages if f'"{name}"' in it.group]
+        unresolved += states[-1]
+        extra_pages += states.count(True) - 1
+        extra_resolves += max(states.count(False) - 1, 0)
+
+    delay = max((at - starts[name] for name, at in pages.items()), default=0)
+    counts = [len(starts) - len(pages), unresolved, extra_pages, extra_resolves]
+    return [*map(str, counts), minutes(delay)]
+
+
+async def measure(directory: Path, began: int, program: str, case: str) -> list[str]:
+    site: Deployment
+    with ExitStack() as stack:
+        if case in CASES:
+            site = Site(stack, directory, began, program)
+            starts = await run(site, case)
+        else:
+            site = notifier_events.EventSite(stack, directory, began, program)
+            starts = await notifier_events.run(site, case)
+    return result(site, starts)
+
+
+async def compare(directory: Path, began: int, case: str) -> str:
+    results = await asyncio.gather(
+        measure(directory / "direct", began, "", case),
+        measure(directory / "tocsin", began, str(Path(sys.argv[1]).resolve()), case),
+    )
     return " | ".join(
         [case, *(" / ".join(pair) for pair in zip(*results, strict=True))]
     )
 
 
 async def main() -> None:
-    if len(sys.argv) != 3:
+    parts = {"prometheus": list(CASES), "events": list(notifier_events.CASES)}
+    if len(sys.argv) != 4 or sys.argv[3] not in parts:
         sys.exit(__doc__)
+
     root, began = Path(sys.argv[2]).resolve(), next_start() + 30
-    with ExitStack() as stack:
-        rows = [compare(stack, root / case, began, case) for case in CASES]
-        print("Prometheus / tocsin | pages lost | resolves lost | extra | worst delay")
-        print(*await asyncio.gather(*rows), sep="\n")
+    rows = [compare(root / case, began, case) for case in parts[sys.argv[3]]]
+    print(f"direct / tocsin | {COLUMNS}")
+    print(*await asyncio.gather(*rows), sep="\n")
 
 
 if __name__ == "__main__":
