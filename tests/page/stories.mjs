@@ -425,7 +425,8 @@ const stories = {
 
   'an alert that starts later': async ({ page, url, tocsin }) => {
     const [startsAt, endsAt] = [1.5, 2].map(hours => new Date(Date.now() + hours * 3_600_000));
-    await tocsin.push([{ ...firing({ alertname: 'Planned', severity: 'info' }), startsAt, endsAt }]);
+    const generatorURL = 'http://prometheus.example.org/graph?g0.expr=up';
+    await tocsin.push([{ ...firing({ alertname: 'Planned', severity: 'info' }), startsAt, endsAt, generatorURL }]);
     await page.goto(url);
     await row(page, 'Planned').getByText('in 1h').waitFor();
   },
