@@ -2,12 +2,15 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::batch::{Batch, Miss};
 use crate::engine::engine::Engine;
 use crate::engine::protection::outcome::open::FiringKey;
 use crate::engine::protection::pagers::mutes::muting_interval;
-use crate::model::{FiringFacts, PageEvidence, PageOutcome, PageReason, PageStage, Timestamp};
+use crate::model::{
+    ConfirmationSubject, FiringFacts, PageEvidence, PageOutcome, PageReason, PageStage, Timestamp,
+};
 
 impl Engine {
     /// Called as a firing ends, because its acknowledgement and its inhibitor may be gone by the
@@ -49,12 +52,6 @@ impl Engine {
         if !self.missed.candidates.remove(&key) || self.is_replaying() {
             return;
         }
-        let mut due = facts.clone();
-        due.pagers.retain(|at| !matches!(at.stage, PageStage::Muted(_) | PageStage::Rerouted));
-        if !needed_backup(&due) {
-            return;
-        }
-
         let delivery = &self.delivery;
         let (Some(plan), Some(stored)) = (&delivery.plan, self.alerts.get_by_id(id)) else {
             return;
@@ -64,6 +61,14 @@ impl Engine {
         if plan.fallback.as_ref().is_none_or(|policy| policy.is_dropped_everywhere(labels))
             || delivery.silences.known_mute(id, ended_at).is_some()
         {
+            return;
+        }
+
+        let mut due = facts.clone();
+        due.pagers.retain(|at| !matches!(at.stage, PageStage::Muted(_) | PageStage::Rerouted));
+        // A rule's alert that has timed out may have ended right after its last push.
+        let fired_until = if stored.is_event() { ended_at } else { stored.alert.updated_at };
+        if !needed_backup(&due, fired_until.since(starts_at)) {
             return;
         }
 
@@ -95,11 +100,14 @@ impl Engine {
 }
 
 /// `due` has only the pagers that were still due to get the firing when it ended.
-fn needed_backup(due: &FiringFacts) -> bool {
+fn needed_backup(due: &FiringFacts, fired_for: Duration) -> bool {
     match due.judge().outcome() {
         PageOutcome::Missed => !due.pagers.is_empty(),
         // The fault that lost the evidence can have lost the page too.
-        PageOutcome::Unknown => due.pagers.iter().any(|at| at.has_log && at.obstacle.is_some()),
+        PageOutcome::Unknown => due.pagers.iter().any(|at| {
+            let was_due = at.pager != ConfirmationSubject::Alert && fired_for >= at.group_wait;
+            was_due && at.has_log && at.obstacle.is_some()
+        }),
         _ => false,
     }
 }

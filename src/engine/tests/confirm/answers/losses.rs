@@ -63,6 +63,17 @@ fn a_crash_is_not_told_without_the_log_or_within_group_wait() {
 }
 
 #[test]
+fn a_rule_that_is_removed_after_one_push_is_not_known_to_outlast_group_wait() {
+    let mut world = lone();
+    world.fire("a");
+    world.wait(10);
+    world.firing.clear();
+    world.restart_alertmanagers();
+    world.run(12);
+    assert_eq!(world.sidecar.pages_missed, []);
+}
+
+#[test]
 fn a_restart_is_told_only_if_it_takes_every_replica() {
     for (replicas, told) in [(1, 0), (2, 1)] {
         let mut world = site(Setup::Log, &config("webhook"), Answer::Ok);
