@@ -109,7 +109,7 @@ impl Engine {
                 Handled { record, ..Handled::default() }
             }
             Event::Restarted { destination, started_at } => {
-                self.ledger.hold_stale_resolves(now, &destination, started_at, self.sequence);
+                self.ledger.hold_stale_resolves(now, &destination, started_at, &self.alerts);
                 Handled::default()
             }
             Event::Unreachable(destination) => {

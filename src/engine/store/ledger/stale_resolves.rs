@@ -12,7 +12,7 @@ use std::time::Duration;
 use super::Ledger;
 use super::state::StaleResolves;
 use crate::engine::store::alerts::Alerts;
-use crate::model::{Destination, Sequence, Timestamp};
+use crate::model::{ChangeOutcome, Destination, Timestamp};
 
 /// With default timers, Prometheus resends a firing alert at least every 2m.
 const RESEND_TIME: Duration = Duration::from_secs(150);
@@ -23,12 +23,21 @@ impl Ledger {
         now: Timestamp,
         destination: &Destination,
         started_at: Timestamp,
-        last_push: Sequence,
+        alerts: &Alerts,
     ) {
         let Some(index) = self.index_of(destination) else { return };
+        let state = &mut self.destinations[index];
+
+        // The first contact finds no restart, so whatever was pushed while it ran is fresh.
+        let is_first_contact = state.refilled_at <= Timestamp::ZERO
+            && state.balance.count(ChangeOutcome::Delivered) == 0;
+        let stale =
+            alerts.iter().filter(|it| !is_first_contact || it.alert.updated_at < started_at);
+        let last_push = stale.map(|stored| stored.newest).max().unwrap_or_default();
+
         // The Alertmanager's clock may be ahead.
         let held_until = started_at.min(now) + RESEND_TIME;
-        self.destinations[index].stale_resolves = Some(StaleResolves { last_push, held_until });
+        state.stale_resolves = Some(StaleResolves { last_push, held_until });
     }
 
     /// Ends the hold once its time is up, or nothing waits. Returns how long it may still last.

@@ -130,3 +130,15 @@ fn only_the_latest_names_of_lost_events_are_kept() {
     }
     assert_eq!((fixture.lost().len(), fixture.lost()[99].0), (100, "998"));
 }
+
+#[test]
+fn the_first_contact_holds_only_the_resolves_from_before_the_alertmanagers_start() {
+    let am = to(1, "am");
+    let mut fixture = Fixture::with(std::slice::from_ref(&am));
+    fixture.push(0, event("before", 0, 0));
+    fixture.push(20, event("after", 20, 20));
+
+    fixture.0.handle(at(21), Event::Restarted { destination: am.clone(), started_at: at(10) });
+    assert_eq!(fixture.names(159, &am), ["after"]);
+    assert_eq!(fixture.names(160, &am), ["before", "after"]);
+}
