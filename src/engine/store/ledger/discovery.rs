@@ -115,7 +115,7 @@ impl Ledger {
     }
 
     /// The first Alertmanager of an entry needs the firing alerts. A later one needs the changes
-    /// that no other of the entry has accepted.
+    /// that are pending for all others of the entry.
     fn initial_state(
         &self,
         new: &Destination,

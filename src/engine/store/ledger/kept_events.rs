@@ -9,7 +9,7 @@
 //!
 //! | From | When | To |
 //! |---|---|---|
-//! | | The event fires, or the Alertmanager is discovered | `Unsent` |
+//! | | The event fires, or an additional Alertmanager is discovered | `Unsent` |
 //! | `Unsent` | The Alertmanager accepts it | `AcceptedUntil` its timeout there |
 //! | `AcceptedUntil` | It is pushed again | `AcceptedUntil` the later timeout |
 //! | `AcceptedUntil` | The Alertmanager restarts | `Unsent` |
@@ -80,8 +80,8 @@ impl Ledger {
         }
     }
 
-    /// Starts the timeouts of the alerts that an Alertmanager has accepted. It will never get one
-    /// that it has rejected, or that its relabeling drops.
+    /// Starts the timeouts of the alerts that an Alertmanager has accepted. One that it has rejected,
+    /// or that its relabeling drops, is not kept for it.
     pub(in crate::engine) fn start_timeouts(
         &mut self,
         now: Timestamp,

@@ -17,7 +17,7 @@
 //! | a resolve is older than `StoreLimits::end_expiry` | expired (too late) |
 //! | the Alertmanager is removed, and its entry has others | superseded |
 //! | the Alertmanager restarts, and another has accepted the direct firing | superseded |
-//! | the entry is removed | expired (destination gone) |
+//! | the entry is removed, and has no successor | expired (destination gone) |
 //!
 //! An *entry* is one item of `alertmanagers` in `prometheus.yml`. A firing is *unnoticed* if no
 //! Alertmanager of the entry has accepted it.

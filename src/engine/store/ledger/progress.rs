@@ -9,8 +9,8 @@
 //! | Resolve pending | It resolves | The resolve gets its outcome |
 //! | Firing accepted | The firing is delivered | It fires again |
 //! | Change accepted | Its latest change is delivered | It changes, is rejected or is renewed |
-//! | Unsent | It is pushed, refilled or retried by a user | Its latest state gets an outcome or is skipped, or tocsin restarts |
-//! | Lost in restart | A refill finds it firing | Any of its states gets an outcome, or it resolves |
+//! | Unsent | It is pushed, refilled or retried by a user | The forwarder reports its latest state, a refill skips it, or tocsin restarts |
+//! | Lost in restart | A refill finds it firing | The forwarder reports any of its states, or it resolves |
 //! | Skipped | A refill leaves its pending firing to the rule engine | It changes |
 //! | Push unaccepted | It is pushed to a fallback | Something that notifies accepts that push, or it is excused |
 //!

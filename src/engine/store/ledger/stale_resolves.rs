@@ -4,7 +4,7 @@
 //! resolve would close the whole group's incident. Without tocsin, a *stale* resolve would never have
 //! reached the new process, so it waits for those resends.
 //!
-//! A resolve that is pushed after tocsin found the restart does not wait, just like a direct push.
+//! A resolve that is pushed after tocsin found the restart does not wait for them.
 //! Holding it would hide the job's next failure, or prolong an inhibition.
 
 use std::time::Duration;
