@@ -104,6 +104,8 @@ pub(in crate::engine) struct IntegrationHealth {
     open_failure: Option<SeriesFailure>,
     /// Its own last delivery. Without the log, that is the last success of the series.
     pub(in crate::engine) delivered_at: Timestamp,
+    /// The last delivery that ended its failing state.
+    pub(in crate::engine) repaired_at: Timestamp,
     /// The failure that makes the pager suspect.
     suspicion: Option<SeriesFailure>,
     failing: Option<FailingPager>,
@@ -180,7 +182,9 @@ impl IntegrationHealth {
             self.delivered_at = self.delivered_at.max(self.succeeded_at);
         }
         let delivered_at = self.delivered_at;
-        self.failing.take_if(|it| !routed.is_pager || delivered_at > it.delivered_at);
+        if self.failing.take_if(|it| !routed.is_pager || delivered_at > it.delivered_at).is_some() {
+            self.repaired_at = delivered_at;
+        }
         self.failing.take_if(|it| it.is_uncertain && reads.has_any_log);
         self.suspicion = None;
         if routed.is_pager && reads.are_complete {

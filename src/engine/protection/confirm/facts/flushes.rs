@@ -41,10 +41,15 @@ pub(super) fn excused(
     let has_reloaded = sources().any(|it| it.counters.reload_seen_at > since);
     let has_restarted = sources().flat_map(|it| &it.status).any(|it| it.started_at > since);
     let has_lasted = flushes_until(group.firing_until) >= flushes_until(fired.start);
-    let is_on_schedule = has_lasted && !has_reloaded && !health.may_have_retried(group.notified_at);
+    // Requests that hang delay each replica's flushes by a different time.
+    let may_be_late = health.may_have_retried(group.notified_at)
+        || group.notified_at < health.repaired_at + at.group_interval;
+    let is_on_schedule = has_lasted && !has_reloaded && !may_be_late;
 
     // The flushes may have moved, but a retry has made up for the failure.
-    let has_recovered = health.delivered_at > fired.start && health.gave_up_at < fired.start;
+    let has_recovered = health.delivered_at > fired.start
+        && health.gave_up_at < fired.start
+        && health.succeeded_at >= health.request_failed_at;
     Some(Excused {
         failed_requests: (is_on_schedule && !has_restarted) || has_recovered,
         // Only an earlier notification shows the flushes as they would have been without the outage.
