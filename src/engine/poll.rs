@@ -66,7 +66,7 @@ impl Engine {
 
     pub(super) fn fire_timers(&mut self, now: Timestamp) {
         let mut slice = self.delivery.silences.budget.next_poll_slice();
-        let mut until = now;
+        let (mut until, swept_before) = (now, self.swept_at);
         // Recovery repeats timers only up to the last record, so these effects need one.
         let effects = |outbox: &Outbox| (outbox.reports.count(), outbox.flush_effects);
         let before = effects(&self.delivery.outbox);
@@ -89,11 +89,21 @@ impl Engine {
         let counts =
             now.unix_seconds() != self.polled_at.unix_seconds() && self.is_fallback_counting(now);
         self.finish_poll(now);
+        self.record_losses(swept_before, now);
         self.remove_expired(now);
         if counts || effects(&self.delivery.outbox) != before {
             self.recorded_requests = None;
         }
         self.debug_assert_invariants();
+    }
+
+    /// Records a sweep that may have found a lost event. A replay would date that to a later sweep.
+    fn record_losses(&mut self, swept_before: Timestamp, now: Timestamp) {
+        if self.swept_at > swept_before
+            && self.ledger.lost_events().values().any(|lost| lost.at > swept_before)
+        {
+            self.unwritten_records.push(record::delivery(now, &DeliveryRecord::Polled));
+        }
     }
 
     /// The next delivery timer that is due at `now`. First sweeps the store and brings the fallback

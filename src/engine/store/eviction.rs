@@ -119,10 +119,6 @@ impl Engine {
         self.report_timed_out(due);
         self.swept_at = due;
         self.ledger.expire(&self.alerts, self.limits.end_expiry, self.delivery.grace, due);
-        if self.ledger.lost_events().values().any(|lost| lost.at == due) {
-            // Without a record, a replay would date the loss to a later sweep.
-            self.recorded_requests = None;
-        }
         self.sweep_stranded(due);
         self.review_all_outcomes();
         self.alertname_limit.sweep(&self.alerts);
