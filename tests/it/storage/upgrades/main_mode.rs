@@ -296,7 +296,11 @@ async fn check_failing_scenario(fixture: Fixture, got_confirmed: &str) {
     site.wait_for_resolve("Overdue").await;
     assert_eq!(site.tocsin.metric("tocsin_storage_unreadable_files", &[]).await, Some(0.0));
     assert_eq!(site.tocsin.stop().await, Some(0));
-    assert_eq!(notifications(&site.receiver), ["team resolved Overdue"]);
+
+    // Since 0.9.0 it is firing for Brief. When it resolves depends on the fixture's age.
+    let mut sent = notifications(&site.receiver);
+    sent.retain(|it| it != "team resolved PagesMissed");
+    assert_eq!(sent, ["team resolved Overdue"]);
 }
 
 #[tokio::test]
