@@ -109,9 +109,9 @@ impl Engine {
     fn end_previous_firing(&mut self, now: Timestamp, put: &PutResult) {
         let Some(stored) = self.alerts.at(put.slot) else { return };
         if put.change == Some(Change::Resolved) {
-            self.end_firing(now, stored.id, stored.resolved_at());
+            self.end_firing(now, stored.id, stored.resolved_at(), now);
         } else if let Some(previous) = &put.previous {
-            self.end_firing(now, stored.id, previous.ends_at);
+            self.end_firing(now, stored.id, previous.ends_at, previous.updated_at);
         }
     }
 }

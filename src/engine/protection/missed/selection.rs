@@ -2,35 +2,45 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::batch::{Batch, Miss};
 use crate::engine::engine::Engine;
 use crate::engine::protection::outcome::open::FiringKey;
 use crate::engine::protection::pagers::mutes::muting_interval;
 use crate::model::{
-    ConfirmationSubject, FiringFacts, PageEvidence, PageOutcome, PageReason, PageStage, Timestamp,
+    ConfirmationSubject, FiringFacts, PageEvidence, PageOutcome, PageReason, PageStage, PagerFacts,
+    Timestamp,
 };
 
 impl Engine {
-    /// Called as a firing ends, because its acknowledgement and its inhibitor may be gone by the
-    /// time that its outcome is final.
+    /// Called as a firing ends, because its last push, its acknowledgement and its inhibitor may be
+    /// gone by the time that its outcome is final.
     pub(in crate::engine) fn note_candidate(
         &mut self,
-        key @ (id, _): FiringKey,
+        key @ (id, starts_at): FiringKey,
         facts: &FiringFacts,
         ended_at: Timestamp,
+        pushed_at: Timestamp,
     ) {
-        let is_paged = !facts.pagers.is_empty()
-            && facts.pagers.iter().all(|at| at.evidence == PageEvidence::Logged);
-        if is_paged || !facts.may_page() || self.old_rules().tells_no_missed_pages() {
+        if !facts.may_page() || self.old_rules().tells_no_missed_pages() {
             return;
         }
-
         let delivery = &self.delivery;
         let (Some(plan), Some(stored)) = (&delivery.plan, self.alerts.get_by_id(id)) else {
             return;
         };
+
+        // A rule's alert that has timed out may have ended right after its last push.
+        let fired_for = if stored.is_event() { ended_at } else { pushed_at }.since(starts_at);
+        let needs_no_page = |at: &PagerFacts| match at.evidence {
+            PageEvidence::Logged => true,
+            PageEvidence::Lost(_) => fired_for < at.group_wait,
+            _ => false,
+        };
+        if !facts.pagers.is_empty() && facts.pagers.iter().all(needs_no_page) {
+            return;
+        }
+
         let labels = &stored.alert.labels;
         let is_held = delivery.silences.known_mute(id, ended_at).is_some()
             || delivery.inhibitor.muted_by(plan, labels, ended_at, &mut Vec::new()).is_some()
@@ -66,9 +76,7 @@ impl Engine {
 
         let mut due = facts.clone();
         due.pagers.retain(|at| !matches!(at.stage, PageStage::Muted(_) | PageStage::Rerouted));
-        // A rule's alert that has timed out may have ended right after its last push.
-        let fired_until = if stored.is_event() { ended_at } else { stored.alert.updated_at };
-        if !needed_backup(&due, fired_until.since(starts_at)) {
+        if !needed_backup(&due) {
             return;
         }
 
@@ -100,12 +108,13 @@ impl Engine {
 }
 
 /// `due` has only the pagers that were still due to get the firing when it ended.
-fn needed_backup(due: &FiringFacts, fired_for: Duration) -> bool {
+fn needed_backup(due: &FiringFacts) -> bool {
     match due.judge().outcome() {
         PageOutcome::Missed => !due.pagers.is_empty(),
         // The fault that lost the evidence can have lost the page too.
         PageOutcome::Unknown => due.pagers.iter().any(|at| {
-            let was_due = at.pager != ConfirmationSubject::Alert && fired_for >= at.group_wait;
+            let was_due =
+                at.pager != ConfirmationSubject::Alert && at.stage != PageStage::GroupWait;
             was_due && at.has_log && at.obstacle.is_some()
         }),
         _ => false,

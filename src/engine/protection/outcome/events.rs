@@ -106,7 +106,13 @@ impl Engine {
     }
 
     /// Must precede the change in the groups and the fallback, which forget the firing.
-    pub(in crate::engine) fn end_firing(&mut self, now: Timestamp, id: AlertId, at: Timestamp) {
+    pub(in crate::engine) fn end_firing(
+        &mut self,
+        now: Timestamp,
+        id: AlertId,
+        at: Timestamp,
+        pushed_at: Timestamp,
+    ) {
         let Some(open) = &mut self.delivery.outcomes else { return };
         let Some(key) = open.of(id).next_back().map(|(key, _)| *key) else { return };
         let Some(firing) = open.all.get_mut(&key).filter(|it| it.span.ended_at.is_none()) else {
@@ -119,7 +125,7 @@ impl Engine {
             facts.backup = self.backup_while_firing(now, id, &facts);
         }
         facts.backup = self.backup_after_end(id, at, &facts.backup);
-        self.note_candidate(key, &facts, at.min(now));
+        self.note_candidate(key, &facts, at.min(now), pushed_at);
         self.set_facts(now, key, facts);
     }
 
@@ -184,7 +190,8 @@ impl Engine {
                     self.backup_while_firing(now, id, &old.facts)
                 }
                 None => {
-                    self.end_firing(now, id, self.delivery.grace.end_of(&stored.alert));
+                    let ended_at = self.delivery.grace.end_of(&stored.alert);
+                    self.end_firing(now, id, ended_at, stored.alert.updated_at);
                     continue;
                 }
             };

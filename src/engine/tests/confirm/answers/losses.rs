@@ -63,14 +63,20 @@ fn a_crash_is_not_told_without_the_log_or_within_group_wait() {
 }
 
 #[test]
-fn a_rule_that_is_removed_after_one_push_is_not_known_to_outlast_group_wait() {
-    let mut world = lone();
-    world.fire("a");
-    world.wait(10);
-    world.firing.clear();
-    world.restart_alertmanagers();
-    world.run(12);
-    assert_eq!(world.sidecar.pages_missed, []);
+fn an_alert_that_times_out_after_one_push_is_not_known_to_outlast_group_wait() {
+    for fires_again in [false, true] {
+        let mut world = lone();
+        world.fire("a");
+        world.wait(10);
+        world.firing.clear();
+        world.restart_alertmanagers();
+        world.run(5);
+        if fires_again {
+            world.fire("a");
+        }
+        world.run(12);
+        assert_eq!(world.sidecar.pages_missed, []);
+    }
 }
 
 #[test]
