@@ -76,9 +76,7 @@ impl Engine {
             }
             Event::Outcomes { destination, outcomes, notifies } => {
                 let recorded = self.ledger.record_outcomes(&destination, &outcomes, &self.alerts);
-                self.ledger.remove_from_rejected(&destination, &recorded, &self.alerts);
-                self.ledger.start_timeouts(now, &destination, &recorded, &self.alerts);
-                self.ledger.review_losses(now, &destination, &recorded, &self.alerts);
+                self.ledger.follow_outcomes(now, &destination, &recorded, &self.alerts);
                 self.acceptances.record_firings(
                     now,
                     &destination,

@@ -109,9 +109,7 @@ impl Engine {
                 for recorded in &recorded {
                     count(self.ledger.record_outcome(&destination, recorded, &self.alerts));
                 }
-                self.ledger.remove_from_rejected(&destination, &recorded, &self.alerts);
-                self.ledger.start_timeouts(now, &destination, &recorded, &self.alerts);
-                self.ledger.review_losses(now, &destination, &recorded, &self.alerts);
+                self.ledger.follow_outcomes(now, &destination, &recorded, &self.alerts);
                 self.ledger.replay_skips(&destination, &accepted, &self.alerts);
                 self.track_accepted(now, &destination, &accepted);
                 self.note_accepted(now, &recorded);

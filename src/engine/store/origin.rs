@@ -106,10 +106,10 @@ impl StoredAlert {
         if self.is_event() { ends_at.max(updated_at) } else { ends_at }
     }
 
-    /// Returns true if the alert shows that its sender resends what fires, so that a timeout may not
+    /// Returns true if an event shows that its sender resends what fires, so that a timeout may not
     /// be its end. A script that pushes twice must not pass for a rule engine that has died.
     pub(in crate::engine) fn shows_resends(&self) -> bool {
-        let Origin::Event { fired_at, .. } = self.origin else { return is_resent(&self.alert) };
+        let Origin::Event { fired_at, .. } = self.origin else { return false };
         let needed = self.validity().saturating_mul(SILENT_AFTER_PERIODS);
         self.phase == Change::Firing
             && is_resent(&self.alert)

@@ -82,7 +82,7 @@ impl Ledger {
 
     /// Starts the timeouts of the alerts that an Alertmanager has accepted. One that it has rejected,
     /// or that its relabeling drops, is not kept for it.
-    pub(in crate::engine) fn start_timeouts(
+    pub(super) fn start_timeouts(
         &mut self,
         now: Timestamp,
         destination: &Destination,

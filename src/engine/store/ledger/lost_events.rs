@@ -55,7 +55,7 @@ impl Ledger {
     }
 
     /// Follows the forwarder's outcomes. An alert that relabeling drops is not lost.
-    pub(in crate::engine) fn review_losses(
+    pub(super) fn review_losses(
         &mut self,
         now: Timestamp,
         destination: &Destination,

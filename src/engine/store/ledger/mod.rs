@@ -294,6 +294,19 @@ impl Ledger {
         all
     }
 
+    /// Updates the rejected alerts and the events, once these outcomes are recorded or replayed.
+    pub(in crate::engine) fn follow_outcomes(
+        &mut self,
+        now: Timestamp,
+        destination: &Destination,
+        recorded: &[RecordedOutcome],
+        alerts: &Alerts,
+    ) {
+        self.remove_from_rejected(destination, recorded, alerts);
+        self.start_timeouts(now, destination, recorded, alerts);
+        self.review_losses(now, destination, recorded, alerts);
+    }
+
     /// The changes that the outcome of one state ends, each with its own outcome.
     fn ended_changes(
         &self,

@@ -32,7 +32,7 @@ impl Ledger {
 
     /// Removes alerts from the rejected list once the Alertmanager has accepted them as firing.
     /// Accepting only the resolve does not count, because that causes no notification.
-    pub(in crate::engine) fn remove_from_rejected(
+    pub(super) fn remove_from_rejected(
         &mut self,
         destination: &Destination,
         recorded: &[RecordedOutcome],
