@@ -134,6 +134,10 @@ fn describe_labels(labels: &LabelSet) -> String {
 
 fn describe_times((from, to): (Timestamp, Timestamp)) -> String {
     const DATED: &str = "%b %-d %H:%M";
+    if utc(from, "%F %R") == utc(to, "%F %R") {
+        return format!(" fired {} UTC", utc(from, DATED));
+    }
+
     let is_same_day = utc(from, "%F") == utc(to, "%F");
     let to = utc(to, if is_same_day { "%H:%M" } else { DATED });
     format!(" fired {} to {to} UTC", utc(from, DATED))
@@ -184,6 +188,12 @@ mod tests {
             batch.annotations(),
             LabelSet::from_iter([("summary", summary), ("description", description)])
         );
+    }
+
+    #[test]
+    fn a_firing_within_one_minute_has_one_time() {
+        let annotations = miss(&[("alertname", "Disk")], (190, 190), true).annotations();
+        assert_eq!(annotations.get("description"), Some("Disk fired Jan 1 03:10 UTC: It is full"));
     }
 
     #[test]

@@ -60,7 +60,7 @@ fn the_first_miss_is_told_at_once_and_the_later_ones_together() {
     assert_eq!(told(&world), expected);
     let first = &world.sidecar.pages_missed[0].notification.alerts[0];
     let description = first.annotations.get("description").unwrap();
-    assert_eq!(description, "a (name=a) fired Jan 6 12:00 to 12:00 UTC");
+    assert_eq!(description, "a (name=a) fired Jan 6 12:00 UTC");
     let status = first.annotations.get("fallback_status").unwrap();
     assert!(status.ends_with("failing to notify team (webhook)"), "{status}");
     assert_eq!(first.labels.get("severity"), Some("critical"));
