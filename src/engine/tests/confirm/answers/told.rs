@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::checker::{AnswerChecker, Totals};
 use super::firing::{Firing, GROUP_INTERVAL, GROUP_WAIT, LAG, mentions, second};
 use crate::engine::tests::sim::{Sent, secs};
-use crate::engine::tests::world::{Alertmanager, DEADLINE, MINUTE, World};
-use crate::model::{Alert, PageOutcome, Timestamp};
+use crate::engine::tests::world::{Alertmanager, DEADLINE, MINUTE, STEP, World};
+use crate::model::{Alert, PageOutcome, PageStage, Timestamp};
 
 /// From the end of a firing until its outcome is final.
 const RETRY_TIME: u64 = GROUP_WAIT + GROUP_INTERVAL;
@@ -58,11 +58,16 @@ impl ToldChecker<'_> {
             fires && (ended_at..ended_at + RETRY_TIME + LAG).contains(&at)
         };
         let has_failed = firing.was_rejected(world) || firing.has_timed_out(world);
-        let is_missed = self.answers.facts(firing).judge().outcome() == PageOutcome::Missed;
+        let facts = self.answers.facts(firing);
+        let is_missed = facts.judge().outcome() == PageOutcome::Missed;
+        let seems_muted = facts.pagers.iter().any(|at| matches!(at.stage, PageStage::Muted(_)));
+        let was_muted_within = |time| firing.excused_at.is_some_and(|at| at + time >= ended_at);
 
-        // tocsin can notice the end of a mute a deadline late.
-        if firing.excused_at.is_some_and(|at| at + DEADLINE + MINUTE >= ended_at) {
-            Some("untold: muted near its end")
+        if was_muted_within(STEP) {
+            Some("untold: muted when it ended")
+        } else if seems_muted && was_muted_within(DEADLINE + MINUTE) {
+            // tocsin can notice the end of a mute a deadline late.
+            Some("untold: the end of its mute went unseen")
         } else if firing.at_backup(world).iter().any(is_paged_since) {
             Some("untold: it has paged the backup since")
         } else if is_missed {
