@@ -236,4 +236,14 @@ mod tests {
             Some((AlertId(2), false))
         );
     }
+
+    #[tokio::test]
+    async fn a_flood_of_rejections_does_not_displace_an_alert_that_awaits_its_retry() {
+        let (mut bisector, now) = (Bisector::default(), Instant::now());
+        bisector.record_failure(vec![AlertId(0)], false, now);
+        for id in (1..).take(MAX_ISOLATED) {
+            bisector.record_failure(vec![AlertId(id)], true, now);
+        }
+        assert_eq!(bisector.next(now + RETRY_BACKOFF.max), Some(vec![AlertId(0)]));
+    }
 }

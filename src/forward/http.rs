@@ -367,4 +367,16 @@ mod tests {
         assert!(client.post(request).await.is_err());
         assert_eq!(status().await, 3);
     }
+
+    /// Every push to a replaced target counts as failed, which would page the backup.
+    #[test]
+    fn a_truncated_status_does_not_show_that_the_alertmanager_was_replaced() {
+        let response = Response {
+            status: ::http::StatusCode::OK,
+            headers: ::http::HeaderMap::new(),
+            body: Bytes::from_static(br#"{"config":{"original":"glo"#),
+            truncated: true,
+        };
+        assert_eq!(StatusResponse::of(&response, Timestamp::UNIX_EPOCH).api, Api::Unknown);
+    }
 }

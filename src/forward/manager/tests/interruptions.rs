@@ -60,7 +60,9 @@ async fn a_batch_that_is_being_bisected_outlasts_a_second_failure() {
 
 #[tokio::test(start_paused = true)]
 async fn neither_a_rate_limit_nor_a_508_from_a_proxy_drops_an_alert() {
-    for behavior in [Behavior::FailsOn("alert0000", 429), Behavior::Status(508)] {
+    for behavior in
+        [Behavior::FailsOn("alert0000", 429), Behavior::Defers("alert0000"), Behavior::Status(508)]
+    {
         let rig = idle().await;
         rig.network.set("am", behavior.clone());
         rig.push(rig.firing(numbered(0..2)));
@@ -166,4 +168,56 @@ async fn a_replica_gets_an_event_when_the_only_one_that_has_it_stops_or_restarts
         wait(if restarts { 60 } else { 290 }).await;
         assert_eq!(rig.network.names("new"), ["once"], "restarts: {restarts}");
     }
+}
+
+/// An old alert flushes its group at once, so those in a later request would miss that page.
+#[tokio::test(start_paused = true)]
+async fn refused_connections_do_not_split_a_batch() {
+    let rig = idle().await;
+    rig.network.disconnect("am");
+    rig.network.set("am", Behavior::Down);
+    rig.push(rig.firing(numbered(0..8)));
+    wait(3).await;
+    after_repair(&rig).await;
+    assert_eq!(rig.network.batches("am"), [8]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_held_resolve_is_sent_although_pushes_keep_the_queue_busy() {
+    let rig = idle().await;
+    rig.push(rig.firing(numbered(0..1)));
+    wait(1).await;
+    rig.network.restart("am");
+    rig.network.set("am", Behavior::Slow(SECOND * 2));
+    rig.push(rig.resolved(["ended".to_owned()]));
+    for _ in 0..20 {
+        wait(1).await;
+        rig.push(rig.firing(numbered(0..1)));
+    }
+    assert!(rig.network.names("am").contains(&"ended".to_owned()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_resolve_from_the_last_backoff_before_a_restart_does_not_end_a_newer_firing() {
+    let rig = idle().await;
+    rig.network.set("am", Behavior::RetryAfter(SECOND * 20));
+    rig.push(rig.firing(numbered(0..1)));
+    wait(1).await;
+    rig.push(rig.resolved(["again".to_owned()]));
+    wait(1).await;
+    rig.network.restart("am");
+    rig.network.firing.lock().unwrap().insert("again".to_owned(), (rig.clock)());
+    assert_eq!(after_repair(&rig).await, numbered(0..1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_alert_that_times_out_while_a_late_resolve_is_checked_is_left_out() {
+    let rig = idle().await;
+    rig.network.set("am", Behavior::Down);
+    let now = (rig.clock)();
+    rig.push(vec![alert("ended", now, now), alert("short", now, now + SECOND * 8)]);
+    wait(2).await;
+    rig.network.set("am", Behavior::SlowStatus(SECOND * 8));
+    wait(30).await;
+    assert_eq!(rig.network.names("am"), ["ended"]);
 }

@@ -52,6 +52,11 @@ enum Behavior {
     /// Fails requests that contain an alert whose name has this prefix. Status 0 drops the
     /// connection.
     FailsOn(&'static str, u16),
+    /// Lets such requests time out.
+    HangsOn(&'static str),
+    /// Responds to such requests with 503 and `Retry-After`.
+    Defers(&'static str),
+    RejectsProbes,
     RetryAfter(Duration),
     Tocsin(&'static str),
 }
@@ -139,14 +144,43 @@ fn status(code: u16) -> PostResponse {
     PostResponse { status: code, status_text: code.to_string(), ..PostResponse::default() }
 }
 
+fn failed(message: &str) -> PostError {
+    PostError::Failed(ForwardError::new(FailureReason::Other, message))
+}
+
+async fn respond_by_content(
+    behavior: &Behavior,
+    alerts: &[Value],
+    timeout: Duration,
+) -> Result<PostResponse, PostError> {
+    let has = |start: &str| {
+        let mut names = alerts.iter().filter_map(|alert| alert["labels"]["alertname"].as_str());
+        names.any(|name| name.starts_with(start))
+    };
+    match *behavior {
+        Behavior::Rejects(name) if has(name) => {
+            Ok(PostResponse { body: format!("\"bad {name}\"\n"), ..status(400) })
+        }
+        Behavior::FailsOn(name, 0) if has(name) => Err(failed("connection lost")),
+        Behavior::FailsOn(name, code) if has(name) => Ok(status(code)),
+        Behavior::HangsOn(name) if has(name) => {
+            tokio::time::sleep(timeout).await;
+            Err(failed("timed out"))
+        }
+        Behavior::Defers(name) if has(name) => {
+            Ok(PostResponse { retry_after: Some(Duration::from_secs(1)), ..status(503) })
+        }
+        Behavior::RejectsProbes if alerts.is_empty() => Ok(status(400)),
+        _ => Ok(status(200)),
+    }
+}
+
 struct Client(Arc<Network>);
 
 impl Post for Client {
     fn post(&self, request: PostRequest) -> BoxFuture<Result<PostResponse, PostError>> {
         let network = Arc::clone(&self.0);
         Box::pin(async move {
-            let failed =
-                |message: &str| PostError::Failed(ForwardError::new(FailureReason::Other, message));
             if !request.may_connect
                 && !network.open.lock().expect("lock is not poisoned").contains(&*request.url)
             {
@@ -157,11 +191,6 @@ impl Post for Client {
                 let attempt = (request.url.to_string(), alerts.len(), request.path.to_string());
                 network.attempts.lock().expect("lock is not poisoned").push(attempt);
             }
-            let has = |start: &str| {
-                let mut names =
-                    alerts.iter().filter_map(|alert| alert["labels"]["alertname"].as_str());
-                names.any(|name| name.starts_with(start))
-            };
             let mut response = status(200);
             match network.behavior(&request.url) {
                 Behavior::Up | Behavior::SlowStatus(_) => {}
@@ -188,12 +217,6 @@ impl Post for Client {
                     tokio::time::sleep(pause).await;
                     panic!("injected panic");
                 }
-                Behavior::Rejects(name) if has(name) => {
-                    return Ok(PostResponse { body: format!("\"bad {name}\"\n"), ..status(400) });
-                }
-                Behavior::FailsOn(name, 0) if has(name) => return Err(failed("connection lost")),
-                Behavior::FailsOn(name, code) if has(name) => return Ok(status(code)),
-                Behavior::Rejects(_) | Behavior::FailsOn(..) => {}
                 Behavior::RetryAfter(pause) => {
                     return Ok(PostResponse { retry_after: Some(pause), ..status(429) });
                 }
@@ -203,8 +226,9 @@ impl Post for Client {
                         return Ok(PostResponse { tocsin: response.tocsin, ..status(508) });
                     }
                 }
+                other => response = respond_by_content(&other, &alerts, request.timeout).await?,
             }
-            if !alerts.is_empty() {
+            if response.status == 200 && !alerts.is_empty() {
                 network
                     .accepted
                     .lock()

@@ -73,3 +73,32 @@ async fn a_tocsin_that_relies_on_this_one_does_not_count() {
     rig.network.set("one", Behavior::Tocsin("them,us"));
     assert_eq!(attempts(&rig, 10).await, [false]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_target_that_rejects_probes_still_gets_alerts() {
+    let rig = probing().await;
+    rig.network.set("one", Behavior::RejectsProbes);
+    assert!(attempts(&rig, 15).await.contains(&false));
+    rig.push(rig.firing(numbered(0..1)));
+    tokio::time::sleep(INTERVAL).await;
+    assert_eq!(rig.network.names("one"), numbered(0..1));
+}
+
+/// Otherwise the backup would be paged for the alerts that it has accepted.
+#[tokio::test(start_paused = true)]
+async fn an_alertmanager_counts_as_up_while_hanging_alerts_leave_no_time_for_probes() {
+    let rig = probing().await;
+    rig.network.set("one", Behavior::HangsOn("alert"));
+    rig.push(rig.firing(numbered(0..16)));
+    assert!(attempts(&rig, 60).await.contains(&true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn with_a_fallback_a_probe_that_finds_a_restart_resends_every_firing_alert() {
+    let rig = probing().await;
+    rig.push(rig.firing(numbered(0..2)));
+    rig.settle().await;
+    rig.network.restart("one");
+    tokio::time::sleep(INTERVAL * 2).await;
+    assert_eq!(rig.network.batches("one"), [2, 2]);
+}

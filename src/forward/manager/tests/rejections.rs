@@ -202,3 +202,25 @@ async fn a_login_page_is_not_a_delivery() {
     names.sort();
     assert_eq!(names, numbered(0..3));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_new_alert_does_not_wait_until_a_hanging_batch_is_bisected() {
+    let rig = Rig::with(&["am"], |_| {}).await;
+    rig.network.set("am", Behavior::HangsOn("alert"));
+    rig.push(rig.firing(numbered(0..16)));
+    tokio::time::sleep(Duration::from_secs(15)).await;
+    rig.push(rig.firing(["ordinary".to_owned()]));
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    assert_eq!(rig.network.names("am"), ["ordinary"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_alertmanager_stops_failing_when_its_only_blocked_alert_times_out() {
+    let rig = Rig::with(&["am"], |_| {}).await;
+    rig.network.set("am", Behavior::FailsOn("alert", 403));
+    rig.push(rig.firing(numbered(0..1)));
+    for failing in [1.0, 0.0] {
+        tokio::time::sleep(Duration::from_secs(150)).await;
+        assert_eq!(rig.metric("tocsin_alertmanager_failing", "am"), Some(failing));
+    }
+}

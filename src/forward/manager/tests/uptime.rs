@@ -102,3 +102,16 @@ async fn an_older_process_in_another_tasks_status_shows_a_load_balancer() {
     let warnings = rig.manager.queues().await.remove(0).warnings.concat();
     assert!(warnings.contains("balances over several Alertmanagers"), "{warnings}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn another_tasks_failed_status_request_does_not_hide_a_restart_from_a_resolve() {
+    let rig = Rig::with(&["am"], |_| {}).await;
+    rig.push(rig.firing(["a", "b"].map(String::from)));
+    tokio::time::sleep(Duration::from_secs(15)).await;
+    rig.network.started.lock().unwrap().insert("am".to_owned(), 1);
+    let to = Destination { set: [1; 16], url: "http://am:9093/api/v2/alerts".into() };
+    rig.manager.note_status(to, StatusResponse::default());
+    rig.push(rig.resolved(["b".to_owned()]));
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert_eq!(rig.network.names("am").split_off(2), ["a", "b"]);
+}
