@@ -36,6 +36,8 @@ struct State {
     cut_before: Option<u64>,
     write_error: Option<io::ErrorKind>,
     sync_error: Option<io::ErrorKind>,
+    open_errors: BTreeMap<String, io::ErrorKind>,
+    lists_in_reverse: bool,
     sync_hangs: bool,
     sync_lies: bool,
     /// The size of the volume, if it is limited.
@@ -66,6 +68,16 @@ impl SimulatedDisk {
     /// reading.
     pub fn fail_writes(&self, error: Option<io::ErrorKind>) {
         self.state().write_error = error;
+    }
+
+    /// Makes opening this file fail with `error`.
+    pub fn fail_opens(&self, name: &str, error: io::ErrorKind) {
+        self.state().open_errors.insert(name.to_owned(), error);
+    }
+
+    /// Lists the files by descending name. A real directory has no order.
+    pub fn list_in_reverse(&self) {
+        self.state().lists_in_reverse = true;
     }
 
     /// Limits the total size of all files.
@@ -240,7 +252,8 @@ impl Files for SimulatedDisk {
             let modified = SystemTime::UNIX_EPOCH + Duration::from_secs(content.modified);
             Some(Entry { name: name.clone(), bytes: content.bytes.len() as u64, modified })
         };
-        Ok(state.names.iter().filter(|(name, _)| !name.contains('/')).filter_map(entry).collect())
+        let entries = state.names.iter().filter(|(name, _)| !name.contains('/')).filter_map(entry);
+        Ok(if state.lists_in_reverse { entries.rev().collect() } else { entries.collect() })
     }
 
     fn space(&self) -> Option<Space> {
@@ -248,6 +261,9 @@ impl Files for SimulatedDisk {
     }
 
     fn open(&self, name: &str) -> io::Result<Box<dyn Input>> {
+        if let Some(&kind) = self.state().open_errors.get(name) {
+            return Err(kind.into());
+        }
         Ok(Box::new(self.read(name).ok_or(io::ErrorKind::NotFound)?))
     }
 

@@ -274,3 +274,36 @@ async fn positions_continue_after_a_damaged_snapshot_whose_log_is_gone() {
     let (journal, ..) = open(disk, options());
     assert_eq!(append_synced(&journal, "next").await.get(), 8);
 }
+
+#[tokio::test]
+async fn a_segment_that_may_not_be_read_sets_the_journal_aside_whole() {
+    let disk = three_records().await;
+    let bytes = disk.read(FIRST);
+    disk.fail_opens(FIRST, std::io::ErrorKind::PermissionDenied);
+    let (journal, ..) = open(disk.clone(), options());
+    assert!(journal.stats().set_aside.unwrap().contains("no permission to read"));
+    assert_eq!(disk.read(&format!("set-aside-1/{FIRST}")), bytes);
+}
+
+#[tokio::test]
+async fn a_segment_that_cannot_be_opened_is_reported_and_not_overwritten() {
+    let disk = three_records().await;
+    let bytes = disk.read(FIRST);
+    disk.fail_opens(FIRST, std::io::ErrorKind::Other);
+    let (journal, _, report) = open(disk.clone(), options());
+    assert_eq!(report.damaged, [FIRST]);
+    append_synced(&journal, "next").await;
+    assert_eq!(disk.read(FIRST), bytes);
+}
+
+#[tokio::test]
+async fn the_log_replaces_a_snapshot_that_becomes_unreadable_during_recovery() {
+    let disk = three_records().await;
+    let (journal, ..) = open(disk.clone(), options());
+    soon(journal.close(state("all"))).await;
+
+    let mut recovery = Journal::recover(disk.clone(), options()).unwrap();
+    disk.fail_opens(&FileKind::Snapshot.name(3), std::io::ErrorKind::Other);
+    assert!(recovery.snapshot().is_none());
+    assert_eq!(recovery.next_record(), Some((Position(1), &b"one"[..])));
+}

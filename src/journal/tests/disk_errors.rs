@@ -327,3 +327,16 @@ async fn a_full_disk_deletes_obsolete_files() {
     let kept: Vec<String> = kept(&disk);
     assert_eq!(kept, ["00000000000000000004.snapshot"]);
 }
+
+/// The last snapshot's name may not survive a power loss.
+#[tokio::test]
+async fn a_full_disk_that_cannot_sync_keeps_the_previous_snapshot() {
+    let disk = SimulatedDisk::new();
+    let (journal, ..) = open(disk.clone(), options());
+    write_two_snapshots(&journal).await;
+    disk.fail_syncs(Some(ErrorKind::Other));
+    disk.fail_writes(Some(ErrorKind::StorageFull));
+    append(&journal, "too much");
+    broken(&journal).await;
+    assert!(disk.read("00000000000000000001.snapshot").is_some());
+}

@@ -99,3 +99,12 @@ async fn repair(journal: &Journal, text: &str) {
     })
     .await;
 }
+
+/// Writes `state 1` and `state 2`, each after one record.
+async fn write_two_snapshots(journal: &Journal) {
+    for number in 1..=2 {
+        append_synced(journal, "record").await;
+        journal.snapshot(state(&format!("state {number}")));
+        until(journal, |journal| journal.stats().snapshots == number).await;
+    }
+}

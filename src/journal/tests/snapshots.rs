@@ -203,3 +203,17 @@ async fn the_directory_never_holds_more_than_the_retention() {
     assert!(peak > 40_000, "old files are kept up to the limit: {peak}");
     assert!(recovered(&disk).1.damaged.is_empty());
 }
+
+#[tokio::test]
+async fn recovery_does_not_depend_on_the_order_of_the_directory() {
+    let disk = SimulatedDisk::new();
+    let (journal, ..) = open(disk.clone(), options());
+    write_two_snapshots(&journal).await;
+    append_synced(&journal, "last").await;
+
+    let disk = disk.power_cut(0);
+    disk.list_in_reverse();
+    let (_journal, contents, _) = open(disk, options());
+    assert_eq!(contents.snapshot.as_deref(), Some("state 2"));
+    assert_eq!(contents.records, ["last"]);
+}
