@@ -159,3 +159,43 @@ fn an_event_is_due_once_its_fastest_pager_is() {
     world.run(10);
     assert_eq!(paged(&world), ["team/webhook/0"]);
 }
+
+#[test]
+fn a_mute_that_begins_after_the_timeout_only_delays_the_backup() {
+    let mut world = world(true, 1);
+    world.answer("team", Answer::Never);
+    world.run(1);
+    world.push(vec![event(&world, "a")]);
+    world.wait(5 * MINUTE + 5);
+    world.copy_silence("a", 8 * MINUTE);
+    world.push(vec![with_link(&world, "Maintenance", MINUTE)]);
+    world.run(12);
+    assert_eq!(paged(&world), ["team/webhook/0"]);
+}
+
+#[test]
+fn an_event_whose_silence_ends_before_its_timeout_is_kept_for_the_alertmanager() {
+    let mut world = world(true, 1);
+    world.sidecar.answers.insert("team".to_owned(), Answer::Refuse);
+    world.copy_silence("a", 4 * MINUTE);
+    push_in_outage(&mut world);
+    world.run(8);
+    restart(&mut world);
+    world.run(10);
+    assert_eq!(notified(&world), ["a"]);
+}
+
+#[test]
+fn a_rejected_event_waits_for_a_broken_backup_without_confirmation() {
+    let mut world = world(true, 1);
+    world.flags.confirm = false;
+    world.flags.pagers = None;
+    world.start();
+    world.alertmanagers[0].rejects.insert("a", 400);
+    world.sidecar.answers.insert("team".to_owned(), Answer::Refuse);
+    world.push(vec![event(&world, "a")]);
+    world.run(8);
+    world.sidecar.answers.clear();
+    world.run(10);
+    assert_eq!(paged(&world), ["team/webhook/0"]);
+}

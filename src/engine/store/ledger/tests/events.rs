@@ -9,6 +9,11 @@ fn event(name: &str, starts: i64, ends: i64) -> Alert {
     Alert { generator_url: "".into(), ..alert(name, starts, ends) }
 }
 
+/// The event `a` without `endsAt`, as pushed at `now`.
+fn open_ended(now: i64) -> Alert {
+    Alert { timeout: true, ..event("a", -5, now + 300) }
+}
+
 impl Fixture {
     fn lost(&self) -> Vec<(&str, Loss)> {
         self.0.ledger().lost_events().iter().map(|(name, it)| (name.as_str(), it.loss)).collect()
@@ -141,4 +146,69 @@ fn the_first_contact_holds_only_the_resolves_from_before_the_alertmanagers_start
     fixture.0.handle(at(21), Event::Restarted { destination: am.clone(), started_at: at(10) });
     assert_eq!(fixture.names(159, &am), ["after"]);
     assert_eq!(fixture.names(160, &am), ["before", "after"]);
+}
+
+#[test]
+fn an_accepted_event_is_kept_once_a_repeat_omits_its_end() {
+    let am = to(1, "am");
+    let mut fixture = Fixture::with(std::slice::from_ref(&am));
+    fixture.push(0, event("a", -5, 60));
+    fixture.send(0, &am, ChangeOutcome::Delivered);
+    let id = fixture.push(10, open_ended(10));
+    assert_eq!(fixture.0.backlog(at(320), &am, at(320), Refill::All, 10).ids, [id]);
+}
+
+/// Alertmanager would read it as a resolve.
+#[test]
+fn a_kept_event_that_gets_an_end_is_not_sent_after_it() {
+    let am = to(1, "am");
+    let mut fixture = Fixture::with(std::slice::from_ref(&am));
+    fixture.push(0, open_ended(0));
+    fixture.push(10, event("a", -5, 400));
+    assert_eq!(fixture.names(399, &am), ["a"]);
+    assert_eq!(fixture.names(401, &am), [""; 0]);
+}
+
+#[test]
+fn an_event_that_one_replica_rejects_is_kept_for_the_other() {
+    let (up, down) = (to(1, "up"), to(1, "down"));
+    let mut fixture = Fixture::with(&[up.clone(), down.clone()]);
+    fixture.push(0, open_ended(0));
+    fixture.send(0, &up, ChangeOutcome::Rejected);
+    fixture.0.handle(at(310), Event::Attempted { destination: up, accepted: true });
+    assert_eq!(fixture.names(320, &down), ["a"]);
+}
+
+#[test]
+fn a_failed_request_does_not_show_that_an_event_has_had_its_timeout() {
+    let am = to(1, "am");
+    let mut fixture = Fixture::with(std::slice::from_ref(&am));
+    let id = fixture.push(0, open_ended(0));
+    fixture.send(0, &am, ChangeOutcome::Delivered);
+    fixture.0.handle(at(310), Event::Attempted { destination: am.clone(), accepted: false });
+    assert_eq!(fixture.0.backlog(at(320), &am, at(320), Refill::All, 10).ids, [id]);
+}
+
+/// With an old start, it would flush its group before the other events arrive.
+#[test]
+fn an_event_that_has_waited_in_the_queue_is_sent_without_its_start() {
+    let am = to(1, "am");
+    let mut fixture = Fixture::with(std::slice::from_ref(&am));
+    fixture.push(0, open_ended(0));
+    assert_eq!(fixture.due(9, &am)[0].alert.starts_at, at(-5));
+    assert_eq!(fixture.due(11, &am)[0].alert.starts_at, Timestamp::ZERO);
+}
+
+#[test]
+fn after_a_restart_resolves_wait_for_a_kept_event_that_has_timed_out() {
+    let am = to(1, "am");
+    let mut fixture = Fixture::with(std::slice::from_ref(&am));
+    fixture.push(0, open_ended(0));
+    fixture.push(400, alert("ended", 0, 400));
+    fixture.0.backlog(at(400), &am, at(400), Refill::All, 10);
+    assert_eq!(fixture.names(410, &am), ["a"]);
+
+    fixture.send(410, &am, ChangeOutcome::Delivered);
+    assert_eq!(fixture.names(411, &am), [""; 0]);
+    assert_eq!(fixture.names(412, &am), ["ended"]);
 }

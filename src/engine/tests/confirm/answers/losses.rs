@@ -261,3 +261,55 @@ fn a_miss_is_left_out_if_the_alert_has_paged_the_backup_since() {
     world.fire("a");
     assert_eq!(told_after(&mut world, 3 * MINUTE, "a"), ["b"]);
 }
+
+#[test]
+fn another_groups_delivery_does_not_make_up_for_a_failed_flush() {
+    for (other, answer, then) in
+        [("apart", Answer::Refuse, Answer::Ok), ("noise", Answer::Retry, Answer::Retry)]
+    {
+        // The reload moves the flush to 7:00. One read shows both its failure and the delivery.
+        let mut world = with_paged_group();
+        world.run(2);
+        reload(&mut world.alertmanagers[0], world.sidecar.now);
+        world.run(6);
+        world.read_phase = u64::MAX;
+        world.answer("team", answer);
+        world.fire("b");
+        world.wait(45);
+        world.fire(other);
+        world.wait(20);
+        world.answer("team", then);
+        world.wait(20);
+        world.read_phase = 0;
+        assert_eq!(told_after(&mut world, 0, "b"), ["b"], "{other}");
+    }
+}
+
+#[test]
+fn a_page_that_a_restart_has_delayed_does_not_show_when_its_group_was_due() {
+    let mut world = lone();
+    world.fire("a");
+    world.fire("b");
+    world.wait(10);
+    world.confirm();
+    world.read_phase = u64::MAX;
+    world.restart_alertmanagers();
+    world.wait(35);
+    world.resolve("b");
+    world.wait(40);
+    world.read_phase = 0;
+    world.run(9);
+    assert_eq!(Vec::from_iter(batches(&world).flat_map(names)), ["b"]);
+}
+
+#[test]
+fn a_firing_between_two_flushes_is_told_if_its_page_to_the_backup_has_failed() {
+    let mut world = with_paged_group();
+    world.sidecar.answers.insert("team".to_owned(), Answer::Refuse);
+    world.kill_alertmanagers();
+    world.fire("b");
+    world.wait(3 * MINUTE + 10);
+    world.restart_alertmanagers();
+    world.sidecar.answers.clear();
+    assert_eq!(told_after(&mut world, 0, "b"), ["b"]);
+}
