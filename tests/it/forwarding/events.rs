@@ -1,10 +1,11 @@
-//! Events beside a real Alertmanager.
+//! Events that the binary forwards.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::{Value, json};
 
-use crate::harness::{Alertmanager, Release, Tocsin, TocsinBuilder, ago, eventually};
+use crate::harness::{Alertmanager, Release, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually};
 use crate::intake::scripts::ROUTING;
 
 /// Pushes an event, and returns true if tocsin lets it fire for over an hour.
@@ -70,4 +71,27 @@ async fn a_reboot_loses_no_event_and_those_without_an_end_start_again() {
 async fn all_three(alertmanager: &Alertmanager) -> Vec<Value> {
     let listed = || async { Some(alertmanager.alerts().await).filter(|all| all.len() == 3) };
     eventually("three events", listed).await
+}
+
+#[tokio::test]
+async fn an_event_that_times_out_at_a_failing_alertmanager_is_sent_again() {
+    let (sink, has_accepted) = (Sink::start().await, AtomicBool::new(false));
+    sink.set_handler(move |request| {
+        let is_failing = has_accepted.fetch_or(!request.alerts().is_empty(), Ordering::Relaxed);
+        if is_failing { Reply::Status(429) } else { Reply::Ok }
+    });
+    let config = json!({
+        "global": { "resolve_timeout": "1s" },
+        "alerting": { "alertmanagers": [{ "static_configs": [{ "targets": [sink.address()] }] }] },
+    });
+    let tocsin = TocsinBuilder::new(&config.to_string()).start().await;
+    assert_eq!(tocsin.push(&json!([{ "labels": { "n": "once" } }])).await, Ok(200));
+    sink.wait_for(1).await;
+
+    // This shows the failure sooner than a probe.
+    assert_eq!(tocsin.push(&json!([{ "labels": { "n": "other" } }])).await, Ok(200));
+    eventually("a second copy", || async {
+        sink.bodies()[1..].iter().any(|body| body.to_string().contains("once")).then_some(())
+    })
+    .await;
 }

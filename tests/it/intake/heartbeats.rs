@@ -1,5 +1,8 @@
 //! `expected_alerts`, and the recipe for an outgoing heartbeat.
 
+use std::time::Duration;
+
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::harness::{Prometheus, Reply, Sink, TocsinBuilder, eventually};
@@ -119,4 +122,33 @@ async fn the_outgoing_heartbeat_stops_while_a_receiver_fails() {
     let sent = switch.count();
     oncall.set_reply(Reply::Ok);
     eventually("heartbeats resume", || async { (switch.count() > sent).then_some(()) }).await;
+}
+
+#[tokio::test]
+async fn a_heartbeat_that_came_due_while_tocsin_was_down_gets_time_to_arrive() {
+    let sink = Sink::start().await;
+    let builder = TocsinBuilder::new(&alertmanager_yml(&sink));
+    std::fs::create_dir(builder.directory().join("data")).unwrap();
+    let stored = r#"{"eu":{"firstLoaded":1,"lastReceived":1,"missing":false,"labels":{"a":"b"}}}"#;
+    let builder = builder.file("data/expected_alerts.json", stored);
+    let tocsin = with_tocsin_yml(builder, &EXPECTED.replace("1s", "1h")).start().await;
+    tocsin.push(&json!([{ "labels": { "alertname": "Other" } }])).await.unwrap();
+    assert_eq!(tocsin.firing("alertname").await, ["Other"]);
+}
+
+#[tokio::test]
+async fn a_heartbeat_that_came_due_during_a_suspension_gets_time_to_arrive() {
+    let sink = Sink::start().await;
+    let builder = TocsinBuilder::new(&alertmanager_yml(&sink));
+    let tocsin = with_tocsin_yml(builder, &EXPECTED.replace("1s", "3s")).start().await;
+    tocsin.signal("STOP").await;
+    tokio::time::sleep(Duration::from_secs(15)).await;
+    let resumed_at = Timestamp::now();
+    tocsin.signal("CONT").await;
+
+    sink.wait_for_body(|body| is_missing_alert(body, "firing")).await;
+    let raised_at: Timestamp =
+        sink.bodies()[0]["alerts"][0]["startsAt"].as_str().unwrap().parse().unwrap();
+    // A slow machine may raise it before the suspension.
+    assert!(!(resumed_at..resumed_at + Duration::from_secs(2)).contains(&raised_at));
 }

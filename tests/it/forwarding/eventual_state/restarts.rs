@@ -9,7 +9,7 @@ use super::{
     alertmanager_yml, fires, let_groups_flush, notifying, push, resolved, sync_outcomes,
     wait_for_notifications, wait_until_accepting,
 };
-use crate::harness::{Received, Sink, Tocsin, TocsinBuilder, eventually, free_addr};
+use crate::harness::{Received, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr};
 
 #[derive(Debug, Clone, Copy)]
 enum Stop {
@@ -285,4 +285,27 @@ async fn a_rule_engine_that_falls_silent_is_reported() {
     push(&tocsin, &[of_prometheus(fires("shop", "Down", 3600.0))]).await;
     eventually("RuleEngineSilent resolves", || reported("resolved")).await;
     silent_alerts(None).await;
+}
+
+/// No push follows the timer that sends the page, so only its own record shows that it was sent.
+#[tokio::test]
+async fn a_page_that_was_in_flight_at_a_crash_is_resolved() {
+    let hook = Sink::start().await;
+    hook.set_reply(Reply::Held);
+    let config = format!(
+        "route: {{receiver: team, group_wait: 1s, group_interval: 1s}}\n\
+         receivers: [{{name: team, webhook_configs: [{{url: 'http://{}'}}]}}]\n",
+        hook.address()
+    );
+    let mut tocsin = notifying(&config).start().await;
+    let labels = json!({ "alertname": "Down" });
+    push(&tocsin, &[json!({ "labels": labels })]).await;
+    hook.wait_for_body(|body| body["status"] == "firing").await;
+    tocsin.kill().await;
+
+    // A repeat that is delivered would be reason enough for the resolve.
+    hook.set_reply(Reply::Status(400));
+    tocsin.start().await;
+    push(&tocsin, &[json!({ "labels": labels, "endsAt": ago(0) })]).await;
+    hook.wait_for_body(|body| body["status"] == "resolved").await;
 }

@@ -4,8 +4,8 @@ use super::model::{Labels, Route, Rule, Setup};
 use super::world::{MINUTE, World, rejected};
 use crate::model::{DeliveryOutcome, FailureReason};
 
-/// A drilled setup in which Alertmanager pages `oncall` for the one rule, `A`.
-fn protected() -> World {
+/// A setup in which Alertmanager pages `oncall` for the one rule, `A`.
+fn undrilled() -> World {
     let routes = [Route::to("oncall"), Route::to("backup")];
     let labels = Labels { name: "A", severity: "critical", team: "db" };
     let rule = Rule { labels, has_templated_severity: false, has_static_team: true };
@@ -21,6 +21,11 @@ fn protected() -> World {
         ..Setup::generate(0)
     });
     world.run(1);
+    world
+}
+
+fn protected() -> World {
+    let mut world = undrilled();
     world.drill();
     assert_eq!(world.verdict().lines(), ["PROTECTED  If Alertmanager does not page, tocsin does."]);
     world
@@ -208,4 +213,21 @@ fn a_crash_loop_of_the_only_alertmanager_stops_the_heartbeat_until_it_has_run_fo
     }
     world.run(3);
     assert_shows(&mut world, true, "has started 3 times");
+}
+
+#[test]
+fn the_heartbeat_does_not_start_before_the_first_drill() {
+    let mut world = undrilled();
+    assert_shows(&mut world, false, "has never delivered");
+    assert!(!world.verdict().keeps_heartbeat());
+}
+
+#[test]
+fn an_earlier_delivery_that_is_counted_late_does_not_prove_new_settings() {
+    let mut world = protected();
+    world.run(2);
+    world.key = "second";
+    world.verdict();
+    world.count_delivery(world.now - MINUTE);
+    assert_shows(&mut world, false, "is not yet proven with its present settings");
 }

@@ -208,6 +208,10 @@ impl World {
         self.engine.count_test(self.now, backup(), &outcome, false);
     }
 
+    pub(super) fn count_delivery(&mut self, at: Timestamp) {
+        self.engine.count_test(at, backup(), &DeliveryOutcome::Delivered(None), false);
+    }
+
     pub(super) fn fire_every_rule(&mut self) {
         self.firing_since = Some(self.now);
     }
