@@ -366,6 +366,7 @@ impl Alertmanager {
                     self.queue.put_back(&waiting, now);
                     None
                 } else {
+                    self.bisector.distrust(instant);
                     self.bisector.record_failure(batch.ids, false, instant)
                 };
 

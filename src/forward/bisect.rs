@@ -5,9 +5,9 @@
 //!
 //! An alert that fails alone is rejected immediately if the status blames it. Otherwise it is
 //! rejected after [`MAX_ATTEMPTS`], and only if other alerts were accepted meanwhile. If an
-//! Alertmanager accepts an alert that failed alone before, its failures are random and do not count
-//! for [`DISTRUST_PERIOD`]. A rejected alert is retried, alone, each time the rule engine resends
-//! it.
+//! Alertmanager fails an empty request too, or accepts an alert that failed alone before, its
+//! failures do not count for [`DISTRUST_PERIOD`]. A rejected alert is retried, alone, each time the
+//! rule engine resends it.
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::time::Duration;
@@ -117,8 +117,13 @@ impl Bisector {
         self.failures = 0;
         self.throttled_until = None;
         if self.forget(ids) {
-            self.distrusted_until = Some(now + DISTRUST_PERIOD);
+            self.distrust(now);
         }
+    }
+
+    /// The Alertmanager has failed through no fault of an alert.
+    pub(super) fn distrust(&mut self, now: Instant) {
+        self.distrusted_until = Some(now + DISTRUST_PERIOD);
     }
 
     /// Forgets these alerts. Returns true if one had failed alone without being rejected.

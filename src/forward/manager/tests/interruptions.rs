@@ -221,3 +221,18 @@ async fn an_alert_that_times_out_while_a_late_resolve_is_checked_is_left_out() {
     wait(30).await;
     assert_eq!(rig.network.names("am"), ["ended"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn failures_during_an_outage_do_not_count_against_an_alert() {
+    for outage in [40, 60, 80] {
+        let rig = idle().await;
+        rig.network.set("am", Behavior::Status(500));
+        rig.push(rig.firing(numbered(0..1)));
+        wait(outage).await;
+
+        rig.network.set("am", Behavior::FailsOn("alert0000", 500));
+        rig.push(rig.firing(numbered(1..2)));
+        wait(30).await;
+        assert_eq!(after_repair(&rig).await, numbered(0..2), "after {outage}s");
+    }
+}
