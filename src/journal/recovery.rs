@@ -170,12 +170,12 @@ impl Recovery {
             let position = *self.snapshots.last()?;
             match SnapshotReader::open(&*self.files, position) {
                 Ok(reader) => return Some(reader),
-                Err(err) => self.reject(position, &err.to_string()),
+                Err(err) => self.reject_snapshot(&err.to_string()),
             }
         }
     }
 
-    /// Falls back to the previous snapshot, because the owner cannot decode this one. Call it
+    /// Falls back to the previous snapshot, because this one cannot be read or decoded. Call it
     /// before [`Recovery::next_record`], then call [`Recovery::snapshot`] again.
     pub fn reject_snapshot(&mut self, reason: &str) {
         if let Some(&position) = self.snapshots.last() {
@@ -308,7 +308,6 @@ impl Recovery {
         );
         self.damaged.insert(name);
         self.snapshots.retain(|&other| other != position);
-        self.last = self.snapshots.last().copied().unwrap_or(0);
     }
 
     /// Finds the next record. Returns its position and its range in the current reader.

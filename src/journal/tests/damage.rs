@@ -302,6 +302,10 @@ async fn the_log_replaces_a_snapshot_that_becomes_unreadable_during_recovery() {
     let (journal, ..) = open(disk.clone(), options());
     soon(journal.close(state("all"))).await;
 
+    let (journal, ..) = open(disk.clone(), options());
+    append_synced(&journal, "four").await;
+    let disk = disk.power_cut(0);
+
     let mut recovery = Journal::recover(disk.clone(), options()).unwrap();
     disk.fail_opens(&FileKind::Snapshot.name(3), std::io::ErrorKind::Other);
     assert!(recovery.snapshot().is_none());
