@@ -236,3 +236,31 @@ async fn failures_during_an_outage_do_not_count_against_an_alert() {
         assert_eq!(after_repair(&rig).await, numbered(0..2), "after {outage}s");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_late_resolve_does_not_end_a_firing_that_another_sender_has_kept_alive() {
+    let rig = idle().await;
+    let resolves = rig.resolved(["alive", "ended"].map(str::to_owned));
+    *rig.network.firing_since.lock().unwrap() = Some(resolves[0].starts_at);
+    rig.network.set("am", Behavior::Down);
+    rig.push(resolves);
+    wait(10).await;
+
+    rig.network.firing.lock().unwrap().insert("alive".to_owned(), (rig.clock)());
+    assert_eq!(after_repair(&rig).await, ["ended"]);
+}
+
+/// Otherwise a long outage would end with a request for each alert.
+#[tokio::test(start_paused = true)]
+async fn a_bisected_batch_is_whole_again_after_eight_failures() {
+    let rig = idle().await;
+    rig.network.set("am", Behavior::Status(500));
+    rig.push(rig.firing(numbered(0..16)));
+    for _ in 0..60 {
+        if rig.network.attempts("am") < 8 {
+            wait(1).await;
+        }
+    }
+    after_repair(&rig).await;
+    assert_eq!(rig.network.batches("am"), [16]);
+}

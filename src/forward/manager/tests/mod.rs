@@ -74,6 +74,8 @@ struct Network {
     started: Mutex<BTreeMap<String, i64>>,
     /// The `startsAt` and `updatedAt` of each alert that the Alertmanagers list as firing, by name.
     firing: Mutex<BTreeMap<String, Timestamp>>,
+    /// Overrides their `startsAt`.
+    firing_since: Mutex<Option<Timestamp>>,
     /// The URL of each status request.
     status_requests: Mutex<Vec<String>>,
 }
@@ -268,10 +270,9 @@ impl Post for Client {
     fn firing(&self, _url: Arc<str>, _timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>> {
         let firing = self.0.firing.lock().expect("lock is not poisoned");
         let labels = |name: &str| LabelSet::from_iter([("alertname", name)]);
-        let firing = firing
-            .iter()
-            .map(|(name, at)| (labels(name), Listed { starts_at: *at, updated_at: *at }))
-            .collect();
+        let since = *self.0.firing_since.lock().expect("lock is not poisoned");
+        let listed = |at: Timestamp| Listed { starts_at: since.unwrap_or(at), updated_at: at };
+        let firing = firing.iter().map(|(name, at)| (labels(name), listed(*at))).collect();
         Box::pin(std::future::ready(firing))
     }
 }

@@ -212,3 +212,19 @@ fn after_a_restart_resolves_wait_for_a_kept_event_that_has_timed_out() {
     assert_eq!(fixture.names(411, &am), [""; 0]);
     assert_eq!(fixture.names(412, &am), ["ended"]);
 }
+
+#[test]
+fn a_resolve_that_is_the_first_push_after_a_restart_waits_for_a_lost_event() {
+    let am = to(1, "am");
+    let mut fixture = Fixture::with(std::slice::from_ref(&am));
+    fixture.push(0, event("a", 0, 600));
+    fixture.send(0, &am, ChangeOutcome::Delivered);
+    fixture.0.backlog(at(10), &am, at(10), Refill::Events, 10);
+    fixture.push(11, alert("ended", 0, 11));
+    fixture.0.backlog(at(11), &am, at(10), Refill::RuleEngines, 10);
+    assert_eq!(fixture.names(20, &am), ["a"]);
+
+    fixture.send(20, &am, ChangeOutcome::Delivered);
+    assert_eq!(fixture.names(21, &am), [""; 0]);
+    assert_eq!(fixture.names(22, &am), ["ended"]);
+}
