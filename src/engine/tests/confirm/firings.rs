@@ -132,6 +132,21 @@ fn time_does_not_carry_over_a_long_pause_or_a_notification() {
     assert_eq!(repaired.pages(), NOTHING);
 }
 
+/// The group flushes at 0:30, 5:30 and 10:30. No notification of the resolve shows that it works.
+#[test]
+fn time_does_not_carry_over_from_a_firing_between_two_flushes() {
+    let receivers = vec![receiver("team", &[false])];
+    let mut world = firing(&PlanDefinition { receivers, ..upstream() });
+    world.wait(40);
+    world.fire("b");
+    world.run_to_second(5 * MINUTE + 20);
+    world.resolve("b");
+    world.wait(20);
+    world.fire("b");
+    world.run(15);
+    assert_eq!((world.states("b"), world.pages()), (vec!["confirmed at 10:30".into()], vec![]));
+}
+
 #[test]
 #[ignore = "slow"]
 fn flapping_pages_no_one_while_the_receiver_works() {

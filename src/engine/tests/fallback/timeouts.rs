@@ -95,6 +95,16 @@ fn a_timeout_is_resolved_once_its_rule_engine_has_pushed_for_three_validities() 
 }
 
 #[test]
+fn a_second_and_shorter_outage_of_the_rule_engine_restarts_the_count() {
+    let mut world = timed_out(PROMETHEUS);
+    world.run(24);
+    push_until(&mut world, PROMETHEUS, &["-b"], 28);
+    world.run(36);
+    push_until(&mut world, PROMETHEUS, &["-b"], 53);
+    assert_eq!(world.pages(), ["52:00 -a"]);
+}
+
+#[test]
 #[ignore = "slow"]
 fn the_daemon_can_confirm_a_timeout_unless_the_alert_is_valid() {
     let confirm = |world: &mut World| {
