@@ -429,3 +429,71 @@ async fn expire_journal(journal: Journal) {
         journal.expire(clock::system_now());
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::ops::Range;
+    use std::path::Path;
+    use std::pin::pin;
+    use std::task::{Context, Waker};
+
+    use super::*;
+    use crate::daemon::handle::PushOutcome;
+    use crate::history::PushOrigin;
+    use crate::journal::SimulatedDisk;
+    use crate::model::{Alert, LabelSet};
+
+    async fn start(directory: &Path, disk: SimulatedDisk) -> Daemon {
+        let config = directory.join("prometheus.yml");
+        let text = "alerting: {alertmanagers: [{static_configs: [{targets: []}]}]}";
+        std::fs::write(&config, text).unwrap();
+        let options = Options {
+            config_files: vec![config],
+            storage_path: directory.to_owned(),
+            auto_reload: false,
+            ..Options::default()
+        };
+        Daemon::start(&options, disk, Vec::new(), "http://tocsin", &Registry::new()).await.unwrap()
+    }
+
+    async fn push(handle: &Handle, numbers: Range<usize>) -> PushOutcome {
+        let now = clock::now();
+        let alerts = numbers.map(|number| Alert {
+            labels: LabelSet::from_iter([("n", number.to_string())]),
+            annotations: LabelSet::default(),
+            starts_at: now,
+            ends_at: now + Duration::from_hours(1),
+            updated_at: now,
+            generator_url: "".into(),
+            timeout: false,
+        });
+        handle.push(alerts.collect(), "".into(), PushOrigin::from_sender("script")).await
+    }
+
+    #[tokio::test]
+    async fn a_push_that_outlasts_the_shutdown_is_rejected() {
+        let directory = tempfile::tempdir().unwrap();
+        let daemon = start(directory.path(), SimulatedDisk::new()).await;
+        let handle = Arc::clone(daemon.handle());
+        daemon.stop(Duration::ZERO).await;
+        assert_eq!(push(&handle, 0..1).await, PushOutcome::Stopping);
+    }
+
+    #[tokio::test]
+    async fn a_large_push_waits_for_the_disk_until_its_last_chunk() {
+        let (directory, disk) = (tempfile::tempdir().unwrap(), SimulatedDisk::new());
+        let daemon = start(directory.path(), disk.clone()).await;
+        let handle = daemon.handle();
+
+        // One poll submits the first chunk, which is on disk once a later push has been accepted.
+        let mut large = pin!(push(handle, 1..1002));
+        assert!(large.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+        assert_eq!(push(handle, 0..1).await, PushOutcome::Accepted);
+
+        disk.hang_syncs(true);
+        let (outcome, is_durable) = (large.await, handle.journal.status().is_durable());
+        disk.hang_syncs(false);
+        assert_eq!(outcome, PushOutcome::Accepted);
+        assert!(!is_durable, "the last alert was accepted as durable, but is not on disk");
+    }
+}
