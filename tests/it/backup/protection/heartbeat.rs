@@ -157,6 +157,19 @@ async fn the_receivers_proxy_is_used_without_their_credentials_and_bypassed_if_i
 }
 
 #[tokio::test]
+async fn the_heartbeats_own_proxy_replaces_the_receivers() {
+    let (sink, switch) = (Sink::start().await, Switch::start().await);
+    let (own, global) = (Switch::start().await, Switch::start().await);
+    let through = |proxy: &Switch| format!("proxy_url: 'http://{}'", proxy.server.address());
+    let builder = beating(&sink, &through(&global), &switch.url("a"))
+        .file("http.yml", through(&own))
+        .flag("--heartbeat.http.config.file=http.yml");
+    wait_for_check(&protected(builder).await, 0, SENT).await;
+    assert_eq!((global.beats(), switch.beats()), (0, 0));
+    assert_eq!(own.server.requests()[0].uri.to_string(), switch.url("a"));
+}
+
+#[tokio::test]
 async fn the_receivers_ca_is_trusted_beside_the_system_s_but_their_certificate_is_not_sent() {
     let (sink, switch) = (Sink::start().await, Switch::start().await);
     let (private, public) = (Authority::new("private"), Authority::new("public"));

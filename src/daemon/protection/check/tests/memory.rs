@@ -223,6 +223,14 @@ fn the_heartbeat_does_not_start_before_the_first_drill() {
 }
 
 #[test]
+fn a_second_integration_needs_a_drill_but_keeps_the_heartbeat() {
+    let mut world = protected();
+    world.add_backup_integration();
+    assert_shows(&mut world, false, "has never delivered");
+    assert!(world.verdict().keeps_heartbeat());
+}
+
+#[test]
 fn an_earlier_delivery_that_is_counted_late_does_not_prove_new_settings() {
     let mut world = protected();
     world.run(2);

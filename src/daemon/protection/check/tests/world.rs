@@ -57,6 +57,7 @@ pub(super) struct World {
     summary: Arc<Summary>,
     checker: Checker,
     pub(super) alertmanager: Alertmanager,
+    integrations: Vec<IntegrationId>,
     /// The backup's key in the fallback's configuration.
     pub(super) key: &'static str,
     /// How the backup fails. `None` while it works.
@@ -133,6 +134,7 @@ impl World {
                 is_up: true,
                 silences_all: false,
             },
+            integrations: vec![backup()],
             key: "first",
             backup_failure: None,
             firing_since: None,
@@ -164,6 +166,11 @@ impl World {
         self.submit(Event::PlanApplied(Arc::clone(&plan)));
         self.prepared =
             Arc::new(PreparedDelivery { plan: Some(plan), ..PreparedDelivery::default() });
+    }
+
+    /// Only the check sees it, so it never delivers.
+    pub(super) fn add_backup_integration(&mut self) {
+        self.integrations.push(IntegrationId { index: 1, ..backup() });
     }
 
     pub(super) fn reload_alertmanager(&mut self, routes: &Route) {
@@ -367,14 +374,15 @@ impl World {
                 Vec::from_iter(written.iter().map(|(name, value)| (*name, value.as_str())));
             Rule::for_test(rule.labels.name, &labels)
         });
+        let integrations = self.integrations.iter().map(|id| RoutedIntegration {
+            id: id.clone(),
+            settings: Ok(Hashes { settings: self.key.to_owned(), tokens: String::new() }),
+        });
         let live = self.engine.live(self.now);
         let facts = Facts {
             now: self.now,
             prepared: Arc::clone(&self.prepared),
-            integrations: vec![RoutedIntegration {
-                id: backup(),
-                settings: Ok(Hashes { settings: self.key.to_owned(), tokens: String::new() }),
-            }],
+            integrations: integrations.collect(),
             counts: self.engine.delivery().counts().integrations.clone(),
             up: if self.alertmanager.is_up { vec![URL.to_owned()] } else { Vec::new() },
             confirmation: Some(Arc::clone(&self.summary)),
@@ -388,7 +396,9 @@ impl World {
             lapses: self.engine.lapses(self.now),
             ..Facts::default()
         };
-        self.checker.verdict(&facts)
+        let verdict = self.checker.verdict(&facts);
+        self.checker.evidence.loss.was_protected |= verdict.protected;
+        verdict
     }
 }
 
