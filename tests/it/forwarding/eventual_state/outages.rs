@@ -36,6 +36,8 @@ async fn a_failed_request_is_not_mistaken_for_a_restart() {
     let alertmanager = mock_alertmanager_at("127.0.0.1:0", 3600.0).await;
     let tocsin = sidecar(&alertmanager.address().to_string()).start().await;
     push(&tocsin, &[fires("shop", "Fires", 3600.0), fires("shop", "Over", 3600.0)]).await;
+    // An event's resolve from before the first handshake would be held.
+    wait_for_alert(&alertmanager, "Over firing").await;
     push(&tocsin, &[resolved("shop", "Over")]).await;
     wait_for_alert(&alertmanager, "Over resolved").await;
     tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
