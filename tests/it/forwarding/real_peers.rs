@@ -115,8 +115,13 @@ async fn an_alert_resolved_during_a_restart_does_not_close_the_incident() {
     let webhook = Sink::start().await;
     let mut alertmanager = Alertmanager::start(Release::Newest, &alertmanager_yml(&webhook)).await;
     let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
-    let alert = |name: &str, ends_at: &str| alert("shop", name, Some(ends_at));
-    let later = "2100-01-01T00:00:00Z";
+    // Without a rule's link it would be an event, whose resolve is held for 2m30s.
+    let alert = |name: &str, ends_at: &str| {
+        let mut alert = alert("shop", name, Some(ends_at));
+        alert["generatorURL"] = "http://prometheus/graph?g0.expr=up".into();
+        alert
+    };
+    let later = &ago(-3600);
     assert_eq!(
         tocsin.push(&serde_json::json!([alert("One", later), alert("Two", later)])).await,
         Ok(200)

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::{
     AFTER, FALLBACK, Pager, REGULAR, alertmanager_yml, fire, let_groups_flush, push, resolve,
 };
-use super::{sidecar, unnamed_sidecar};
+use super::{HOUR, alerts, sidecar, unnamed_sidecar};
 use crate::harness::{
     Alertmanager, Api, Proxy, ProxyMode, Release, Reply, Sink, TocsinBuilder, eventually,
 };
@@ -87,7 +87,10 @@ async fn only_the_alertmanager_resolves_its_own_incident() {
     let tocsin = sidecar(&alertmanager.address(), &config, AFTER).start().await;
     // The second notification shows that the Alertmanager has logged the first.
     for (name, incident) in [("A", "A"), ("B", "A B")] {
-        fire(&tocsin, &[name]).await;
+        // Without a rule's link it would be an event, whose resolve is held for 2m30s.
+        let mut firing = alerts(&[name], HOUR);
+        firing[0]["generatorURL"] = json!("http://prometheus/graph?g0.expr=up");
+        assert_eq!(tocsin.push(&firing).await, Ok(200));
         pager.wait_for_open(&[(REGULAR, incident)]).await;
     }
     alertmanager.stop().await;
