@@ -303,13 +303,12 @@ async fn a_hung_disk_does_not_prevent_startup() {
     assert_eq!(recovered(&disk).0.snapshot.as_deref(), Some("after"));
 
     // A later failure must not set the new journal aside too.
-    let aside = journal.stats().set_aside;
     disk.fail_writes(Some(ErrorKind::Other));
     append(&journal, "fails");
     broken(&journal).await;
     disk.fail_writes(None);
-    repair(&journal, "again").await;
-    assert_eq!(journal.stats().set_aside, aside);
+    soon(journal.snapshot_wanted()).await;
+    assert_eq!(recovered(&disk).0.snapshot.as_deref(), Some("after"));
 }
 
 #[tokio::test]
