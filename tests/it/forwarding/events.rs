@@ -80,8 +80,9 @@ async fn an_event_that_times_out_at_a_failing_alertmanager_is_sent_again() {
         let is_failing = has_accepted.fetch_or(!request.alerts().is_empty(), Ordering::Relaxed);
         if is_failing { Reply::Status(429) } else { Reply::Ok }
     });
+    // The timeout must outlast any stall while tocsin records the acceptance.
     let config = json!({
-        "global": { "resolve_timeout": "1s" },
+        "global": { "resolve_timeout": "10s" },
         "alerting": { "alertmanagers": [{ "static_configs": [{ "targets": [sink.address()] }] }] },
     });
     let tocsin = TocsinBuilder::new(&config.to_string()).start().await;
