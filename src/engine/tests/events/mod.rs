@@ -3,6 +3,7 @@
 mod backup;
 mod checker;
 mod kept;
+mod known;
 mod observed;
 mod resolves;
 mod run;

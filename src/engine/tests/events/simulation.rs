@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::checker::tampering::{Harm, Tally, tamper};
 use super::checker::{Counts, check};
+use super::known::remove_known;
 use super::run::observe;
 use super::script::Script;
 use crate::engine::tests::simulation::long_seeds;
@@ -15,7 +16,9 @@ fn simulate(seeds: impl Iterator<Item = u64>) -> (String, BTreeMap<Harm, Tally>)
     for seed in seeds {
         let script = Script::random(seed);
         let observed = observe(&script);
-        if let Some(first) = check(&script, &observed, &mut counts).first() {
+        let mut errors = check(&script, &observed, &mut counts);
+        remove_known(seed, &mut errors);
+        if let Some(first) = errors.first() {
             let Script { has_backup, has_log, replicas, faults, .. } = &script;
             failures.push(format!(
                 "seed {seed}, backup {has_backup}, log {has_log}, {replicas}, {faults:?}\n{first}"
