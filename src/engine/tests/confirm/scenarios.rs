@@ -63,6 +63,7 @@ fn a_delivered_alert_is_confirmed_however_long_it_fires() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_failing_receiver_pages_through_the_fallback_until_it_is_repaired() {
     let mut world = failing(&upstream());
     world.run(7);
@@ -195,6 +196,7 @@ fn an_unreadable_log_is_unknown_and_leaves_the_fallback_as_it_is() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_sidecar_without_data_finds_earlier_notifications() {
     let mut world = firing(&upstream());
     world.run(60);

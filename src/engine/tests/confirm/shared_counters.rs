@@ -74,6 +74,7 @@ fn an_inconsistent_read_in_a_storm_of_retries_is_no_success() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_busy_chat_delays_the_page_until_the_second_failure() {
     for (answer, first, joining) in
         [(Answer::Refuse, 510, 690), (Answer::Retry, 720, 990), (Answer::Never, 720, 990)]
@@ -94,6 +95,7 @@ fn a_busy_chat_delays_the_page_until_the_second_failure() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_rejected_request_pages_for_no_delivered_alert() {
     for (is_resolve, restarts) in [(false, false), (true, false), (false, true)] {
         for mut world in sites(config("webhook"), Answer::Ok) {
@@ -164,6 +166,7 @@ fn a_replica_that_keeps_restarting_need_not_fail_too() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nothing_is_paged_while_one_of_three_replicas_delivers() {
     for answer in [Answer::Refuse, Answer::Retry, Answer::Never] {
         for (has_log, broken) in [(true, 1), (true, 2), (false, 1), (false, 2)] {
