@@ -2,6 +2,7 @@
 //! configuration reloads. The server reaches it through [`Handle`].
 
 mod actor;
+mod backup;
 pub mod clock;
 mod cluster;
 mod expected_alerts;
@@ -10,7 +11,6 @@ mod flag_parsers;
 mod handle;
 mod host;
 mod options;
-mod protection;
 mod receiver_tests;
 mod reload;
 mod start;
@@ -18,6 +18,16 @@ mod storage;
 mod telemetry;
 mod ui_folder;
 
+#[cfg(feature = "internals")]
+pub use backup::alertmanagers::logs::DeliveryStatus;
+pub(crate) use backup::alertmanagers::logs::Summary as ConfirmationSummary;
+pub use backup::alertmanagers::{UpstreamSilences, UpstreamStatus};
+pub(crate) use backup::audit::{AuditOptions, AuditReport, AuditedSetup};
+pub use backup::check::{DrillError, DrillResult, Link, LinkId, LinkStatus, Verdict};
+pub(crate) use backup::check::{Level, RECEIVER_NAMES, RuleAnswer, RuleOutcome, count};
+pub(crate) use backup::prometheus::{PolledRules, Rule, RuleHealth, RuleState};
+#[cfg(test)]
+pub(crate) use backup::prometheus::{PushCounters, SimulatedPolls, unproven_entry};
 pub(crate) use expected_alerts::monitor::Monitor as HeartbeatMonitor;
 pub use features::{Features, matcher_mode};
 pub use handle::{Handle, PushOutcome, SilenceEditError};
@@ -25,16 +35,6 @@ pub use host::systemd;
 pub use options::{
     BOOLEAN_FLAGS, COMMAND_USER_AGENT, DeliveryMode, Options, SIDECAR_ADDRESS, UiMode,
 };
-#[cfg(feature = "internals")]
-pub use protection::alertmanagers::logs::DeliveryStatus;
-pub(crate) use protection::alertmanagers::logs::Summary as ConfirmationSummary;
-pub use protection::alertmanagers::{UpstreamSilences, UpstreamStatus};
-pub(crate) use protection::audit::{AuditOptions, AuditReport, AuditedSetup};
-pub use protection::check::{DrillError, DrillResult, Link, LinkId, LinkStatus, Verdict};
-pub(crate) use protection::check::{Level, RECEIVER_NAMES, RuleAnswer, RuleOutcome, count};
-pub(crate) use protection::prometheus::{PolledRules, Rule, RuleHealth, RuleState};
-#[cfg(test)]
-pub(crate) use protection::prometheus::{PushCounters, SimulatedPolls, unproven_entry};
 pub use reload::check::{CheckedConfig, check};
 pub(crate) use reload::delivery::ESCALATION_IN_FALLBACK;
 pub use reload::intake_rules::IntakeRules;

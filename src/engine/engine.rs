@@ -2,12 +2,12 @@
 //! timers.
 
 use super::action::Action;
+use super::backup::confirm::acceptances::Acceptances;
+use super::backup::fallback::awaited::AwaitedEvents;
+use super::backup::fallback::stranding::Followed;
+use super::backup::missed::queue::MissedPages;
 use super::dispatch::local_delivery::LocalDelivery;
 use super::mute::budget::WorkBudget;
-use super::protection::confirm::acceptances::Acceptances;
-use super::protection::fallback::awaited::AwaitedEvents;
-use super::protection::fallback::stranding::Followed;
-use super::protection::missed::queue::MissedPages;
 use super::report::{Report, ReportLevel};
 use super::stopwatch::Stopwatch;
 use super::store::alertname_limit::AlertnameLimit;

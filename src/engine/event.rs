@@ -7,12 +7,12 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
+use super::backup::failing::summary::FailingPagers;
+use super::backup::fallback::evidence::EvidenceChanges;
+use super::backup::fallback::overdue::OverdueChanges;
+use super::backup::outcome::open::FactChanges;
 use super::cluster::Cluster;
 use super::mute::silence::{SilenceChange, SilenceError};
-use super::protection::failing::summary::FailingPagers;
-use super::protection::fallback::evidence::EvidenceChanges;
-use super::protection::fallback::overdue::OverdueChanges;
-use super::protection::outcome::open::FactChanges;
 use super::routing::plan::Plan;
 use super::store::direct_path::DirectPath;
 use crate::engine::routing::alertmanager_entry::EntryKey;

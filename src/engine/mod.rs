@@ -17,6 +17,7 @@ mod counts;
 mod decision;
 mod dispatch;
 
+mod backup;
 #[expect(clippy::module_inception, reason = "the module is named after its main type")]
 mod engine;
 mod event;
@@ -27,7 +28,6 @@ mod invariants;
 mod mute;
 mod persist;
 mod poll;
-mod protection;
 mod report;
 mod routing;
 mod stopwatch;
@@ -36,6 +36,13 @@ mod view;
 mod virtual_run;
 
 pub use action::{Action, Notice};
+pub use backup::confirm::*;
+pub use backup::failing::counters::{Counters, Series};
+pub use backup::fallback::policy::probe_interval;
+pub use backup::fallback::spared::Spared;
+pub use backup::pagers::flags::{Pagers, PagingFlags};
+pub(crate) use backup::pagers::mutes::muting_interval;
+pub use backup::pagers::paging::{PROTECTION_LOST, Pages, Paging};
 pub use cluster::Cluster;
 pub use counts::{FailureStreak, IntegrationCounts, LastFailure, PipelineCounts};
 pub use decision::{DecisionReason, FiringDecision};
@@ -52,13 +59,6 @@ pub use mute::silence::SilenceError;
 pub use mute::silence_table::{SilenceCounts, SilenceQuery, SilenceTable};
 pub use persist::codec::DecodeError;
 pub use persist::loader::Loader;
-pub use protection::confirm::*;
-pub use protection::failing::counters::{Counters, Series};
-pub use protection::fallback::policy::probe_interval;
-pub use protection::fallback::spared::Spared;
-pub use protection::pagers::flags::{Pagers, PagingFlags};
-pub(crate) use protection::pagers::mutes::muting_interval;
-pub use protection::pagers::paging::{PROTECTION_LOST, Pages, Paging};
 pub use report::{
     GroupOrigin, MutedAlert, MutedBy, NotifyRequest, PeerNotification, RecordedFacts, Report,
     ReportLevel, RequestStatus,
@@ -83,11 +83,11 @@ pub use view::version::StateVersion;
 pub use virtual_run::{Scheduled, VirtualRun};
 #[cfg(test)]
 pub use {
+    backup::failing::counters::SeriesCounts,
     dispatch::marker::GroupMarker,
     dispatch::nflog::Nflog,
     mute::inhibit::Inhibitor,
     mute::silence::Silences,
-    protection::failing::counters::SeriesCounts,
     routing::definition::{
         InhibitRuleDefinition, Integration, PlanError, Receiver, RouteDefinition,
     },

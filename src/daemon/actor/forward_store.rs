@@ -9,7 +9,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 use super::mailbox::EngineHandle;
-use crate::daemon::protection::alertmanagers::Upstream;
+use crate::daemon::backup::alertmanagers::Upstream;
 use crate::daemon::storage::known_targets;
 use crate::engine::Event;
 use crate::forward::{BoxFuture, KnownTargets, Store};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::Handle;
-use crate::daemon::protection::alertmanagers::logs::{DeliveryStatus, Summary};
+use crate::daemon::backup::alertmanagers::logs::{DeliveryStatus, Summary};
 use crate::engine::{Paging, Plan};
 use crate::model::Unreceived;
 

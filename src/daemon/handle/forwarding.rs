@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Handle;
-use crate::daemon::protection::alertmanagers::UpstreamStatus;
+use crate::daemon::backup::alertmanagers::UpstreamStatus;
 use crate::daemon::telemetry::queues::{ClusterMembers, JournalView, Queues};
 use crate::discovery::Failure;
 use crate::engine::DeliveryRole;

@@ -7,8 +7,8 @@ use tokio::sync::Semaphore;
 
 use super::Handle;
 use crate::daemon::actor::mailbox::SilenceResult;
+use crate::daemon::backup::alertmanagers::UpstreamSilences;
 use crate::daemon::clock;
-use crate::daemon::protection::alertmanagers::UpstreamSilences;
 use crate::engine::{DeliveryRole, SilenceError};
 use crate::model::{Silence, SilenceState, printable_line};
 

@@ -15,9 +15,9 @@ use super::intake_rules::{self, IntakeRules};
 use crate::config::{AlertmanagerConfig, Config, ConfigError, Coordinator, SdConfig};
 use crate::daemon::actor::forward_store::ForwardStore;
 use crate::daemon::actor::mailbox::EngineHandle;
-use crate::daemon::protection::alertmanagers::Upstream;
-use crate::daemon::protection::alertmanagers::logs;
-use crate::daemon::protection::prometheus::implied_config;
+use crate::daemon::backup::alertmanagers::Upstream;
+use crate::daemon::backup::alertmanagers::logs;
+use crate::daemon::backup::prometheus::implied_config;
 use crate::daemon::{Options, clock};
 use crate::discovery::{self, DiscoverySet, TargetGroup, TargetSets};
 use crate::forward::{

@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::engine::backup::fallback::awaited::Step;
+use crate::engine::backup::missed::queue::Queues;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::event::DeliveryEvent;
-use crate::engine::protection::fallback::awaited::Step;
-use crate::engine::protection::missed::queue::Queues;
 use crate::model::{AlertId, DeliveryId, DeliveryOutcome, LogEntry, LogKey, Silence, Timestamp};
 
 /// Longer error messages are truncated before they are recorded.

@@ -4,8 +4,8 @@
 use serde::Serialize;
 
 use super::codec::{DecodeError, Reader, Writer};
+use crate::engine::backup::outcome::open::OpenFirings;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
-use crate::engine::protection::outcome::open::OpenFirings;
 
 pub(super) const TIMEOUTS: u8 = 21;
 pub(super) const OVERDUE: u8 = 23;

@@ -10,7 +10,7 @@ use super::integration_set::MAX_INTEGRATIONS;
 use super::receiver::PlannedReceiver;
 use super::route::RouteTree;
 use super::time_interval::TimeIntervals;
-use crate::engine::protection::fallback::policy::FallbackPolicy;
+use crate::engine::backup::fallback::policy::FallbackPolicy;
 use crate::model::{Escalation, IntegrationId, LabelSet, Matcher, Timestamp};
 
 #[derive(Debug)]

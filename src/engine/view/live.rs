@@ -10,11 +10,11 @@ use super::delivery::DeliveryView;
 use super::escalation::{NextEscalation, NextEscalations};
 use super::live_alert::LiveAlert;
 use super::notify_status::{LiveGroup, LiveMember, NotifyStatus};
+use crate::engine::backup::fallback::spared::Spared;
 use crate::engine::dispatch::firing::acknowledges;
 use crate::engine::engine::Engine;
 use crate::engine::mute::inhibit::Target;
 use crate::engine::mute::silence_table::StoredSilence;
-use crate::engine::protection::fallback::spared::Spared;
 use crate::engine::store::disagreements::Disagreement;
 use crate::model::{Alert, AlertId, Change, PagesMissed, Silence, Timestamp, hash_labels};
 

@@ -19,9 +19,9 @@ use tokio::time::Instant;
 
 use super::mailbox::{Command, Mailbox, PushResult, ReadState};
 use super::stepped_clock::SteppedClock;
+use crate::daemon::backup::alertmanagers::Upstream;
 use crate::daemon::cluster::Broadcaster;
 use crate::daemon::expected_alerts::monitor::{Monitor, States};
-use crate::daemon::protection::alertmanagers::Upstream;
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::reload::intake_rules::IntakeRules;
 use crate::daemon::storage::state_files::SharedState;

@@ -7,7 +7,7 @@ use smol_str::SmolStr;
 
 use super::EngineTask;
 use crate::daemon::actor::mailbox::SilenceResult;
-use crate::daemon::protection::alertmanagers::{self};
+use crate::daemon::backup::alertmanagers::{self};
 use crate::daemon::telemetry::notices;
 use crate::engine::{DeliveryEvent, Event, SilenceError};
 use crate::model::{Silence, SilenceState, Timestamp};

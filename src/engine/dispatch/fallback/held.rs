@@ -6,13 +6,13 @@
 
 use std::sync::Arc;
 
+use crate::engine::backup::fallback::coverage::FallbackState;
 use crate::engine::dispatch::batch::FlushBatch;
 use crate::engine::dispatch::firing::Firings;
 use crate::engine::dispatch::group::{AggregationGroup, GroupSlot};
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::dispatch::member::GroupMember;
 use crate::engine::dispatch::nflog::Nflog;
-use crate::engine::protection::fallback::coverage::FallbackState;
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::model::{Alert, LogEntry, Timestamp};
 

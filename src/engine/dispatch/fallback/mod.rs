@@ -1,5 +1,5 @@
 //! What local delivery does differently as a fallback, apart from the pipeline's `fallback` stage.
-//! `engine::protection::fallback` decides which alerts are stranded.
+//! `engine::backup::fallback` decides which alerts are stranded.
 
 pub(super) mod held;
 mod schedule;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use crate::engine::backup::pagers::reports_missed_pages;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
-use crate::engine::protection::pagers::reports_missed_pages;
 use crate::model::{AlertId, Timestamp};
 
 /// Whether tocsin itself sends notifications.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::engine::backup::fallback::coverage::FallbackState;
 use crate::engine::cluster::Cluster;
 use crate::engine::counts::{IntegrationCounts, PipelineCounts};
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
@@ -13,7 +14,6 @@ use crate::engine::dispatch::receipts::Receipts;
 use crate::engine::dispatch::scheduler::Scheduler;
 use crate::engine::mute::inhibit::Inhibitor;
 use crate::engine::mute::silence::Silences;
-use crate::engine::protection::fallback::coverage::FallbackState;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{AlertId, Balance, IntegrationId, LogKey, Timestamp};

@@ -2,10 +2,10 @@
 //! stage.
 
 use super::context::FlushContext;
+use crate::engine::backup::fallback::spared::Spared;
 use crate::engine::decision::DecisionReason;
 use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
-use crate::engine::protection::fallback::spared::Spared;
 use crate::model::{ChangeOutcome, Suppression};
 
 /// Keeps the stranded alerts that are not acknowledged, and those that tocsin or a peer has notified

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::engine::protection::fallback::evidence::Mark;
+use crate::engine::backup::fallback::evidence::Mark;
 use crate::engine::tests::sim::Answer;
 use crate::engine::tests::world::alert;
 use crate::engine::{Report, ReportLevel};

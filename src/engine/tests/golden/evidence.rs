@@ -5,14 +5,14 @@ use std::sync::Arc;
 use serde_json::json;
 
 use super::values::{self, at};
-use crate::engine::persist::codec::Writer;
-use crate::engine::protection::failing::summary::{FailingPager, FailingPagers};
-use crate::engine::protection::failing::without_log::{Failures, Tally};
-use crate::engine::protection::fallback::evidence::{
+use crate::engine::backup::failing::summary::{FailingPager, FailingPagers};
+use crate::engine::backup::failing::without_log::{Failures, Tally};
+use crate::engine::backup::fallback::evidence::{
     AtPager, Ends, EvidenceChanges, Mark, Pauses, StoredEvidence,
 };
-use crate::engine::protection::fallback::spared::SparedAlerts;
-use crate::engine::protection::pagers::copies::{ConfigCopy, Copies};
+use crate::engine::backup::fallback::spared::SparedAlerts;
+use crate::engine::backup::pagers::copies::{ConfigCopy, Copies};
+use crate::engine::persist::codec::Writer;
 use crate::engine::{DirectPath, Spared};
 use crate::model::AlertId;
 

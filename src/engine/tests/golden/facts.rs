@@ -5,10 +5,10 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::values::{self, at};
+use crate::engine::backup::missed::batch::{Batch, Miss};
+use crate::engine::backup::missed::queue::Queue;
+use crate::engine::backup::outcome::open::{FactChanges, Span, StoredFirings};
 use crate::engine::persist::codec::Writer;
-use crate::engine::protection::missed::batch::{Batch, Miss};
-use crate::engine::protection::missed::queue::Queue;
-use crate::engine::protection::outcome::open::{FactChanges, Span, StoredFirings};
 use crate::engine::tests::sim::secs;
 use crate::model::{
     AlertId, AtBackup, BackupCause, ConfirmationSubject, FiringFacts, FiringPhase, Hold, LabelSet,

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use super::values::{self, Named, alert, at, cluster, destination, secs, silence};
 use crate::engine::DeliveryEvent;
+use crate::engine::backup::fallback::awaited::{Page, Step};
+use crate::engine::backup::fallback::overdue::OverdueChanges;
+use crate::engine::backup::missed::batch::Batch;
+use crate::engine::backup::missed::queue::{Queues, State};
 use crate::engine::persist::alerts_record::{AlertEntry, AlertsRecord, EVICTED};
 use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record;
 use crate::engine::persist::record::Record;
-use crate::engine::protection::fallback::awaited::{Page, Step};
-use crate::engine::protection::fallback::overdue::OverdueChanges;
-use crate::engine::protection::missed::batch::Batch;
-use crate::engine::protection::missed::queue::{Queues, State};
 use crate::engine::store::ledger::RecordedOutcome;
 use crate::engine::store::timeout_grace::Extension;
 use crate::lz4::Compressor;

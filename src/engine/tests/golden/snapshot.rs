@@ -10,6 +10,7 @@ use serde_json::json;
 
 use super::values::{self, alert, at, destination, secs};
 use crate::engine::Loss;
+use crate::engine::backup::fallback::coverage::FallbackState;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::escalation::clocks::Clocks;
 use crate::engine::dispatch::firing::GroupFiring;
@@ -19,7 +20,6 @@ use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::member::GroupMember;
 use crate::engine::dispatch::scheduler::{StoredScheduler, Ticket};
 use crate::engine::persist::codec::Reader;
-use crate::engine::protection::fallback::coverage::FallbackState;
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::route::RouteOptions;
 use crate::engine::store::restart_grace::RestartGrace;

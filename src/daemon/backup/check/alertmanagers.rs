@@ -1,0 +1,237 @@
+//! The link from tocsin to the Alertmanagers.
+
+use super::common;
+use super::verdict::{Finding, Subject};
+use crate::config::{AlertmanagerConfig, Config};
+use crate::daemon::backup::prometheus::{
+    List, Listed, Observation, ReadError, ReadErrorKind, is_implied, needs_credentials,
+};
+use crate::forward::QueueView;
+use crate::model::{Destination, Timestamp};
+
+const PASS_A_FILE: &str = "Pass a prometheus.yml that lists the Alertmanagers with --config.file.";
+
+/// The state of forwarding.
+pub(super) struct Forwarding {
+    pub(super) active: Vec<Destination>,
+    pub(super) queues: Vec<QueueView>,
+    /// An alert that was queued before this time is stuck, even if empty requests succeed.
+    pub(super) stuck_before: Timestamp,
+}
+
+impl Forwarding {
+    pub(super) fn is_accepting(&self, queue: &QueueView) -> bool {
+        self.error(queue).is_none() && queue.last_response.is_some()
+    }
+
+    /// Why an Alertmanager does not accept alerts.
+    fn error<'a>(&self, queue: &'a QueueView) -> Option<&'a str> {
+        let oldest = queue.oldest.as_deref().and_then(|at| Timestamp::parse(at).ok());
+        if !queue.failing && oldest.is_none_or(|at| at >= self.stuck_before) {
+            return None;
+        }
+        match &queue.last_response {
+            Some(last) if !last.delivered => Some(&last.error),
+            _ => Some("alerts are stuck in its queue"),
+        }
+    }
+}
+
+pub(super) fn alertmanager_findings(
+    observed: Option<&Observation>,
+    forwarding: &Forwarding,
+    config: &Config,
+    is_fallback: bool,
+) -> Vec<Finding> {
+    let followed = if is_implied(config) { observed } else { None };
+    if let Some(finding) = followed.and_then(unusable_list) {
+        return vec![finding];
+    }
+    let link = Link { forwarding, observed, followed, is_fallback };
+    let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
+    let mut findings: Vec<Finding> = entries.flat_map(|entry| link.entry(entry)).collect();
+    // Forwarding keeps the Alertmanagers of an earlier list for a while, which proves nothing.
+    match followed.or_else(|| observed.filter(|it| it.list == List::Empty)).map(|it| it.listed) {
+        Some(Listed::None) if forwarding.active.is_empty() => {
+            findings = vec![common::no_alertmanagers()]
+        }
+        Some(Listed::None) => findings.insert(0, common::no_alertmanagers()),
+        Some(Listed::NoneYet) => findings.push(Finding::warning(
+            "Prometheus lists none at the moment",
+            "That is normal for a few seconds after its startup or a reload.",
+        )),
+        Some(Listed::Some) | None => {}
+    }
+    findings.extend(observed.and_then(|it| common::push_errors(&it.failing_targets)));
+    if observed.is_some_and(Observation::leaks_relabeling) {
+        findings.push(Finding::warning(
+            "an entry's own alert_relabel_configs need Prometheus 3.7: older versions leak them into \
+             tocsin's entry, so an alert can page twice",
+            "Move the rules to Prometheus's global alerting.alert_relabel_configs, and remove them \
+             from tocsin's prometheus.yml.",
+        ));
+    }
+    if let Some(error) = followed.and_then(|observed| observed.settings_error.as_ref()) {
+        findings.push(Finding::warning(
+            format!("tocsin uses an earlier copy of Prometheus's {}", error.message),
+            &settings_fix(error),
+        ));
+    } else if let Some(observed) = observed
+        && observed.list != List::Unsupported
+        && let Some(error) = &observed.settings_error
+    {
+        findings.push(Finding::warning(
+            format!("cannot read Prometheus's {}", error.message),
+            "Make it readable, so that tocsin sees its external labels and alert relabeling.",
+        ));
+    }
+    findings
+}
+
+/// Why Prometheus's list cannot stand in for a `prometheus.yml`.
+fn unusable_list(observed: &Observation) -> Option<Finding> {
+    if observed.list == List::Unsupported {
+        let message = format!("tocsin cannot read the Alertmanagers of {}", observed.url);
+        let fix = format!("Check that this is your rule engine's port. If so: {PASS_A_FILE}");
+        return Some(Finding::failed(message, &fix));
+    }
+    if observed.relabels_per_entry() {
+        return Some(Finding::failed(
+            "an entry in Prometheus's alerting.alertmanagers has its own alert_relabel_configs, so \
+             tocsin cannot tell which Alertmanager should get an alert",
+            "Move the rules to the global alerting.alert_relabel_configs. Or, with Prometheus 3.7 \
+             or later, copy each Alertmanager's entry into a prometheus.yml for --config.file.",
+        ));
+    }
+    if let Some([first, other]) = &observed.separate_pair {
+        return Some(Finding::failed(
+            format!("{first} and {other} are in separate clusters"),
+            "Join them, or pass a prometheus.yml with an entry for each cluster.",
+        ));
+    }
+    match &observed.settings_error {
+        Some(error) if !observed.has_settings() => Some(Finding::unknown(
+            format!("cannot read Prometheus's {}", error.message),
+            &settings_fix(error),
+        )),
+        _ => None,
+    }
+}
+
+fn settings_fix(error: &ReadError) -> String {
+    let is_newer = error.kind == ReadErrorKind::NotUnderstood;
+    format!(
+        "{}. Otherwise: {PASS_A_FILE}",
+        if is_newer { "Upgrade tocsin" } else { "Make it readable" }
+    )
+}
+
+struct Link<'a> {
+    forwarding: &'a Forwarding,
+    observed: Option<&'a Observation>,
+    /// Set if the Alertmanagers are those that Prometheus lists.
+    followed: Option<&'a Observation>,
+    is_fallback: bool,
+}
+
+impl Link<'_> {
+    fn entry(&self, entry: &AlertmanagerConfig) -> Vec<Finding> {
+        let Forwarding { active, queues, .. } = self.forwarding;
+        let set = *entry.hash().as_bytes();
+        let is_member = |queue: &&QueueView| {
+            active.iter().any(|it| it.set == set && *it.url == *queue.alertmanager)
+        };
+        let members: Vec<&QueueView> = queues.iter().filter(is_member).collect();
+        if members.is_empty() {
+            return vec![self.none_discovered(entry)];
+        }
+        let accepting = members.iter().filter(|queue| self.forwarding.is_accepting(queue)).count();
+        let is_locked_out = self.observed.is_some_and(|observed| {
+            members.iter().any(|queue| observed.locked_out.contains(&queue.alertmanager))
+        });
+        let mut findings = Vec::new();
+        for queue in &members {
+            if let Some(error) = self.forwarding.error(queue) {
+                let finding = self.failing(queue, error, accepting, is_locked_out);
+                findings.push(finding.about(Subject::Alertmanager(queue.alertmanager.clone())));
+            }
+        }
+        if accepting > 0 {
+            let finding = Finding::ok(format!("{accepting} of {} accept alerts", members.len()));
+            findings.push(finding.about(Subject::WorkingMembers));
+        } else if findings.is_empty() {
+            findings.push(Finding::unknown("no Alertmanager has responded yet", ""));
+        }
+        findings
+    }
+
+    fn none_discovered(&self, entry: &AlertmanagerConfig) -> Finding {
+        match self.followed {
+            Some(_) => Finding::unknown(
+                "tocsin knows no Alertmanager",
+                "Prometheus must be ready, and list its Alertmanagers beside tocsin.",
+            ),
+            None => Finding::failed(
+                format!("the entry at {} has discovered no Alertmanager", entry.position),
+                "See tocsin's log. If this is Prometheus's own file, its relative paths and its \
+                 discovery may not work here. With --prometheus.url, tocsin needs no prometheus.yml.",
+            ),
+        }
+    }
+
+    /// Names a redirect that no credentials would avoid.
+    fn redirected(&self, queue: &QueueView) -> Option<Finding> {
+        let (url, redirect) =
+            (&queue.alertmanager, queue.last_response.as_ref()?.redirect.as_ref()?);
+        let is_lost =
+            self.followed.map_or(redirect.keeps_api_path, |it| it.loses_pushes(url, redirect));
+        is_lost.then(|| common::redirected(url, redirect))
+    }
+
+    /// `accepting` counts the other Alertmanagers of its entry that accept alerts. `is_locked_out`
+    /// means that Prometheus still delivers to the entry.
+    fn failing(
+        &self,
+        queue: &QueueView,
+        error: &str,
+        accepting: usize,
+        is_locked_out: bool,
+    ) -> Finding {
+        let message = format!("{} accepts no alerts: {error}", queue.alertmanager);
+        let reason = queue.last_response.as_ref().and_then(|last| last.reason);
+        let is_rejected = reason.is_some_and(needs_credentials);
+        let is_unproven = accepting == 0 && self.followed.is_some_and(|it| !it.is_proven);
+        let redirected = self.redirected(queue);
+        let message = redirected.as_ref().map_or(message, |it| it.message.clone());
+        let fix = if let Some(redirected) = &redirected {
+            &redirected.fix
+        } else if self.followed.is_some() && is_rejected {
+            "Pass a prometheus.yml with its credentials and CA with --config.file, and protect \
+             tocsin's own port with --web.config.file."
+        } else if is_unproven {
+            "If it runs, Prometheus may reach it in a way that tocsin cannot. Pass a prometheus.yml \
+             with its address, proxy and credentials with --config.file."
+        } else if is_locked_out {
+            "Give tocsin the same network access and credentials as Prometheus."
+        } else {
+            "Check that it runs at this address, with this scheme and these credentials."
+        };
+        if accepting > 0 {
+            Finding::warning(message, fix)
+        } else if !self.is_fallback {
+            Finding::failed(message, fix)
+        } else if is_unproven {
+            Finding::failed(
+                format!("the backup is not paged until forwarding has worked; {message}"),
+                fix,
+            )
+        } else if is_locked_out {
+            Finding::failed(
+                format!("only tocsin is locked out, and Prometheus still delivers; {message}"),
+                fix,
+            )
+        } else {
+            Finding::failed(format!("only the backup can be paged; {message}"), fix)
+        }
+    }
+}

@@ -1,0 +1,248 @@
+//! Computes the answers. Pure.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::sync::Arc;
+
+use super::answer::{Level, OtherReceiver, Receiver, RoutingProblem, RuleAnswer, RuleOutcome};
+use super::problems::Problems;
+use super::routed::Routed;
+use super::tree::Tree;
+use crate::config::PrometheusConfig;
+use crate::daemon::backup::check::fate::{RuleJudge, Spread};
+use crate::daemon::backup::check::routes::describe;
+use crate::daemon::backup::check::verdict::list;
+use crate::daemon::backup::prometheus::{Rule, RuleHealth, RuleLabels};
+use crate::engine::{Pages, Paging, Plan};
+use crate::model::LabelSet;
+
+/// [`RuleOutcome::NoOne`] or [`RuleOutcome::NoPager`], and its cause.
+pub(crate) type RoutingError = (RuleOutcome, String);
+type Judgment = (RuleOutcome, Option<RoutingProblem>);
+/// Thousands of rules may have the same hundreds of other receivers, so they share them.
+type Shared = HashSet<Arc<OtherReceiver>>;
+
+pub(crate) struct Router<'a> {
+    paging: &'a Paging,
+    fallback: Option<&'a Plan>,
+    judge: RuleJudge<'a>,
+    /// By entry of `alertmanagers`.
+    trees: Vec<Vec<Tree<'a>>>,
+}
+
+impl<'a> Router<'a> {
+    /// `file` has the entries of `alertmanagers` that `paging` was made from.
+    pub(crate) fn new(
+        paging: &'a Paging,
+        file: Option<&'a PrometheusConfig>,
+        fallback: Option<&'a Plan>,
+    ) -> Self {
+        let mut trees = Vec::new();
+        for entry in paging.entries() {
+            trees.push(entry.plans().iter().map(|plan| Tree::new(plan)).collect());
+        }
+        Self { paging, fallback, judge: RuleJudge::new(paging, file), trees }
+    }
+
+    /// Problems come first. `relabeling` is what tocsin applies after Prometheus's own.
+    pub(crate) fn answers(
+        &self,
+        rules: &[Rule],
+        relabeling: Option<&PrometheusConfig>,
+    ) -> Vec<RuleAnswer> {
+        let mut shared = Shared::new();
+        let mut answers = Vec::new();
+        for rule in rules {
+            answers.push(self.answer(rule, rule.stored_labels(relabeling), &mut shared));
+        }
+        answers.sort_by_cached_key(|answer| {
+            let is_fine = answer.problem.is_none() && answer.evaluation_error.is_none();
+            (is_fine, answer.outcome, answer.name.clone())
+        });
+        answers
+    }
+
+    /// The error of an alert, all of whose labels are known.
+    pub(crate) fn alert_error(&self, labels: &LabelSet) -> Option<RoutingError> {
+        only_error(self.judge(labels, &self.route_if_suspect(labels)?, &Spread::default()))
+    }
+
+    /// Adds the error in the answer for a rule, at a fraction of that answer's cost. Of the warnings,
+    /// it adds only that a rule which must page ends at an empty receiver.
+    pub(crate) fn check_rule(&self, problems: &mut Problems, name: &str, known: &LabelSet) {
+        let Some(mut routed) = self.route_if_suspect(known) else { return };
+        for one in &mut routed {
+            one.possible = one.tree.possible_routes(&one.labels).collect();
+        }
+        let (outcome, Some(problem)) = self.judge(known, &routed, &self.judge.spread(known)) else {
+            return;
+        };
+        if problem.level == Level::Error {
+            problems.add_lost_rule(name, &(outcome, problem.cause));
+        } else if outcome == RuleOutcome::NotNotified && self.paging.of(known) == Pages::Misrouted {
+            problems.add_discarded_rule(name, &problem.cause);
+        }
+    }
+
+    /// `None` if these labels alone rule out an error.
+    fn route_if_suspect(&self, labels: &LabelSet) -> Option<Vec<Routed<'_>>> {
+        let routed = self.route(labels);
+        let is_misrouted = self.paging.must_page(labels) && self.paging.of(labels) != Pages::Routed;
+        (is_misrouted || !routed.iter().any(Routed::notifies)).then_some(routed)
+    }
+
+    /// The routes that no alert can reach, as in `route {team="db"} to dba (pagerduty)`, by the
+    /// earlier route that takes their alerts.
+    pub(crate) fn shadowed_routes(&self) -> BTreeMap<String, BTreeSet<String>> {
+        let mut routes: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+        for tree in self.trees.iter().flatten() {
+            let name = |at: usize| format!("{} to {}", describe(tree.plan, at), tree.receivers[at]);
+            for (route, earlier) in tree.shadowed_routes() {
+                routes.entry(name(earlier)).or_default().insert(name(route));
+            }
+        }
+        routes
+    }
+
+    /// `labels` is `None` if relabeling drops the rule's alerts.
+    fn answer(&self, rule: &Rule, labels: Option<RuleLabels>, shared: &mut Shared) -> RuleAnswer {
+        let known = labels.as_ref().map_or(&rule.written, |labels| &labels.known);
+        let mut routed = Vec::new();
+        let mut spread = Spread::default();
+        if labels.is_some() {
+            routed = self.route(known);
+            spread = self.judge.spread(known);
+        }
+        for one in &mut routed {
+            one.possible = one.tree.possible_routes(&one.labels).collect();
+        }
+        let (outcome, problem) = self.judge(known, &routed, &spread);
+        let receivers = receivers(&routed);
+        RuleAnswer {
+            name: rule.name.clone(),
+            labels: known.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+            outcome,
+            other_receivers: other_receivers(&routed, &receivers, shared),
+            receivers,
+            backups: self.fallback.filter(|_| spread.may_page).map(|plan| backups(plan, known)),
+            problem,
+            evaluation_error: match &rule.health {
+                RuleHealth::Failing { error, .. } => Some(error.clone()),
+                RuleHealth::Ok | RuleHealth::Unknown => None,
+            },
+            templated_labels: labels.map(|labels| labels.templated).unwrap_or_default(),
+        }
+    }
+
+    fn route(&self, labels: &LabelSet) -> Vec<Routed<'_>> {
+        let mut routed = Vec::new();
+        for (entry, trees) in self.paging.entries().iter().zip(&self.trees) {
+            let Some(labels) = entry.receives(labels) else { continue };
+            for tree in trees {
+                let taken = tree.plan.routes.matching(&labels);
+                routed.push(Routed { tree, labels: labels.clone(), taken, possible: Vec::new() });
+            }
+        }
+        routed
+    }
+
+    fn judge(&self, known: &LabelSet, routed: &[Routed<'_>], spread: &Spread) -> Judgment {
+        let paging = self.paging;
+        if !paging.is_understood() {
+            return (RuleOutcome::Unknown, None);
+        }
+        let must_page = paging.must_page(known) && !paging.is_exempt(known);
+        if must_page && !spread.may_reach_pager {
+            if routed.is_empty() {
+                return error(
+                    RuleOutcome::NoPager,
+                    "alert_relabel_configs drop the alerts.".to_owned(),
+                );
+            }
+            if paging.of(known) == Pages::Misrouted {
+                let receivers = list(paging.receivers(known));
+                return error(
+                    RuleOutcome::NoPager,
+                    format!("The routes lead only to {receivers}."),
+                );
+            }
+        }
+        let may_page = spread.may_page && paging.flags().pagers.flag().is_some();
+        if routed.iter().any(Routed::notifies) {
+            let outcome = match (may_page, spread.always_pages) {
+                (true, true) => RuleOutcome::Pages,
+                (true, false) => RuleOutcome::MayPage,
+                (false, _) => RuleOutcome::Notifies,
+            };
+            return warning(outcome, routed.iter().find_map(Routed::misspelled_severity));
+        }
+        if paging.is_quiet(known) {
+            return (RuleOutcome::NotNotified, None);
+        }
+        let uncertain = if may_page { RuleOutcome::MayPage } else { RuleOutcome::MayNotify };
+        if spread.depends_on_relabeling {
+            return (uncertain, None);
+        }
+        let Some(lost) = routed.iter().find(|one| !one.is_discarded()) else {
+            let cause = routed.iter().find_map(|one| one.suspicious_discard(must_page));
+            let cause = cause.or_else(|| routed.iter().find_map(Routed::misspelled_severity));
+            return warning(RuleOutcome::NotNotified, cause);
+        };
+        match routed.iter().find(|one| one.may_notify()) {
+            Some(open) => warning(uncertain, Some(open.dead_end())),
+            None if routed.iter().all(Routed::may_be_discarded) => {
+                warning(RuleOutcome::NotNotified, Some(lost.dead_end()))
+            }
+            None => error(RuleOutcome::NoOne, lost.dead_end()),
+        }
+    }
+}
+
+fn only_error((outcome, problem): Judgment) -> Option<RoutingError> {
+    Some((outcome, problem.filter(|it| it.level == Level::Error)?.cause))
+}
+
+fn error(outcome: RuleOutcome, cause: String) -> Judgment {
+    (outcome, Some(RoutingProblem { level: Level::Error, cause }))
+}
+
+fn warning(outcome: RuleOutcome, cause: Option<String>) -> Judgment {
+    (outcome, cause.map(|cause| RoutingProblem { level: Level::Warning, cause }))
+}
+
+fn receivers(routed: &[Routed<'_>]) -> Vec<Arc<Receiver>> {
+    let mut seen = HashSet::new();
+    let all = routed.iter().flat_map(|one| one.taken.iter().map(|it| &one.tree.receivers[*it]));
+    all.filter(|receiver| seen.insert(*receiver)).cloned().collect()
+}
+
+fn other_receivers(
+    routed: &[Routed<'_>],
+    known: &[Arc<Receiver>],
+    shared: &mut Shared,
+) -> Vec<Arc<OtherReceiver>> {
+    let mut others = Vec::new();
+    let mut seen = HashSet::new();
+    for Routed { tree, labels, taken, possible } in routed {
+        for &route in possible.iter().filter(|route| !known.contains(&tree.receivers[**route])) {
+            let mut other = Arc::new(OtherReceiver {
+                receiver: Arc::clone(&tree.receivers[route]),
+                condition: tree.condition(route, taken, labels),
+            });
+            if let Some(same) = shared.get(&other) {
+                other = Arc::clone(same);
+            } else {
+                shared.insert(Arc::clone(&other));
+            }
+            if seen.insert(Arc::as_ptr(&other)) {
+                others.push(other);
+            }
+        }
+    }
+    others
+}
+
+fn backups(fallback: &Plan, labels: &LabelSet) -> Vec<Arc<str>> {
+    let routes = fallback.routes.matching(labels).into_iter();
+    let integrations = routes.flat_map(|route| fallback.integrations_of(route));
+    Vec::from_iter(BTreeSet::from_iter(integrations.map(|id| Arc::clone(&id.receiver))))
+}

@@ -1,0 +1,222 @@
+//! Gathers what a verdict is computed from. All of the check's reading happens here.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::{Arc, LazyLock};
+
+use super::alertmanagers::{self, Forwarding};
+use super::pushes::lost_event_findings;
+use super::receivers::{RoutedIntegration, routed};
+use super::settings::SettingsHasher;
+use super::verdict::Finding;
+use super::{rule_engine, setup, storage};
+use crate::daemon::backup::alertmanagers::logs::Summary;
+use crate::daemon::backup::prometheus::{Observation, Rule, silent_labels};
+use crate::daemon::reload::delivery::PreparedDelivery;
+use crate::daemon::{Handle, Options};
+use crate::engine::{IntegrationCounts, Paging, Plan};
+use crate::model::{Alert, FiringFacts, IntegrationId, LabelSet, Silence, Timestamp};
+
+/// How many firing alerts Coverage examines.
+const MAX_ALERTS: usize = 10_000;
+
+/// What is known without `--delivery.confirm`. Coverage compares it by address.
+static NOTHING_READ: LazyLock<Arc<Paging>> = LazyLock::new(Arc::default);
+
+/// The server's state at one time.
+#[derive(Debug, Default)]
+pub(super) struct Facts {
+    pub(super) now: Timestamp,
+    pub(super) prepared: Arc<PreparedDelivery>,
+    pub(super) integrations: Vec<RoutedIntegration>,
+    pub(super) counts: BTreeMap<IntegrationId, IntegrationCounts>,
+    /// The push URLs of the Alertmanagers that accept alerts.
+    pub(super) up: Vec<String>,
+    /// `None` without `--delivery.confirm`.
+    pub(super) confirmation: Option<Arc<Summary>>,
+    pub(super) paging: Arc<Paging>,
+    pub(super) rules: Rules,
+    /// The labels of the firing alerts, if tocsin is a fallback.
+    pub(super) firing: Vec<LabelSet>,
+    /// The copies of the Alertmanagers' silences.
+    pub(super) silences: Vec<Arc<Silence>>,
+    /// The labels that `RuleEngineSilent` would have.
+    pub(super) silent: LabelSet,
+    pub(super) lapses: Vec<(Arc<Alert>, Arc<FiringFacts>)>,
+    pub(super) observed: Observed,
+    pub(super) traffic: Traffic,
+}
+
+/// Prometheus's alerting rules.
+#[derive(Debug, Default)]
+pub(super) enum Rules {
+    /// `--prometheus.url` is not set.
+    #[default]
+    NotPolled,
+    Unreadable(String),
+    Known {
+        /// Changes with their names, labels and health.
+        version: u64,
+        rules: Arc<[Rule]>,
+    },
+}
+
+impl Rules {
+    fn of(polled: Option<&Observation>) -> Self {
+        let Some(observed) = polled else { return Self::NotPolled };
+        match &observed.rules {
+            Ok(rules) => Self::Known { version: observed.rules_version, rules: Arc::clone(rules) },
+            Err(error) => Self::Unreadable(error.clone()),
+        }
+    }
+
+    pub(super) fn known(&self) -> Option<(u64, &[Rule])> {
+        match self {
+            Self::Known { version, rules } => Some((*version, rules)),
+            Self::NotPolled | Self::Unreadable(_) => None,
+        }
+    }
+}
+
+/// The findings of the links that only report the present state of a component.
+#[derive(Debug, Default)]
+pub(super) struct Observed {
+    pub(super) configuration: Vec<Finding>,
+    pub(super) rule_engine: Vec<Finding>,
+    pub(super) pushes: Vec<Finding>,
+    pub(super) alertmanagers: Vec<Finding>,
+    pub(super) peers: Vec<Finding>,
+    pub(super) storage: Vec<Finding>,
+    pub(super) heartbeat: Vec<Finding>,
+}
+
+/// The figures of the path. The verdict does not depend on them.
+#[derive(Debug, Default)]
+pub(super) struct Traffic {
+    pub(super) last_push_at: Option<Timestamp>,
+    pub(super) alertmanagers: usize,
+    pub(super) accepting: usize,
+    /// The longest backlog of an Alertmanager that accepts nothing. A sum would count an alert once
+    /// for each replica.
+    pub(super) pending: u64,
+    /// The firing alerts that every Alertmanager rejects.
+    pub(super) rejected: usize,
+}
+
+impl Traffic {
+    async fn collect(daemon: &Handle, forwarding: &Forwarding) -> Option<Self> {
+        let view = daemon.engine.forwarding().await?;
+        let accepting = forwarding.queues.iter().filter(|queue| forwarding.is_accepting(queue));
+        let accepting = Vec::from_iter(accepting.map(|queue| queue.alertmanager.as_str()));
+        let blocked = view.balances.iter().filter(|(to, _)| !accepting.contains(&&*to.url));
+        Some(Self {
+            last_push_at: daemon.pushes.latest("").map(|push| push.at),
+            alertmanagers: forwarding.queues.len(),
+            accepting: accepting.len(),
+            pending: blocked.map(|(_, balance)| balance.pending).max().unwrap_or(0),
+            rejected: usize::try_from(view.missed.refused).unwrap_or(usize::MAX),
+        })
+    }
+}
+
+impl Facts {
+    /// Asks the other tasks. `address` is where tocsin listens, and `has_pushed` includes earlier
+    /// runs. Returns `None` if the engine has stopped.
+    pub(super) async fn collect(
+        daemon: &Handle,
+        options: &Options,
+        address: Option<SocketAddr>,
+        has_pushed: bool,
+    ) -> Option<Self> {
+        let prepared = Arc::clone(&daemon.prepared.borrow());
+        let is_fallback = fallback_of(&prepared).is_some();
+        let limit = if is_fallback { MAX_ALERTS } else { 0 };
+        let read = daemon.engine.read(move |state| {
+            let alerts = state.engine.alerts().iter().map(|stored| &stored.alert);
+            let firing = alerts.filter(|alert| !alert.is_resolved_at(state.now)).take(limit);
+            let firing = firing.map(|alert| alert.labels.clone()).collect();
+            (state.now, state.engine.delivery().counts().integrations.clone(), firing)
+        });
+        let (now, counts, firing) = read.await?;
+        let lost = daemon.engine.read(|state| state.engine.ledger().lost_events().clone()).await?;
+
+        let queues = daemon.manager.queues().await;
+        let up = queues.iter().filter(|queue| !queue.failing);
+        let up = up.map(|queue| queue.alertmanager.clone()).collect();
+        let active = daemon.engine.active().borrow().clone();
+        let forwarding = Forwarding { active, queues, stuck_before: now - options.fallback_after };
+        let traffic = Traffic::collect(daemon, &forwarding).await?;
+        let prometheus = daemon.prometheus.as_ref().map(|handle| handle.observed.borrow().clone());
+        let polled = prometheus.as_ref();
+        let mut alertmanagers = alertmanagers::alertmanager_findings(
+            polled,
+            &forwarding,
+            &prepared.config,
+            is_fallback,
+        );
+        alertmanagers.extend(setup::alertmanager_warnings(daemon, &forwarding.queues));
+        let observed = Observed {
+            configuration: setup::configuration(daemon, options),
+            rule_engine: rule_engine::findings(daemon, polled, address, has_pushed, now),
+            pushes: [daemon.check.rejected.findings(now), lost_event_findings(&lost, now)].concat(),
+            alertmanagers,
+            peers: setup::peers(daemon, options),
+            ..Observed::default()
+        };
+
+        let confirmation = daemon.confirmation();
+        let lapses = daemon.engine.read(|state| state.engine.lapses(state.now)).await?;
+        let view = daemon.engine.delivery().await.filter(|_| is_fallback);
+        let silences = view.iter().flat_map(|view| view.silences().iter());
+        let silences = silences.map(|(silence, _)| Arc::clone(silence)).collect();
+        let name = polled.map_or("…", Observation::name);
+        let silent = silent_labels(name, &daemon.own_rules().borrow());
+        Some(Self {
+            now,
+            prepared,
+            integrations: Vec::new(),
+            counts,
+            up,
+            paging: Arc::clone(confirmation.as_ref().map_or(&*NOTHING_READ, |it| &it.paging)),
+            confirmation,
+            rules: Rules::of(polled),
+            firing,
+            silences,
+            silent,
+            lapses,
+            observed,
+            traffic,
+        })
+    }
+
+    /// Adds what has to be read from a disk. This blocks.
+    pub(super) fn read_files(&mut self, daemon: &Handle, options: &Options) {
+        self.observed.storage = storage::findings(daemon, &options.storage_path);
+        if !self.notifies() {
+            return;
+        }
+        let hasher = SettingsHasher::new(&self.prepared.config);
+        for integration in routed(&self.prepared) {
+            let id = integration.id().clone();
+            self.integrations.push(RoutedIntegration { id, settings: hasher.hash(integration) });
+        }
+    }
+
+    pub(super) fn fallback(&self) -> Option<&Arc<Plan>> {
+        fallback_of(&self.prepared)
+    }
+
+    /// tocsin's own receivers are the backup, unless they get every alert.
+    pub(super) fn receivers_name(&self) -> &'static str {
+        if self.notifies() && self.fallback().is_none() { "Receivers" } else { "Backup" }
+    }
+
+    /// Returns true if tocsin has receivers, and is not a shadow.
+    pub(super) fn notifies(&self) -> bool {
+        self.prepared.plan.is_some() && !self.prepared.is_shadow()
+    }
+}
+
+pub(super) fn fallback_of(prepared: &PreparedDelivery) -> Option<&Arc<Plan>> {
+    prepared.plan.as_ref().filter(|plan| plan.options().is_fallback())
+}

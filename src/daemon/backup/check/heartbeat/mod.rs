@@ -1,0 +1,95 @@
+//! `--heartbeat.url`: tells an external dead man's switch that tocsin is protecting.
+//!
+//! Each request follows a verdict, so the heartbeat also stops if the check itself hangs.
+
+mod ping;
+
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use self::ping::Ping;
+use super::verdict::{Finding, ago};
+use crate::daemon::backup::timers::scaled;
+use crate::daemon::reload::delivery::PreparedDelivery;
+use crate::daemon::{Options, clock};
+use crate::model::Timestamp;
+
+const PERIOD: Duration = Duration::from_mins(1);
+
+pub(super) struct Heartbeat {
+    ping: Ping,
+    period: Duration,
+    /// `None` while the heartbeat is stopped.
+    next_at: Option<Instant>,
+    /// At most one request.
+    running: JoinSet<Result<Timestamp, String>>,
+    /// When the last request was accepted, or why it was not.
+    last: Option<Result<Timestamp, String>>,
+}
+
+impl Heartbeat {
+    /// Returns `None` without either flag.
+    pub(super) fn new(options: &Options) -> anyhow::Result<Option<Self>> {
+        let Some(ping) = Ping::new(options)? else { return Ok(None) };
+        Ok(Some(Self {
+            ping,
+            period: scaled(PERIOD, options.prometheus_interval),
+            next_at: None,
+            running: JoinSet::new(),
+            last: None,
+        }))
+    }
+
+    /// Starts a request if one is due.
+    pub(super) fn beat(&mut self, prepared: &PreparedDelivery) {
+        let now = Instant::now();
+        if !self.running.is_empty() || self.next_at.is_some_and(|at| now < at) {
+            return;
+        }
+        // Verdicts come at an interval, so counting from `now` would lengthen every period.
+        let on_schedule = self.next_at.map(|at| at + self.period).filter(|at| *at > now);
+        self.next_at = on_schedule.or(Some(now + self.period));
+        let ping = self.ping.clone();
+        let global = prepared.file.as_ref().map(|file| file.global.http_config.clone());
+        self.running.spawn(async move {
+            ping.send(&global.unwrap_or_default()).await?;
+            Ok(clock::now())
+        });
+    }
+
+    pub(super) const fn stop(&mut self) {
+        self.next_at = None;
+    }
+
+    /// The Heartbeat link, which never fails the check.
+    pub(super) fn finding(&mut self, now: Timestamp) -> Finding {
+        if let Some(ended) = self.running.try_join_next() {
+            self.record(ended.unwrap_or_else(|error| Err(error.to_string())));
+        }
+        match &self.last {
+            Some(Err(error)) => Finding::warning(
+                format!("the last request failed: {error}"),
+                "Check the URL and --heartbeat.method. A token, CA or proxy for the switch goes in \
+                 --heartbeat.http.config.file.",
+            ),
+            Some(Ok(at)) if self.next_at.is_none() => Finding::ok(format!(
+                "paused until tocsin is protected; last sent {}",
+                ago(now, *at)
+            )),
+            Some(Ok(at)) => Finding::ok(format!("last sent {}", ago(now, *at))),
+            None => Finding::ok("runs while tocsin is protected; none sent yet"),
+        }
+    }
+
+    fn record(&mut self, result: Result<Timestamp, String>) {
+        let last_error = self.last.as_ref().and_then(|last| last.as_ref().err());
+        if let Err(err) = &result
+            && last_error != Some(err)
+        {
+            tracing::warn!(component = "check", err, "Cannot send the heartbeat");
+        }
+        self.last = Some(result);
+    }
+}

@@ -1,0 +1,207 @@
+//! The link from the rule engines to tocsin.
+
+use std::net::SocketAddr;
+
+use super::common;
+use super::verdict::{Finding, ago};
+use crate::daemon::Handle;
+use crate::daemon::backup::prometheus::{List, Observation, OwnTarget, PUSH_PERIOD, error_of_all};
+use crate::daemon::backup::timers::scaled;
+use crate::model::Timestamp;
+use crate::net::host_name;
+
+const TEMPORARY_RULE: &str = "Route `alertname=\"TocsinProbe\"` to an empty receiver in \
+                              Alertmanager. Then add a rule with that name and `expr: vector(1)`, \
+                              and remove it after its first push.";
+const CANNOT_REACH: &str = "Check that Prometheus can reach tocsin at the listed address, with the \
+                            right scheme, path_prefix and credentials. Its log has the error.";
+const NO_LIST: &str =
+    "Check that tocsin is among its Alertmanagers, as in vmalert's -notifier.url.";
+const NO_TCP: &str = "tocsin listens only on a Unix socket, and Prometheus needs a TCP address. \
+                      Also pass --web.listen-address=127.0.0.1:9095, and add that address to \
+                      Prometheus's alerting.alertmanagers.";
+const WATCHDOG: &str = "Add a rule named Watchdog with `expr: vector(1)`, and route it to an empty \
+                        receiver in Alertmanager.";
+
+/// `address` is where tocsin listens. `has_pushed` includes earlier runs.
+pub(super) fn findings(
+    daemon: &Handle,
+    observed: Option<&Observation>,
+    address: Option<SocketAddr>,
+    has_pushed: bool,
+    now: Timestamp,
+) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for engine in daemon.engine.silent_rule_engines() {
+        let last = ago(now, engine.last_push_at);
+        let message = format!("{} is silent, and last pushed {last}", engine.name);
+        findings.push(Finding::failed(message, "Check that it runs and can reach tocsin."));
+    }
+    let Some(observed) = observed else {
+        findings.push(match daemon.pushes.latest("") {
+            Some(push) => Finding::ok(format!("last pushed {}", ago(now, push.at))),
+            None if has_pushed => Finding::ok("has pushed before"),
+            None if address.is_none() => Finding::unknown("no sender has ever pushed", NO_TCP),
+            None => Finding::unknown(
+                "no sender has ever pushed",
+                &format!(
+                    "Add tocsin to Prometheus's alerting.alertmanagers. If no alert is firing: \
+                     {TEMPORARY_RULE}"
+                ),
+            ),
+        });
+        return findings;
+    };
+    if observed.stores_no_samples() {
+        findings.push(Finding::failed(
+            "it stores no samples, so its rules see no data: writes to its WAL fail",
+            "Free space on Prometheus's disk, or repair it. Its log has the error.",
+        ));
+    }
+    let link = polled(observed, address, now);
+    if link.status.passes() {
+        findings.extend(missing_pushes(daemon, observed, now));
+    }
+    findings.push(link);
+    if observed.ready.is_ok() {
+        findings.extend(observed.failed_reload.map(common::failed_reload));
+        findings.extend(observed.overflowed_capacity.map(common::dropped_alerts));
+    }
+    if let (Ok(()), Some(error)) = (&observed.ready, &observed.metrics_error) {
+        findings.push(Finding::warning(
+            format!("cannot read {}", error.message),
+            "Let tocsin read Prometheus's /metrics, which show whether it stores samples.",
+        ));
+    }
+    findings
+}
+
+/// An earlier push, or another rule's, does not show that every alert arrives.
+fn missing_pushes(daemon: &Handle, observed: &Observation, now: Timestamp) -> Option<Finding> {
+    if !observed.lacking.is_empty() {
+        return Some(common::not_arriving(observed.lacking.clone(), "tocsin"));
+    }
+    let idle = now.since(observed.last_push_at.unwrap_or(daemon.started));
+    let is_idle =
+        idle > scaled(PUSH_PERIOD, daemon.check.poll_interval) && !observed.may_resend_after(now);
+    let message = "it has pushed nothing lately, so nothing shows that it still sends to tocsin";
+    (is_idle && observed.list == List::Unsupported).then(|| Finding::warning(message, WATCHDOG))
+}
+
+fn polled(observed: &Observation, address: Option<SocketAddr>, now: Timestamp) -> Finding {
+    if let Err(error) = &observed.ready {
+        let message = format!("{} is not ready: {}", observed.url, error.message);
+        return Finding::failed(message, error.prometheus_fix(observed.has_http_config));
+    }
+    if let Some(error) = observed.read_error() {
+        let message = format!("cannot read {}", error.message);
+        return Finding::unknown(message, error.prometheus_fix(observed.has_http_config));
+    }
+    if let Some(error) = error_of_all(observed.rules.as_deref().unwrap_or_default()) {
+        let fix = "Check the database that it queries, such as vmalert's -datasource.url.";
+        return Finding::failed(format!("all its rules fail: {error}"), fix);
+    }
+    let target = observed.own_target();
+    if observed.lists_tocsin() == Some(false) {
+        return not_listed(observed, address);
+    }
+    let fix = match observed.list {
+        _ if address.is_none() => NO_TCP,
+        List::Unsupported => NO_LIST,
+        _ => CANNOT_REACH,
+    };
+    if let Some(expected) = &observed.expected_push
+        && observed.last_push_at < expected.due_since
+        && !observed.may_resend_after(now)
+    {
+        return Finding::failed(format!("{} is firing, but no push arrives", expected.rule), fix);
+    }
+    if observed.has_pushed() && !observed.has_untried_target() {
+        return Finding::ok(match observed.last_push_at {
+            Some(at) => format!("ready, and last pushed {}", ago(now, at)),
+            None => "ready, and has pushed before".to_owned(),
+        });
+    }
+    if observed.has_alerts_to_push {
+        return Finding::unknown(
+            "a rule is firing, but no push has arrived yet",
+            &format!("Firing alerts are resent about once a minute. If none arrives: {fix}"),
+        );
+    }
+    match target {
+        Some(target) if observed.list != List::Unsupported => idle(observed, &target),
+        _ => Finding::unknown(
+            "ready, but has had no alert to push",
+            &format!("{NO_LIST} {WATCHDOG}"),
+        ),
+    }
+}
+
+/// Prometheus's list does not have this tocsin.
+fn not_listed(observed: &Observation, address: Option<SocketAddr>) -> Finding {
+    let add = |target: &str| {
+        format!(
+            "Add `- {{static_configs: [{{targets: ['{target}']}}], timeout: 2s}}` to \
+             alerting.alertmanagers, and reload Prometheus."
+        )
+    };
+    let Some(address) = address else {
+        return Finding::failed("tocsin is not among its Alertmanagers", NO_TCP);
+    };
+    let port = address.port();
+    let by_name = format!("{}:{port}", host_name().as_deref().unwrap_or("localhost"));
+    let add_by_name = format!("{} In a container, use its service's name.", add(&by_name));
+
+    if address.ip().is_loopback() {
+        let listen = format!("Set --web.listen-address=:{port}");
+        if let Some(listed) = observed.unidentified_target(port) {
+            return Finding::failed(
+                format!("it lists {listed}, but tocsin listens only on {address}"),
+                &format!(
+                    "{listen} if that is this tocsin, as in a container. Otherwise: {}",
+                    add(&address.to_string())
+                ),
+            );
+        }
+        if let Some(host) = observed.other_host() {
+            return Finding::failed(
+                format!("it runs on {host}, but tocsin listens only on {address}"),
+                &format!("{listen}. {add_by_name}"),
+            );
+        }
+    }
+    if address.ip().is_unspecified() {
+        return Finding::failed("tocsin is not among its Alertmanagers", &add_by_name);
+    }
+    Finding::failed(format!("{address} is not among its Alertmanagers"), &add(&address.to_string()))
+}
+
+/// Prometheus lists tocsin, and has never had an alert to push to that URL.
+fn idle(observed: &Observation, target: &OwnTarget<'_>) -> Finding {
+    let address = target.address;
+    if target.is_loopback
+        && let Some(host) = observed.other_host()
+    {
+        return Finding::unknown(
+            format!(
+                "it runs on {host}, where {address} may not be this tocsin, and has had no alert to push"
+            ),
+            &format!(
+                "In separate containers, list tocsin by a name that Prometheus can reach. To test \
+                 the address: {TEMPORARY_RULE}"
+            ),
+        );
+    }
+    if !target.is_reachable {
+        return Finding::unknown(
+            format!(
+                "it has had no alert to push, and tocsin cannot test {address} without credentials, or at that path"
+            ),
+            TEMPORARY_RULE,
+        );
+    }
+    Finding::warning(
+        "ready, and lists tocsin, but has had no alert to push yet",
+        "Nothing needs to change. This warning ends with its first alert.",
+    )
+}

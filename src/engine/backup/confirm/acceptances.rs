@@ -1,0 +1,116 @@
+//! When the Alertmanagers first accepted each firing, and when each last accepted a request.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::engine::backup::fallback::overdue::EntryHash;
+use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
+use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
+use crate::engine::store::ledger::{Ledger, RecordedOutcome};
+use crate::model::{Change, ChangeOutcome, Destination, Sequence, Timestamp};
+
+/// Not durable: a firing's mark stores when its deadline began.
+#[derive(Debug, Default)]
+pub(in crate::engine) struct Acceptances {
+    pub(super) entries: BTreeMap<EntryHash, EntryAcceptances>,
+    /// The Alertmanagers whose last request failed.
+    failing: BTreeSet<Destination>,
+    /// When one of those last accepted a request again.
+    pub(super) returned_at: Timestamp,
+}
+
+#[derive(Debug)]
+pub(super) struct EntryAcceptances {
+    pub(super) rules: Arc<AlertmanagerEntry>,
+    /// By slot: the firing that was accepted last, and when that first happened.
+    firings: Vec<(Sequence, Timestamp)>,
+    /// By push URL: when it last accepted a request.
+    pub(super) requests: BTreeMap<Arc<str>, Timestamp>,
+}
+
+impl EntryAcceptances {
+    pub(super) fn accepted_at(&self, slot: AlertSlot, stored: &StoredAlert) -> Option<Timestamp> {
+        let (firing, at) = self.firings.get(slot as usize)?;
+        if *firing == stored.changed { Some(*at) } else { None }
+    }
+}
+
+impl Acceptances {
+    /// Tracks these entries, and forgets the others.
+    pub(super) fn track(&mut self, entries: &[EntryDefinition]) {
+        let mut old = std::mem::take(&mut self.entries);
+        // The config loader has compiled the same rules.
+        for rules in entries.iter().filter_map(|entry| entry.compile().ok()) {
+            let set = rules.set;
+            let entry = old.remove(&set).unwrap_or_else(|| EntryAcceptances {
+                rules: Arc::new(rules),
+                firings: Vec::new(),
+                requests: BTreeMap::new(),
+            });
+            self.entries.entry(set).or_insert(entry);
+        }
+    }
+
+    /// The number of entries that confirmation tracks each alert at.
+    pub(in crate::engine) fn entries(&self) -> usize {
+        self.entries.len()
+    }
+
+    pub(in crate::engine) fn record_firings(
+        &mut self,
+        now: Timestamp,
+        by: &Destination,
+        recorded: &[RecordedOutcome],
+        alerts: &Alerts,
+        ledger: &Ledger,
+    ) {
+        let Some(entry) = self.entries.get_mut(&by.set) else { return };
+        for outcome in recorded {
+            if (outcome.change, outcome.outcome) == (Change::Firing, ChangeOutcome::Delivered)
+                && let Some(slot) = alerts.slot_of_id(outcome.id)
+                && let Some(stored) = alerts.at(slot)
+                && entry.accepted_at(slot, stored).is_none()
+            {
+                // If a peer has accepted it too, that was before tocsin's startup.
+                let at = if ledger.acceptances(by.set, slot) > 1 { Timestamp::ZERO } else { now };
+                let slot = slot as usize;
+                entry.firings.resize(entry.firings.len().max(slot + 1), Default::default());
+                entry.firings[slot] = (stored.changed, at);
+            }
+        }
+    }
+
+    /// Returns true if the Alertmanager has begun or ceased to fail.
+    pub(in crate::engine) fn record_request(
+        &mut self,
+        now: Timestamp,
+        by: &Destination,
+        accepted: bool,
+    ) -> bool {
+        if !accepted {
+            return self.failing.insert(by.clone());
+        }
+
+        let has_returned = self.failing.remove(by);
+        if has_returned {
+            self.returned_at = now;
+        }
+        if let Some(entry) = self.entries.get_mut(&by.set) {
+            entry.requests.insert(Arc::clone(&by.url), now);
+        }
+        has_returned
+    }
+
+    /// Returns true if the last request to each Alertmanager has failed.
+    pub(in crate::engine) fn are_all_failing(&self, ledger: &Ledger) -> bool {
+        let mut all = ledger.destinations().iter().map(|state| &state.destination);
+        all.all(|to| to.url.is_empty() || self.failing.contains(to))
+    }
+
+    pub(in crate::engine) fn retain(&mut self, active: &[Destination]) {
+        self.failing.retain(|it| active.contains(it));
+        for entry in self.entries.values_mut() {
+            entry.requests.retain(|url, _| active.iter().any(|active| active.url == *url));
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! Keeps the copy of each entry's configuration up to date. That needs only `/api/v2/status`, so it
+//! works where the log cannot be read.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::clock::Clock;
+use crate::engine::backup::pagers::copies::{ConfigCopy, Copies};
+use crate::engine::backup::pagers::flags::PagingFlags;
+use crate::engine::backup::pagers::paging::Paging;
+use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
+use crate::engine::routing::plan::Plan;
+use crate::model::{Destination, Timestamp};
+
+/// The configuration in an Alertmanager's status.
+#[derive(Debug, Clone)]
+pub enum ReadConfig {
+    Understood(Arc<Plan>),
+    NotUnderstood,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Configs {
+    /// Each Alertmanager's latest, and the round that read it.
+    latest: BTreeMap<Destination, (ReadConfig, Timestamp)>,
+    pub(super) copies: Copies,
+}
+
+impl Configs {
+    pub(super) fn read(&mut self, from: &Destination, config: ReadConfig, clock: Clock) {
+        self.latest.insert(from.clone(), (config, clock.began_at));
+    }
+
+    /// Takes this round's reads into the copies. An entry that did not respond keeps its copy.
+    pub(super) fn update(
+        &mut self,
+        flags: &PagingFlags,
+        entries: &[AlertmanagerEntry],
+        clock: Clock,
+    ) -> Paging {
+        // One that has been down for this long may have missed a reload.
+        self.latest.retain(|_, (_, at)| clock.began_at.since(*at) < clock.fallback_after);
+
+        for entry in entries {
+            let of_entry = self.latest.iter().filter(|(from, _)| from.set == entry.set);
+            let has_responded = of_entry.clone().any(|(_, (_, at))| *at == clock.began_at);
+            if !has_responded {
+                continue;
+            }
+
+            let mut copy = ConfigCopy { plans: Vec::new(), is_current: true };
+            for (_, (config, _)) in of_entry {
+                match config {
+                    ReadConfig::Understood(plan) if copy.plans.contains(plan) => {}
+                    ReadConfig::Understood(plan) => copy.plans.push(Arc::clone(plan)),
+                    ReadConfig::NotUnderstood => copy.is_current = false,
+                }
+            }
+            // No configuration was understood, so the last copy is the best that is known.
+            if copy.plans.is_empty() {
+                copy.plans = self.copies.of(entry, entries).plans;
+            }
+            self.copies.entries.insert(entry.set, (entry.key, copy));
+        }
+
+        let paging = Paging::new(flags.clone(), entries, &self.copies);
+        self.copies = paging.copies();
+        paging
+    }
+}

@@ -1,0 +1,449 @@
+//! Runs the rounds of all entries.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::clock::Clock;
+use super::configs::{Configs, ReadConfig};
+use super::decision::{
+    AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Decision, PagerHealth,
+};
+use super::entry::Entry;
+use super::facts::FactReader;
+use super::forwarded::{Forwarded, ForwardedEntry};
+use super::listing::answers::{ListedAlert, Purpose, Question};
+use super::marks;
+use super::pagers::{PagerRouting, Routing};
+use super::source::Reading;
+use super::unknown::UnknownReason;
+use crate::engine::backup::failing::summary::{FailingPager, FailingPagers};
+use crate::engine::backup::fallback::evidence::{Ends, EvidenceChanges};
+use crate::engine::backup::fallback::overdue::{EntryHash, OverdueChanges};
+use crate::engine::backup::pagers::copies::Copies;
+use crate::engine::backup::pagers::flags::PagingFlags;
+use crate::engine::backup::pagers::paging::Paging;
+use crate::engine::event::DeliveryEvent;
+use crate::model::{
+    AlertId, Confirmation, Destination, IntegrationId, LabelSet, Timestamp, Unreceived,
+};
+
+#[derive(Debug, Clone)]
+pub struct ConfirmSettings {
+    /// `--delivery.fallback-after`
+    pub fallback_after: Duration,
+    pub flags: PagingFlags,
+}
+
+/// Decides which alerts the Alertmanagers have delivered. A round calls, in order:
+///
+/// 1. [`Self::begin`].
+/// 2. [`Self::configured`] and [`Self::read`] for each of [`Self::destinations`].
+/// 3. [`Self::listed`] for each of [`Self::questions`], and [`Self::decide`]. That settles all pages.
+/// 4. [`Self::listed`] for each of [`Self::view_questions`], and [`Self::decide_views`].
+#[derive(Debug)]
+pub struct Confirmer {
+    settings: ConfirmSettings,
+    /// Of each entry, in this round.
+    routings: Vec<Routing>,
+    configs: Configs,
+    paging: Arc<Paging>,
+    ends: Ends,
+    /// What the fallback had stored when the round began, if there is one that confirms.
+    stored: Option<(Copies, Arc<Ends>)>,
+    stored_failing: FailingPagers,
+    /// See [`Self::recall_failing`].
+    recalled: Vec<FailingPager>,
+    clock: Clock,
+    entries: BTreeMap<EntryHash, Entry>,
+    /// What the fallback treated as overdue when the round began.
+    overdue: Vec<(AlertId, EntryHash)>,
+    facts: FactReader,
+    /// Of the last questions.
+    purpose: Purpose,
+    states: ConfirmationStates,
+    counts: ConfirmationCounts,
+}
+
+impl Confirmer {
+    #[must_use]
+    pub fn new(settings: ConfirmSettings, started_at: Timestamp) -> Self {
+        let fallback_after = settings.fallback_after;
+        let paging = Paging::new(settings.flags.clone(), &[], &Copies::default());
+        Self {
+            settings,
+            routings: Vec::new(),
+            configs: Configs::default(),
+            paging: Arc::new(paging),
+            ends: Ends::default(),
+            stored: None,
+            stored_failing: FailingPagers::new(),
+            recalled: Vec::new(),
+            clock: Clock {
+                began_at: started_at,
+                running_since: started_at,
+                jumped_at: Timestamp::ZERO,
+                fallback_after,
+            },
+            entries: BTreeMap::new(),
+            overdue: Vec::new(),
+            facts: FactReader::default(),
+            purpose: Purpose::Paging,
+            states: ConfirmationStates::default(),
+            counts: ConfirmationCounts::default(),
+        }
+    }
+
+    /// Takes a pager that 0.5.0 had stored as having missed a page, for the next round.
+    pub fn recall_failing(&mut self, pager: IntegrationId, since: Timestamp) {
+        self.recalled.push(FailingPager {
+            pager,
+            since,
+            reason: None,
+            delivered_at: since,
+            is_uncertain: false,
+        });
+    }
+
+    /// Must precede the round's requests, so that they begin after every acceptance that counts.
+    pub fn begin(&mut self, now: Timestamp, forwarded: Forwarded) {
+        if now < self.clock.began_at {
+            // The clock was set back, so no remembered time holds.
+            self.entries.clear();
+            self.facts = FactReader::default();
+            self.ends = Ends::default();
+            (self.clock.running_since, self.clock.jumped_at) = (now, now);
+        } else if !self.entries.is_empty() && forwarded.running_since > self.clock.running_since {
+            self.clock.jumped_at = forwarded.running_since;
+        }
+
+        self.clock.began_at = now;
+        self.clock.running_since = self.clock.running_since.max(forwarded.running_since);
+        self.overdue = forwarded.overdue;
+        self.facts.open = forwarded.open;
+
+        // Only the first round restores these. Later ones know at least what is stored.
+        if self.stored.is_none()
+            && let Some((copies, ends)) = &forwarded.stored
+        {
+            self.configs.copies = copies.clone();
+            self.ends = Ends::clone(ends);
+        }
+        self.stored = forwarded.stored;
+        self.stored_failing = forwarded.failing;
+
+        self.begin_entries(forwarded.entries);
+    }
+
+    /// Begins the round at these entries, and forgets the others.
+    fn begin_entries(&mut self, entries: Vec<ForwardedEntry>) {
+        let mut old = std::mem::take(&mut self.entries);
+        for forwarded in entries {
+            let set = forwarded.rules.set;
+            let entry = self.entries.entry(set).or_insert_with(|| {
+                if let Some(known) = old.remove(&set) {
+                    return known;
+                }
+
+                // A pager that was failing before a restart need not miss another page to show it.
+                let mut entry = Entry::new(Arc::clone(&forwarded.rules));
+                for failing in self.stored_failing.get(&set).into_iter().flatten() {
+                    entry.health.recall(failing);
+                }
+                entry
+            });
+
+            for failing in &self.recalled {
+                entry.health.recall(failing);
+            }
+            entry.begin(self.clock, forwarded);
+        }
+        self.recalled.clear();
+    }
+
+    #[must_use]
+    pub fn destinations(&self) -> Vec<Destination> {
+        let entries = self.entries.iter().flat_map(|(&set, entry)| {
+            entry.sources.keys().map(move |url| Destination { set, url: Arc::clone(url) })
+        });
+        entries.collect()
+    }
+
+    /// Takes the configuration of an Alertmanager whose status was read.
+    pub fn configured(&mut self, from: &Destination, config: ReadConfig) {
+        self.configs.read(from, config, self.clock);
+    }
+
+    /// An error says why the Alertmanager cannot be read, and what to change.
+    pub fn read(&mut self, from: &Destination, reading: Result<Reading, UnknownReason>) {
+        if let Some(entry) = self.entries.get_mut(&from.set) {
+            entry.read(self.clock, &from.url, reading, self.settings.flags.pagers.are_followed());
+        }
+    }
+
+    /// What to ask each Alertmanager about the alerts that can become overdue, most urgent first.
+    pub fn questions(&mut self) -> Vec<(Destination, Vec<Question>)> {
+        let routings = self.entries.values_mut().map(|entry| entry.update_routing(self.clock));
+        let before = std::mem::replace(&mut self.routings, routings.collect());
+        let has_new_copy = self.update_paging();
+        self.update_ends();
+
+        let is_same = |(old, new): (&Routing, &Routing)| {
+            (old.rules.set, &old.plans) == (new.rules.set, &new.plans)
+        };
+        let is_reloaded = has_new_copy
+            || before.len() != self.routings.len()
+            || !before.iter().zip(&self.routings).all(is_same);
+
+        let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
+        for entry in self.entries.values_mut() {
+            entry.apply_logs(self.clock, pagers, is_reloaded, &mut self.ends);
+        }
+        self.ask(Purpose::Paging)
+    }
+
+    /// What to ask about the other alerts.
+    pub fn view_questions(&mut self) -> Vec<(Destination, Vec<Question>)> {
+        self.ask(Purpose::Views)
+    }
+
+    fn ask(&mut self, purpose: Purpose) -> Vec<(Destination, Vec<Question>)> {
+        self.purpose = purpose;
+        let mut all = Vec::new();
+        for (&set, entry) in &mut self.entries {
+            for (url, questions) in entry.questions(purpose, self.clock) {
+                all.push((Destination { set, url }, questions));
+            }
+        }
+        all
+    }
+
+    /// Returns true if a copy has changed.
+    fn update_paging(&mut self) -> bool {
+        let before = self.paging.copies();
+        let entries: Vec<_> = self.routings.iter().map(|entry| (*entry.rules).clone()).collect();
+        let paging = self.configs.update(&self.settings.flags, &entries, self.clock);
+
+        let sets = |paging: &Paging| Vec::from_iter(paging.entries().iter().map(|it| it.rules.set));
+        let has_changed = before != self.configs.copies || sets(&paging) != sets(&self.paging);
+        if has_changed {
+            self.paging = Arc::new(paging);
+        }
+        has_changed
+    }
+
+    fn update_ends(&mut self) {
+        let mut known = HashSet::new();
+        for (&set, entry) in &mut self.entries {
+            entry.logs.recall_replaced(set, &mut self.ends);
+            let firing = entry.alerts.values().map(|firing| firing.hash);
+            let hashes = firing.chain(entry.logs.listed_as_firing());
+            known.extend(hashes.filter(|hash| self.ends.pauses.contains_key(hash)));
+        }
+
+        // A log that cannot be read may list any alert.
+        if self.entries.values().all(Entry::has_read_every_log) {
+            self.ends.retain_pauses(&known);
+        }
+        self.ends.expire(&self.paging, self.clock);
+    }
+
+    /// What the fallback has yet to store. `None` if that is nothing.
+    fn evidence_changes(&self) -> Option<EvidenceChanges> {
+        let (copies, ends) = self.stored.as_ref()?;
+        let firings = self.entries.values().flat_map(|entry| entry.alerts.values());
+        let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
+        let marks = marks::changes(firings.map(Box::as_ref), pagers);
+        let mut changes = EvidenceChanges { marks, ..EvidenceChanges::default() };
+
+        for (&set, entry) in &self.entries {
+            for (&id, firing) in &entry.alerts {
+                let Some(sequence) = firing.forwarded.firing else { continue };
+                let Some(at_pagers) = firing.to_store(pagers) else { continue };
+                if *at_pagers == *firing.forwarded.at_pagers {
+                    continue;
+                }
+
+                // The alerts of a storm share one value.
+                let shared = match changes.at_pagers.last() {
+                    Some((.., last)) if **last == *at_pagers => Arc::clone(last),
+                    _ => at_pagers.into(),
+                };
+                changes.at_pagers.push((id, set, sequence.0, shared));
+            }
+        }
+
+        if *copies != self.configs.copies {
+            changes.copies = Some(self.configs.copies.clone());
+        }
+        changes.compare_ends(ends, &self.ends);
+        if changes == EvidenceChanges::default() { None } else { Some(changes) }
+    }
+
+    /// The failing pagers, if the fallback has yet to store them.
+    fn failing_changes(&self) -> Option<FailingPagers> {
+        let all = self.entries.iter().map(|(&set, entry)| (set, entry.health.failing()));
+        let failing: FailingPagers = all.filter(|(_, pagers)| !pagers.is_empty()).collect();
+        if self.stored.is_some() && failing != self.stored_failing { Some(failing) } else { None }
+    }
+
+    /// Takes the answer to a question, or the reason why there is none.
+    pub fn listed(
+        &mut self,
+        from: &Destination,
+        question: &Question,
+        alerts: Result<Vec<ListedAlert>, UnknownReason>,
+    ) {
+        if let Some(entry) = self.entries.get_mut(&from.set) {
+            entry.listed(self.clock, &from.url, question, self.purpose, alerts);
+        }
+    }
+
+    /// Decides which alerts are overdue.
+    pub fn decide(&mut self) -> Decision {
+        let mut decision = Decision::default();
+        let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
+        for entry in self.entries.values_mut() {
+            entry.decide(Purpose::Paging, self.clock, pagers, &mut decision);
+        }
+        let overdue = self.overdue_changes();
+
+        // The facts come first, because the page gives its reason from them.
+        let facts = self.facts.end_round(&self.entries, &self.paging, self.clock);
+        decision.events.extend(facts.map(DeliveryEvent::Facts));
+        decision.events.extend(self.failing_changes().map(DeliveryEvent::FailingPagers));
+        decision.events.extend(self.evidence_changes().map(Box::new).map(DeliveryEvent::Evidence));
+        decision.events.extend(overdue.map(DeliveryEvent::Overdue));
+
+        self.collect_states();
+        Decision { counts: self.counts, ..decision }
+    }
+
+    /// The alerts that have become overdue or ceased to be. `None` if there are none.
+    fn overdue_changes(&self) -> Option<OverdueChanges> {
+        let mut changes = OverdueChanges::default();
+        for (&set, entry) in &self.entries {
+            for (&id, firing) in &entry.alerts {
+                let Some(sequence) = firing.forwarded.firing else { continue };
+                // While its receivers are unknown, as after a restart, an overdue alert stays so.
+                let Some(is_overdue) = firing.is_overdue() else { continue };
+
+                let was_overdue = firing.forwarded.is_overdue;
+                if is_overdue && !was_overdue {
+                    changes.added.push((id, set, sequence.0));
+                } else if was_overdue && !is_overdue {
+                    changes.removed.push((id, set));
+                }
+            }
+        }
+
+        // An entry that has left the config would never confirm its alerts.
+        for &(id, set) in &self.overdue {
+            if !self.entries.contains_key(&set) {
+                changes.removed.push((id, set));
+            }
+        }
+        changes.into_option()
+    }
+
+    /// Ends the round with the states at integrations that are not pagers. It causes no events.
+    pub fn decide_views(&mut self) -> Decision {
+        let mut decision = Decision::default();
+        let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
+        for entry in self.entries.values_mut() {
+            entry.decide(Purpose::Views, self.clock, pagers, &mut decision);
+            entry.sources.values_mut().for_each(|source| source.planner.end());
+        }
+
+        if self.entries.values().any(|entry| entry.has_purpose(Purpose::Views)) {
+            self.collect_states();
+        }
+        Decision { counts: self.counts, ..decision }
+    }
+
+    fn collect_states(&mut self) {
+        let mut states =
+            HashMap::<LabelSet, Arc<[Confirmation]>>::with_capacity(self.states.0.len());
+        let firings = self.entries.values().flat_map(|entry| entry.alerts.values());
+        for firing in firings.filter(|firing| firing.is_firing()) {
+            states
+                .entry(firing.forwarded.alert.labels.clone())
+                .and_modify(|known| *known = [&**known, &*firing.states].concat().into())
+                .or_insert_with(|| Arc::clone(&firing.states));
+        }
+
+        self.counts = ConfirmationCounts::default();
+        for (labels, of_alert) in &states {
+            self.counts.add(labels, of_alert);
+        }
+        self.states = ConfirmationStates(Arc::new(states));
+    }
+
+    #[must_use]
+    pub fn states(&self) -> ConfirmationStates {
+        self.states.clone()
+    }
+
+    #[must_use]
+    pub fn health(&self) -> PagerHealth {
+        let mut health = PagerHealth::default();
+        for entry in self.entries.values() {
+            entry.report_health(self.clock, &mut health);
+        }
+        health
+    }
+
+    /// From when an alert is past `group_wait` and waits at a pager, or for a retry. Rounds are then
+    /// more frequent.
+    #[must_use]
+    pub fn urgent_from(&self) -> Option<Timestamp> {
+        if self.facts.awaits_retry {
+            return Some(self.clock.began_at);
+        }
+        self.entries.values().filter_map(|entry| entry.due_at).min()
+    }
+
+    /// The Alertmanagers that have been read.
+    #[must_use]
+    pub fn alertmanagers(&self) -> Vec<AlertmanagerStatus> {
+        let mut all = Vec::new();
+        for (&set, entry) in &self.entries {
+            for (url, source) in &entry.sources {
+                let Some(status) = &source.status else { continue };
+                all.push(AlertmanagerStatus {
+                    destination: Destination { set, url: Arc::clone(url) },
+                    plan: Arc::clone(&status.plan),
+                    started_at: status.started_at,
+                    reports_time_mutes: status.reports_time_mutes,
+                });
+            }
+        }
+        all
+    }
+
+    /// When each integration last delivered a firing alert, by the logs as last read.
+    #[must_use]
+    pub fn last_pages(&self) -> BTreeMap<IntegrationId, Timestamp> {
+        let mut all = BTreeMap::<IntegrationId, Timestamp>::new();
+        for (integration, &at) in self.entries.values().flat_map(|entry| &entry.logs.last_pages) {
+            let last = all.entry(integration.clone()).or_default();
+            *last = at.max(*last);
+        }
+        all
+    }
+
+    /// The notifications since tocsin's startup of alerts that it has not received.
+    #[must_use]
+    pub fn unreceived(&self) -> Vec<Unreceived> {
+        self.entries
+            .values()
+            .flat_map(|entry| entry.logs.unreceived.notifications.clone())
+            .collect()
+    }
+
+    /// What pages. It is the same `Arc` until a configuration changes.
+    #[must_use]
+    pub fn paging(&self) -> Arc<Paging> {
+        Arc::clone(&self.paging)
+    }
+}

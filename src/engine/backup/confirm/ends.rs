@@ -1,0 +1,95 @@
+//! Remembers when alerts did not fire, and which log entries have been replaced. Both keep an old
+//! entry from confirming a new firing, and the fallback stores both.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use xxhash_rust::xxh64::Xxh64;
+
+use super::clock::Clock;
+use super::deadline;
+use super::firing::ForwardedFiring;
+use super::forwarded::ForwardedAlert;
+use super::round::Round;
+use crate::engine::backup::fallback::evidence::Ends;
+use crate::engine::backup::fallback::overdue::EntryHash;
+use crate::engine::backup::pagers::paging::Paging;
+use crate::model::{LogKey, Timestamp};
+
+/// Alertmanager's default `--data.retention`, after which it has removed any log entry.
+const LOG_RETENTION: Duration = Duration::from_hours(120);
+
+impl Ends {
+    /// Notes when a routed firing began and ended, and tells it about the alert's last long pause.
+    pub(super) fn track_pauses(&mut self, firing: &mut ForwardedFiring, round: &Round<'_>) {
+        let ForwardedAlert { alert, has_ended, .. } = &firing.forwarded;
+        if let Some(pauses) = self.pauses.get_mut(&firing.hash) {
+            // Only `startsAt` shows a firing that began and ended between two rounds.
+            let fired_at = if firing.is_firing() { firing.fired_at } else { alert.starts_at };
+            if let Some(ended_at) = pauses.ended_at
+                && (!has_ended || ended_at < fired_at)
+            {
+                pauses.ended_at = None;
+
+                // A pause within every deadline outdates no entry, so it must not hide a long one.
+                let lengths =
+                    firing.subjects.iter().map(|it| deadline::length(&it.expected, round));
+                let shortest_deadline = lengths.min().unwrap_or(round.fallback_after);
+                if fired_at.since(ended_at) > shortest_deadline {
+                    pauses.earlier = Some((ended_at, fired_at));
+                }
+            }
+
+            if let Some((from, until)) = pauses.earlier {
+                firing.pause = Some(Box::new(from..until));
+            }
+        }
+
+        if *has_ended {
+            // A client may backdate a resolve.
+            let ended_at = alert.ends_at.max(firing.seen_firing_at);
+            let pauses = self.pauses.entry(firing.hash).or_default();
+            pauses.ended_at = pauses.ended_at.max(Some(ended_at));
+        }
+    }
+
+    /// Notes a log entry. Returns the time of its group's newest entry, if that is a later one.
+    pub(super) fn replaced_at(
+        &mut self,
+        set: EntryHash,
+        key: &LogKey,
+        at: Timestamp,
+    ) -> Option<Timestamp> {
+        let mut hash = Xxh64::new(0);
+        hash.update(&set);
+        hash.update(key.group_key.as_bytes());
+        hash.update(key.integration.to_string().as_bytes());
+
+        let newest = self.newest.entry(hash.digest()).or_insert(at);
+        *newest = at.max(*newest);
+        if *newest > at { Some(*newest) } else { None }
+    }
+
+    /// Forgets what is too old to matter, because no log entry of that age confirms anything.
+    pub(super) fn expire(&mut self, paging: &Paging, clock: Clock) {
+        let routes = paging.plans().flat_map(|plan| plan.routes.iter());
+        let ages = routes.map(|route| {
+            let options = &route.options;
+            let flush_within = options.group_wait.max(options.group_interval).saturating_mul(2);
+            options.repeat_interval.saturating_add(flush_within)
+        });
+        let max_age = ages.max().unwrap_or(LOG_RETENTION).min(LOG_RETENTION);
+        let oldest = clock.began_at - max_age.saturating_add(clock.fallback_after);
+
+        self.newest.retain(|_, at| *at >= oldest);
+        self.pauses.retain(|_, pauses| {
+            let last = pauses.ended_at.or_else(|| pauses.earlier.map(|(_, until)| until));
+            last.is_some_and(|at| at >= oldest)
+        });
+    }
+
+    /// Keeps only the pauses of these alerts.
+    pub(super) fn retain_pauses(&mut self, hashes: &HashSet<u64>) {
+        self.pauses.retain(|hash, _| hashes.contains(hash));
+    }
+}

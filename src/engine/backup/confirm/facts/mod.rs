@@ -1,0 +1,205 @@
+//! Adds what a round has shown to the facts of each open firing. None of it strands an alert.
+
+mod at_pager;
+mod flushes;
+mod watch;
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use smol_str::SmolStr;
+
+use self::at_pager::PagerRead;
+use self::watch::{EntryRead, Watch};
+use super::clock::Clock;
+use super::entry::Entry;
+use crate::engine::backup::fallback::overdue::EntryHash;
+use crate::engine::backup::outcome::open::{FactChanges, FiringKey, OpenFiring};
+use crate::engine::backup::pagers::paging::Paging;
+use crate::model::{
+    AlertId, AtBackup, Fingerprint, FiringFacts, FiringPhase, LabelSet, PageEvidence, PageRoute,
+    PageStage, Timestamp, UpstreamMute,
+};
+
+#[derive(Debug, Default)]
+pub(super) struct FactReader {
+    /// As the round began, sorted.
+    pub(super) open: Vec<(FiringKey, OpenFiring, LabelSet)>,
+    watches: BTreeMap<EntryHash, Watch>,
+    /// Of the previous round.
+    paging: Option<Arc<Paging>>,
+    /// Whether it read a new configuration. A firing that arrived meanwhile has the old routes.
+    was_reloaded: bool,
+    read_at: Timestamp,
+    /// Whether that round found a firing whose outcome a retry can still change.
+    pub(super) awaits_retry: bool,
+}
+
+impl FactReader {
+    /// Returns `None` if nothing has changed.
+    pub(super) fn end_round(
+        &mut self,
+        entries: &BTreeMap<EntryHash, Entry>,
+        paging: &Arc<Paging>,
+        clock: Clock,
+    ) -> Option<FactChanges> {
+        let old_paging = self.paging.replace(Arc::clone(paging));
+        let is_reloaded = old_paging.is_none_or(|old| !Arc::ptr_eq(&old, paging));
+        let may_have_moved = self.was_reloaded || is_reloaded;
+        self.was_reloaded = is_reloaded;
+
+        let reads = self.read_entries(entries, clock);
+        let mut round =
+            FactRound { entries, reads, paging, may_have_moved, names: None, awaits_retry: false };
+
+        let mut changed = BTreeMap::<_, Vec<_>>::new();
+        let mut closed = Vec::new();
+        let open = std::mem::take(&mut self.open);
+        for of_alert in open.chunk_by(|(one, ..), (next, ..)| one.0 == next.0) {
+            let mut earlier = None;
+            let mut may_close = true;
+            for (index, (key, old, labels)) in of_alert.iter().enumerate() {
+                let next_at = of_alert.get(index + 1).map(|(_, next, _)| next.span.began_at);
+                let facts = round.facts(key.0, old, labels, earlier.as_ref(), next_at);
+
+                // They close in order, or an earlier one would be taken for the latest.
+                may_close &= is_final(&facts, old, clock.began_at);
+                if may_close {
+                    closed.push(*key);
+                }
+                if facts != *old.facts {
+                    changed.entry(facts.clone()).or_default().push(*key);
+                }
+                earlier = Some(facts);
+            }
+        }
+
+        self.awaits_retry = round.awaits_retry;
+        let changes = FactChanges { changed: changed.into_iter().collect(), closed };
+        if changes == FactChanges::default() { None } else { Some(changes) }
+    }
+
+    fn read_entries<'a>(
+        &mut self,
+        entries: &'a BTreeMap<EntryHash, Entry>,
+        clock: Clock,
+    ) -> BTreeMap<EntryHash, EntryRead<'a>> {
+        let previous_at = self.read_at.max(clock.running_since);
+        self.read_at = clock.began_at;
+        self.watches.retain(|set, _| entries.contains_key(set));
+
+        let mut reads = BTreeMap::new();
+        for (&set, entry) in entries {
+            let watch = self.watches.entry(set).or_default();
+            reads.insert(set, watch.read(entry, clock, previous_at));
+        }
+        reads
+    }
+}
+
+/// What all open firings share in one round.
+struct FactRound<'a> {
+    entries: &'a BTreeMap<EntryHash, Entry>,
+    reads: BTreeMap<EntryHash, EntryRead<'a>>,
+    paging: &'a Paging,
+    /// Whether this round or the previous one read a new configuration.
+    may_have_moved: bool,
+    /// Alert names by fingerprint. Built only if an alert is inhibited.
+    names: Option<HashMap<String, SmolStr>>,
+    awaits_retry: bool,
+}
+
+impl FactRound<'_> {
+    /// The firing's facts after this round. `earlier` has those of the alert's previous firing, and
+    /// `next_at` is when its next one began.
+    fn facts(
+        &mut self,
+        id: AlertId,
+        firing: &OpenFiring,
+        labels: &LabelSet,
+        earlier: Option<&FiringFacts>,
+        next_at: Option<Timestamp>,
+    ) -> FiringFacts {
+        let mut facts = FiringFacts::clone(&firing.facts);
+        let needs_routing = facts.route == PageRoute::Pending
+            || (facts.phase == FiringPhase::Firing && self.may_have_moved);
+        if needs_routing {
+            reroute(&mut facts, self.paging.facts(labels));
+        }
+
+        let candidates = responsible(&self.reads, self.paging, labels);
+        let mut is_read = true;
+        for at in facts.pagers.iter_mut().filter(|at| at.stage != PageStage::Rerouted) {
+            let Some(mut read) = PagerRead::new(&candidates, id, firing, next_at, &at.pager) else {
+                continue;
+            };
+            if firing.span.accepted_at.is_some() && at.evidence != PageEvidence::Logged {
+                read.apply_time_intervals(self.paging, labels, at);
+            }
+            is_read &= read.update(at, earlier);
+            self.awaits_retry |= read.awaits_retry(at);
+
+            if let PageStage::Muted(UpstreamMute::Inhibition(source)) = &mut at.stage {
+                let names = self.names.get_or_insert_with(|| alert_names(self.entries));
+                if let Some(name) = names.get(&**source) {
+                    source.clone_from(name);
+                }
+            }
+        }
+
+        if is_read && facts.phase == FiringPhase::Ended {
+            facts.phase = FiringPhase::Read;
+        }
+        facts
+    }
+}
+
+/// The entries on which the alert's page depends.
+fn responsible<'a>(
+    reads: &'a BTreeMap<EntryHash, EntryRead<'a>>,
+    paging: &Paging,
+    labels: &LabelSet,
+) -> Vec<&'a EntryRead<'a>> {
+    if reads.len() < 2 {
+        return reads.values().collect();
+    }
+    paging.responsible(labels).iter().filter_map(|(entry, _)| reads.get(&entry.rules.set)).collect()
+}
+
+/// A pager that loses its route stays if it got the page. So does one that may have missed it, unless
+/// another takes its place.
+fn reroute(facts: &mut FiringFacts, routed: FiringFacts) {
+    let is_replaced = !routed.pagers.is_empty();
+    facts.route = routed.route;
+    for mut old in std::mem::replace(&mut facts.pagers, routed.pagers) {
+        if let Some(new) = facts.pagers.iter_mut().find(|new| new.pager == old.pager) {
+            (new.evidence, new.obstacle, new.has_log) = (old.evidence, old.obstacle, old.has_log);
+            if old.stage != PageStage::Rerouted {
+                new.stage = old.stage;
+            }
+            continue;
+        }
+
+        let was_paged = matches!(old.evidence, PageEvidence::Logged | PageEvidence::Success);
+        let may_be_missed = old.obstacle.is_some() && !is_replaced;
+        if old.pager.integration().is_some() && (was_paged || may_be_missed) {
+            old.stage = PageStage::Rerouted;
+            facts.pagers.push(old);
+        }
+    }
+}
+
+fn is_final(facts: &FiringFacts, firing: &OpenFiring, now: Timestamp) -> bool {
+    facts.phase == FiringPhase::Read
+        && !matches!(facts.backup, AtBackup::Due(_))
+        && firing.span.ended_at.is_some_and(|at| at + facts.retry_time() <= now)
+}
+
+/// Alertmanager names an inhibiting alert only by its fingerprint.
+fn alert_names(entries: &BTreeMap<EntryHash, Entry>) -> HashMap<String, SmolStr> {
+    let all = entries.values().flat_map(|entry| entry.alerts.values());
+    all.filter_map(|it| {
+        Some((Fingerprint::of(&it.labels).to_string(), it.labels.get("alertname")?.into()))
+    })
+    .collect()
+}

@@ -1,0 +1,117 @@
+//! Whether the reads of an entry have been continuous. Only then does a missing page prove anything.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::engine::backup::confirm::clock::Clock;
+use crate::engine::backup::confirm::entry::Entry;
+use crate::engine::backup::confirm::round::Round;
+use crate::model::Timestamp;
+
+#[derive(Debug, Default)]
+pub(super) struct Watch {
+    /// The startups of the Alertmanagers that were not down in the previous round, by push URL.
+    running: BTreeMap<Arc<str>, Timestamp>,
+    /// The last round that read all of them.
+    complete_at: Option<Timestamp>,
+    has_logs: Option<bool>,
+}
+
+/// One entry at the end of a round.
+pub(super) struct EntryRead<'a> {
+    pub(super) entry: &'a Entry,
+    pub(super) round: Round<'a>,
+    /// The previous round, or tocsin's startup.
+    pub(super) previous_at: Timestamp,
+    /// The previous round that read every Alertmanager that was not down.
+    pub(super) complete_at: Option<Timestamp>,
+    /// Why this one has not, or why none is up.
+    pub(super) error: Option<Arc<str>>,
+    /// Set if an Alertmanager is found gone, with what it knew. It had stopped by this time.
+    pub(super) stopped_by: Option<Timestamp>,
+    /// Whether the last round that read every Alertmanager had their logs.
+    pub(super) has_logs: Option<bool>,
+}
+
+impl EntryRead<'_> {
+    /// Returns true if every Alertmanager has stopped at some point after this time, and this round
+    /// is the first to show it, or the outage lasts.
+    pub(super) fn have_all_stopped_since(&self, time: Timestamp) -> bool {
+        let mut is_current = self.error.is_some() || self.stopped_by.is_some();
+        for (_, source) in &self.round.sources {
+            let started_at = source.status.as_ref().map(|it| it.started_at);
+            if started_at <= Some(time) {
+                return false;
+            }
+            is_current |= started_at > self.complete_at;
+        }
+        is_current
+    }
+}
+
+impl Watch {
+    pub(super) fn read<'a>(
+        &mut self,
+        entry: &'a Entry,
+        clock: Clock,
+        previous_at: Timestamp,
+    ) -> EntryRead<'a> {
+        let round = Round::new(&entry.sources, clock);
+        let mut stopped_by = self.update_running(entry, &round);
+
+        let complete_at = self.complete_at;
+        if complete_at.is_none() {
+            // One may have stopped before tocsin's startup.
+            let last_startup = self.running.values().copied().max();
+            stopped_by = stopped_by.max(last_startup);
+
+            let has_unread = self.running.len() < entry.sources.len();
+            if has_unread {
+                stopped_by = stopped_by.max(Some(clock.running_since));
+            }
+        }
+
+        let error = match round.sources.iter().find_map(|(_, source)| source.error.as_ref()) {
+            Some(reason) => Some(reason.text()),
+            None => entry.failure().map(|(_, reason)| reason),
+        };
+        if error.is_none() {
+            self.complete_at = Some(clock.began_at);
+            self.has_logs = Some(round.has_logs());
+        }
+
+        EntryRead {
+            entry,
+            round,
+            previous_at,
+            complete_at,
+            error,
+            stopped_by,
+            has_logs: self.has_logs,
+        }
+    }
+
+    /// Notes which Alertmanagers run. If any has stopped since the previous round, returns the time
+    /// by which the last of them had.
+    fn update_running(&mut self, entry: &Entry, round: &Round<'_>) -> Option<Timestamp> {
+        let before = std::mem::take(&mut self.running);
+        for &(url, source) in &round.sources {
+            if let Some(status) = &source.status {
+                self.running.insert(Arc::clone(url), status.started_at);
+            }
+        }
+
+        let mut stopped_by = None;
+        for (url, started_at) in &before {
+            let at = match (self.running.get(url), entry.sources.get(url)) {
+                (Some(same), _) if same == started_at => continue,
+                (Some(restarted_at), _) => *restarted_at,
+                (None, Some(down)) => down.alive_at,
+                // It has left service discovery.
+                (None, None) => round.began_at,
+            };
+            stopped_by = stopped_by.max(Some(at));
+        }
+        stopped_by
+    }
+}

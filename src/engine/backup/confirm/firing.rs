@@ -1,0 +1,468 @@
+//! One forwarded alert at one entry, with its state at each integration.
+
+mod reports;
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::deadline::DeadlineKind;
+use super::evidence::{Kind, Mention};
+use super::expectation::{Expectation, Expectations, expected};
+use super::first_in_group::Groups;
+use super::forwarded::ForwardedAlert;
+use super::listing::answers::Purpose;
+use super::listing::copied_mutes::CopiedRules;
+use super::pagers::{Failure, PagerRouting};
+use super::round::Round;
+use super::source::Finding;
+use super::state::Role;
+use super::survey::{Survey, Unmuted};
+use super::tracked::{Answer, Tracked};
+use crate::engine::backup::failing::health::EntryHealth;
+use crate::engine::backup::failing::without_log::Tally;
+use crate::engine::backup::fallback::evidence::{AtPager, Mark};
+use crate::engine::dispatch::nflog::alert_hash;
+use crate::engine::routing::plan::Plan;
+use crate::model::{
+    Confirmation, ConfirmationState, ConfirmationSubject, IntegrationId, LabelSet, Timestamp,
+    UpstreamMute,
+};
+
+/// An alert's latest firing that the Alertmanagers have accepted. Every change from resolved or
+/// timed out to firing begins a new one.
+#[derive(Debug)]
+pub(super) struct ForwardedFiring {
+    pub(super) forwarded: ForwardedAlert,
+    /// As the Alertmanagers receive them, and their hash in the log.
+    pub(super) labels: LabelSet,
+    pub(super) hash: u64,
+    /// A log entry from this time on belongs to this firing.
+    pub(super) fired_at: Timestamp,
+    /// The last round in which it was firing.
+    pub(super) seen_firing_at: Timestamp,
+    /// The alert's last long pause. Few alerts have one.
+    pub(super) pause: Option<Box<Range<Timestamp>>>,
+    /// Whether an Alertmanager last listed it with other receivers than its configuration shows.
+    pub(super) is_routed_otherwise: bool,
+    /// Whether a pager of any entry has confirmed this firing.
+    was_paged: bool,
+    /// Whether no log has been read since it began.
+    pub(super) is_unread: bool,
+    /// Why this round asks the Alertmanagers about it, if it does.
+    pub(super) purpose: Option<Purpose>,
+    /// Whether it has been routed since it began.
+    pub(super) is_routed: bool,
+    /// Sorted by subject. Empty until an Alertmanager's configuration is known.
+    pub(super) subjects: Box<[Tracked]>,
+    /// As of the last round.
+    pub(super) states: Arc<[Confirmation]>,
+}
+
+/// What the alerts of an entry share once the questions with one purpose are answered.
+#[derive(Debug)]
+pub(super) struct Stage<'a> {
+    pub(super) purpose: Purpose,
+    pub(super) round: Round<'a>,
+    pub(super) pagers: PagerRouting<'a>,
+    pub(super) health: &'a EntryHealth,
+    pub(super) groups: Groups<'a>,
+    pub(super) copied: CopiedRules<'a>,
+    /// The push URL that stands for the entry.
+    pub(super) entry_url: Arc<str>,
+    /// Set if none of its Alertmanagers can be read.
+    pub(super) entry_failure: Option<Failure>,
+}
+
+impl ForwardedFiring {
+    pub(super) fn new(forwarded: ForwardedAlert, labels: LabelSet) -> Self {
+        let accepted_at = forwarded.accepted_at;
+        Self {
+            fired_at: if accepted_at.is_zero() { forwarded.alert.starts_at } else { accepted_at },
+            hash: alert_hash(&labels),
+            labels,
+            seen_firing_at: Timestamp::ZERO,
+            pause: None,
+            is_routed_otherwise: forwarded.mark == Some(Mark::RoutedOtherwise),
+            was_paged: false,
+            is_unread: true,
+            purpose: None,
+            is_routed: false,
+            subjects: Box::default(),
+            states: Arc::default(),
+            forwarded,
+        }
+    }
+
+    /// Takes the alert as it is at the start of a round. It may have begun another firing.
+    pub(super) fn update(&mut self, alert: ForwardedAlert, round: &Round<'_>) {
+        if alert.firing.is_none() || alert.firing == self.forwarded.firing {
+            // After a restart, a lagging Alertmanager's acceptance is not the first.
+            let accepted_at = alert.accepted_at.min(self.forwarded.accepted_at);
+            self.forwarded = ForwardedAlert { accepted_at, ..alert };
+            return;
+        }
+
+        let ended_at = self.forwarded.alert.ends_at.min(alert.accepted_at);
+        let mut subjects = std::mem::take(&mut self.subjects);
+        for tracked in &mut subjects {
+            tracked.refire(ended_at, &alert, round);
+        }
+        *self = Self { subjects, ..Self::new(alert, self.labels.clone()) };
+    }
+
+    pub(super) fn is_firing(&self) -> bool {
+        self.forwarded.firing.is_some()
+    }
+
+    pub(super) fn resolved_for(&self) -> Duration {
+        self.pause.as_ref().map_or(Duration::ZERO, |pause| pause.end.since(pause.start))
+    }
+
+    /// Routes the alert. If its integrations or timers have changed, every deadline starts over.
+    pub(super) fn route(
+        &mut self,
+        plans: &[Arc<Plan>],
+        pagers: PagerRouting<'_>,
+        shared: &mut Expectations,
+        round: &Round<'_>,
+    ) {
+        let is_misrouted = pagers.is_misrouted(plans, &self.labels, &self.forwarded.alert.labels);
+        let expected = expected(plans, &self.labels, is_misrouted, shared, round.began_at);
+        self.is_routed = true;
+        if self.subjects.iter().map(|tracked| &tracked.expected).eq(&expected) {
+            return;
+        }
+
+        if self.subjects.is_empty() {
+            self.track_first_routes(expected, round);
+            self.recall_page(pagers, round);
+        } else {
+            self.track_changed_routes(expected, round);
+        }
+    }
+
+    /// Creates the subjects, and restores what the fallback has stored about each.
+    fn track_first_routes(&mut self, expected: Vec<Arc<Expectation>>, round: &Round<'_>) {
+        let forwarded = &self.forwarded;
+        let since = forwarded.waiting_since(round.own_startup);
+        let stored_at = |it: &Expectation| {
+            forwarded.at_pagers.iter().find(|at| it.integration() == Some(&at.pager))
+        };
+        // Unless it is known where the alert is overdue, it is so at every subject. Otherwise a
+        // restart would withdraw the fallback's page.
+        let is_located = expected.iter().any(|it| stored_at(it).is_some_and(|at| at.is_overdue));
+
+        let mut subjects = Vec::with_capacity(expected.len());
+        for expected in expected {
+            let stored = stored_at(&expected);
+            let is_overdue =
+                forwarded.is_overdue && (!is_located || stored.is_some_and(|it| it.is_overdue));
+            let mut tracked = Tracked::new(expected, forwarded.accepted_at, since, is_overdue);
+            if let Some(stored) = stored {
+                tracked.tally = stored.tally;
+            } else {
+                tracked.tally.has_success = matches!(forwarded.mark, Some(Mark::NoFailureSeen(_)));
+            }
+            subjects.push(tracked);
+        }
+        self.subjects = subjects.into();
+    }
+
+    /// Replaces the subjects. Those that remain keep their evidence, and every deadline restarts.
+    fn track_changed_routes(&mut self, expected: Vec<Arc<Expectation>>, round: &Round<'_>) {
+        // A reload delivers nothing, so an overdue alert is overdue at its new subjects too.
+        let is_overdue = self.is_overdue() == Some(true);
+        let accepted_at = self.forwarded.accepted_at;
+        let mut old = std::mem::take(&mut self.subjects).into_vec();
+
+        let mut subjects = Vec::with_capacity(expected.len());
+        for expected in expected {
+            let known = old.iter().position(|old| old.expected.subject == expected.subject);
+            let mut tracked = match known {
+                Some(position) => old.swap_remove(position),
+                None => {
+                    Tracked::new(Arc::clone(&expected), accepted_at, round.began_at, is_overdue)
+                }
+            };
+            tracked.reroute(expected, round);
+            subjects.push(tracked);
+        }
+        self.subjects = subjects.into();
+    }
+
+    /// Confirms a firing that was paged before tocsin's startup. The log may since have lost that.
+    fn recall_page(&mut self, pagers: PagerRouting<'_>, round: &Round<'_>) {
+        let Some(Mark::Paged(at)) = self.forwarded.mark else { return };
+        let accepted_at = self.forwarded.accepted_at;
+        let is_restored = accepted_at.is_zero();
+        // An earlier firing's page must not stand in for this one's.
+        if !is_restored || at < self.fired_at {
+            return;
+        }
+
+        let url = round.sources.first().map_or_else(Arc::default, |(url, _)| Arc::clone(url));
+        for tracked in &mut self.subjects {
+            let labels = &self.forwarded.alert.labels;
+            if role(&tracked.expected.subject, labels, pagers) == Role::Pager {
+                let mention = Mention { url: Arc::clone(&url), at, kind: Kind::Notified };
+                tracked.observe(mention, true, accepted_at, round);
+            }
+        }
+    }
+
+    /// Returns true if a log lists the alert as resolved since its last push was accepted.
+    pub(super) fn is_logged_as_resolved(&self) -> bool {
+        if self.forwarded.is_awaited {
+            return false;
+        }
+
+        let pushed_at = self.forwarded.alert.updated_at.max(self.forwarded.accepted_at);
+        self.subjects.iter().filter_map(Tracked::resolved_at).any(|at| at > pushed_at)
+    }
+
+    pub(super) fn at(&mut self, integration: &IntegrationId) -> Option<&mut Tracked> {
+        self.subjects.iter_mut().find(|tracked| tracked.expected.integration() == Some(integration))
+    }
+
+    /// Decides whether, and why, this round asks the Alertmanagers if they mute the alert.
+    pub(super) fn update_purpose(
+        &mut self,
+        pagers: PagerRouting<'_>,
+        health: &EntryHealth,
+        round: &Round<'_>,
+    ) {
+        self.purpose = None;
+        for tracked in &mut self.subjects {
+            tracked.prepare(&self.labels, health.of(tracked.expected.integration()), round);
+            if !tracked.is_asking {
+                continue;
+            }
+
+            match role(&tracked.expected.subject, &self.forwarded.alert.labels, pagers) {
+                Role::Pager | Role::MissingPager => self.purpose = Some(Purpose::Paging),
+                Role::NotPager | Role::Nobody => {
+                    self.purpose = self.purpose.or(Some(Purpose::Views))
+                }
+            }
+        }
+    }
+
+    /// When the counters could first show that a pager has failed to deliver it.
+    pub(super) fn due_at(&self, stage: &Stage<'_>) -> Option<Timestamp> {
+        let labels = &self.forwarded.alert.labels;
+        let due = self.subjects.iter().filter_map(|tracked| {
+            let at = tracked.due_at(&stage.round)?;
+            let id = tracked.expected.integration()?;
+            let is_watched =
+                stage.health.of(Some(id))?.is_counted() && stage.pagers.is_pager(id, labels);
+            is_watched.then_some(at)
+        });
+        due.min()
+    }
+
+    /// The states once the questions with one purpose are answered.
+    pub(super) fn conclude(&mut self, stage: &Stage<'_>) -> Vec<Confirmation> {
+        self.was_paged |= self.forwarded.mark.is_some_and(Mark::counts_as_paged);
+        let mut states = Vec::with_capacity(self.subjects.len());
+        if self.subjects.is_empty()
+            && let Some((url, reason)) = stage.entry_failure.clone()
+        {
+            let state = ConfirmationState::Unknown(reason);
+            states.push(Confirmation::new(url, ConfirmationSubject::Alert, state));
+        }
+
+        let sources = stage.round.sources.iter();
+        let listed = sources.filter_map(|(_, it)| it.routes_otherwise(&self.labels, self.hash));
+        self.is_routed_otherwise = listed.max().unwrap_or(self.is_routed_otherwise);
+
+        let mut subjects = std::mem::take(&mut self.subjects);
+        for tracked in &mut subjects {
+            let is_for_views = tracked.is_asking && self.purpose == Some(Purpose::Views);
+            let purpose = if is_for_views { Purpose::Views } else { Purpose::Paging };
+            if purpose == stage.purpose {
+                states.push(self.advance(tracked, stage));
+            } else {
+                // The other stage of the round advances it.
+                let subject = &tracked.expected.subject;
+                states.extend(self.states.iter().find(|it| it.subject == *subject).cloned());
+            }
+        }
+        self.subjects = subjects;
+        states
+    }
+
+    /// Ends the round for one subject.
+    fn advance(&mut self, tracked: &mut Tracked, stage: &Stage<'_>) -> Confirmation {
+        let subject = tracked.expected.subject.clone();
+        let role = role(&subject, &self.forwarded.alert.labels, stage.pagers);
+        let deadline_kind =
+            |it: &Tracked, listed: &Unmuted| self.deadline_kind(it, role, listed, stage);
+        let answer = tracked.is_asking.then(|| {
+            let survey = self.survey(&subject, stage);
+            let receiver = subject.integration().map(|id| &*id.receiver);
+            let is_mute_stale = matches!(survey, Survey::Muted(_, UpstreamMute::Time(_)))
+                && stage.copied.mute(&self.labels, receiver, stage.round.began_at).is_none();
+            Answer {
+                survey,
+                is_mute_stale,
+                resolved_for: self.resolved_for(),
+                deadline_kind: &deadline_kind,
+            }
+        });
+
+        let (state, url) = tracked.advance(role, &self.forwarded, answer, &stage.round);
+        self.was_paged |=
+            role == Role::Pager && matches!(state, ConfirmationState::Confirmed { .. });
+
+        let url = url.unwrap_or_else(|| Arc::clone(&stage.entry_url));
+        self.with_failures(Confirmation::new(url, subject, state), tracked, stage)
+    }
+
+    /// Which deadline applies to an alert that no Alertmanager mutes.
+    fn deadline_kind(
+        &self,
+        tracked: &Tracked,
+        role: Role,
+        listed: &Unmuted,
+        stage: &Stage<'_>,
+    ) -> DeadlineKind {
+        // A restarted Alertmanager may mute the alert as soon as it has it again.
+        if listed.starts_at.is_none() && !self.forwarded.is_abandoned() {
+            return DeadlineKind::Normal;
+        }
+
+        match role {
+            Role::Pager if self.is_pager_failing(tracked, listed, stage) => {
+                DeadlineKind::FailingPager { noticed_at: stage.round.began_at }
+            }
+            Role::MissingPager => {
+                // A firing from before tocsin's startup may have been paged.
+                let may_be_paged = self.was_paged || self.forwarded.accepted_at.is_zero();
+                if may_be_paged { DeadlineKind::Normal } else { DeadlineKind::Misrouted }
+            }
+            Role::Pager | Role::NotPager | Role::Nobody => DeadlineKind::Normal,
+        }
+    }
+
+    /// Returns true if the pager is known to fail, or this alert shows that it does.
+    fn is_pager_failing(&self, tracked: &Tracked, listed: &Unmuted, stage: &Stage<'_>) -> bool {
+        let Stage { groups, round, health, .. } = stage;
+        let expected = &*tracked.expected;
+        let Some(pager) = health.of(expected.integration()) else { return false };
+
+        // The pager has worked while the alert waited, so an early page could be a duplicate.
+        if tracked.has_seen_delivery(pager, round) {
+            return false;
+        }
+        if pager.is_failing() {
+            return true;
+        }
+
+        let accepted_at = self.forwarded.accepted_at;
+        self.may_expose_pager(tracked, stage)
+            && groups.is_first_in_group(&self.labels, expected, accepted_at, listed, round)
+    }
+
+    /// Returns true if the pager is suspect, and the failure may be this alert's notification. If
+    /// the alert is the first of its group, it then gets a failing pager's deadline.
+    pub(super) fn may_expose_pager(&self, tracked: &Tracked, stage: &Stage<'_>) -> bool {
+        let Some(pager) = stage.health.of(tracked.expected.integration()) else { return false };
+        let accepted_at = self.forwarded.accepted_at;
+        !stage.round.by_counters
+            && !pager.is_failing()
+            && pager.suspected_at() > Some(accepted_at)
+            && self.is_firing()
+            && tracked.is_waiting()
+            && !tracked.deadline.has_restarted(accepted_at, &stage.round)
+    }
+
+    /// Notes until when the alert kept its groups alive, so that a later alert is not the first.
+    pub(super) fn occupy_groups(&self, stage: &mut Stage<'_>) {
+        for tracked in &self.subjects {
+            let Some(id) = tracked.expected.integration() else { continue };
+            if !stage.pagers.is_pager(id, &self.forwarded.alert.labels) {
+                continue;
+            }
+
+            let until = if self.is_firing() {
+                stage.round.began_at
+            } else if tracked.leaves_group_waiting(self.forwarded.alert.ends_at) {
+                self.forwarded.alert.ends_at
+            } else {
+                continue;
+            };
+            stage.groups.occupy(&self.labels, id, tracked.in_group_since, until);
+        }
+    }
+
+    fn survey(&self, subject: &ConfirmationSubject, stage: &Stage<'_>) -> Survey {
+        let receiver = subject.integration().map(|id| &*id.receiver);
+        let copied = || self.copied_finding(subject, stage);
+        let mut survey = Survey::take(&self.labels, self.hash, receiver, copied, &stage.round);
+        if *subject == ConfirmationSubject::Pager
+            && let Some(other_entry) = stage.pagers.unknown_entry(&self.forwarded.alert.labels)
+        {
+            survey.doubt(other_entry);
+        }
+
+        match survey {
+            // All Alertmanagers of the entry are down.
+            Survey::NoEvidence(None) => Survey::NoEvidence(stage.entry_failure.clone()),
+            survey => survey,
+        }
+    }
+
+    /// What the copied rules show, if they may stand in for a listing of the alert.
+    fn copied_finding(&self, subject: &ConfirmationSubject, stage: &Stage<'_>) -> Option<Finding> {
+        // The copy cannot see another Prometheus's inhibitor, so it needs a reason for doubt.
+        let pager = stage.health.of(subject.integration());
+        let has_failure = pager.is_some_and(|it| it.is_failing() || it.suspected_at().is_some());
+        let is_misrouted = *subject == ConfirmationSubject::Pager;
+        if !has_failure && !is_misrouted {
+            return None;
+        }
+
+        let receiver = subject.integration().map(|id| &*id.receiver);
+        if let Some(mute) = stage.copied.mute(&self.labels, receiver, stage.round.began_at) {
+            return Some(Finding::Muted(mute));
+        }
+        let starts_at = self.forwarded.alert.starts_at;
+        Some(Finding::Listed { starts_at, group_age: Duration::ZERO })
+    }
+
+    /// What the fallback should store about its pagers. `None` while they are unknown.
+    pub(super) fn to_store(&self, pagers: PagerRouting<'_>) -> Option<Box<[AtPager]>> {
+        if self.subjects.is_empty() {
+            return None;
+        }
+
+        let mut all = Vec::new();
+        for tracked in &self.subjects {
+            let Some(pager) = tracked.expected.integration() else { continue };
+            let (is_overdue, tally) = (tracked.is_overdue(), tracked.tally);
+            let has_state = is_overdue || tally != Tally::default();
+            if has_state && pagers.is_pager(pager, &self.forwarded.alert.labels) {
+                all.push(AtPager { pager: pager.clone(), is_overdue, tally });
+            }
+        }
+        Some(all.into())
+    }
+
+    /// `None` while its receivers are unknown.
+    pub(super) fn is_overdue(&self) -> Option<bool> {
+        if self.subjects.is_empty() {
+            return None;
+        }
+        Some(self.states.iter().any(|known| known.state.strands()))
+    }
+}
+
+fn role(subject: &ConfirmationSubject, stored: &LabelSet, pagers: PagerRouting<'_>) -> Role {
+    match subject {
+        ConfirmationSubject::Integration(id) if pagers.is_pager(id, stored) => Role::Pager,
+        ConfirmationSubject::Integration(_) => Role::NotPager,
+        ConfirmationSubject::Pager => Role::MissingPager,
+        ConfirmationSubject::Receiver(_) | ConfirmationSubject::Alert => Role::Nobody,
+    }
+}

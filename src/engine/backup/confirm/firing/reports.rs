@@ -1,0 +1,89 @@
+//! The states that the history and the API show at each integration. None of it decides a page.
+
+use std::sync::Arc;
+
+use super::{ForwardedFiring, Stage};
+use crate::engine::backup::confirm::decision::Decision;
+use crate::engine::backup::confirm::tracked::Tracked;
+use crate::engine::report::Report;
+use crate::model::Confirmation;
+use crate::model::ConfirmationState::{Confirmed, Muted, NoFailureSeen, Waiting};
+
+impl ForwardedFiring {
+    /// Adds what the counters show. Failed requests stay noted for as long as the deadline is missed.
+    pub(super) fn with_failures(
+        &self,
+        mut new: Confirmation,
+        tracked: &Tracked,
+        stage: &Stage<'_>,
+    ) -> Confirmation {
+        let Some(health) = stage.health.of(tracked.expected.integration()) else { return new };
+        let (round, old) = (&stage.round, self.states.iter().find(|it| it.subject == new.subject));
+
+        match new.state {
+            Waiting { .. } => {
+                new.requests_failed = tracked.has_failing_pager();
+                new.by_counters = round.by_counters;
+            }
+            Muted(_) => {
+                let arrived_at = self.forwarded.alert.starts_at.max(self.forwarded.accepted_at);
+                let due_at = arrived_at + tracked.expected.group_wait;
+                new.by_counters = match old.filter(|it| matches!(it.state, Muted(_))) {
+                    Some(old) => old.by_counters,
+                    None => round.by_counters && health.delivered_at >= due_at,
+                };
+            }
+            _ if new.state.missed_deadline().is_some() => {
+                let old = old.filter(|it| it.state.missed_deadline().is_some());
+                new.requests_failed =
+                    tracked.has_seen_failure(health) || old.is_some_and(|it| it.requests_failed);
+                new.by_counters = round.by_counters
+                    || (!round.has_logs() && old.is_some_and(|it| it.by_counters));
+            }
+            _ => {}
+        }
+        new
+    }
+
+    pub(in crate::engine::backup::confirm) fn report_changes(
+        &self,
+        states: &[Confirmation],
+        decision: &mut Decision,
+    ) {
+        let accepted_at = self.forwarded.accepted_at;
+        let mut changed = Vec::new();
+        for new in states {
+            let old = self.states.iter().find(|old| old.subject == new.subject);
+            if old.is_some_and(|old| is_same(old, new)) {
+                continue;
+            }
+
+            if let Confirmed { at } = new.state
+                && !accepted_at.is_zero()
+                && at >= accepted_at
+            {
+                decision.latencies.push(at.since(accepted_at));
+            }
+            changed.push(new.clone());
+        }
+        if changed.is_empty() {
+            return;
+        }
+
+        changed.shrink_to_fit();
+        let alert = Arc::clone(&self.forwarded.alert);
+        decision.reports.push(Report::Confirmations { alert, changed });
+    }
+}
+
+/// A repeat, a later deadline and another peer's word for the same state are not changes.
+fn is_same(old: &Confirmation, new: &Confirmation) -> bool {
+    let is_same_state = match (&old.state, &new.state) {
+        (Confirmed { .. }, Confirmed { .. })
+        | (NoFailureSeen { .. }, NoFailureSeen { .. })
+        | (Waiting { .. }, Waiting { .. }) => true,
+        _ => old.state == new.state,
+    };
+    is_same_state
+        && (old.requests_failed, old.by_counters) == (new.requests_failed, new.by_counters)
+}

@@ -1,0 +1,194 @@
+//! What the Alertmanagers have accepted and when, as the input of a round of confirmation.
+
+use std::sync::Arc;
+
+use super::acceptances::EntryAcceptances;
+use crate::engine::backup::failing::summary::FailingPagers;
+use crate::engine::backup::fallback::evidence::{AtPager, Ends, Mark};
+use crate::engine::backup::fallback::overdue::{EntryHash, OverdueChanges};
+use crate::engine::backup::outcome::open::{FiringKey, OpenFiring};
+use crate::engine::backup::pagers::copies::Copies;
+use crate::engine::backup::pagers::paging::{Pages, Paging};
+use crate::engine::engine::Engine;
+use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
+use crate::engine::store::alerts::StoredAlert;
+use crate::model::{Alert, AlertId, Change, LabelSet, Sequence, Timestamp};
+
+/// Limits the routing that one question about new pages costs in a storm.
+const MAX_ROUTED: usize = 1000;
+
+/// The alerts that each entry's Alertmanagers have accepted, and those that have ended.
+#[derive(Debug)]
+pub struct Forwarded {
+    /// The last startup, or the end of the last clock gap.
+    pub(super) running_since: Timestamp,
+    pub(super) entries: Vec<ForwardedEntry>,
+    /// What the fallback treats as overdue.
+    pub(super) overdue: Vec<(AlertId, EntryHash)>,
+    /// What the fallback has stored. `None` if there is none that confirms.
+    pub(super) stored: Option<(Copies, Arc<Ends>)>,
+    pub(super) failing: FailingPagers,
+    /// The firings whose facts can still change, sorted, each with its labels.
+    pub(super) open: Vec<(FiringKey, OpenFiring, LabelSet)>,
+}
+
+#[derive(Debug)]
+pub(super) struct ForwardedEntry {
+    pub(super) rules: Arc<AlertmanagerEntry>,
+    /// The push URLs, each with the time at which it last accepted a request.
+    pub(super) alertmanagers: Vec<(Arc<str>, Timestamp)>,
+    pub(super) alerts: Vec<ForwardedAlert>,
+}
+
+#[derive(Debug)]
+pub(super) struct ForwardedAlert {
+    pub(super) id: AlertId,
+    pub(super) alert: Arc<Alert>,
+    /// Identifies the firing. `None` if it has ended; the log may still show its notifications.
+    pub(super) firing: Option<Sequence>,
+    /// Zero if that was before tocsin's startup.
+    pub(super) accepted_at: Timestamp,
+    pub(super) is_overdue: bool,
+    /// Whether Prometheus itself resends it to an Alertmanager of the entry.
+    pub(super) is_direct: bool,
+    /// Whether its own validity, without the timeout grace, still lasts.
+    pub(super) is_valid: bool,
+    /// Whether it is an event whose page is due. Its timeout at the Alertmanagers does not end it.
+    pub(super) is_awaited: bool,
+    /// Whether it has ended by an explicit resolve, or by a timeout that the fallback would report.
+    pub(super) has_ended: bool,
+    /// What the fallback has stored about the firing.
+    pub(super) mark: Option<Mark>,
+    pub(super) at_pagers: Arc<[AtPager]>,
+}
+
+impl ForwardedAlert {
+    /// Returns true if it is an undelivered event that has timed out. The Alertmanagers then neither
+    /// list it, nor try again to notify it.
+    pub(super) const fn is_abandoned(&self) -> bool {
+        self.is_awaited && !self.is_valid
+    }
+
+    /// When its deadline began. For a firing from before tocsin's `startup`, that may be stored.
+    pub(super) fn waiting_since(&self, startup: Timestamp) -> Timestamp {
+        if !self.accepted_at.is_zero() {
+            return self.accepted_at;
+        }
+
+        match self.mark {
+            Some(Mark::Waiting(since) | Mark::NoFailureSeen(since)) => since.min(startup),
+            _ => startup,
+        }
+    }
+}
+
+impl Engine {
+    /// Records acceptances by the Alertmanagers of these entries, for [`Self::forwarded`].
+    pub fn track_acceptances(&mut self, entries: &[EntryDefinition]) {
+        self.acceptances.track(entries);
+    }
+
+    #[must_use]
+    pub fn forwarded(&self, now: Timestamp) -> Forwarded {
+        let entries = self.acceptances.entries.values();
+        Forwarded {
+            open: self.open_firings(),
+            running_since: self.delivery.grace.started_at,
+            entries: entries.map(|entry| self.forwarded_to(entry, now)).collect(),
+            overdue: self.overdue().collect(),
+            stored: self.evidence().map(|it| (it.copies.clone(), Arc::clone(&it.ends))),
+            failing: self.evidence().map(|it| it.failing.clone()).unwrap_or_default(),
+        }
+    }
+
+    fn open_firings(&self) -> Vec<(FiringKey, OpenFiring, LabelSet)> {
+        let Some(open) = &self.delivery.outcomes else { return Vec::new() };
+        let mut all = Vec::with_capacity(open.all.len());
+        for (key, firing) in &open.all {
+            if let Some(stored) = self.alerts.get_by_id(key.0) {
+                all.push((*key, firing.clone(), stored.alert.labels.clone()));
+            }
+        }
+        all
+    }
+
+    /// Returns true if, since the read `at` this time, an Alertmanager has returned or has accepted
+    /// a new page. A read before that page's flush keeps an earlier success from outweighing its failure.
+    #[must_use]
+    pub fn needs_read(&self, at: Timestamp, paging: &Paging) -> bool {
+        if self.acceptances.returned_at > at {
+            return true;
+        }
+
+        let new = self.alerts.slots().filter(|(slot, stored)| {
+            self.acceptances.entries.values().any(|it| it.accepted_at(*slot, stored) > Some(at))
+        });
+        new.take(MAX_ROUTED).any(|(_, stored)| paging.of(&stored.alert.labels) == Pages::Routed)
+    }
+
+    fn has_ended(&self, stored: &StoredAlert, now: Timestamp) -> bool {
+        if stored.phase == Change::Resolved {
+            return true;
+        }
+        let Some(fallback) = &self.delivery.fallback else { return false };
+        !self.delivery.grace.is_firing(&stored.alert, now)
+            && !fallback.timeouts.is_unconfirmed(stored.id, &stored.alert, now)
+    }
+
+    /// The change that ends what an earlier run with `--delivery.confirm` found overdue.
+    #[must_use]
+    pub fn forget_overdue(&self) -> Option<OverdueChanges> {
+        OverdueChanges { removed: self.overdue().collect(), ..Default::default() }.into_option()
+    }
+
+    fn overdue(&self) -> impl Iterator<Item = (AlertId, EntryHash)> {
+        self.delivery.fallback.iter().flat_map(|fallback| fallback.overdue.iter())
+    }
+
+    fn forwarded_to(&self, entry: &EntryAcceptances, now: Timestamp) -> ForwardedEntry {
+        let set = entry.rules.set;
+        let fallback = self.delivery.fallback.as_ref();
+        let states = self.ledger.destinations().iter();
+        let states: Vec<_> = states
+            .filter(|state| state.destination.set == set && !state.destination.url.is_empty())
+            .collect();
+
+        let mut alerts = Vec::with_capacity(self.alerts.len());
+        for (slot, stored) in self.alerts.slots() {
+            let accepted_at = entry.accepted_at(slot, stored);
+            let is_accepted = accepted_at.is_some()
+                || states.iter().any(|state| state.progress(slot).has_accepted_firing());
+            // Any end begins a pause, even that of a firing during an outage.
+            let has_ended = self.has_ended(stored, now);
+            if !is_accepted && !has_ended {
+                continue;
+            }
+
+            let is_direct =
+                states.iter().any(|it| self.delivery.direct.carries(stored, &it.destination));
+            let at_pagers = fallback.and_then(|it| it.evidence.at_pagers.get(&(stored.id, set)));
+            alerts.push(ForwardedAlert {
+                id: stored.id,
+                alert: Arc::clone(&stored.alert),
+                firing: if stored.is_firing_at(now) { Some(stored.changed) } else { None },
+                accepted_at: accepted_at.unwrap_or_default().min(now),
+                is_overdue: fallback.is_some_and(|fallback| fallback.overdue.is_at(stored.id, set)),
+                is_direct,
+                is_valid: now < stored.valid_until(),
+                is_awaited: self.is_awaited(stored),
+                has_ended,
+                mark: fallback.and_then(|fallback| fallback.evidence.mark(stored.id)),
+                at_pagers: at_pagers.cloned().unwrap_or_default(),
+            });
+        }
+
+        let urls = states.iter().map(|state| &state.destination.url);
+        ForwardedEntry {
+            rules: Arc::clone(&entry.rules),
+            alertmanagers: urls
+                .map(|url| (Arc::clone(url), entry.requests.get(url).copied().unwrap_or_default()))
+                .collect(),
+            alerts,
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Decides from the copied rules what mutes an alert that Alertmanager cannot list.
+
+use std::sync::Arc;
+
+use crate::engine::backup::pagers::mutes::muting_interval;
+use crate::engine::mute::inhibit::Inhibitor;
+use crate::engine::routing::plan::Plan;
+use crate::engine::store::restart_grace::RestartGrace;
+use crate::model::{Alert, AlertId, LabelSet, Timestamp, UpstreamMute};
+
+/// The configurations of one entry, each with its inhibition sources in one round.
+#[derive(Debug)]
+pub(in crate::engine::backup::confirm) struct CopiedRules<'a>(Vec<(&'a Plan, Inhibitor)>);
+
+impl<'a> CopiedRules<'a> {
+    pub(in crate::engine::backup::confirm) fn new(plans: &'a [Arc<Plan>]) -> Self {
+        let grace = RestartGrace::default();
+        Self(plans.iter().map(|plan| (&**plan, Inhibitor::new(plan, grace))).collect())
+    }
+
+    /// Adds an alert that the Alertmanagers have received with these `labels`.
+    pub(in crate::engine::backup::confirm) fn add_source(
+        &mut self,
+        id: AlertId,
+        alert: &Alert,
+        labels: &LabelSet,
+    ) {
+        let received = Arc::new(Alert { labels: labels.clone(), ..alert.clone() });
+        for (plan, inhibitor) in &mut self.0 {
+            inhibitor.update(plan, id, &received);
+        }
+    }
+
+    /// Without a `receiver`, the alert is misrouted, and no time interval mutes it.
+    pub(in crate::engine::backup::confirm) fn mute(
+        &self,
+        labels: &LabelSet,
+        receiver: Option<&str>,
+        now: Timestamp,
+    ) -> Option<UpstreamMute> {
+        self.0.iter().find_map(|(plan, inhibitor)| {
+            if let Some((_, source)) = inhibitor.muted_by(plan, labels, now, &mut Vec::new()) {
+                return Some(UpstreamMute::Inhibition(source.fingerprint().to_string().into()));
+            }
+            time_mute(plan, labels, receiver?, now)
+        })
+    }
+}
+
+/// The time interval that mutes the alert, if all of its routes to this receiver are muted.
+fn time_mute(
+    plan: &Plan,
+    labels: &LabelSet,
+    receiver: &str,
+    now: Timestamp,
+) -> Option<UpstreamMute> {
+    let mut mute = None;
+    for route in plan.routes.matching(labels) {
+        if *plan.routes.get(route)?.options.receiver != *receiver {
+            continue;
+        }
+
+        // One unmuted route is enough for a page to be due.
+        let interval = muting_interval(plan, route, now)?;
+        mute = Some(UpstreamMute::Time((*interval).into()));
+    }
+    mute
+}

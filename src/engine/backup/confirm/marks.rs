@@ -1,0 +1,112 @@
+//! Sums up an alert's states at all entries in the mark that the fallback stores.
+
+use super::firing::ForwardedFiring;
+use super::pagers::PagerRouting;
+use crate::engine::backup::fallback::evidence::Mark;
+use crate::model::{AlertId, Confirmation, ConfirmationState, ConfirmationSubject, Timestamp};
+
+/// The marks that have changed, each with the sequence number of its firing.
+pub(super) fn changes<'a>(
+    firings: impl Iterator<Item = &'a ForwardedFiring>,
+    pagers: PagerRouting<'_>,
+) -> Vec<(AlertId, u64, Option<Mark>)> {
+    let mut firings = Vec::from_iter(firings);
+    firings.sort_by_key(|firing| firing.forwarded.id);
+
+    let mut changes = Vec::new();
+    for at_entries in firings.chunk_by(|one, next| one.forwarded.id == next.forwarded.id) {
+        let forwarded = &at_entries[0].forwarded;
+        let Some(sequence) = forwarded.firing else { continue };
+        let mark = mark(at_entries, pagers);
+        if mark != forwarded.mark {
+            changes.push((forwarded.id, sequence.0, mark));
+        }
+    }
+    changes
+}
+
+/// `at_entries` has the firing at each entry that has accepted it, and is not empty.
+fn mark(at_entries: &[&ForwardedFiring], pagers: PagerRouting<'_>) -> Option<Mark> {
+    let forwarded = &at_entries[0].forwarded;
+    let ended = Mark::Ended(forwarded.alert.updated_at);
+    if forwarded.mark == Some(ended) || at_entries.iter().any(|it| it.is_logged_as_resolved()) {
+        return Some(ended);
+    }
+    if at_entries.iter().any(|firing| firing.is_routed_otherwise) {
+        return Some(Mark::RoutedOtherwise);
+    }
+
+    let mut summary = PagerSummary::default();
+    for firing in at_entries {
+        for known in &*firing.states {
+            let is_pager = match &known.subject {
+                ConfirmationSubject::Integration(id) => {
+                    pagers.is_pager(id, &forwarded.alert.labels)
+                }
+                ConfirmationSubject::Pager => true,
+                ConfirmationSubject::Receiver(_) | ConfirmationSubject::Alert => false,
+            };
+            if is_pager {
+                summary.add(firing, known);
+            } else if known.subject == ConfirmationSubject::Alert {
+                // Its receivers are unknown, and may include a pager.
+                summary.is_unknown |= matches!(known.state, ConfirmationState::Unknown(_));
+            }
+        }
+    }
+    summary.mark(forwarded.mark)
+}
+
+/// An alert's states at all of its pagers.
+#[derive(Default)]
+struct PagerSummary {
+    first_paged_at: Option<Timestamp>,
+    /// The latest start of a deadline at the pagers that have neither confirmed nor muted it.
+    since: Option<Timestamp>,
+    is_waiting: bool,
+    is_muted: bool,
+    is_unknown: bool,
+}
+
+impl PagerSummary {
+    fn add(&mut self, firing: &ForwardedFiring, known: &Confirmation) {
+        match known.state {
+            ConfirmationState::Unknown(_) => self.is_unknown = true,
+            ConfirmationState::Muted(_) => self.is_muted = true,
+            ConfirmationState::Confirmed { at } => {
+                self.first_paged_at = Some(self.first_paged_at.unwrap_or(at).min(at));
+            }
+            _ => {
+                let tracked =
+                    firing.subjects.iter().find(|it| it.expected.subject == known.subject);
+                self.since = self.since.max(tracked.map(|it| it.deadline.stored_start()));
+
+                // That nothing has failed does not show a page. It also takes a counted success.
+                let counts_as_paged =
+                    matches!(known.state, ConfirmationState::NoFailureSeen { .. })
+                        && tracked.is_some_and(|it| it.tally.has_success);
+                self.is_waiting |= !counts_as_paged;
+            }
+        }
+    }
+
+    fn mark(&self, stored: Option<Mark>) -> Option<Mark> {
+        // One pager's page or mute must not spare an alert that still waits for another pager.
+        if self.is_waiting {
+            return self.since.map(Mark::Waiting);
+        }
+        // An outage changes nothing about what was last seen.
+        if self.is_unknown {
+            return stored;
+        }
+
+        let paged = match self.since {
+            Some(since) => Some(Mark::NoFailureSeen(since)),
+            None => self.first_paged_at.map(Mark::Paged),
+        };
+        if !self.is_muted {
+            return paged;
+        }
+        if paged.is_some() { Some(Mark::PagedOrMuted) } else { Some(Mark::Muted) }
+    }
+}

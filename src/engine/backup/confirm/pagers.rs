@@ -1,0 +1,53 @@
+//! Applies the definition of what pages to a round.
+
+use std::sync::Arc;
+
+use crate::engine::backup::pagers::paging::{Pages, Paging};
+use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
+use crate::engine::routing::plan::Plan;
+use crate::model::{IntegrationId, LabelSet};
+
+/// An Alertmanager's push URL, and why it gives no evidence.
+pub(super) type Failure = (Arc<str>, Arc<str>);
+
+/// What is known in a round about where one entry sends alerts.
+#[derive(Debug)]
+pub(super) struct Routing {
+    pub(super) rules: Arc<AlertmanagerEntry>,
+    /// As last read.
+    pub(super) plans: Vec<Arc<Plan>>,
+    /// Set if none of its Alertmanagers can be read.
+    pub(super) failure: Option<Failure>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct PagerRouting<'a> {
+    pub(super) paging: &'a Paging,
+    pub(super) entries: &'a [Routing],
+}
+
+impl PagerRouting<'_> {
+    /// Returns true if an entry with these `plans` misroutes an alert. It `receives` other labels
+    /// than the `stored` ones if it relabels.
+    pub(super) fn is_misrouted(
+        &self,
+        plans: &[Arc<Plan>],
+        receives: &LabelSet,
+        stored: &LabelSet,
+    ) -> bool {
+        self.paging.is_required(plans, stored, receives)
+            && self.paging.of(stored) == Pages::Misrouted
+    }
+
+    /// Returns true if the fallback takes over when this integration does not deliver the alert.
+    pub(super) fn is_pager(&self, integration: &IntegrationId, stored: &LabelSet) -> bool {
+        let is_exempt = self.paging.flags().pagers.are_followed() && self.paging.is_exempt(stored);
+        !is_exempt && self.paging.is_pager(integration)
+    }
+
+    /// An entry that receives the alert and cannot be read. It may have a route to a pager.
+    pub(super) fn unknown_entry(&self, stored: &LabelSet) -> Option<&Failure> {
+        let mut receiving = self.entries.iter().filter(|entry| !entry.rules.drops(stored));
+        receiving.find_map(|entry| entry.failure.as_ref())
+    }
+}

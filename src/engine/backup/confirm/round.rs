@@ -1,0 +1,87 @@
+//! What the decisions of one entry share in a round.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::clock::Clock;
+use super::source::Source;
+use crate::engine::backup::failing::health::{Reads, Sender};
+use crate::model::{LabelSet, Silence, Timestamp};
+
+#[derive(Debug)]
+pub(super) struct Round<'a> {
+    /// No request of the round was sent before this time.
+    pub(super) began_at: Timestamp,
+    /// The latest of tocsin's startup, a jump of its clock, and the startup of the longest-running
+    /// Alertmanager.
+    pub(super) running_since: Timestamp,
+    /// Likewise, without tocsin's startup, which costs the Alertmanagers no time.
+    pub(super) notifying_since: Timestamp,
+    /// tocsin's own startup, or the jump of its clock.
+    pub(super) own_startup: Timestamp,
+    /// Whether the counters decide, because an Alertmanager that may have notified has no log.
+    pub(super) by_counters: bool,
+    pub(super) fallback_after: Duration,
+    /// The Alertmanagers that are not down, by push URL.
+    pub(super) sources: Vec<(&'a Arc<str>, &'a Source)>,
+}
+
+impl<'a> Round<'a> {
+    pub(super) fn new(all: &'a BTreeMap<Arc<str>, Source>, clock: Clock) -> Self {
+        let Clock { began_at, running_since, jumped_at, fallback_after } = clock;
+        let sources: Vec<_> =
+            all.iter().filter(|(_, source)| !source.is_down(began_at, fallback_after)).collect();
+        let statuses = sources.iter().filter_map(|(_, source)| source.status.as_ref());
+        let first_startup = statuses.map(|status| status.started_at).min().unwrap_or_default();
+        Self {
+            began_at,
+            running_since: running_since.max(first_startup),
+            notifying_since: jumped_at.max(first_startup),
+            own_startup: running_since,
+            by_counters: sources.iter().any(|(_, source)| source.no_log.is_some()),
+            fallback_after,
+            sources,
+        }
+    }
+
+    /// Returns true if the log of every Alertmanager that is not down was read.
+    pub(super) fn has_logs(&self) -> bool {
+        !self.sources.is_empty() && self.sources.iter().all(|(_, source)| source.has_log())
+    }
+
+    pub(super) fn has_any_log(&self) -> bool {
+        self.sources.iter().any(|(_, source)| source.has_log())
+    }
+
+    /// Returns true if every Alertmanager that is not down was read.
+    pub(super) fn has_read_all(&self) -> bool {
+        self.sources.iter().all(|(_, source)| source.error.is_none())
+    }
+
+    /// The matching silence that ends last, and the push URL of an Alertmanager that has it.
+    pub(super) fn last_silence(
+        &self,
+        labels: &LabelSet,
+    ) -> Option<(&'a Arc<str>, &'a Arc<Silence>)> {
+        self.sources
+            .iter()
+            .filter_map(|&(url, source)| Some((url, source.silence(labels, self.began_at)?)))
+            .max_by_key(|(_, silence)| silence.ends_at)
+    }
+
+    pub(super) fn reads(&self) -> Reads<'a> {
+        let sender = |source: &'a Source| {
+            let uptime = source.status.as_ref().map(|it| self.began_at.since(it.started_at));
+            let is_starting = uptime.is_some_and(|it| it < self.fallback_after);
+            Sender { counters: &source.counters, is_starting }
+        };
+        Reads {
+            now: self.began_at,
+            alertmanagers: self.sources.iter().map(|&(_, source)| sender(source)).collect(),
+            by_counters: self.by_counters,
+            has_any_log: self.has_any_log(),
+            are_complete: self.has_read_all(),
+        }
+    }
+}

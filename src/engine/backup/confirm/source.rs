@@ -1,0 +1,359 @@
+//! One Alertmanager as a source of evidence: what it reported, and whether it is down.
+
+use std::collections::{BTreeSet, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use smol_str::SmolStr;
+
+use super::clock::Clock;
+use super::expectation::normal_deadline;
+use super::listing::answers::{Answer, Answers, ListedAlert, Purpose, Question, alertname};
+use super::listing::planner::Planner;
+use super::unknown::{NoLog, UnknownReason};
+use crate::engine::backup::failing::balancer::BalancerDetector;
+use crate::engine::backup::failing::counters::{CounterHistory, Counters};
+use crate::engine::mute::silence_table::{MatchedSilences, SilenceTable, StoredSilence};
+use crate::engine::routing::plan::Plan;
+use crate::engine::routing::route::Route;
+use crate::model::{LabelSet, LogEntry, LogKey, Silence, Timestamp, UpstreamMute};
+
+/// Beyond this, silences are not copied, and the Alertmanager is asked about their alerts.
+const MAX_SILENCE_BYTES: usize = 64 << 20;
+
+/// An Alertmanager's status, cluster state and counters.
+#[derive(Debug, Clone)]
+pub struct Reading {
+    pub started_at: Timestamp,
+    /// The routes and receivers of its configuration.
+    pub plan: Arc<Plan>,
+    /// Whether its API has `mutedBy`.
+    pub reports_time_mutes: bool,
+    pub state: Result<ClusterState, NoLog>,
+    /// `None` if `/metrics` cannot be read. They must be read before the log, so that it has every
+    /// delivery that preceded a failure.
+    pub counters: Option<Counters>,
+    /// A second response, fetched at once because [`Counters::version`] had changed.
+    pub recount: Option<Counters>,
+}
+
+/// What an Alertmanager shares on its cluster port.
+#[derive(Debug, Clone, Default)]
+pub struct ClusterState {
+    pub log: Vec<(LogKey, LogEntry)>,
+    pub silences: Vec<Arc<Silence>>,
+}
+
+/// What one Alertmanager reports in this round about an alert at a receiver.
+#[derive(Debug)]
+pub(super) enum Finding {
+    Muted(UpstreamMute),
+    /// It lists the alert, and does not mute it.
+    Listed {
+        starts_at: Timestamp,
+        /// How much earlier the oldest listed alert of its groups at the receiver began.
+        group_age: Duration,
+    },
+    NotListed,
+    Unknown(Arc<str>),
+    /// It was read, but cannot list the alerts of this name.
+    Unlistable(Arc<str>),
+    /// It was read, but not asked about the alert.
+    NotAsked,
+}
+
+#[derive(Debug)]
+pub(super) struct Source {
+    /// When it was discovered, was last read, or last accepted a request.
+    pub(super) alive_at: Timestamp,
+    /// Of the last successful read.
+    pub(super) status: Option<Status>,
+    /// Why this round's read failed.
+    pub(super) error: Option<UnknownReason>,
+    silences: SilenceTable,
+    /// The last round that read its log.
+    log_read_at: Option<Timestamp>,
+    /// Set while its counters stand in for its log.
+    pub(super) no_log: Option<NoLog>,
+    pub(super) counters: CounterHistory,
+    /// The configuration of the last reading, even if that had no usable log.
+    counted_plan: Option<Arc<Plan>>,
+    balancer: BalancerDetector,
+    pub(super) planner: Planner,
+    /// The last round in which it responded to questions.
+    pub(super) listed_at: Timestamp,
+}
+
+#[derive(Debug)]
+pub(super) struct Status {
+    pub(super) started_at: Timestamp,
+    pub(super) plan: Arc<Plan>,
+    pub(super) reports_time_mutes: bool,
+}
+
+impl Source {
+    pub(super) fn new(now: Timestamp) -> Self {
+        Self {
+            alive_at: now,
+            status: None,
+            error: None,
+            silences: SilenceTable::default(),
+            log_read_at: None,
+            no_log: None,
+            counters: CounterHistory::default(),
+            counted_plan: None,
+            balancer: BalancerDetector::default(),
+            planner: Planner::default(),
+            listed_at: Timestamp::ZERO,
+        }
+    }
+
+    /// Forgets the last round. Until a response arrives, nothing counts as read.
+    pub(super) fn begin(&mut self) {
+        self.error = Some("it has not been read".into());
+        self.planner.answers = Answers::default();
+    }
+
+    /// Takes a reading, and returns its log. The log is optional only with `--delivery.pagers`.
+    pub(super) fn read(
+        &mut self,
+        clock: Clock,
+        reading: Reading,
+        is_log_optional: bool,
+    ) -> Vec<(LogKey, LogEntry)> {
+        let Reading { started_at, plan, reports_time_mutes, state, counters, recount } = reading;
+        let Clock { began_at: now, running_since, fallback_after, .. } = clock;
+        let root = plan.routes.get(0);
+        let deadline =
+            root.map_or(Duration::ZERO, |it| normal_deadline(&it.options, fallback_after));
+
+        if let Some(old) = self.counted_plan.replace(Arc::clone(&plan))
+            && !Arc::ptr_eq(&old, &plan)
+        {
+            self.counters.discard_removed(&old, &plan);
+        }
+
+        for response in counters.iter().chain(&recount) {
+            self.balancer.observe(response, now);
+        }
+        let is_balanced = self.balancer.detected_within(deadline, now);
+        if is_balanced {
+            // The difference between two processes would look like failures or deliveries.
+            self.counters = CounterHistory::default();
+        } else if let Some(first) = counters {
+            let counters = first.checked_by(recount);
+            self.counters.read(counters, started_at, running_since, fallback_after, now);
+        }
+
+        // A silence that ended while tocsin was down restarts a deadline too.
+        let read_before = self.log_read_at.unwrap_or(running_since - deadline);
+        let state = match state {
+            Ok(state) => {
+                self.log_read_at = Some(now);
+                self.no_log = None;
+                state
+            }
+            Err(no_log) if is_log_optional && self.counters_replace(&no_log, deadline, now) => {
+                self.no_log = Some(no_log);
+                ClusterState::default()
+            }
+            Err(no_log) => {
+                self.error = Some(if is_balanced { balanced() } else { no_log.reason().clone() });
+                return Vec::new();
+            }
+        };
+
+        self.copy_silences(&state.silences, read_before);
+        self.status = Some(Status { started_at, plan, reports_time_mutes });
+        self.alive_at = now;
+        self.error = None;
+        state.log
+    }
+
+    /// A log that was readable gets the root route's `deadline` to return, as it is better evidence.
+    fn counters_replace(&self, no_log: &NoLog, deadline: Duration, now: Timestamp) -> bool {
+        let may_return = matches!(no_log, NoLog::Unreadable(_))
+            && self.log_read_at.is_some_and(|at| now < at + deadline);
+        !may_return && self.counters.was_read_at(now)
+    }
+
+    /// Returns true if this round has read its log.
+    pub(super) const fn has_log(&self) -> bool {
+        self.error.is_none() && self.no_log.is_none()
+    }
+
+    /// Keeps the silences that had not ended at `since`. Unchanged ones are not compiled again.
+    fn copy_silences(&mut self, silences: &[Arc<Silence>], since: Timestamp) {
+        let is_wanted =
+            |silence: &&Arc<Silence>| silence.ends_at >= since && !silence.is_acknowledgement();
+        let ids: HashSet<&str> =
+            silences.iter().filter(is_wanted).map(|silence| silence.id.as_str()).collect();
+        let known = self.silences.iter().map(|(silence, _)| &silence.id);
+        let gone: Vec<SmolStr> = known.filter(|id| !ids.contains(id.as_str())).cloned().collect();
+        for id in &gone {
+            self.silences.forget(id);
+        }
+
+        for silence in silences.iter().filter(is_wanted) {
+            let version = |silence: &Silence| (silence.updated_at, silence.ends_at);
+            if self.silences.get(&silence.id).is_none_or(|old| version(old) != version(silence)) {
+                self.silences.forget(&silence.id);
+                if self.silences.bytes() < MAX_SILENCE_BYTES {
+                    self.silences.put(Silence::clone(silence), Timestamp::MAX);
+                }
+            }
+        }
+    }
+
+    pub(super) fn listed(
+        &mut self,
+        clock: Clock,
+        question: &Question,
+        purpose: Purpose,
+        alerts: Result<Vec<ListedAlert>, UnknownReason>,
+    ) {
+        if alerts.is_ok() {
+            self.listed_at = clock.began_at;
+        }
+        self.planner.listed(question, purpose, alerts, clock);
+    }
+
+    /// Why its log gave no evidence about pages in this round. With the counters, the copied rules
+    /// make up for a failed listing.
+    pub(super) fn failure(&self, now: Timestamp) -> Option<&UnknownReason> {
+        if let Some(error) = &self.error {
+            return Some(error);
+        }
+        if let Some(no_log) = &self.no_log {
+            return Some(no_log.reason());
+        }
+
+        let listing = self.planner.answers.failure.as_ref()?;
+        if self.counters.was_read_at(now) { None } else { Some(listing) }
+    }
+
+    /// One that accepts alerts is not down, even if it cannot be read: it may have notified.
+    pub(super) fn is_down(&self, now: Timestamp, after: Duration) -> bool {
+        self.error.is_some() && self.alive_at + after <= now
+    }
+
+    /// The matching silence that ends last, among those that were active since the previous read.
+    pub(super) fn silence(&self, labels: &LabelSet, now: Timestamp) -> Option<&Arc<Silence>> {
+        if self.error.is_some() {
+            return None;
+        }
+        let has_begun = |stored: &StoredSilence| stored.silence().starts_at <= now;
+        let matching = self.silences.matching(labels, &MatchedSilences::default(), has_begun);
+        matching.into_iter().map(StoredSilence::silence).max_by_key(|silence| silence.ends_at)
+    }
+
+    /// Without a `receiver`, the finding is about a misrouted alert, which no time interval mutes.
+    pub(super) fn finding(&self, labels: &LabelSet, hash: u64, receiver: Option<&str>) -> Finding {
+        if let Some(error) = &self.error {
+            return Finding::Unknown(error.text());
+        }
+        let Some(status) = &self.status else { return Finding::NotAsked };
+
+        match self.planner.answers.about(alertname(labels)) {
+            Some(Answer::Listed) => {
+                status.judge(labels, receiver, self.planner.answers.groups_of(hash))
+            }
+            Some(Answer::Failed(reason)) => Finding::Unknown(reason.text()),
+            Some(Answer::Unlistable(reason)) => Finding::Unlistable(reason.text()),
+            None => Finding::NotAsked,
+        }
+    }
+
+    /// Whether it lists the alert with other receivers than its configuration shows. `None` if it
+    /// has not listed the alert in this round.
+    pub(super) fn routes_otherwise(&self, labels: &LabelSet, hash: u64) -> Option<bool> {
+        let listed = self.planner.answers.groups_of(hash);
+        if listed.is_empty() {
+            return None;
+        }
+        Some(self.status.as_ref()?.routes_otherwise(labels, listed))
+    }
+}
+
+fn balanced() -> UnknownReason {
+    UnknownReason::new(
+        "it has no readable log, and returns the counters of several processes, as a load balancer does",
+        "list each replica in alerting.alertmanagers instead of this address",
+    )
+}
+
+impl Status {
+    fn routes_otherwise(&self, labels: &LabelSet, listed: &[ListedAlert]) -> bool {
+        let computed = BTreeSet::from_iter(self.plan.receivers_of(labels));
+        listed.iter().any(|alert| BTreeSet::from_iter(alert.receivers.iter().cloned()) != computed)
+    }
+
+    /// `listed` has one item for each of the alert's groups.
+    fn judge(&self, labels: &LabelSet, receiver: Option<&str>, listed: &[ListedAlert]) -> Finding {
+        // tocsin would wait for the wrong receivers, and page although nothing was missed.
+        if self.routes_otherwise(labels, listed) {
+            return Finding::Unknown(
+                "Alertmanager routes the alert to other receivers than the configuration in its \
+                 /api/v2/status does; check the matchers of its routes"
+                    .into(),
+            );
+        }
+
+        if let Some(mute) = listed_mute(listed, receiver) {
+            return Finding::Muted(mute.clone());
+        }
+
+        // A page could wake someone for an alert that is muted on purpose.
+        if let Some(receiver) = receiver
+            && self.may_hide_time_mute(labels, receiver)
+        {
+            return Finding::Unknown(
+                "the alert's route has time intervals, and this Alertmanager does not report \
+                 whether they mute it; upgrade it to 0.28 or later"
+                    .into(),
+            );
+        }
+
+        let Some(starts_at) = listed.iter().map(|alert| alert.starts_at).min() else {
+            return Finding::NotListed;
+        };
+        let groups = listed.iter().filter(|alert| Some(&*alert.group_receiver) == receiver);
+        let ages = groups.map(|alert| alert.starts_at.since(alert.group_starts_at));
+        Finding::Listed { starts_at, group_age: ages.max().unwrap_or_default() }
+    }
+
+    /// Returns true if time intervals could mute all of the alert's routes to this receiver, and
+    /// the Alertmanager would not report it.
+    fn may_hide_time_mute(&self, labels: &LabelSet, receiver: &str) -> bool {
+        if self.reports_time_mutes {
+            return false;
+        }
+
+        let mut has_route = false;
+        for index in self.plan.routes.matching(labels) {
+            let Some(Route { options, .. }) = self.plan.routes.get(index) else { continue };
+            if &*options.receiver != receiver {
+                continue;
+            }
+            if options.mute_time_intervals.is_empty() && options.active_time_intervals.is_empty() {
+                return false;
+            }
+            has_route = true;
+        }
+        has_route
+    }
+}
+
+/// What mutes the alert at this receiver. Without one, the alert is misrouted, and no time interval
+/// mutes it.
+fn listed_mute<'a>(listed: &'a [ListedAlert], receiver: Option<&str>) -> Option<&'a UpstreamMute> {
+    let Some(receiver) = receiver else {
+        let mut mutes = listed.iter().filter_map(|alert| alert.mute.as_ref());
+        return mutes.find(|mute| !matches!(mute, UpstreamMute::Time(_)));
+    };
+
+    let mut groups = listed.iter().filter(|alert| &*alert.group_receiver == receiver);
+    let first = groups.next()?.mute.as_ref()?;
+    // One unmuted group is enough for a page to be due.
+    if groups.all(|alert| alert.mute.is_some()) { Some(first) } else { None }
+}

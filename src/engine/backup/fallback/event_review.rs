@@ -1,0 +1,228 @@
+//! Keeps an event without `endsAt` firing until a pager or the backup has it.
+//!
+//! Its timeout is shorter than a deadline, so it would otherwise end before the backup is due. The
+//! events are reviewed every few seconds, and each review decides what comes due before the next.
+//! The journal has those decisions, because they depend on how far the silences have been compared.
+
+use std::time::Duration;
+
+use super::awaited::{Page, Step};
+use super::evidence::Mark;
+use crate::engine::backup::outcome::backup::Receipt;
+use crate::engine::backup::pagers::timers::RouteTimers;
+use crate::engine::engine::Engine;
+use crate::engine::persist::delivery_record::DeliveryRecord;
+use crate::engine::persist::record;
+use crate::engine::store::alerts::{AlertSlot, StoredAlert};
+use crate::model::{
+    AlertId, FiringFacts, PageEvidence, PageRoute, PageStage, PagerFacts, Timestamp,
+};
+
+const REVIEW_INTERVAL: Duration = Duration::from_secs(5);
+/// From the event's last push.
+const MAX_WAIT: Duration = Duration::from_hours(24);
+
+impl Engine {
+    /// Returns true if the event's page is due, and nothing shows that it has arrived.
+    pub(in crate::engine) fn is_awaited(&self, stored: &StoredAlert) -> bool {
+        self.awaited.0.get(&stored.id) == Some(&Page::Due) && self.needs_page(stored)
+    }
+
+    pub(in crate::engine) fn next_event_review(&self) -> Option<Timestamp> {
+        if self.awaited.0.is_empty() {
+            return None;
+        }
+        let second = self.polled_at.max(self.delivery.grace.started_at).unix_seconds();
+        let last = second - second.rem_euclid(REVIEW_INTERVAL.as_secs() as i64);
+        Some(Timestamp::from_unix(last, 0) + REVIEW_INTERVAL)
+    }
+
+    pub(in crate::engine) fn review_events(&mut self, now: Timestamp) {
+        let mut steps = Vec::new();
+        for (id, page) in self.awaited.0.clone() {
+            let Some(stored) = self.alerts.get_by_id(id).cloned() else { continue };
+            let step = self.review_event(&stored, page, now);
+            if step != Step::Advance(page) {
+                steps.push((id, step));
+            }
+        }
+
+        if !steps.is_empty() {
+            self.apply_event_steps(now, &steps);
+            self.review_outcomes(now);
+            self.unwritten_records.push(record::delivery(now, &DeliveryRecord::Awaited(steps)));
+        }
+    }
+
+    fn review_event(&mut self, stored: &StoredAlert, page: Page, now: Timestamp) -> Step {
+        let (timeout, next_review) = (stored.valid_until(), now + REVIEW_INTERVAL);
+        let release = Step::Release(stored.alert.ends_at.min(next_review));
+        let Some(fallback) = &self.delivery.fallback else { return release };
+        let is_too_old = now >= stored.alert.updated_at + MAX_WAIT;
+        if is_too_old
+            || !stored.is_open_ended()
+            || !self.delivery.grace.is_firing(&stored.alert, now)
+        {
+            return release;
+        }
+
+        if fallback.is_stranded(stored.id) {
+            match self.backup_receipt(now, stored.id) {
+                // A resolve right after the page would close the incident before anyone sees it.
+                Receipt::Delivered => return Step::Release(now + stored.validity()),
+                Receipt::Unwanted => return release,
+                Receipt::Pending => {}
+            }
+        }
+
+        let page = self.page_by(stored, page, next_review.min(timeout));
+        if timeout > next_review {
+            return Step::Advance(page);
+        }
+        if !self.needs_page(stored) {
+            return release;
+        }
+        match page {
+            Page::Due if stored.outlives_timeout() => Step::Advance(page),
+            Page::Due if self.is_explained_by_mute(stored) => release,
+            Page::Due => Step::Hold,
+            Page::Muted { .. } if self.is_muted_at(stored, timeout) => Step::Discard,
+            Page::Muted { .. } | Page::GroupWait { .. } => release,
+        }
+    }
+
+    /// Follows the flushes that a group of the event's own would have `until` this time.
+    fn page_by(&mut self, stored: &StoredAlert, mut page: Page, until: Timestamp) -> Page {
+        loop {
+            let flush_at = match page {
+                Page::Due => return page,
+                Page::GroupWait { since } => since + self.timers_of(stored).group_wait,
+                Page::Muted { at } => {
+                    at + self.timers_of(stored).group_interval.max(REVIEW_INTERVAL)
+                }
+            };
+            if flush_at >= until {
+                return page;
+            }
+            page = if self.is_muted_at(stored, flush_at) {
+                Page::Muted { at: flush_at }
+            } else {
+                Page::Due
+            };
+        }
+    }
+
+    fn facts_of(&self, stored: &StoredAlert) -> Option<&FiringFacts> {
+        Some(self.delivery.outcomes.as_ref()?.latest(stored.id)?)
+    }
+
+    /// Of its fastest pager. While that is unknown, the backup's timers stand in.
+    fn timers_of(&self, stored: &StoredAlert) -> RouteTimers {
+        let pagers = self.facts_of(stored).into_iter().flat_map(|facts| &facts.pagers);
+        if let Some(at) = pagers.min_by_key(|at| at.group_wait) {
+            return RouteTimers { group_wait: at.group_wait, group_interval: at.group_interval };
+        }
+        let plan = self.delivery.plan.as_ref();
+        plan.and_then(|plan| RouteTimers::own(plan, &stored.alert.labels)).unwrap_or_default()
+    }
+
+    /// By tocsin's copies of the silences and the configurations.
+    fn is_muted_at(&mut self, stored: &StoredAlert, at: Timestamp) -> bool {
+        let (labels, silences, grace) =
+            (&stored.alert.labels, &self.delivery.silences, self.delivery.grace);
+        // At startup, nothing has been compared yet, and a silence may have ended during the downtime.
+        let is_silenced = if self.polled_at <= grace.started_at {
+            !silences.muting(labels, at).is_empty()
+        } else {
+            silences.known_mute(stored.id, at).is_some()
+        };
+        is_silenced
+            || self
+                .followed
+                .as_mut()
+                .is_some_and(|it| it.mute(labels, &self.alerts, grace, at).is_some())
+    }
+
+    /// Returns true if the event is muted at its timeout, and nothing has failed. It has then joined a
+    /// group whose next flush came after the mute began, or tocsin cannot see its inhibitor.
+    fn is_explained_by_mute(&mut self, stored: &StoredAlert) -> bool {
+        let (Some(facts), Some(fallback)) = (self.facts_of(stored), &self.delivery.fallback) else {
+            return false;
+        };
+        let has_failed = facts.pagers.iter().any(|at| at.obstacle.is_some())
+            || self.acceptances.are_all_failing(&self.ledger);
+        let is_listed_as_muted = fallback.evidence.mark(stored.id) == Some(Mark::Muted);
+        !has_failed && (is_listed_as_muted || self.is_muted_at(stored, stored.valid_until()))
+    }
+
+    /// Returns true if the event should page, and is neither Paged nor Probably paged.
+    fn needs_page(&self, stored: &StoredAlert) -> bool {
+        let Some(facts) = self.facts_of(stored) else { return self.may_be_unsent(stored) };
+        match facts.route {
+            PageRoute::Pending | PageRoute::Unknown => self.may_be_unsent(stored),
+            PageRoute::NoOne(_)
+            | PageRoute::NoPager(_)
+            | PageRoute::Dropped
+            | PageRoute::Exempt => false,
+            PageRoute::Pagers | PageRoute::Misrouted(_) => {
+                let has_it = |at: &PagerFacts| {
+                    matches!(at.evidence, PageEvidence::Logged | PageEvidence::Success)
+                };
+                let is_excused =
+                    |at: &PagerFacts| matches!(at.stage, PageStage::Muted(_) | PageStage::Rerouted);
+                !facts.pagers.iter().any(has_it)
+                    || facts.pagers.iter().any(|at| !has_it(at) && !is_excused(at))
+            }
+        }
+    }
+
+    /// Without evidence of pages: returns true unless an Alertmanager has had it for its whole timeout.
+    fn may_be_unsent(&self, stored: &StoredAlert) -> bool {
+        let is_stranded =
+            self.delivery.fallback.as_ref().is_some_and(|it| it.is_stranded(stored.id));
+        is_stranded || self.alerts.slot_of_id(stored.id).is_some_and(|slot| self.ledger.keeps(slot))
+    }
+
+    pub(in crate::engine) fn apply_event_steps(
+        &mut self,
+        now: Timestamp,
+        steps: &[(AlertId, Step)],
+    ) {
+        let mut moved = Vec::new();
+        for &(id, step) in steps {
+            let Some(slot) = self.alerts.slot_of_id(id) else { continue };
+            let Some(stored) = self.alerts.at(slot) else { continue };
+            let old_end = stored.alert.ends_at;
+            let (page, ends_at) = match step {
+                Step::Advance(page) => (Some(page), old_end),
+                Step::Hold => (Some(Page::Due), stored.alert.updated_at + MAX_WAIT),
+                Step::Release(ends_at) => (None, ends_at),
+                Step::Discard => {
+                    self.ledger.stop_keeping(slot);
+                    (None, old_end)
+                }
+            };
+
+            match page {
+                Some(page) => self.awaited.0.insert(id, page),
+                None => self.awaited.0.remove(&id),
+            };
+            if stored.is_open_ended() && ends_at.max(stored.valid_until()) != old_end {
+                self.move_end(now, slot, ends_at);
+                moved.push(slot);
+            }
+        }
+        self.decide(now, moved);
+    }
+
+    fn move_end(&mut self, now: Timestamp, slot: AlertSlot, ends_at: Timestamp) {
+        self.revision += 1;
+        self.alerts.set_end(slot, ends_at);
+
+        let (Some(stored), Some(plan)) = (self.alerts.at(slot), self.delivery.plan.clone()) else {
+            return;
+        };
+        self.delivery.put(now, (slot, stored.id), &stored.alert, None);
+        self.delivery.inhibitor.update(&plan, stored.id, &stored.as_pushed());
+    }
+}

@@ -1,0 +1,154 @@
+//! What confirmation has learned from the Alertmanagers, kept so that a restart forgets none of it.
+//!
+//! Records and snapshots store these types, so the order of their fields and the names of their
+//! variants are part of the journal format.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::overdue::EntryHash;
+use crate::engine::backup::failing::summary::FailingPagers;
+use crate::engine::backup::failing::without_log::Tally;
+use crate::engine::backup::pagers::copies::Copies;
+use crate::engine::store::alerts::StoredAlert;
+use crate::model::{AlertId, IntegrationId, Timestamp};
+
+/// What the Alertmanagers last showed about a firing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::engine) enum Mark {
+    /// Every pager has confirmed it, the first at this time.
+    Paged(Timestamp),
+    /// A pager has confirmed it, and the others mute it.
+    PagedOrMuted,
+    /// Every pager mutes it.
+    Muted,
+    /// A log lists it as resolved after its push of this time.
+    Ended(Timestamp),
+    /// An Alertmanager routes it to other receivers than its configuration shows.
+    RoutedOtherwise,
+    /// A pager has yet to deliver it. Its deadline began at this time.
+    Waiting(Timestamp),
+    /// Without the log: the deadline that began at this time has passed with a success of each
+    /// pager's series, and it is not overdue.
+    NoFailureSeen(Timestamp),
+}
+
+impl Mark {
+    pub(in crate::engine) const fn counts_as_paged(self) -> bool {
+        matches!(self, Self::Paged(_) | Self::PagedOrMuted | Self::NoFailureSeen(_))
+    }
+}
+
+/// What a restarted tocsin could not read again about a firing at one pager.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::engine) struct AtPager {
+    pub(in crate::engine) pager: IntegrationId,
+    pub(in crate::engine) is_overdue: bool,
+    pub(in crate::engine) tally: Tally,
+}
+
+/// When an alert did not fire.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::engine) struct Pauses {
+    /// When it ended, unless it has fired again.
+    pub(in crate::engine) ended_at: Option<Timestamp>,
+    /// The start and the end of its last pause that outlasted a deadline.
+    pub(in crate::engine) earlier: Option<(Timestamp, Timestamp)>,
+}
+
+/// What keeps an old log entry from confirming a new firing. It outlasts the alerts in the store.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::engine) struct Ends {
+    /// By the alert's hash in the log.
+    pub(in crate::engine) pauses: BTreeMap<u64, Pauses>,
+    /// By a hash of the log's key: the time of its newest entry. An Alertmanager that has crashed
+    /// returns with older ones.
+    pub(in crate::engine) newest: BTreeMap<u64, Timestamp>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct StoredEvidence {
+    pub(in crate::engine) copies: Copies,
+    pub(in crate::engine) marks: BTreeMap<AlertId, Mark>,
+    pub(in crate::engine) ends: Arc<Ends>,
+    /// Stored in a snapshot section of its own.
+    #[serde(skip)]
+    pub(in crate::engine) failing: FailingPagers,
+    /// Likewise.
+    #[serde(skip)]
+    pub(in crate::engine) at_pagers: BTreeMap<(AlertId, EntryHash), Arc<[AtPager]>>,
+}
+
+/// The result of a round of confirmation. `None` removes an item.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct EvidenceChanges {
+    /// Set if a configuration has changed.
+    pub(in crate::engine) copies: Option<Copies>,
+    /// Each with the sequence number of its firing, which may have ended while the logs were read.
+    pub(in crate::engine) marks: Vec<(AlertId, u64, Option<Mark>)>,
+    pub(in crate::engine) pauses: Vec<(u64, Option<Pauses>)>,
+    pub(in crate::engine) newest: Vec<(u64, Option<Timestamp>)>,
+    /// Each with the sequence number of its firing.
+    #[serde(default)]
+    pub(in crate::engine) at_pagers: Vec<(AlertId, EntryHash, u64, Arc<[AtPager]>)>,
+}
+
+impl StoredEvidence {
+    pub(in crate::engine) fn mark(&self, id: AlertId) -> Option<Mark> {
+        self.marks.get(&id).copied()
+    }
+
+    /// Returns true if a log lists the alert as resolved since its last push.
+    pub(in crate::engine) fn has_ended(&self, stored: &StoredAlert) -> bool {
+        self.mark(stored.id) == Some(Mark::Ended(stored.alert.updated_at))
+    }
+
+    pub(super) fn set_mark(&mut self, id: AlertId, mark: Option<Mark>) {
+        set(&mut self.marks, id, mark);
+    }
+
+    pub(super) fn set_at_pagers(&mut self, id: AlertId, entry: EntryHash, all: &Arc<[AtPager]>) {
+        set(&mut self.at_pagers, (id, entry), (!all.is_empty()).then(|| Arc::clone(all)));
+    }
+
+    /// Forgets the alert's last firing.
+    pub(super) fn forget(&mut self, id: AlertId) {
+        self.marks.remove(&id);
+        self.at_pagers.extract_if((id, [0; 16])..=(id, [u8::MAX; 16]), |_, _| true).for_each(drop);
+    }
+
+    pub(super) fn update_ends(&mut self, changes: &EvidenceChanges) {
+        for &(hash, pauses) in &changes.pauses {
+            set(&mut Arc::make_mut(&mut self.ends).pauses, hash, pauses);
+        }
+        for &(hash, at) in &changes.newest {
+            set(&mut Arc::make_mut(&mut self.ends).newest, hash, at);
+        }
+    }
+}
+
+impl EvidenceChanges {
+    /// Notes what turns the `stored` ends into the `current` ones.
+    pub(in crate::engine) fn compare_ends(&mut self, stored: &Ends, current: &Ends) {
+        self.pauses = difference(&stored.pauses, &current.pauses);
+        self.newest = difference(&stored.newest, &current.newest);
+    }
+}
+
+fn set<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) {
+    match value {
+        Some(value) => map.insert(key, value),
+        None => map.remove(&key),
+    };
+}
+
+fn difference<V: Copy + PartialEq>(
+    old: &BTreeMap<u64, V>,
+    new: &BTreeMap<u64, V>,
+) -> Vec<(u64, Option<V>)> {
+    let removed = old.keys().filter(|key| !new.contains_key(key)).map(|key| (*key, None));
+    let changed = new.iter().filter(|(key, value)| old.get(key) != Some(value));
+    removed.chain(changed.map(|(key, value)| (*key, Some(*value)))).collect()
+}

@@ -1,0 +1,106 @@
+//! Keeps the fallback up to date with what confirmation has learned from the Alertmanagers.
+
+use super::evidence::{EvidenceChanges, StoredEvidence};
+use super::spared::Spared;
+use super::stranding::Followed;
+use crate::engine::backup::pagers::paging::Paging;
+use crate::engine::engine::Engine;
+use crate::engine::store::alerts::AlertSlot;
+use crate::model::Timestamp;
+
+impl Engine {
+    /// `None` unless tocsin is a fallback that confirms.
+    pub(in crate::engine) fn evidence(&self) -> Option<&StoredEvidence> {
+        let policy = self.delivery.plan.as_ref()?.fallback.as_ref()?;
+        let fallback = self.delivery.fallback.as_ref()?;
+        if policy.confirms { Some(&fallback.evidence) } else { None }
+    }
+
+    pub(in crate::engine) fn track_evidence(&mut self, now: Timestamp, changes: &EvidenceChanges) {
+        let Some(fallback) = &mut self.delivery.fallback else { return };
+        fallback.evidence.update_ends(changes);
+        let mut slots = Vec::new();
+        for &(id, firing, mark) in &changes.marks {
+            if self.alerts.get_by_id(id).is_some_and(|stored| stored.changed.0 == firing) {
+                fallback.evidence.set_mark(id, mark);
+                slots.extend(self.alerts.slot_of_id(id));
+            }
+        }
+        for (id, entry, firing, at_pagers) in &changes.at_pagers {
+            if self.alerts.get_by_id(*id).is_some_and(|stored| stored.changed.0 == *firing) {
+                fallback.evidence.set_at_pagers(*id, *entry, at_pagers);
+            }
+        }
+        if let Some(copies) = &changes.copies {
+            fallback.evidence.copies = copies.clone();
+            self.follow_copies();
+            self.decide_all(now);
+        } else {
+            self.decide(now, slots);
+        }
+    }
+
+    /// Derives what pages. Call this after the plan or the copies have changed.
+    pub(in crate::engine) fn follow_copies(&mut self) {
+        self.followed = None;
+        let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
+        if let (Some(policy), Some(fallback)) = (policy, &self.delivery.fallback)
+            && let Some(flags) = &policy.paging
+        {
+            let paging = Paging::new(flags.clone(), &policy.entries, &fallback.evidence.copies);
+            self.followed = Some(Followed { paging, mutes: None });
+        }
+    }
+
+    /// A stored alert has a new state, and may inhibit others under the copied rules.
+    pub(in crate::engine) fn update_source(&mut self, slot: AlertSlot) {
+        if let Some(Followed { paging, mutes: Some(mutes) }) = &mut self.followed
+            && let Some(stored) = self.alerts.at(slot)
+        {
+            mutes.update(paging, stored);
+        }
+    }
+
+    /// An alert is about to leave the store.
+    pub(in crate::engine) fn forget_source(&mut self, slot: AlertSlot) {
+        if let Some(Followed { paging, mutes: Some(mutes) }) = &mut self.followed
+            && let Some(stored) = self.alerts.at(slot)
+        {
+            mutes.forget(paging, stored.id, &stored.alert.labels);
+        }
+    }
+
+    /// Applies the copied mutes to the group that is about to flush, as Alertmanager would. A
+    /// source or a time interval may have begun or ended since the last push of its alerts.
+    pub(in crate::engine) fn review_mutes(&mut self, now: Timestamp) {
+        let (Some(_), Some(fallback)) = (&self.followed, &self.delivery.fallback) else { return };
+        if fallback.is_all_covered() {
+            return;
+        }
+        let Some(group) = self.delivery.next_to_flush(now) else { return };
+        let ids = group.members.iter().map(|member| member.id).filter(|id| {
+            fallback.is_stranded(*id)
+                || fallback.spared.get(*id).is_some_and(Spared::is_copied_mute)
+        });
+        let slots: Vec<AlertSlot> = ids.filter_map(|id| self.alerts.slot_of_id(id)).collect();
+        self.decide(now, slots);
+    }
+
+    /// Returns true if a log may show that an alert has ended, and so keep it from an Alertmanager
+    /// that is about to be sent all firing alerts.
+    #[must_use]
+    pub fn needs_logs_before_refill(&self, now: Timestamp) -> bool {
+        let Some(fallback) = &self.delivery.fallback else { return false };
+        let is_direct = |stored| {
+            let mut all = self.ledger.destinations().iter();
+            all.all(|state| self.delivery.direct.carries(stored, &state.destination))
+        };
+        self.evidence().is_some()
+            && self.alerts.iter().any(|stored| {
+                stored.is_firing_at(now)
+                    && stored.alert.updated_at >= self.delivery.grace.started_at
+                    && fallback.unaccepted_push(stored.id).is_none()
+                    && !is_direct(stored)
+            })
+    }
+}

@@ -1,0 +1,202 @@
+//! Decides whether a firing alert is stranded.
+//!
+//! An alert that no Alertmanager covers, or that is overdue, is stranded unless it is [`Spared`].
+//! [`Stranding::reason_to_spare`] has the reasons in the order in which they apply.
+
+use super::coverage::{Cover, FallbackState};
+use super::direct;
+use super::evidence::Mark;
+use super::overdue::EntryHash;
+use super::policy::FallbackPolicy;
+use super::spared::Spared;
+use crate::engine::backup::pagers::mutes::{CopiedMute, CopiedMutes};
+use crate::engine::backup::pagers::paging::{PROTECTION_LOST, Paging};
+use crate::engine::backup::pagers::timers::RouteTimers;
+use crate::engine::routing::plan::Plan;
+use crate::engine::store::alerts::{Alerts, Origin, StoredAlert};
+use crate::engine::store::direct_path::DirectPath;
+use crate::engine::store::ledger::Ledger;
+use crate::engine::store::restart_grace::RestartGrace;
+use crate::model::{LabelSet, Timestamp};
+
+/// With `--delivery.pagers`: what the fallback derives from the plan and the copied configurations.
+#[derive(Debug)]
+pub(in crate::engine) struct Followed {
+    pub(in crate::engine) paging: Paging,
+    /// Built when an alert would be stranded, so that it takes no memory while all is well.
+    pub(super) mutes: Option<CopiedMutes>,
+}
+
+impl Followed {
+    /// What would mute an alert under the copied rules.
+    pub(in crate::engine) fn mute(
+        &mut self,
+        labels: &LabelSet,
+        alerts: &Alerts,
+        grace: RestartGrace,
+        now: Timestamp,
+    ) -> Option<CopiedMute> {
+        let Self { paging, mutes } = self;
+        // A restart or a clock step changes how long each source inhibits.
+        mutes.take_if(|mutes| mutes.grace != grace);
+        mutes.get_or_insert_with(|| CopiedMutes::new(paging, alerts, grace)).of(paging, labels, now)
+    }
+
+    /// The entries whose acceptance does not cover an alert, because its page depends on others.
+    pub(super) fn bystanders(&self, labels: &LabelSet) -> Vec<EntryHash> {
+        if self.paging.entries().len() < 2 {
+            return Vec::new();
+        }
+        let responsible = self.paging.responsible(labels);
+        let mut sets: Vec<EntryHash> =
+            self.paging.entries().iter().map(|it| it.rules.set).collect();
+        sets.retain(|set| responsible.iter().all(|(entry, _)| entry.rules.set != *set));
+        sets
+    }
+}
+
+pub(super) struct Stranding<'a> {
+    pub(super) plan: &'a Plan,
+    pub(super) policy: &'a FallbackPolicy,
+    pub(super) fallback: &'a mut FallbackState,
+    pub(super) followed: Option<&'a mut Followed>,
+    pub(super) direct: &'a DirectPath,
+    pub(super) ledger: &'a Ledger,
+    pub(super) alerts: &'a Alerts,
+    pub(super) grace: RestartGrace,
+    pub(super) now: Timestamp,
+}
+
+impl Stranding<'_> {
+    /// `accepted` says for each Alertmanager whether it has accepted the latest push. Returns true
+    /// if the alert is stranded and was not before.
+    pub(super) fn decide(
+        &mut self,
+        stored: &StoredAlert,
+        accepted: impl Iterator<Item = bool> + Clone,
+    ) -> bool {
+        let (id, alert) = (stored.id, &stored.alert);
+        if stored.origin == Origin::Backup {
+            return self.fallback.backup_only.insert(id);
+        }
+        if self.policy.is_dropped_everywhere(&alert.labels) {
+            self.fallback.forget(id);
+            return false;
+        }
+        let bystanders = match &self.followed {
+            Some(followed) => followed.bystanders(&alert.labels),
+            None => Vec::new(),
+        };
+        let cover =
+            self.fallback.cover(self.policy, self.direct, stored, accepted, &bystanders, self.now);
+        if cover == Cover::Covered {
+            self.fallback.set_covered(id);
+            return false;
+        }
+        if let Some(reason) = self.reason_to_spare(stored, &bystanders) {
+            self.fallback.set_spared(id, reason);
+            return false;
+        }
+        let remind_from = self.remind_from(stored, cover);
+        self.fallback.set_stranded(id, remind_from)
+    }
+
+    fn reason_to_spare(
+        &mut self,
+        stored: &StoredAlert,
+        bystanders: &[EntryHash],
+    ) -> Option<Spared> {
+        if !self.may_page(stored) {
+            return Some(Spared::DoesNotPage);
+        }
+        // A running Alertmanager has said that it is alive, unmuted and not delivered.
+        if self.fallback.overdue.contains(stored.id) {
+            return None;
+        }
+        if !self.fallback.is_stranded(stored.id) {
+            let (path, policy) = (self.direct, self.policy);
+            let direct =
+                direct::reason_to_spare(path, policy, self.fallback, stored, bystanders, self.now);
+            // This precedes `Ended`, because a starting Prometheus may fire an expired alert again.
+            if direct.is_some() {
+                return direct;
+            }
+            if self.policy.confirms && self.has_ended(stored) {
+                return Some(Spared::Ended);
+            }
+            if let Some(wait) = self.wait(stored) {
+                return Some(wait);
+            }
+        }
+        self.copied_mute(stored).or_else(|| self.group_wait(stored))
+    }
+
+    /// The timers of the alert's routes at the Alertmanagers, and those in the fallback.
+    pub(super) fn timers(&self, stored: &StoredAlert) -> Option<(RouteTimers, RouteTimers)> {
+        if self.policy.old_rules().ignores_copied_timers() || self.is_routed_otherwise(stored) {
+            return None;
+        }
+        let labels = &stored.alert.labels;
+        let copied = RouteTimers::copied(&self.followed.as_ref()?.paging, labels, self.now)?;
+        Some((copied, RouteTimers::own(self.plan, labels)?))
+    }
+
+    fn group_wait(&self, stored: &StoredAlert) -> Option<Spared> {
+        if self.fallback.is_stranded(stored.id) || self.fallback.is_confirmed(stored.id) {
+            return None;
+        }
+        let (copied, own) = self.timers(stored)?;
+        // The fallback's group waits long enough. A wait for each alert would only keep the later
+        // ones out of the group's first page.
+        if copied.group_wait <= own.group_wait {
+            return None;
+        }
+        // A `startsAt` in the future must not postpone the page, not even with each resend.
+        let mut until = stored.alert.starts_at.min(stored.alert.updated_at) + copied.group_wait;
+        if let Some(Spared::GroupWait { until: earlier }) = self.fallback.spared.get(stored.id) {
+            until = until.min(*earlier);
+        }
+        if until > self.now { Some(Spared::GroupWait { until }) } else { None }
+    }
+
+    fn is_routed_otherwise(&self, stored: &StoredAlert) -> bool {
+        self.fallback.evidence.mark(stored.id) == Some(Mark::RoutedOtherwise)
+    }
+
+    fn may_page(&self, stored: &StoredAlert) -> bool {
+        let Some(followed) = &self.followed else { return true };
+        let labels = &stored.alert.labels;
+        followed.paging.of(labels).may_page()
+            || (self.is_routed_otherwise(stored) && !followed.paging.is_exempt(labels))
+            || self.is_unreported_loss(stored)
+    }
+
+    /// `ProtectionLost` is meant for the Alertmanagers, but the broken link may be the one to them.
+    /// While Prometheus may still deliver there, that is no reason to wake anyone.
+    fn is_unreported_loss(&self, stored: &StoredAlert) -> bool {
+        !self.policy.old_rules().leaves_protection_lost_to_alertmanagers()
+            && stored.alert.name() == PROTECTION_LOST
+            && self.direct.unreached.is_empty()
+            && self.alerts.slot_of_id(stored.id).is_some_and(|slot| !self.ledger.is_accepted(slot))
+    }
+
+    fn has_ended(&self, stored: &StoredAlert) -> bool {
+        if stored.outlives_timeout() {
+            return false;
+        }
+
+        let has_expired = !stored.alert.ends_at.is_zero() && stored.valid_until() <= self.now;
+        self.fallback.unaccepted_push(stored.id).is_none()
+            && (has_expired || self.fallback.evidence.has_ended(stored))
+    }
+
+    fn copied_mute(&mut self, stored: &StoredAlert) -> Option<Spared> {
+        let are_routes_known = !self.is_routed_otherwise(stored);
+        let followed = self.followed.as_deref_mut()?;
+        match followed.mute(&stored.alert.labels, self.alerts, self.grace, self.now)? {
+            CopiedMute::Inhibition(source) => Some(Spared::Inhibited { source }),
+            CopiedMute::Time(interval) if are_routes_known => Some(Spared::TimeMuted { interval }),
+            CopiedMute::Time(_) => None,
+        }
+    }
+}

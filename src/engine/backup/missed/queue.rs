@@ -1,0 +1,123 @@
+//! The missed firings that each receiver of the backup has yet to be told of.
+//!
+//! Cluster peers read the Alertmanagers at different moments. To form the same batches, they sort
+//! each miss by when its outcome became final, and not by when they noticed that.
+//!
+//! Records and snapshots store these types, so the order of their fields and the names of their
+//! variants are part of the journal format.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::batch::Batch;
+use crate::engine::backup::outcome::open::FiringKey;
+use crate::model::{AlertId, Timestamp};
+
+/// How long a delivered alert keeps firing. PagerDuty escalates only an open incident, after 30m.
+const OPEN_TIME: Duration = Duration::from_hours(1);
+/// The shortest time between two alerts.
+const INTERVAL: Duration = Duration::from_mins(15);
+/// Every peer has noticed a miss after this time.
+const READ_TIME: Duration = Duration::from_secs(75);
+/// Every peer has seen a delivery after this time, unless the backup fails.
+const DELIVERY_TIME: Duration = Duration::from_secs(45);
+
+/// By receiver.
+pub(crate) type Queues = BTreeMap<Arc<str>, Queue>;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct MissedPages {
+    /// The open firings that have ended unconfirmed, and that nothing kept from the backup.
+    pub(in crate::engine) candidates: BTreeSet<FiringKey>,
+    pub(in crate::engine) queues: Queues,
+    /// Whether the journal lacks a change of `queues`.
+    #[serde(skip)]
+    pub(super) is_unrecorded: bool,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Queue {
+    /// By the second in which their outcomes became final.
+    waiting: BTreeMap<Timestamp, Batch>,
+    /// When a delivered alert makes way for the next.
+    pub(super) next_at: Timestamp,
+    pub(in crate::engine) state: State,
+    /// The earlier alerts that still fire, and when each resolves.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(in crate::engine) open: Vec<(Timestamp, AlertId)>,
+}
+
+/// What has become of a receiver's latest `PagesMissed`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum State {
+    #[default]
+    Idle,
+    Undelivered(AlertId),
+    Delivered(AlertId),
+}
+
+impl MissedPages {
+    pub(in crate::engine) fn set_clock_back(&mut self, by: Duration) {
+        for queue in self.queues.values_mut() {
+            queue.next_at = queue.next_at - by;
+            queue.open.iter_mut().for_each(|(at, _)| *at = *at - by);
+            for (at, batch) in std::mem::take(&mut queue.waiting) {
+                queue.insert(at - by, batch);
+            }
+        }
+    }
+}
+
+impl Queue {
+    pub(in crate::engine) fn add(&mut self, miss: Batch, final_at: Timestamp, now: Timestamp) {
+        self.insert(whole_second(final_at.min(now)), miss);
+
+        // These share the next alert in any case, and merging them limits the memory.
+        let settled_at = whole_second(now - READ_TIME);
+        if let Some(settled) = self.take_until(settled_at) {
+            self.insert(settled_at, settled);
+        }
+    }
+
+    /// Takes the oldest miss, and those that every peer has noticed.
+    pub(super) fn take_batch(&mut self, now: Timestamp) -> Option<Batch> {
+        let oldest_at = *self.waiting.keys().next()?;
+        let cutoff = oldest_at.max(whole_second(now - READ_TIME));
+        self.next_at = cutoff + READ_TIME + DELIVERY_TIME + INTERVAL;
+        self.take_until(cutoff)
+    }
+
+    pub(super) fn set_delivered(&mut self, id: AlertId, now: Timestamp) {
+        self.state = State::Delivered(id);
+        self.next_at = self.next_at.max(now + INTERVAL);
+    }
+
+    /// Lets the next alert follow a delivered one, which keeps firing.
+    pub(super) fn make_way(&mut self, id: AlertId) {
+        self.state = State::Idle;
+        self.open.push((self.next_at - INTERVAL + OPEN_TIME, id));
+    }
+
+    pub(super) fn has_batch_due(&self) -> bool {
+        self.state == State::Idle && !self.waiting.is_empty()
+    }
+
+    fn insert(&mut self, at: Timestamp, mut batch: Batch) {
+        if let Some(earlier) = self.waiting.remove(&at) {
+            batch = earlier.merged(batch);
+        }
+        self.waiting.insert(at, batch);
+    }
+
+    fn take_until(&mut self, cutoff: Timestamp) -> Option<Batch> {
+        let taken = self.waiting.extract_if(..=cutoff, |_, _| true);
+        taken.map(|(_, batch)| batch).reduce(Batch::merged)
+    }
+}
+
+const fn whole_second(time: Timestamp) -> Timestamp {
+    Timestamp::from_unix(time.unix_seconds(), 0)
+}

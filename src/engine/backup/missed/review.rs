@@ -1,0 +1,143 @@
+//! Raises each receiver's next `PagesMissed`, and resolves it once a person has had time to see it.
+//!
+//! In between, it is an ordinary alert of the fallback, which the pipeline delivers and retries.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::queue::{Queue, State};
+use crate::engine::backup::outcome::backup::Receipt;
+use crate::engine::engine::Engine;
+use crate::engine::persist::alerts_record::AlertsRecord;
+use crate::engine::persist::delivery_record::DeliveryRecord;
+use crate::engine::persist::record;
+use crate::engine::store::alerts::Capacity;
+use crate::model::{Alert, AlertId, LabelSet, Timestamp};
+
+const MAX_RETRY_TIME: Duration = Duration::from_hours(24);
+/// A review resolves the alert before it times out.
+const VALIDITY: Duration = Duration::from_hours(26);
+const RECEIPT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+
+impl Engine {
+    pub(in crate::engine) fn next_missed_review(&self) -> Option<Timestamp> {
+        let due = self.missed.queues.values().flat_map(|queue| {
+            let latest = match queue.state {
+                State::Idle => queue.has_batch_due().then_some(self.polled_at),
+                State::Undelivered(_) => Some(self.polled_at + RECEIPT_CHECK_INTERVAL),
+                State::Delivered(_) => Some(queue.next_at),
+            };
+            queue.open.iter().map(|(resolves_at, _)| *resolves_at).chain(latest)
+        });
+        Some(due.min()?.max(self.delivery.grace.started_at))
+    }
+
+    /// The timers must have fired up to `now`, as they have in a replay of its records.
+    pub(in crate::engine) fn review_missed(&mut self, now: Timestamp) {
+        if self.missed.queues.is_empty() {
+            return;
+        }
+
+        for (receiver, mut queue) in std::mem::take(&mut self.missed.queues) {
+            let before = (queue.state, queue.open.len());
+            self.follow_alert(&mut queue, now);
+            for (_, id) in queue.open.extract_if(.., |(resolves_at, _)| *resolves_at <= now) {
+                self.resolve_own(id, now);
+            }
+            self.missed.is_unrecorded |= (queue.state, queue.open.len()) != before;
+
+            if queue.has_batch_due() {
+                self.raise_next(&receiver, &mut queue, now);
+                self.missed.is_unrecorded = true;
+            }
+            if queue.state != State::Idle || !queue.open.is_empty() {
+                self.missed.queues.insert(receiver, queue);
+            }
+        }
+
+        if self.missed.is_unrecorded {
+            self.fire_timers(now);
+            self.record_missed(now);
+        }
+    }
+
+    pub(in crate::engine) fn record_missed(&mut self, now: Timestamp) {
+        if std::mem::take(&mut self.missed.is_unrecorded) {
+            let queues = DeliveryRecord::Missed(self.missed.queues.clone());
+            self.unwritten_records.push(record::delivery(now, &queues));
+        }
+    }
+
+    fn follow_alert(&mut self, queue: &mut Queue, now: Timestamp) {
+        match queue.state {
+            State::Delivered(id) if queue.next_at <= now => queue.make_way(id),
+            State::Undelivered(id) if self.has_reached_backup(id) => queue.set_delivered(id, now),
+            State::Undelivered(id) if !self.is_worth_retrying(id, now) => {
+                queue.state = State::Idle;
+                self.resolve_own(id, now);
+            }
+            _ => {}
+        }
+    }
+
+    fn resolve_own(&mut self, id: AlertId, now: Timestamp) {
+        if let Some(stored) = self.alerts.get_by_id(id).filter(|it| it.is_firing_at(now)) {
+            let resolved = Alert { ends_at: now, updated_at: now, ..Alert::clone(&stored.alert) };
+            self.store_own(resolved);
+        }
+    }
+
+    /// A silenced alert is dropped, or it would page for an old miss when the silence ends.
+    fn is_worth_retrying(&self, id: AlertId, now: Timestamp) -> bool {
+        let Some(stored) = self.alerts.get_by_id(id) else { return false };
+        stored.is_firing_at(now)
+            && now < stored.alert.updated_at + MAX_RETRY_TIME
+            && self.delivery.silences.known_mute(id, now).is_none()
+            && !matches!(self.backup_receipt(now, id), Receipt::Unwanted)
+            && self.is_turned_on(&stored.alert.labels)
+    }
+
+    fn raise_next(&mut self, receiver: &str, queue: &mut Queue, now: Timestamp) {
+        while let Some(batch) = queue.take_batch(now) {
+            let labels = batch.labels(receiver);
+            if !self.is_turned_on(&labels) {
+                continue;
+            }
+
+            let alert = Alert {
+                labels,
+                annotations: batch.annotations(),
+                starts_at: now,
+                ends_at: now + VALIDITY,
+                updated_at: now,
+                generator_url: Arc::default(),
+                timeout: false,
+            };
+            if let Some(id) = self.store_own(alert) {
+                queue.state = State::Undelivered(id);
+                return;
+            }
+        }
+    }
+
+    fn is_turned_on(&self, labels: &LabelSet) -> bool {
+        let Some(plan) = &self.delivery.plan else { return false };
+        let mut routes = plan.routes.matching(labels).into_iter();
+        plan.fallback.is_some() && routes.any(|route| plan.integrations_of(route).next().is_some())
+    }
+
+    /// The limits for pushed alerts do not apply, because a storm is when pages are missed.
+    fn store_own(&mut self, alert: Alert) -> Option<AlertId> {
+        let now = alert.updated_at;
+        // A replay fires the timers before each record.
+        self.fire_timers(now);
+        let hashed = self.alerts.hashed(alert);
+        let (accepted, previous) = self.accept(hashed, None, None, Capacity::UNLIMITED)?;
+        self.revision += 1;
+
+        let mut record = AlertsRecord::new(now, None);
+        record.push(accepted.id, &accepted.alert, previous.as_deref());
+        self.unwritten_records.extend(record.finish(&mut self.compressor));
+        Some(accepted.id)
+    }
+}

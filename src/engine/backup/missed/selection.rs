@@ -1,0 +1,122 @@
+//! Selects the missed firings that the backup would have got if they had kept firing.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::batch::{Batch, Miss};
+use crate::engine::backup::outcome::open::FiringKey;
+use crate::engine::backup::pagers::mutes::muting_interval;
+use crate::engine::engine::Engine;
+use crate::model::{
+    ConfirmationSubject, FiringFacts, PageEvidence, PageOutcome, PageReason, PageStage, PagerFacts,
+    Timestamp,
+};
+
+impl Engine {
+    /// Called as a firing ends, because its last push, its acknowledgement and its inhibitor may be
+    /// gone by the time that its outcome is final.
+    pub(in crate::engine) fn note_candidate(
+        &mut self,
+        key @ (id, starts_at): FiringKey,
+        facts: &FiringFacts,
+        ended_at: Timestamp,
+        pushed_at: Timestamp,
+    ) {
+        if !facts.may_page() || self.old_rules().tells_no_missed_pages() {
+            return;
+        }
+        let delivery = &self.delivery;
+        let (Some(plan), Some(stored)) = (&delivery.plan, self.alerts.get_by_id(id)) else {
+            return;
+        };
+
+        // A rule's alert that has timed out may have ended right after its last push.
+        let fired_for = if stored.is_event() { ended_at } else { pushed_at }.since(starts_at);
+        let needs_no_page = |at: &PagerFacts| match at.evidence {
+            PageEvidence::Logged => true,
+            PageEvidence::Lost(_) => fired_for < at.group_wait,
+            _ => false,
+        };
+        if !facts.pagers.is_empty() && facts.pagers.iter().all(needs_no_page) {
+            return;
+        }
+
+        let labels = &stored.alert.labels;
+        let is_held = delivery.silences.known_mute(id, ended_at).is_some()
+            || delivery.inhibitor.muted_by(plan, labels, ended_at, &mut Vec::new()).is_some()
+            || self.is_acknowledged(ended_at, id);
+        if !is_held {
+            self.missed.candidates.insert(key);
+        }
+    }
+
+    /// Queues a firing whose outcome is final, if the backup must be told of it.
+    pub(in crate::engine) fn queue_if_missed(
+        &mut self,
+        now: Timestamp,
+        key @ (id, starts_at): FiringKey,
+        facts: &FiringFacts,
+        ended_at: Timestamp,
+    ) {
+        // A replay lacks some of the evidence, so it takes the queues from the journal.
+        if !self.missed.candidates.remove(&key) || self.is_replaying() {
+            return;
+        }
+        let delivery = &self.delivery;
+        let (Some(plan), Some(stored)) = (&delivery.plan, self.alerts.get_by_id(id)) else {
+            return;
+        };
+        let labels = &stored.alert.labels;
+        // A silence may have been copied or compared only after the end.
+        if plan.fallback.as_ref().is_none_or(|policy| policy.is_dropped_everywhere(labels))
+            || delivery.silences.known_mute(id, ended_at).is_some()
+        {
+            return;
+        }
+
+        let mut due = facts.clone();
+        due.pagers.retain(|at| !matches!(at.stage, PageStage::Muted(_) | PageStage::Rerouted));
+        if !needed_backup(&due) {
+            return;
+        }
+
+        let judgment = due.judge();
+        let summary: &str = match judgment.reason {
+            // Nothing else on the page points to the routes.
+            PageReason::NoRoute(_) => &judgment.words(),
+            _ => stored.alert.summary(),
+        };
+        let is_certain = judgment.outcome() == PageOutcome::Missed;
+        let miss = Miss { labels, summary, starts_at, ended_at, is_certain };
+
+        let mut receivers = BTreeSet::new();
+        for route in plan.routes.matching(labels) {
+            let Some(to) = plan.integrations_of(route).next() else { continue };
+            // After a newer page, the end of this firing would read as that page's resolve.
+            let is_outdated =
+                delivery.outcomes.as_ref().is_some_and(|it| it.has_paged_since(key, &to.receiver));
+            let is_muted = muting_interval(plan, route, ended_at).is_some();
+            if is_outdated || is_muted || !receivers.insert(&to.receiver) {
+                continue;
+            }
+
+            let queue = self.missed.queues.entry(Arc::clone(&to.receiver)).or_default();
+            queue.add(Batch::new(&miss, route), ended_at + facts.retry_time(), now);
+            self.missed.is_unrecorded = true;
+        }
+    }
+}
+
+/// `due` has only the pagers that were still due to get the firing when it ended.
+fn needed_backup(due: &FiringFacts) -> bool {
+    match due.judge().outcome() {
+        PageOutcome::Missed => !due.pagers.is_empty(),
+        // The fault that lost the evidence can have lost the page too.
+        PageOutcome::Unknown => due.pagers.iter().any(|at| {
+            let was_due =
+                at.pager != ConfirmationSubject::Alert && at.stage != PageStage::GroupWait;
+            was_due && at.has_log && at.obstacle.is_some()
+        }),
+        _ => false,
+    }
+}

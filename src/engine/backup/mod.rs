@@ -1,0 +1,20 @@
+//! Decides to page the backup when Alertmanager should have paged and did not.
+//!
+//! A missed page passes through four modules:
+//!
+//! 1. `pagers` decides from Alertmanager's own configuration that the alert should page.
+//! 2. `failing` finds in Alertmanager's counters that its pager is failing. That shortens the wait.
+//! 3. `confirm` finds no delivery by the deadline, and declares the alert *overdue*.
+//! 4. `fallback` *strands* it, as it does an alert that no Alertmanager accepts. The pipeline then
+//!    lets the alert through to the backup.
+//!
+//! `outcome` records what they decide about each firing, for the views. If it has ended as Missed,
+//! `missed` tells the backup.
+//! `src/daemon/backup` does the reading for these decisions, and reports the result.
+
+pub(super) mod confirm;
+pub(super) mod failing;
+pub(super) mod fallback;
+pub(super) mod missed;
+pub(super) mod outcome;
+pub(super) mod pagers;

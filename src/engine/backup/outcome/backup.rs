@@ -1,0 +1,274 @@
+//! What has become of a firing at the backup.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::lockout::Lockout;
+use crate::engine::backup::fallback::evidence::Mark;
+use crate::engine::backup::pagers::mutes::{CopiedMute, muting_interval};
+use crate::engine::backup::pagers::timers::RouteTimers;
+use crate::engine::dispatch::group::AggregationGroup;
+use crate::engine::dispatch::marker::AlertState;
+use crate::engine::dispatch::member::GroupMember;
+use crate::engine::engine::Engine;
+use crate::engine::store::alerts::Origin;
+use crate::model::{
+    Alert, AlertId, AtBackup, FiringFacts, FiringPhase, Hold, PageEvidence, PageOutcome,
+    PageReason, PageRoute, PageStage, Timestamp, UpstreamMute,
+};
+
+type Member<'a> = (&'a AggregationGroup, &'a GroupMember);
+
+/// Whether the backup has the page of a stranded alert.
+pub(in crate::engine) enum Receipt {
+    Delivered,
+    /// It is acknowledged, or the fallback's routes discard it.
+    Unwanted,
+    Pending,
+}
+
+impl Engine {
+    pub(in crate::engine) fn backup_receipt(&self, now: Timestamp, id: AlertId) -> Receipt {
+        let mut members = self.members(id);
+        members.retain(|(group, _)| !group.receiver.integrations.is_empty());
+
+        let has_page = |(group, member): &Member<'_>| member.has_paged(group.receiver.all());
+        let is_done = |it: &Member<'_>| has_page(it) || self.is_left_out(*it, now);
+        if members.iter().any(has_page) && members.iter().all(is_done) {
+            Receipt::Delivered
+        } else if members.is_empty() || self.is_acknowledged(now, id) {
+            Receipt::Unwanted
+        } else {
+            Receipt::Pending
+        }
+    }
+
+    /// Returns true if any integration has the page of the alert's current firing.
+    pub(in crate::engine) fn has_reached_backup(&self, id: AlertId) -> bool {
+        self.members(id).iter().any(|(_, member)| member.has_paged_any())
+    }
+
+    pub(in crate::engine) fn is_acknowledged(&self, now: Timestamp, id: AlertId) -> bool {
+        let silences = &self.delivery.silences;
+        self.members(id).iter().any(|(_, member)| member.firing.is_acknowledged(id, silences, now))
+    }
+
+    /// The firing alerts that are missed or stranded, or whose pager's requests fail, with their
+    /// facts. A fallback that does not confirm knows only the backup's side.
+    #[must_use]
+    pub fn lapses(&self, now: Timestamp) -> Vec<(Arc<Alert>, Arc<FiringFacts>)> {
+        let firing = self.alerts.iter().filter(|it| self.delivery.grace.is_firing(&it.alert, now));
+        let lapses = firing.filter(|it| it.origin != Origin::Backup).filter_map(|stored| {
+            let is_stranded =
+                self.delivery.fallback.as_ref().is_some_and(|it| it.is_stranded(stored.id));
+            let facts = match self.delivery.outcomes.as_ref().and_then(|it| it.latest(stored.id)) {
+                Some(facts) if is_stranded || is_lapse(facts) => Arc::clone(facts),
+                None if is_stranded => {
+                    let backup = self.backup_of_stranded(now, stored.id, &FiringFacts::default());
+                    Arc::new(FiringFacts { backup, ..FiringFacts::default() })
+                }
+                _ => return None,
+            };
+            Some((Arc::clone(&stored.alert), facts))
+        });
+        lapses.collect()
+    }
+
+    pub(super) fn backup_while_firing(
+        &mut self,
+        now: Timestamp,
+        id: AlertId,
+        facts: &FiringFacts,
+    ) -> AtBackup {
+        let Some(fallback) = &self.delivery.fallback else { return AtBackup::Absent };
+        if matches!(facts.backup, AtBackup::Paged(..)) {
+            return facts.backup.clone();
+        }
+        if fallback.is_stranded(id) {
+            return self.backup_of_stranded(now, id, facts);
+        }
+        // A request may be in flight.
+        if let sent @ (AtBackup::Paged(..) | AtBackup::Due(_)) =
+            self.backup_after_end(id, now, &facts.backup)
+        {
+            return sent;
+        }
+        if matches!(facts.route, PageRoute::NoOne(_)) {
+            return self.copied_mute(now, id).map_or(AtBackup::Idle, AtBackup::Held);
+        }
+        if facts.pagers.iter().all(|at| at.evidence == PageEvidence::Logged) {
+            return AtBackup::Idle;
+        }
+        let is_unwatched = fallback.spared.all().contains_key(&id)
+            || self.acceptances.are_all_failing(&self.ledger)
+            || facts.pagers.iter().any(|at| at.stage == PageStage::NotAccepted)
+            || (facts.phase == FiringPhase::Ended && self.is_unaccepted(id));
+        if is_unwatched && let Some(hold) = self.copied_mute(now, id) {
+            return AtBackup::Held(hold);
+        }
+        let lockout = if is_unwatched { self.current_lockout(id, facts) } else { None };
+        if lockout == Some(Lockout::Shown) {
+            return AtBackup::LockedOut;
+        }
+        let told = told(&self.members(id));
+        if !told.is_empty() {
+            return AtBackup::OpenIncident(told);
+        }
+        if lockout != Some(Lockout::No) {
+            return AtBackup::Idle;
+        }
+        self.backup_due_at(id, facts).map_or(AtBackup::Idle, AtBackup::Expected)
+    }
+
+    /// Returns true if no Alertmanager has accepted the alert's latest firing.
+    fn is_unaccepted(&self, id: AlertId) -> bool {
+        let latest = self.delivery.outcomes.as_ref().and_then(|open| open.of(id).next_back());
+        latest.is_some_and(|(_, firing)| firing.span.accepted_at.is_none())
+    }
+
+    /// Only a flush that began by the time that it `ended_at` can still page.
+    pub(super) fn backup_after_end(
+        &self,
+        id: AlertId,
+        ended_at: Timestamp,
+        old: &AtBackup,
+    ) -> AtBackup {
+        let cause = match old {
+            AtBackup::Due(cause) | AtBackup::Failed(cause) => cause,
+            AtBackup::Expected(_) => return AtBackup::Idle,
+            _ => return old.clone(),
+        };
+        let members = self.members(id);
+        let told = told(&members);
+        let mut flushes = members.iter().filter_map(|(group, _)| group.flush.as_ref());
+        let fired_again = self.alerts.get_by_id(id).is_some_and(|it| it.alert.starts_at > ended_at);
+        if !told.is_empty() && (!fired_again || matches!(old, AtBackup::Due(_))) {
+            AtBackup::Paged(told, cause.clone())
+        } else if matches!(old, AtBackup::Failed(_))
+            || flushes.any(|flush| flush.batch.at <= ended_at)
+        {
+            old.clone()
+        } else {
+            AtBackup::Idle
+        }
+    }
+
+    fn backup_of_stranded(&self, now: Timestamp, id: AlertId, facts: &FiringFacts) -> AtBackup {
+        let (members, cause) = (self.members(id), self.backup_cause(id, facts));
+        let told = told(&members);
+        let silences = &self.delivery.silences;
+        if !told.is_empty() {
+            AtBackup::Paged(told, cause)
+        } else if let Some(hold) = self.silence(now, id) {
+            AtBackup::Held(hold)
+        } else if members.iter().any(|(_, member)| member.firing.is_acknowledged(id, silences, now))
+        {
+            AtBackup::Held(Hold::Acknowledged)
+        } else if !members.is_empty() && members.iter().all(|it| self.is_left_out(*it, now)) {
+            AtBackup::Held(Hold::Fallback)
+        } else if !members.iter().any(|(group, _)| has_error(group)) {
+            AtBackup::Due(cause)
+        } else if self.acceptances.are_all_failing(&self.ledger)
+            && self.current_lockout(id, facts) == Some(Lockout::Shown)
+        {
+            // Alertmanager may have paged meanwhile.
+            AtBackup::LockedOut
+        } else {
+            AtBackup::Failed(cause)
+        }
+    }
+
+    fn current_lockout(&self, id: AlertId, facts: &FiringFacts) -> Option<Lockout> {
+        Some(self.lockout(id, self.alerts.get_by_id(id)?.alert.starts_at, facts))
+    }
+
+    fn is_left_out(&self, (group, member): Member<'_>, now: Timestamp) -> bool {
+        let route = self.delivery.plan.as_ref().zip(group.route);
+        group.receiver.integrations.is_empty()
+            || member.state == AlertState::Suppressed
+            || route.is_some_and(|(plan, route)| muting_interval(plan, route, now).is_some())
+    }
+
+    fn members(&self, id: AlertId) -> Vec<Member<'_>> {
+        let Some(stored) = self.alerts.get_by_id(id) else { return Vec::new() };
+        let slots = self.delivery.slots_of(&stored.alert.labels).into_iter();
+        let groups = slots.filter_map(|slot| self.delivery.dispatcher.group(slot));
+        groups.filter_map(|group| Some((group, group.member(id)?))).collect()
+    }
+
+    /// When the backup is due if no Alertmanager accepts the alert, unless that is still open.
+    fn backup_due_at(&self, id: AlertId, facts: &FiringFacts) -> Option<Timestamp> {
+        let fallback = self.delivery.fallback.as_ref()?;
+        let is_spared = fallback.spared.all().contains_key(&id);
+        // The wait of an alert that was paged or muted depends on its next push.
+        let mark = fallback.evidence.mark(id);
+        if mark == Some(Mark::Muted) || (fallback.is_confirmed(id) && !is_spared) {
+            return None;
+        }
+        // A running Alertmanager gets a skipped alert with its next push.
+        if !(is_spared
+            || fallback.is_undecided(id)
+            || self.acceptances.are_all_failing(&self.ledger))
+        {
+            return None;
+        }
+        let waits = facts.pagers.iter().filter(|_| self.followed.is_some()).map(|at| at.group_wait);
+        let alert = &self.alerts.get_by_id(id)?.alert;
+        let group_wait = waits.min().unwrap_or_default();
+        let waited_at = alert.starts_at.min(alert.updated_at) + group_wait;
+        let stranded_at = fallback.stranded_at(id)?;
+        if stranded_at >= waited_at {
+            return Some(stranded_at);
+        }
+        // A shorter wait is left to the backup's group, which may have waited already.
+        let own = RouteTimers::own(self.delivery.plan.as_ref()?, &alert.labels)?;
+        (group_wait > own.group_wait).then_some(waited_at)
+    }
+
+    fn silence(&self, now: Timestamp, id: AlertId) -> Option<Hold> {
+        let silence = self.delivery.silences.known_mute(id, now)?;
+        Some(Hold::Muted(UpstreamMute::Silence(silence.id.clone())))
+    }
+
+    /// What would mute the alert at the Alertmanagers, where they cannot be asked.
+    fn copied_mute(&mut self, now: Timestamp, id: AlertId) -> Option<Hold> {
+        if let Some(hold) = self.silence(now, id) {
+            return Some(hold);
+        }
+        let labels = &self.alerts.get_by_id(id)?.alert.labels;
+        let mute = self.followed.as_mut()?.mute(labels, &self.alerts, self.delivery.grace, now)?;
+        Some(Hold::Muted(match mute {
+            CopiedMute::Inhibition(source) => UpstreamMute::Inhibition((*source).into()),
+            CopiedMute::Time(interval) => UpstreamMute::Time((*interval).into()),
+        }))
+    }
+}
+
+fn is_lapse(facts: &FiringFacts) -> bool {
+    let judgment = facts.judge();
+    if !matches!(judgment.reason, PageReason::Failing { .. }) || facts.route != PageRoute::Pagers {
+        return judgment.outcome() == PageOutcome::Missed;
+    }
+    facts.pagers.iter().any(|at| match at.stage {
+        // A request that has succeeded since may have been the page.
+        PageStage::Failing { deadline: None } => at.evidence != PageEvidence::Mixed,
+        PageStage::Failing { .. } | PageStage::Overdue { .. } => true,
+        _ => false,
+    })
+}
+
+/// A request that only waits for a rate limit is still on its way.
+fn has_error(group: &AggregationGroup) -> bool {
+    match &group.flush {
+        Some(flush) => {
+            flush.runs.iter().any(|run| run.last_error.is_some() && !run.ticket.is_limited)
+        }
+        None => !group.failing.is_empty(),
+    }
+}
+
+/// The receivers that have an open incident for the alert.
+fn told(members: &[Member<'_>]) -> Vec<Arc<str>> {
+    let told = members.iter().filter(|(_, member)| !member.told().is_empty());
+    Vec::from_iter(BTreeSet::from_iter(told.map(|(group, _)| Arc::clone(&group.options.receiver))))
+}
