@@ -2,7 +2,9 @@
 //! configuration reloads. The server reaches it through [`Handle`].
 
 mod actor;
+mod audit;
 mod backup;
+mod check;
 pub mod clock;
 mod cluster;
 mod expected_alerts;
@@ -18,16 +20,16 @@ mod storage;
 mod telemetry;
 mod ui_folder;
 
+pub(crate) use audit::{AuditOptions, AuditReport, AuditedSetup};
 #[cfg(feature = "internals")]
 pub use backup::alertmanagers::logs::DeliveryStatus;
 pub(crate) use backup::alertmanagers::logs::Summary as ConfirmationSummary;
 pub use backup::alertmanagers::{UpstreamSilences, UpstreamStatus};
-pub(crate) use backup::audit::{AuditOptions, AuditReport, AuditedSetup};
-pub use backup::check::{DrillError, DrillResult, Link, LinkId, LinkStatus, Verdict};
-pub(crate) use backup::check::{Level, RECEIVER_NAMES, RuleAnswer, RuleOutcome, count};
 pub(crate) use backup::prometheus::{PolledRules, Rule, RuleHealth, RuleState};
 #[cfg(test)]
 pub(crate) use backup::prometheus::{PushCounters, SimulatedPolls, unproven_entry};
+pub use check::{DrillError, DrillResult, Link, LinkId, LinkStatus, Verdict};
+pub(crate) use check::{Level, RECEIVER_NAMES, RuleAnswer, RuleOutcome, count};
 pub(crate) use expected_alerts::monitor::Monitor as HeartbeatMonitor;
 pub use features::{Features, matcher_mode};
 pub use handle::{Handle, PushOutcome, SilenceEditError};

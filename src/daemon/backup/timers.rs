@@ -5,7 +5,7 @@ use std::time::Duration;
 const DEFAULT_POLL_INTERVAL_SECONDS: u32 = 15;
 
 /// Scales a timer of whole seconds, which is written for the default poll interval.
-pub(super) fn scaled(timer: Duration, poll_interval: Duration) -> Duration {
+pub(crate) fn scaled(timer: Duration, poll_interval: Duration) -> Duration {
     let seconds = u32::try_from(timer.as_secs()).unwrap_or(u32::MAX);
     poll_interval.saturating_mul(seconds) / DEFAULT_POLL_INTERVAL_SECONDS
 }

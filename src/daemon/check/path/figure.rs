@@ -2,8 +2,8 @@
 
 use super::PartId;
 use super::findings::PartFinding;
-use crate::daemon::backup::check::facts::Facts;
-use crate::daemon::backup::check::verdict::{LinkId, LinkStatus, Verdict, ago, count};
+use crate::daemon::check::facts::Facts;
+use crate::daemon::check::verdict::{LinkId, LinkStatus, Verdict, ago, count};
 use crate::model::AtBackup;
 
 /// `findings` has the worst first.

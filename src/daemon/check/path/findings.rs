@@ -5,10 +5,8 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::PartId;
-use crate::daemon::backup::check::facts::Facts;
-use crate::daemon::backup::check::verdict::{
-    Finding, Link, LinkId, LinkStatus, Subject, Verdict, count,
-};
+use crate::daemon::check::facts::Facts;
+use crate::daemon::check::verdict::{Finding, Link, LinkId, LinkStatus, Subject, Verdict, count};
 use crate::model::ui_url;
 
 #[derive(Debug, Clone, Serialize)]

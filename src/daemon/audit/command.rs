@@ -9,8 +9,8 @@ use super::options::AuditOptions;
 use super::read::{Alertmanager, AuditedSetup};
 use crate::config::{PagerList, PrometheusConfig, Purpose};
 use crate::daemon::backup::alertmanagers::logs::cluster_listen_address;
-use crate::daemon::backup::check::common::OWN_RULES;
-use crate::daemon::backup::check::{Receiver, RuleAnswer, RuleJudge, URGENT_SEVERITIES};
+use crate::daemon::check::common::OWN_RULES;
+use crate::daemon::check::{Receiver, RuleAnswer, RuleJudge, URGENT_SEVERITIES};
 use crate::engine::Paging;
 
 /// With more pairs than this, the command names their types.

@@ -12,12 +12,12 @@ use crate::config::AlertmanagerFile;
 use crate::config::alertmanager::Outline;
 use crate::daemon::Options;
 use crate::daemon::backup::alertmanagers::logs::Summary;
-use crate::daemon::backup::check::checker::{CheckMemory, Checker};
-use crate::daemon::backup::check::facts::{Facts, Rules};
-use crate::daemon::backup::check::receivers::RoutedIntegration;
-use crate::daemon::backup::check::settings::Hashes;
-use crate::daemon::backup::check::verdict::Verdict;
 use crate::daemon::backup::prometheus::Rule;
+use crate::daemon::check::checker::{CheckMemory, Checker};
+use crate::daemon::check::facts::{Facts, Rules};
+use crate::daemon::check::receivers::RoutedIntegration;
+use crate::daemon::check::settings::Hashes;
+use crate::daemon::check::verdict::Verdict;
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::engine::{
     Cluster, ClusterState, ConfirmSettings, Confirmer, Counters, DeliveryEvent, Engine,

@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use super::arrival::Arrival;
 use super::read::AuditedSetup;
 use crate::daemon::backup::alertmanagers::logs::UNSUPPORTED;
-use crate::daemon::backup::check::{
+use crate::daemon::backup::prometheus::{FiringAlert, ReadErrorKind};
+use crate::daemon::check::{
     Kind, Level, MAX_NAMED, Mutes, Problem, Problems, Router, RuleAnswer, RuleOutcome,
     URGENT_SEVERITIES, Watched, common, list_up_to,
 };
-use crate::daemon::backup::prometheus::{FiringAlert, ReadErrorKind};
 use crate::engine::Paging;
 
 pub(super) fn find(

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use super::answer::RuleAnswer;
 use super::router::Router;
 use crate::daemon::Handle;
-use crate::daemon::backup::check::facts::fallback_of;
 use crate::daemon::backup::prometheus::Rule;
+use crate::daemon::check::facts::fallback_of;
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::engine::Paging;
 

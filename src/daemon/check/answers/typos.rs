@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::config::nearest;
-use crate::daemon::backup::check::routes::cases;
+use crate::daemon::check::routes::cases;
 use crate::engine::Plan;
 use crate::model::{LabelSet, LabelSetBuilder, Matcher, Matchers, quote};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::read::AuditedSetup;
-use crate::daemon::backup::check::common;
+use crate::daemon::check::common;
 use crate::model::Timestamp;
 
 /// A restart of either program explains both push errors and missing alerts for a while.

@@ -8,10 +8,10 @@ use super::problems::Problems;
 use super::routed::Routed;
 use super::tree::Tree;
 use crate::config::PrometheusConfig;
-use crate::daemon::backup::check::fate::{RuleJudge, Spread};
-use crate::daemon::backup::check::routes::describe;
-use crate::daemon::backup::check::verdict::list;
 use crate::daemon::backup::prometheus::{Rule, RuleHealth, RuleLabels};
+use crate::daemon::check::fate::{RuleJudge, Spread};
+use crate::daemon::check::routes::describe;
+use crate::daemon::check::verdict::list;
 use crate::engine::{Pages, Paging, Plan};
 use crate::model::LabelSet;
 

@@ -15,11 +15,11 @@ use super::samples::{self, Sample};
 use crate::daemon::backup::alertmanagers::logs::{
     DeliveryStatus, UNSUPPORTED, compile_config, parse_counters,
 };
-use crate::daemon::backup::check::common;
 use crate::daemon::backup::prometheus::{
     Client, FiringAlert, Identity, MAX_EMPTY_AT_STARTUP, Metrics, ReadError, ReadErrorKind, Rule,
     Server, Settings,
 };
+use crate::daemon::check::common;
 use crate::daemon::clock;
 use crate::engine::{Counters, Plan};
 use crate::model::{GettableSilence, Silence, Timestamp};
