@@ -30,7 +30,7 @@ use super::record_kind::{
     ALERTS, ATTEMPTED, COMPRESSED, DELIVERY, DESTINATIONS, JOINED, OUTCOMES, REJECTED, RESTARTED,
     UNREACHABLE, begin_record,
 };
-use crate::engine::store::ledger::RecordedOutcome;
+use crate::engine::forwarding::ledger::RecordedOutcome;
 use crate::lz4::decompress_block;
 use crate::model::{AlertId, Change, ChangeOutcome, Destination, Timestamp};
 

@@ -37,15 +37,15 @@ use super::legacy::v9;
 use super::record::READABLE;
 use super::record_kind::DELIVERY;
 use crate::engine::engine::Engine;
+use crate::engine::forwarding::ledger::Ledger;
+use crate::engine::forwarding::ledger::kept_event_state::Kept;
+use crate::engine::forwarding::ledger::progress::Progress;
+use crate::engine::forwarding::ledger::state::DestinationState;
 use crate::engine::persist::fallback_snapshot::{
     self, AT_PAGERS, AWAITED_EVENTS, DIRECT_PATH, EVIDENCE, FAILING_PAGERS, LOST_EVENTS,
     MISSED_PAGES, OPEN_FIRINGS, OVERDUE, SPARED, TIMEOUTS,
 };
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
-use crate::engine::store::ledger::Ledger;
-use crate::engine::store::ledger::kept::Kept;
-use crate::engine::store::ledger::progress::Progress;
-use crate::engine::store::ledger::state::DestinationState;
 use crate::engine::store::limits::{StoreLimits, count_alertnames};
 use crate::engine::store::timeout_grace::Extension;
 use crate::lz4::{Compressor, decompress_block};

@@ -39,7 +39,7 @@ impl DirectPath {
 
     /// Returns true if the alert comes from the polled rule engine. The name alone does not show
     /// that, because a script can link to the same host.
-    pub(super) fn resends(&self, stored: &StoredAlert) -> bool {
+    pub(in crate::engine) fn resends(&self, stored: &StoredAlert) -> bool {
         stored.origin == Origin::RuleEngine
             && self.sender.as_deref().is_some_and(|sender| has_name(&stored.alert, sender))
     }

@@ -1,5 +1,4 @@
-//! The alert store: every alert's latest state, its limits, and what is pending for each
-//! Alertmanager.
+//! The alert store: every alert's latest state, and its limits.
 
 pub(super) mod alertname_limit;
 pub(super) mod alerts;
@@ -7,7 +6,6 @@ mod capacity;
 pub(super) mod direct_path;
 pub(super) mod disagreements;
 pub(super) mod eviction;
-pub(super) mod ledger;
 pub(super) mod limits;
 pub(super) mod origin;
 pub(super) mod restart_grace;

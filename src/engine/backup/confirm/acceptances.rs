@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::engine::backup::fallback::overdue::EntryHash;
+use crate::engine::forwarding::ledger::{Ledger, RecordedOutcome};
 use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
-use crate::engine::store::ledger::{Ledger, RecordedOutcome};
 use crate::model::{Change, ChangeOutcome, Destination, Sequence, Timestamp};
 
 /// Not durable: a firing's mark stores when its deadline began.

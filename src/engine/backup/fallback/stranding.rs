@@ -12,10 +12,10 @@ use super::spared::Spared;
 use crate::engine::backup::pagers::mutes::{CopiedMute, CopiedMutes};
 use crate::engine::backup::pagers::paging::{PROTECTION_LOST, Paging};
 use crate::engine::backup::pagers::timers::RouteTimers;
+use crate::engine::forwarding::ledger::Ledger;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::{Alerts, Origin, StoredAlert};
 use crate::engine::store::direct_path::DirectPath;
-use crate::engine::store::ledger::Ledger;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{LabelSet, Timestamp};
 

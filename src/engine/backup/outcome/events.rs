@@ -7,9 +7,9 @@ use crate::engine::action::Action;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::engine::Engine;
 use crate::engine::event::DeliveryEvent;
+use crate::engine::forwarding::ledger::RecordedOutcome;
 use crate::engine::report::RecordedFacts;
 use crate::engine::store::alerts::Origin;
-use crate::engine::store::ledger::RecordedOutcome;
 use crate::model::{
     Alert, AlertId, AtBackup, Change, ChangeOutcome, FiringFacts, FiringPhase, LostEvidence,
     PageOutcome, PageStage, Timestamp, hash_labels,

@@ -8,11 +8,11 @@ use crate::engine::backup::fallback::awaited::{Page, Step};
 use crate::engine::backup::fallback::overdue::OverdueChanges;
 use crate::engine::backup::missed::batch::Batch;
 use crate::engine::backup::missed::queue::{Queues, State};
+use crate::engine::forwarding::ledger::RecordedOutcome;
 use crate::engine::persist::alerts_record::{AlertEntry, AlertsRecord, EVICTED};
 use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record;
 use crate::engine::persist::record::Record;
-use crate::engine::store::ledger::RecordedOutcome;
 use crate::engine::store::timeout_grace::Extension;
 use crate::lz4::Compressor;
 use crate::model::{

@@ -8,10 +8,10 @@ use std::collections::VecDeque;
 
 use super::snapshot::State;
 use crate::engine::engine::Engine;
+use crate::engine::forwarding::ledger::RecordedOutcome;
+use crate::engine::forwarding::ledger::progress::Progress;
 use crate::engine::persist::codec::VERSION;
 use crate::engine::persist::snapshot::Snapshot;
-use crate::engine::store::ledger::RecordedOutcome;
-use crate::engine::store::ledger::progress::Progress;
 use crate::model::{Balance, Change, ChangeOutcome, Destination, Sequence, Timestamp};
 
 /// Version 1 flags.

@@ -18,10 +18,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::values::{flag, list, log_entry, rest, silence};
+use crate::engine::forwarding::ledger::RecordedOutcome;
 use crate::engine::persist::alerts_record::{AlertEntry, read_entries};
 use crate::engine::persist::codec::{DecodeError, Reader, read_destination};
 use crate::engine::persist::record::read_recorded;
-use crate::engine::store::ledger::RecordedOutcome;
 use crate::model::{Destination, LogEntry, LogKey, Silence, Timestamp};
 
 #[derive(Debug)]

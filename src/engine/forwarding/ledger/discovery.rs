@@ -1,7 +1,7 @@
 //! Carries pending changes over when the set of Alertmanagers changes.
 
 use super::Ledger;
-use super::kept::Kept;
+use super::kept_event_state::Kept;
 use super::lost_events::Loss;
 use super::state::DestinationState;
 use crate::engine::store::alerts::{Alerts, Origin};

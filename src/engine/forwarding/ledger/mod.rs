@@ -32,7 +32,7 @@
 
 mod backlog;
 mod discovery;
-pub(crate) mod kept;
+pub(crate) mod kept_event_state;
 mod kept_events;
 pub(crate) mod lost_events;
 pub(crate) mod progress;
@@ -51,8 +51,8 @@ use self::lost_events::{Loss, LostEvents};
 use self::progress::Progress;
 use self::state::DestinationState;
 use self::unnoticed::Unnoticed;
-use super::alerts::{AlertSlot, Alerts, StoredAlert};
-use super::restart_grace::RestartGrace;
+use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
+use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{
     AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome, RejectedAlert,
     Timestamp,

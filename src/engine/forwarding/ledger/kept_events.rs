@@ -27,7 +27,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::kept::Kept;
+use super::kept_event_state::Kept;
 use super::{Ledger, RecordedOutcome};
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::restart_grace::RestartGrace;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::kept::Kept;
+use super::kept_event_state::Kept;
 use super::progress::Progress;
 use crate::engine::store::alerts::{AlertSlot, StoredAlert};
 use crate::model::{AlertId, Balance, Change, ChangeOutcome, Destination, Sequence, Timestamp};

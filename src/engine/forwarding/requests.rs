@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use super::engine::Engine;
-use super::persist::record;
-use super::report::Report;
-use super::store::alerts::{AlertSlot, StoredAlert};
-use super::store::ledger::RecordedOutcome;
-use super::store::ledger::lost_events::Loss;
-use super::store::ledger::recipient::Recipient;
-use super::store::ledger::unnoticed::Unnoticed;
+use super::ledger::RecordedOutcome;
+use super::ledger::lost_events::Loss;
+use super::ledger::recipient::Recipient;
+use super::ledger::unnoticed::Unnoticed;
+use crate::engine::engine::Engine;
+use crate::engine::persist::record;
+use crate::engine::report::Report;
+use crate::engine::store::alerts::{AlertSlot, StoredAlert};
 use crate::model::{
     Accepted, AlertId, Destination, LabelSet, PendingAlerts, Refill, RejectedAlert, Timestamp,
 };
@@ -82,7 +82,7 @@ impl Engine {
     }
 
     /// A request to an Alertmanager has ended. Returns true if that changed any durable state.
-    pub(super) fn note_attempt(
+    pub(in crate::engine) fn note_attempt(
         &mut self,
         now: Timestamp,
         to: &Destination,
@@ -92,7 +92,7 @@ impl Engine {
         self.track_attempt(now, to, accepted) || has_finished
     }
 
-    /// Returns true if [`Event::Unreachable`](super::Event::Unreachable) would change anything.
+    /// Returns true if [`Event::Unreachable`](crate::engine::Event::Unreachable) would change anything.
     #[must_use]
     pub fn is_losing_events(&self, now: Timestamp, failing: &Destination) -> bool {
         !self.events_in_doubt(now, failing).is_empty()
@@ -109,14 +109,22 @@ impl Engine {
     }
 
     /// Returns true if an event has become doubtful.
-    pub(super) fn note_unreachable(&mut self, now: Timestamp, failing: &Destination) -> bool {
+    pub(in crate::engine) fn note_unreachable(
+        &mut self,
+        now: Timestamp,
+        failing: &Destination,
+    ) -> bool {
         let slots = self.events_in_doubt(now, failing);
         self.ledger.doubt_events(failing, &slots);
         !slots.is_empty()
     }
 
     /// Returns true if the set of Alertmanagers changed.
-    pub(super) fn set_destinations(&mut self, now: Timestamp, active: &[Destination]) -> bool {
+    pub(in crate::engine) fn set_destinations(
+        &mut self,
+        now: Timestamp,
+        active: &[Destination],
+    ) -> bool {
         let changed = self.ledger.set_destinations(now, active, &self.alerts);
         if changed {
             self.acceptances.retain(active);
@@ -126,7 +134,7 @@ impl Engine {
     }
 
     /// Records why an Alertmanager rejected an alert. Returns false if the alert is unknown.
-    pub(super) fn reject(
+    pub(in crate::engine) fn reject(
         &mut self,
         now: Timestamp,
         destination: &Destination,
@@ -155,7 +163,7 @@ impl Engine {
         true
     }
 
-    pub(super) fn report_forwarded(
+    pub(in crate::engine) fn report_forwarded(
         &mut self,
         now: Timestamp,
         destination: &Destination,

@@ -1,0 +1,7 @@
+//! Decides what to forward to each Alertmanager. `src/forward` queues and sends it.
+//!
+//! `ledger` knows what is pending, and when an event is resent or given up. `requests` gives the
+//! sender its batches, and records their results.
+
+pub(super) mod ledger;
+mod requests;
