@@ -56,7 +56,7 @@ impl Engine {
         if stored.origin != Origin::Backup {
             self.ledger.accept(put.slot, put.change, &self.alerts);
         }
-        if put.change.is_none() && self.old_rules().keeps_only_first_pushes() {
+        if put.change.is_none() && !self.old_rules().allow_keeping_repeated_events() {
             self.ledger.stop_keeping(put.slot);
         }
     }
@@ -68,7 +68,7 @@ impl Engine {
         let Some(stored) = self.alerts.at(put.slot) else { return };
 
         fallback.timeouts.record_push(now, stored, put.change, &self.alerts);
-        if stored.is_event() && !old_rules.doubts_timeouts_of_events() {
+        if stored.is_event() && old_rules.allow_trusting_event_timeouts() {
             fallback.timeouts.record_event(stored);
         }
         self.awaited.record_push(stored);

@@ -183,7 +183,7 @@ impl Engine {
         };
         if let DeliveryEvent::Started { stopped_at, .. } = *event {
             self.reset_outcome_counts();
-            if !self.old_rules().keeps_only_first_pushes() {
+            if self.old_rules().allow_keeping_repeated_events() {
                 self.ledger.adopt_events(&self.alerts, stopped_at);
             }
         }

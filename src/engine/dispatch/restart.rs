@@ -29,7 +29,7 @@ impl LocalDelivery {
         let stopped_at = stopped_at.max(self.grace.started_at);
         self.begin_grace(stopped_at, now);
         let mut members = self.dispatcher.groups.iter().flatten().flat_map(|group| &group.members);
-        if !self.firings.old_rules().awaits_no_inhibitors()
+        if self.firings.old_rules().allow_awaiting_inhibitors()
             && !members.any(|member| self.grace.is_firing(&member.alert, now))
         {
             self.filled_at = now + RESEND_INTERVAL;
@@ -82,7 +82,7 @@ impl LocalDelivery {
     }
 
     fn has_acknowledgements(&self) -> bool {
-        !self.firings.old_rules().ignores_ends_of_acknowledgements()
+        self.firings.old_rules().allow_waking_after_acknowledgement()
             && self.silences.iter().any(|(silence, _)| silence.is_acknowledgement())
     }
 

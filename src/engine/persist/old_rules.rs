@@ -3,8 +3,9 @@
 //! A replay repeats the decisions of the release that wrote the journal. Otherwise recorded responses
 //! would be matched with other requests, and pages that were never sent would seem to be in flight.
 //!
-//! Each method names one old rule, and returns true while it applies. Some rules outlast the replayed
-//! records, so the engine and three of its parts each have an `old_rules()`.
+//! An `allow_` method names a behavior that older releases lacked, and returns false while their
+//! rules apply. Some rules outlast the replayed records, so the engine and three of its parts each
+//! have an `old_rules()`.
 
 #[derive(Debug, Clone, Copy)]
 pub(in crate::engine) struct OldRules<Scope>(pub(in crate::engine) Scope);
@@ -40,6 +41,10 @@ impl OldRules<OfRecord> {
         matches!(self.0.version, Some(version) if version <= last)
     }
 
+    fn is_since_version(self, first: u8) -> bool {
+        self.0.version.is_none_or(|version| version >= first)
+    }
+
     pub(super) fn suspends_firings(self) -> bool {
         self.up_to_version(3)
     }
@@ -52,80 +57,82 @@ impl OldRules<OfRecord> {
         self.up_to_version(5)
     }
 
-    pub(super) fn keeps_no_events(self) -> bool {
-        self.up_to_version(8)
+    pub(super) fn allow_keeping_events(self) -> bool {
+        self.is_since_version(9)
     }
 
-    /// No record shows when the Alertmanagers were done with a repeated event, so it could page again
-    /// long after.
-    pub(in crate::engine) fn keeps_only_first_pushes(self) -> bool {
-        self.up_to_version(9)
+    /// No older record shows when the Alertmanagers were done with a repeated event, so it could page
+    /// again long after.
+    pub(in crate::engine) fn allow_keeping_repeated_events(self) -> bool {
+        self.is_since_version(10)
     }
 
-    /// An event's timeout needs confirmation, like a rule engine's.
-    pub(in crate::engine) fn doubts_timeouts_of_events(self) -> bool {
-        self.up_to_version(9)
+    /// Otherwise an event's timeout needs confirmation, like a rule engine's.
+    pub(in crate::engine) fn allow_trusting_event_timeouts(self) -> bool {
+        self.is_since_version(10)
     }
 
-    pub(in crate::engine) fn tells_no_missed_pages(self) -> bool {
-        self.up_to_version(9)
+    pub(in crate::engine) fn allow_pages_missed(self) -> bool {
+        self.is_since_version(10)
     }
 }
 
 impl OldRules<OfFirings> {
-    /// Only the notification log decides what is due, as in Alertmanager.
-    pub(in crate::engine) fn ignores_firings(self) -> bool {
-        self.0.is_suspended
+    /// Otherwise only the notification log decides what is due, as in Alertmanager.
+    pub(in crate::engine) fn allow_tracking_firings(self) -> bool {
+        !self.0.is_suspended
     }
 
-    pub(in crate::engine) fn resolves_unconfirmed_timeouts(self) -> bool {
-        self.0.is_suspended
+    /// A timeout is no resolve until it is confirmed.
+    pub(in crate::engine) fn allow_holding_timeouts(self) -> bool {
+        !self.0.is_suspended
     }
 
-    /// After a startup without restored alerts, no flush waits for inhibitors to arrive.
-    pub(in crate::engine) fn awaits_no_inhibitors(self) -> bool {
-        self.0.is_suspended
+    /// After a startup without restored alerts, a flush waits for inhibitors to arrive.
+    pub(in crate::engine) fn allow_awaiting_inhibitors(self) -> bool {
+        !self.0.is_suspended
     }
 
-    /// After downtime, a group does not wake for the end of an acknowledgement.
-    pub(in crate::engine) fn ignores_ends_of_acknowledgements(self) -> bool {
-        self.0.is_suspended
+    /// After downtime, a group wakes for the end of an acknowledgement.
+    pub(in crate::engine) fn allow_waking_after_acknowledgement(self) -> bool {
+        !self.0.is_suspended
     }
 }
 
 impl OldRules<OfScheduler> {
-    /// A group's requests have no rank, and share no rate limit with other groups.
-    pub(in crate::engine) fn retries_each_group_alone(self) -> bool {
-        self.0.is_suspended
+    /// A group's requests have a rank, and share a rate limit with other groups.
+    pub(in crate::engine) fn allow_shared_scheduling(self) -> bool {
+        !self.0.is_suspended
     }
 
-    /// A waiting request is not compared with the alerts, silences and log entries that came since.
-    pub(in crate::engine) fn reviews_no_waiting_request(self) -> bool {
-        self.0.is_suspended
+    /// A waiting request is compared with the alerts, silences and log entries that came since.
+    pub(in crate::engine) fn allow_reviewing_requests(self) -> bool {
+        !self.0.is_suspended
     }
 
-    /// An escalation does not page again when its time interval returns.
-    pub(in crate::engine) fn ignores_shift_changes(self) -> bool {
-        self.0.is_suspended
+    /// An escalation pages again when its time interval returns.
+    pub(in crate::engine) fn allow_paging_at_shift_change(self) -> bool {
+        !self.0.is_suspended
     }
 }
 
 impl OldRules<OfPlan> {
-    /// Every matching silence mutes `PagesMissed`, and no route leads it to another receiver.
-    pub(in crate::engine) fn ignores_what_names_pages_missed(self) -> bool {
-        self.0.revision <= 1
+    /// Otherwise every matching silence mutes `PagesMissed`, and no route leads it to another
+    /// receiver.
+    pub(in crate::engine) fn allow_naming_pages_missed(self) -> bool {
+        self.0.revision >= 2
     }
 
-    pub(in crate::engine) fn pages_despite_acknowledgement(self) -> bool {
-        self.0.revision == 0
+    pub(in crate::engine) fn allow_sparing_acknowledged_alerts(self) -> bool {
+        self.0.revision >= 1
     }
 
-    pub(in crate::engine) fn ignores_copied_timers(self) -> bool {
-        self.0.revision == 0
+    pub(in crate::engine) fn allow_copied_timers(self) -> bool {
+        self.0.revision >= 1
     }
 
-    /// The backup is not paged for a `ProtectionLost` that no Alertmanager accepts.
-    pub(in crate::engine) fn leaves_protection_lost_to_alertmanagers(self) -> bool {
-        self.0.revision == 0
+    /// The backup is paged for a `ProtectionLost` that no Alertmanager accepts.
+    pub(in crate::engine) fn allow_paging_for_protection_lost(self) -> bool {
+        self.0.revision >= 1
     }
 }

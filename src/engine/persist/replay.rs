@@ -142,7 +142,7 @@ impl Engine {
         self.review_outcomes(now);
         // These actions were performed before the restart, or are decided again at startup.
         self.delivery.drop_actions();
-        if self.old_rules().keeps_no_events() {
+        if !self.old_rules().allow_keeping_events() {
             self.ledger.forget_events();
         }
         Ok(replayed)

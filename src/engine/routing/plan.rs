@@ -80,7 +80,7 @@ impl Plan {
             definition.inhibit_rules.iter().map(InhibitRule::new).collect::<Result<_, _>>()?;
         let fallback = FallbackPolicy::new(&definition)?;
         routes.follows_names =
-            fallback.as_ref().is_some_and(|it| !it.old_rules().ignores_what_names_pages_missed());
+            fallback.as_ref().is_some_and(|it| it.old_rules().allow_naming_pages_missed());
         Ok(Self { definition, routes, receivers, inhibit_rules, time_intervals, fallback })
     }
 

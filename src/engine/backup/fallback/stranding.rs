@@ -133,7 +133,7 @@ impl Stranding<'_> {
 
     /// The timers of the alert's routes at the Alertmanagers, and those in the fallback.
     pub(super) fn timers(&self, stored: &StoredAlert) -> Option<(RouteTimers, RouteTimers)> {
-        if self.policy.old_rules().ignores_copied_timers() || self.is_routed_otherwise(stored) {
+        if !self.policy.old_rules().allow_copied_timers() || self.is_routed_otherwise(stored) {
             return None;
         }
         let labels = &stored.alert.labels;
@@ -174,7 +174,7 @@ impl Stranding<'_> {
     /// `ProtectionLost` is meant for the Alertmanagers, but the broken link may be the one to them.
     /// While Prometheus may still deliver there, that is no reason to wake anyone.
     fn is_unreported_loss(&self, stored: &StoredAlert) -> bool {
-        !self.policy.old_rules().leaves_protection_lost_to_alertmanagers()
+        self.policy.old_rules().allow_paging_for_protection_lost()
             && stored.alert.name() == PROTECTION_LOST
             && self.direct.unreached.is_empty()
             && self.alerts.slot_of_id(stored.id).is_some_and(|slot| !self.ledger.is_accepted(slot))

@@ -22,7 +22,7 @@ impl Engine {
         ended_at: Timestamp,
         pushed_at: Timestamp,
     ) {
-        if !facts.may_page() || self.old_rules().tells_no_missed_pages() {
+        if !facts.may_page() || !self.old_rules().allow_pages_missed() {
             return;
         }
         let delivery = &self.delivery;

@@ -28,7 +28,7 @@ pub(in crate::engine::dispatch) fn is_held(
         entry.timestamp >= member.alert.updated_at && entry.resolved.contains(&member.hash)
     };
     let Some(fallback) = fallback else { return false };
-    !firings.old_rules().resolves_unconfirmed_timeouts()
+    firings.old_rules().allow_holding_timeouts()
         && member.is_known()
         && group.has_fallback_key()
         && fallback.timeouts.is_unconfirmed(member.id, &member.alert, at)

@@ -82,7 +82,7 @@ impl Firings {
         at: Timestamp,
         nflog: &Nflog,
     ) {
-        if self.old_rules().ignores_firings() {
+        if !self.old_rules().allow_tracking_firings() {
             return;
         }
         let of_alert = (!is_derived(group_key)).then_some(hash);
@@ -110,7 +110,7 @@ impl Firings {
         let ongoing = GroupFiring::ongoing(alert);
         let due_since = |at| GroupFiring { began_at: now, due_since: at, ..GroupFiring::default() };
         let firing = match previous {
-            _ if self.old_rules().ignores_firings() => {
+            _ if !self.old_rules().allow_tracking_firings() => {
                 GroupFiring { began_at: ongoing.began_at, ..member.firing }
             }
             None if alert.is_resolved_at(now) => due_since(Timestamp::ZERO),

@@ -19,7 +19,7 @@ impl Firings {
         now: Timestamp,
     ) -> GroupFiring {
         let mut firing = member.firing;
-        if self.old_rules().ignores_firings() || !group.kind().is_routed() {
+        if !self.old_rules().allow_tracking_firings() || !group.kind().is_routed() {
             return firing;
         }
         firing.make_due(self.end_in(&group.key, member.hash).unwrap_or_default());

@@ -41,7 +41,7 @@ pub(super) fn is_left_to_alertmanagers(alert: &FlushAlert, context: &FlushContex
 
 fn is_held_back(alert: &FlushAlert, context: &FlushContext<'_>) -> bool {
     let Some(policy) = &context.plan.fallback else { return false };
-    !policy.old_rules().pages_despite_acknowledgement()
+    policy.old_rules().allow_sparing_acknowledged_alerts()
         && context.group.kind().is_routed()
         && context.is_acknowledged(alert.id)
 }

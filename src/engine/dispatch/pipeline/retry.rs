@@ -42,7 +42,7 @@ pub(super) fn start(
         return attempt(run, index, batch, context);
     }
     mark_attempted(run.bit, batch, context);
-    if !context.scheduler.old_rules().retries_each_group_alone() {
+    if context.scheduler.old_rules().allow_shared_scheduling() {
         begin_ticket(run, batch, context);
     }
     if !run.ticket.is_limited
@@ -188,7 +188,7 @@ pub(super) fn attempt_ended(
         .add_request(LastFailure::of(&outcome, is_resolve, now), now);
     context.scheduler.ended(run, &outcome, now);
     run.ticket.is_limited =
-        outcome.rate_limit().is_some() && !context.scheduler.old_rules().retries_each_group_alone();
+        outcome.rate_limit().is_some() && context.scheduler.old_rules().allow_shared_scheduling();
     let retry_at = run.back_off(&outcome, now);
     let (error, reason, unconfirmed) = match outcome {
         DeliveryOutcome::Delivered(data) => return succeed(run, data, batch, context),

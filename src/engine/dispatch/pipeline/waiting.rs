@@ -34,7 +34,7 @@ fn is_overtaken(run: &IntegrationRun, batch: &FlushBatch, context: &FlushContext
         true => resolved.contains(&alert.hash),
         false => receipts.lists(alert.hash) && fires_now(alert, context),
     };
-    context.scheduler.old_rules().reviews_no_waiting_request()
+    !context.scheduler.old_rules().allow_reviewing_requests()
         || batch.firing(run.bit).all(|alert| receipts.lists(alert.hash))
         || run.alerts(batch).any(is_contradicted)
 }
@@ -49,7 +49,7 @@ fn newer_receipts(run: &IntegrationRun, context: &FlushContext<'_>) -> Option<Re
 
 /// Returns true if the run would close an incident although one of its alerts fires again.
 fn is_false_resolve(run: &IntegrationRun, batch: &FlushBatch, context: &FlushContext<'_>) -> bool {
-    !context.scheduler.old_rules().reviews_no_waiting_request()
+    context.scheduler.old_rules().allow_reviewing_requests()
         && batch.firing(run.bit).next().is_none()
         && run.alerts(batch).any(|alert| fires_now(alert, context))
 }
@@ -67,7 +67,7 @@ pub(super) fn due_pages(
     context: &FlushContext<'_>,
 ) -> Vec<u64> {
     let mut pages = Vec::new();
-    if context.scheduler.old_rules().reviews_no_waiting_request() {
+    if !context.scheduler.old_rules().allow_reviewing_requests() {
         return pages;
     }
     for run in runs.iter().filter(|run| !run.is_done()) {
@@ -86,7 +86,7 @@ pub(super) fn leave_out_muted(
     batch: &mut FlushBatch,
     context: &mut FlushContext<'_>,
 ) -> bool {
-    if context.scheduler.old_rules().reviews_no_waiting_request() {
+    if !context.scheduler.old_rules().allow_reviewing_requests() {
         return true;
     }
     let FlushContext { plan, inhibitor, silences, now, .. } = context;

@@ -113,7 +113,7 @@ impl Receipts {
         firings: &Firings,
         is_starting: bool,
     ) -> Vec<u64> {
-        let may_miss = !firings.old_rules().ignores_firings()
+        let may_miss = firings.old_rules().allow_tracking_firings()
             && (is_starting || group.members.len() > batch.alerts.len());
         let Some(entry) = entry else { return Vec::new() };
         if !may_miss {

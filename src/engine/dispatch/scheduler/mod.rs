@@ -93,7 +93,7 @@ impl Scheduler {
         outcome: &DeliveryOutcome,
         now: Timestamp,
     ) {
-        if self.old_rules().retries_each_group_alone() {
+        if !self.old_rules().allow_shared_scheduling() {
             return;
         }
         let lane = self.lane(&run.integration);
