@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 
 use super::sim::{Answer, Sim, matcher, plan, receiver, root, secs, silence_matcher};
 use crate::engine::{
@@ -374,19 +373,14 @@ impl Run {
     }
 }
 
-/// Uses a fixed seed, so that an unrelated change cannot fail by chance. For other and more cases,
-/// run `PROPTEST_RNG_SEED=2 PROPTEST_CASES=100000 cargo test --release --lib property`.
-pub(super) fn seeded_config() -> ProptestConfig {
-    let default = ProptestConfig::default();
-    let rng_seed = match default.rng_seed {
-        RngSeed::Random => RngSeed::Fixed(1),
-        chosen @ RngSeed::Fixed(_) => chosen,
-    };
-    ProptestConfig { failure_persistence: None, rng_seed, ..default }
+/// `.cargo/config.toml` sets the seed. For other and more cases, run
+/// `PROPTEST_RNG_SEED=2 PROPTEST_CASES=100000 cargo test --release --lib property`.
+pub(super) fn config(cases: u32) -> ProptestConfig {
+    ProptestConfig { cases, failure_persistence: None, ..ProptestConfig::default() }
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: seeds::count(256), ..seeded_config() })]
+    #![proptest_config(config(seeds::count(256)))]
 
     #[test]
     fn the_guarantees_hold(steps in prop::collection::vec(step(), 1..60)) {

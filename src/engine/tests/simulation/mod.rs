@@ -22,12 +22,12 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use proptest::prelude::*;
-use proptest::test_runner::{RngSeed, TestCaseError, TestRunner};
+use proptest::test_runner::{TestCaseError, TestRunner};
 
 use self::checker::{FinalState, TradeOff, Violation, check_final_state, check_messages, timeline};
 use self::notifier::Downtime;
 use self::world::World;
-use super::property::seeded_config;
+use super::property;
 use super::sim::{Answer, matcher, plan, receiver, root, secs};
 use crate::engine::{PlanDefinition, RouteDefinition};
 use crate::seeds;
@@ -252,11 +252,6 @@ fn simulate(setting: Setting, config: ProptestConfig) -> Total {
     total.into_inner()
 }
 
-/// The same scenarios every time, regardless of environment variables.
-fn fixed_seed(cases: u32) -> ProptestConfig {
-    ProptestConfig { cases, rng_seed: RngSeed::Fixed(1), ..seeded_config() }
-}
-
 pub(super) fn long_seeds() -> Range<u64> {
     selected_seeds_or(0..10_000)
 }
@@ -275,7 +270,7 @@ macro_rules! simulations {
     ($($name:ident($runs:literal): $setting:expr,)*) => {
         $(#[test]
         fn $name() {
-            let total = simulate($setting, fixed_seed(seeds::count($runs)));
+            let total = simulate($setting, property::config(seeds::count($runs)));
             if !seeds::is_sample() {
                 insta::assert_snapshot!(stringify!($name), total.table(), "violation counts");
             }
@@ -287,7 +282,7 @@ macro_rules! simulations {
             $(#[test]
             #[ignore = "long"]
             fn $name() {
-                let total = simulate($setting, seeded_config());
+                let total = simulate($setting, property::config(ProptestConfig::default().cases));
                 println!("{}\n{}", stringify!($name), total.table());
                 total.assert_no_worse_than_baseline($setting);
             })*

@@ -20,7 +20,8 @@ use self::checker::{Exercised, check};
 use self::run::Run;
 use super::super::sim::{Answer, START};
 use super::notifier::{Downtime, Message};
-use super::{ALERTS, NAMES, fixed_seed, long_seeds};
+use super::{ALERTS, NAMES, long_seeds};
+use crate::engine::tests::property;
 use crate::engine::tests::world::Condition;
 use crate::model::{Alert, Timestamp};
 use crate::seeds;
@@ -279,7 +280,7 @@ fn simulate(seeds: Range<u64>) -> Exercised {
     let total = RefCell::new(Exercised::default());
     for seed in seeds.clone() {
         let rng_seed = RngSeed::Fixed(seed);
-        let config = ProptestConfig { max_shrink_iters: 1000, rng_seed, ..fixed_seed(1) };
+        let config = ProptestConfig { max_shrink_iters: 1000, rng_seed, ..property::config(1) };
         let result =
             TestRunner::new(config).run(&(deployment(), scenario()), |(deployment, scenario)| {
                 total.borrow_mut().add(&run(deployment, &scenario).map_err(TestCaseError::fail)?);
