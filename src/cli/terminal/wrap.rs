@@ -1,20 +1,18 @@
 //! Breaks text into lines.
 
+use unicode_width::UnicodeWidthChar;
+
 use crate::model::printable_line;
 
-/// How many columns the text takes. It errs on the wide side, which only makes a line shorter.
+const TAB_COLUMNS: usize = 8;
+
+/// How many columns the text takes.
 pub(super) fn width(text: &str) -> usize {
     text.chars().map(char_width).sum()
 }
 
 fn char_width(character: char) -> usize {
-    match character {
-        '\t' => 8,
-        '✓' | '✗' => 1,
-        // East Asian scripts and emoji.
-        '\u{1100}'..='\u{115f}' | '\u{2300}'.. => 2,
-        _ => 1,
-    }
+    if character == '\t' { TAB_COLUMNS } else { character.width().unwrap_or(1) }
 }
 
 /// Breaks `text` into lines. The first starts with `first`, and the others with `rest`.
