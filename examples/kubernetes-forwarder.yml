@@ -53,7 +53,7 @@ spec:
       containers:
         - name: tocsin
           # Build it from packaging/Dockerfile.
-          image: registry.example.org/tocsin:0.10.0
+          image: registry.example.org/tocsin:0.11.0
           args:
             - --config.file=/etc/tocsin/prometheus.yml
             - --web.config.file=/etc/tocsin/web.yml
