@@ -22,7 +22,7 @@ escalations:
     after: 15m
     matchers: ['severity="critical"']
 
-# Raises ExpectedAlertMissing if no matching alert arrives in time. See docs/replacing-alertmanager/heartbeats.md.
+# Raises ExpectedAlertMissing if no matching alert arrives in time. See docs/reference/expected-alerts.md.
 expected_alerts:
   - name: prometheus-eu
     matchers: ['alertname="Watchdog"', 'cluster="eu1"']

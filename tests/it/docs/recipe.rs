@@ -15,11 +15,10 @@ fn flags_in(text: &str) -> String {
 }
 
 #[test]
-fn the_short_help_and_getting_started_have_the_flags_of_the_readme() {
+fn the_short_help_and_the_service_have_the_flags_of_the_readme() {
     let readme = read("README.md");
     let (_, steps) = readme.split_once("## Page a backup").expect("the recipe");
     let recipe = flags_in(steps);
-    assert_eq!(flags_in(&read("docs/backup/README.md")), recipe);
     assert_eq!(flags_in(&read("src/cli/help.rs").replace(r"\\", r"\")), recipe);
     for flag in recipe.replace("=fallback.yml", "=/etc/tocsin/fallback.yml").split(' ') {
         assert!(read("packaging/default").contains(flag), "packaging/default lacks {flag}");
@@ -28,7 +27,7 @@ fn the_short_help_and_getting_started_have_the_flags_of_the_readme() {
 
 #[test]
 fn every_example_has_the_flags_of_the_permanent_recipe() {
-    let page = Page::read("docs/deploying.md");
+    let page = Page::read("docs/backup/README.md");
     let default = page.blocks.iter().find(|block| block.text.starts_with("# /etc/default/tocsin"));
     let recipe = &default.expect("the systemd recipe").text;
     let commented: Vec<_> = recipe.lines().skip(1).map(|line| format!("#{line}")).collect();
@@ -101,7 +100,7 @@ fn the_flags_of_the_guides_work_in_the_environment_file() {
     let quoted = r#"--config.file=a --delivery.must-page='severity="critical"'"#;
     assert_ne!(parsed_by_systemd(quoted), format!("\"{quoted}\""));
 
-    for page in ["README.md", "docs/backup/README.md", "docs/high-availability.md"] {
+    for page in ["README.md", "docs/backup/pagers.md", "docs/high-availability.md"] {
         let blocks = Page::read(page).blocks;
         let commands: Vec<_> =
             blocks.iter().filter(|block| block.text.starts_with("tocsin --")).collect();

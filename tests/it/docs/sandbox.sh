@@ -211,7 +211,7 @@ retry curl -sf hooks.example.org
 
 # A Prometheus with two Alertmanagers. They get their own network namespace, so that tocsin can listen on port 9093 of all
 # interfaces.
-before_getting_started() {
+with_prometheus() {
   ip netns add alertmanagers
   ip link add local type veth peer name remote netns alertmanagers
   ip address add 10.0.1.1/24 dev local
@@ -250,16 +250,16 @@ alerting: {alertmanagers: [{static_configs: [{targets: ["alertmanager-0:9093", "
   retry shows localhost:9090/-/ready Ready
 }
 
-after_getting_started() {
-  [ "$(notifications_of TocsinTestNotification)" = 2 ]
-}
-
 # The same, with tocsin in Prometheus's list.
 with_tocsin_listed() {
-  before_getting_started
+  with_prometheus
   save /etc/prometheus/prometheus.yml \
     $'alerting: {alertmanagers: [{static_configs: [{targets: ["alertmanager-0:9093", "alertmanager-1:9093", "127.0.0.1:9095"]}]}]}\n'
 }
+
+before_choosing() { with_tocsin_listed; }
+
+after_choosing() { tocsin check --drill --wait=2m; }
 
 before_trial() {
   with_tocsin_listed
@@ -305,13 +305,13 @@ without_root() {
 after_notifier() { rmdir /var/lib/home; }
 
 before_readme() {
-  before_getting_started
+  with_prometheus
   replaces_server=false
   read -ra timers <<<"$SHORT_TIMERS"
 }
 
 after_readme() {
-  after_getting_started
+  [ "$(notifications_of TocsinTestNotification)" = 2 ]
   retry grep -q ExportFailed "$work/webhook.log"
 
   # The last server does both jobs, and has not inherited the first one's alert.
@@ -331,14 +331,14 @@ with_checkout() {
 }
 
 before_permanent() {
-  before_getting_started
+  with_prometheus
   with_checkout
   mkdir monitoring
 }
 
 after_permanent() {
-  # Each tocsin has sent one test page.
-  [ "$(grep -c '^{[^{]*"status":"firing".*TocsinTestNotification' "$work/webhook.log")" = 2 ]
+  # Each tocsin has sent one test page, and the drill another.
+  [ "$(grep -c '^{[^{]*"status":"firing".*TocsinTestNotification' "$work/webhook.log")" = 3 ]
   [ -f "$(compose_value "'{context}/{dockerfile}'.format(**service['build'])")" ]
   sh -c "$(compose_value "*service['healthcheck']['test'][1:]")"
 
@@ -365,7 +365,7 @@ after_permanent() {
 }
 
 before_deployment() {
-  before_getting_started
+  with_prometheus
   with_checkout
   packaging/install.sh .cargo/bin/tocsin
   save /etc/prometheus/alertmanager.password secret

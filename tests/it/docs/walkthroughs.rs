@@ -86,8 +86,8 @@ async fn run_in_sandbox(name: &str, steps: &str) {
 
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn getting_started_works() {
-    follow("getting_started", &["docs/backup/README.md"]).await;
+async fn choosing_what_pages_works() {
+    follow("choosing", &["docs/backup/pagers.md"]).await;
 }
 
 #[tokio::test]
@@ -130,7 +130,7 @@ async fn the_readme_works() {
 #[tokio::test]
 #[ignore = "needs real peers, systemd and docker-compose"]
 async fn the_systemd_and_compose_recipes_work() {
-    follow("permanent", &["docs/deploying.md"]).await;
+    follow("permanent", &["docs/scripts.md", "docs/backup/README.md", "docs/deploying.md"]).await;
 }
 
 #[tokio::test]

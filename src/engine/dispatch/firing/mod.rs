@@ -6,7 +6,7 @@
 //!
 //! The notification log knows an alert only by its labels, so it may still list one from the previous
 //! firing. An entry proves a delivery only if it was written after the page became due. See
-//! `docs/reference/paging.md` for the rules that follow.
+//! `docs/dev/paging.md` for the rules that follow.
 
 mod acknowledged;
 mod ends;

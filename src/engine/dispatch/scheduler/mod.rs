@@ -2,7 +2,7 @@
 //!
 //! Groups share their integration's rate limit and capacity, so each integration has a [`IntegrationLane`].
 //! A lane indexes the runs of the running flushes, and orders them by their [`Ticket`]s.
-//! `backoff`, `pace` and `hangs` have the rules, and `docs/reference/paging.md` their effects.
+//! `backoff`, `pace` and `hangs` have the rules, and `docs/dev/paging.md` their effects.
 
 mod backoff;
 mod hangs;

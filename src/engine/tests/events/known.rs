@@ -1,7 +1,7 @@
 //! The runs among the first 2,000 in which the checker finds a violation.
 //!
 //! An exemption for each cause would also excuse new faults, so these are listed by seed.
-//! `docs/notifier/README.md` states the limits that can cost a page or close an incident.
+//! `docs/reference/rare-cases.md` states the limits that can cost a page or close an incident.
 
 const VIOLATIONS: [(&str, &[u64]); 12] = [
     // An event ends at an Alertmanager that has yet to get Prometheus's alert of the same group.

@@ -249,7 +249,7 @@ impl AnswerChecker {
         }
     }
 
-    /// Returns the exemption that a wrong outcome needs. docs/reference/outcomes.md lists them.
+    /// Returns the exemption that a wrong outcome needs. docs/reference/rare-cases.md lists them.
     fn check_truth(
         &self,
         world: &World,

@@ -1,4 +1,4 @@
-//! Checks a recording against the rules in `docs/reference/paging.md`. It shares no code
+//! Checks a recording against the rules in `docs/dev/paging.md`. It shares no code
 //! with the engine.
 
 use std::collections::{BTreeMap, BTreeSet};
