@@ -8,6 +8,7 @@ mod pages;
 mod queries;
 mod recipe;
 mod runbooks;
+mod second_route;
 mod walkthroughs;
 
 use std::collections::BTreeSet;
