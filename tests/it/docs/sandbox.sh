@@ -304,20 +304,30 @@ without_root() {
 # The walkthrough leaves no files behind.
 after_notifier() { rmdir /var/lib/home; }
 
+# Points the Alertmanagers' pager at the receiver's path $1.
+set_pager_path() {
+  sed -i "/pagerduty_configs/s|org/[a-z]*|org/$1|" paging.yml
+  curl --fail -X POST alertmanager-{0,1}:9093/-/reload
+}
+
+# Succeeds if the pager got the action $1 for the README's job.
+pager_got() { grep -q "\"event_action\":\"$1\".*ExportFailed" "$work/webhook.log"; }
+
 before_readme() {
   with_prometheus
+  set_pager_path pager
+  PATH=$ROOT/examples:$PATH
   replaces_server=false
   read -ra timers <<<"$SHORT_TIMERS"
 }
 
 after_readme() {
   [ "$(notifications_of TocsinTestNotification)" = 2 ]
-  retry grep -q ExportFailed "$work/webhook.log"
+  retry pager_got resolve
 
-  # The last server does both jobs, and has not inherited the first one's alert.
-  tocsin check --wait=1m
-  if shows localhost:9095/api/v2/alerts ExportFailed; then return 1; fi
-  tocsin alert add ImportFailed severity=critical --start=-1m --alertmanager.url=unix:tocsin.sock
+  # The last server does both jobs.
+  set_pager_path revoked
+  tocsin alert add ImportFailed severity=critical --start=-1m
   retry shows alertmanager-0:9093/api/v2/alerts ImportFailed
   retry paged ImportFailed 'on-call (pagerduty)'
 }

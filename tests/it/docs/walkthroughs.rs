@@ -41,6 +41,9 @@ fn script(page: &Page) -> String {
         "bash" if block.introduction.contains("with Ctrl-C") => {
             format!("press_ctrl_c\n{}", block.text)
         }
+        "bash" if block.introduction.contains("After the page") => {
+            format!("retry pager_got trigger\n{}", block.text)
+        }
         "bash" => block.text.clone(),
         "console" => console_script(&block.text),
         // Build commands, and diagrams.
