@@ -8,10 +8,11 @@ use super::confirmation::Confirmation;
 use super::coverage::RuleCoverage;
 use super::facts::{Facts, Rules};
 use super::pagers::PagerRecords;
-use super::path::PagingPath;
 use super::protection_lost::Loss;
 use super::receivers::{Receivers, Versions};
-use super::verdict::{Finding, LastPage, Link, LinkId, Sender, Verdict, integration_name};
+use super::verdict::{
+    Finding, LastPage, Link, LinkId, PagingPath, Sender, Verdict, integration_name,
+};
 use super::watched::Watched;
 use super::{failing, lapse, setup};
 use crate::daemon::Options;

@@ -1,9 +1,7 @@
 //! The few words under each part's name.
 
-use super::PartId;
-use super::findings::PartFinding;
 use crate::daemon::check::facts::Facts;
-use crate::daemon::check::verdict::{LinkId, LinkStatus, Verdict, ago, count};
+use crate::daemon::check::verdict::{LinkId, LinkStatus, PartFinding, PartId, Verdict, ago, count};
 use crate::model::AtBackup;
 
 /// `findings` has the worst first.

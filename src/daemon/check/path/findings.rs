@@ -2,31 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use serde::Serialize;
-
-use super::PartId;
 use crate::daemon::check::facts::Facts;
-use crate::daemon::check::verdict::{Finding, Link, LinkId, LinkStatus, Subject, Verdict, count};
+use crate::daemon::check::verdict::{
+    Finding, Link, LinkId, LinkStatus, PartFinding, PartId, Subject, Verdict, count,
+};
 use crate::model::ui_url;
-
-#[derive(Debug, Clone, Serialize)]
-pub(super) struct PartFinding {
-    /// Its link's name.
-    name: String,
-    pub(super) status: LinkStatus,
-    message: String,
-    fix: String,
-    /// The push URL, pager or receiver that it is about.
-    pub(super) member: Option<String>,
-    /// `None` if it comes from the firing alerts.
-    #[serde(skip)]
-    pub(super) link: Option<LinkId>,
-    #[serde(skip)]
-    pub(super) is_problem: bool,
-    /// Whether the part's table of members shows the same.
-    #[serde(skip)]
-    pub(super) repeats_table: bool,
-}
 
 pub(super) fn by_part(verdict: &Verdict, facts: &Facts) -> BTreeMap<PartId, Vec<PartFinding>> {
     let mut parts = BTreeMap::<_, Vec<_>>::new();

@@ -1,5 +1,4 @@
-//! The path from the senders to a phone, as the web UI draws it. The field names are part of the
-//! JSON API.
+//! Computes the path from the senders to a phone, as the web UI draws it.
 //!
 //! A link's status says whether tocsin is protected, and a part's whether that part works. So a
 //! failing pager is a warning in the check, because the backup replaces it, and has failed here.
@@ -9,45 +8,8 @@ mod findings;
 
 use std::cmp::Reverse;
 
-use serde::Serialize;
-
-use self::findings::PartFinding;
 use super::facts::Facts;
-use super::verdict::{LinkId, LinkStatus, Verdict};
-
-#[derive(Debug, Clone, Serialize)]
-pub struct PagingPath {
-    /// Such as `Not protected`.
-    verdict: &'static str,
-    status: LinkStatus,
-    /// Only those that this tocsin has.
-    parts: Vec<Part>,
-    /// The part whose first finding is to be repaired first.
-    worst: Option<PartId>,
-}
-
-/// Among parts with the same status, the first in this order is the worst.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "lowercase")]
-enum PartId {
-    Tocsin,
-    Alertmanagers,
-    Senders,
-    /// tocsin's own, which are usually the backup.
-    Receivers,
-    Pagers,
-}
-
-#[derive(Debug, Clone, Serialize)]
-struct Part {
-    id: PartId,
-    name: &'static str,
-    status: LinkStatus,
-    /// Such as `2 of 2 up`.
-    figure: String,
-    /// Worst first.
-    findings: Vec<PartFinding>,
-}
+use super::verdict::{LinkId, LinkStatus, PagingPath, Part, PartId, Verdict};
 
 impl PagingPath {
     pub(super) fn new(verdict: &Verdict, facts: &Facts) -> Self {

@@ -3,6 +3,7 @@
 mod finding;
 mod forwarding;
 mod link;
+mod path;
 mod text;
 
 use serde::{Deserialize, Serialize};
@@ -10,9 +11,9 @@ use serde::{Deserialize, Serialize};
 pub use self::finding::{Finding, LinkStatus};
 pub(super) use self::finding::{Risk, Subject};
 pub use self::link::{Link, LinkId};
+pub(super) use self::path::{PagingPath, Part, PartFinding, PartId};
 pub(super) use self::text::{ago, integration_name, list};
 pub(crate) use self::text::{count, list_up_to};
-use super::path::PagingPath;
 use crate::model::{Timestamp, printable_line};
 
 /// Whether tocsin protects the alerts, and the evidence.

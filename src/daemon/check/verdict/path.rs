@@ -1,0 +1,59 @@
+//! The path from the senders to a phone. The field names are part of the JSON API.
+
+use serde::Serialize;
+
+use super::finding::LinkStatus;
+use super::link::LinkId;
+
+#[derive(Debug, Clone, Serialize)]
+pub struct PagingPath {
+    /// Such as `Not protected`.
+    pub(crate) verdict: &'static str,
+    pub(crate) status: LinkStatus,
+    /// Only those that this tocsin has.
+    pub(crate) parts: Vec<Part>,
+    /// The part whose first finding is to be repaired first.
+    pub(crate) worst: Option<PartId>,
+}
+
+/// Among parts with the same status, the first in this order is the worst.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum PartId {
+    Tocsin,
+    Alertmanagers,
+    Senders,
+    /// tocsin's own, which are usually the backup.
+    Receivers,
+    Pagers,
+}
+
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct Part {
+    pub(crate) id: PartId,
+    pub(crate) name: &'static str,
+    pub(crate) status: LinkStatus,
+    /// Such as `2 of 2 up`.
+    pub(crate) figure: String,
+    /// Worst first.
+    pub(crate) findings: Vec<PartFinding>,
+}
+
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct PartFinding {
+    /// Its link's name.
+    pub(crate) name: String,
+    pub(crate) status: LinkStatus,
+    pub(crate) message: String,
+    pub(crate) fix: String,
+    /// The push URL, pager or receiver that it is about.
+    pub(crate) member: Option<String>,
+    /// `None` if it comes from the firing alerts.
+    #[serde(skip)]
+    pub(crate) link: Option<LinkId>,
+    #[serde(skip)]
+    pub(crate) is_problem: bool,
+    /// Whether the part's table of members shows the same.
+    #[serde(skip)]
+    pub(crate) repeats_table: bool,
+}
