@@ -220,20 +220,23 @@ fn the_cycle_check_follows_paths_groups_and_reexports() {
 }
 
 #[test]
-fn the_engine_has_no_large_import_cycle() {
-    let mut modules = BTreeMap::new();
-    for file in sources(&root().join("src/engine")).into_iter().filter(|file| !is_test(file)) {
-        let relative = file.strip_prefix(root().join("src")).expect("a source").with_extension("");
-        let module = relative.to_string_lossy().trim_end_matches("/mod").replace('/', "::");
-        modules.insert(module, read(&file));
-    }
-    assert!(modules.len() > MAX_FILES_PER_CYCLE);
-    let cycle = largest_cycle(&modules);
-    assert!(
-        cycle.len() <= MAX_FILES_PER_CYCLE,
-        "these files import each other; a type's file must not also extend a type that holds it: \
+fn the_engine_and_the_check_have_no_large_import_cycle() {
+    for folder in ["src/engine", "src/daemon/check"] {
+        let mut modules = BTreeMap::new();
+        for file in sources(&root().join(folder)).into_iter().filter(|file| !is_test(file)) {
+            let relative =
+                file.strip_prefix(root().join("src")).expect("a source").with_extension("");
+            let module = relative.to_string_lossy().trim_end_matches("/mod").replace('/', "::");
+            modules.insert(module, read(&file));
+        }
+        assert!(modules.len() > MAX_FILES_PER_CYCLE);
+        let cycle = largest_cycle(&modules);
+        assert!(
+            cycle.len() <= MAX_FILES_PER_CYCLE,
+            "these files import each other; a type's file must not also extend a type that holds it: \
          {cycle:#?}"
-    );
+        );
+    }
 }
 
 #[test]
