@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::confirmation::Confirmation;
 use super::coverage::RuleCoverage;
 use super::facts::{Facts, Rules};
+use super::heartbeat::Condition;
 use super::pagers::PagerRecords;
 use super::protection_lost::Loss;
 use super::receivers::{Receivers, Versions};
@@ -96,12 +97,12 @@ impl Checker {
 
     /// Returns true if tocsin forwards, and neither a file nor a flag asks for protection.
     fn is_forwarder(&self, facts: &Facts) -> bool {
-        let Options { pagers, must_page, heartbeat_url, heartbeat_url_file, .. } = &self.options;
+        let options = &self.options;
+        let has_heartbeat = options.heartbeat_url.is_some() || options.heartbeat_url_file.is_some();
         let expects_protection = facts.fallback().is_some()
-            || pagers.is_some()
-            || !must_page.is_empty()
-            || heartbeat_url.is_some()
-            || heartbeat_url_file.is_some();
+            || options.pagers.is_some()
+            || !options.must_page.is_empty()
+            || (has_heartbeat && Condition::of(options, &facts.prepared) == Condition::Protected);
         !expects_protection
             && !facts.prepared.is_shadow()
             && !facts.observed.alertmanagers.is_empty()

@@ -8,6 +8,11 @@ use crate::model::{MatcherMistake, Matchers, SilenceMatcher};
 
 const QUOTES: [char; 2] = ['\'', '"'];
 
+/// Returns true if a flag shows that the user wants a backup.
+pub(super) fn expect_protection(options: &Options) -> bool {
+    options.prometheus_url.is_some() || options.pagers.is_some() || !options.must_page.is_empty()
+}
+
 /// Each mistake, with its flag and the fix.
 pub(super) fn mistakes(options: &Options) -> Vec<String> {
     let mut found = Vec::new();

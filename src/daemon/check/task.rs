@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout};
 use super::answers::TableCache;
 use super::checker::{CheckMemory, Checker};
 use super::facts::Facts;
-use super::heartbeat::Heartbeat;
+use super::heartbeat::{Condition, Heartbeat};
 use super::pushes::RejectedPushes;
 use super::verdict::{Finding, Link, LinkId, PagingPath, Risk, Verdict};
 use super::{flags, setup};
@@ -98,9 +98,7 @@ impl CheckTask {
              --delivery.pagers or --delivery.must-page.",
             &["expected"],
         )?;
-        let is_expected = options.prometheus_url.is_some()
-            || options.pagers.is_some()
-            || !options.must_page.is_empty();
+        let is_expected = flags::expect_protection(options);
         let (sender, requests) = mpsc::channel(MAX_WAITING);
         let handle = CheckHandle {
             requests: sender,
@@ -150,12 +148,8 @@ impl CheckTask {
                 daemon.check.risks.with_label_values(&[reason]).set(verdict.has_risk(risk).into());
             }
             log_changes(previous.as_deref(), &verdict);
-            match &mut self.heartbeat {
-                Some(heartbeat) if verdict.keeps_heartbeat() => {
-                    heartbeat.beat(&daemon.prepared.borrow())
-                }
-                Some(heartbeat) => heartbeat.stop(),
-                None => {}
+            if let Some(heartbeat) = &mut self.heartbeat {
+                heartbeat.follow(&verdict, &daemon.prepared.borrow());
             }
             // A suspended process was not running.
             let elapsed = checked_at.elapsed().min(interval * 2);
@@ -188,7 +182,8 @@ impl CheckTask {
             Facts::collect(daemon, &self.options, self.listeners.first().copied(), has_pushed)
                 .await?;
         if let Some(heartbeat) = &mut self.heartbeat {
-            facts.observed.heartbeat.push(heartbeat.finding(facts.now));
+            let condition = Condition::of(&self.options, &facts.prepared);
+            facts.observed.heartbeat.push(heartbeat.finding(condition, facts.now));
         }
         let (handle, listeners) = (Arc::clone(daemon), Arc::clone(&self.listeners));
         let mut job = spawn_blocking(move || {

@@ -1,4 +1,4 @@
-//! `--heartbeat.url`: tells an external dead man's switch that tocsin is protecting.
+//! `--heartbeat.url`: tells an external dead man's switch that tocsin does its job.
 //!
 //! Each request follows a verdict, so the heartbeat also stops if the check itself hangs.
 
@@ -10,13 +10,32 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use self::ping::Ping;
-use super::verdict::{Finding, ago};
+use super::flags::expect_protection;
+use super::verdict::{Finding, Verdict, ago};
 use crate::daemon::backup::timers::scaled;
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::{Options, clock};
 use crate::model::Timestamp;
 
 const PERIOD: Duration = Duration::from_mins(1);
+
+/// What a heartbeat vouches for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Condition {
+    Forwarding,
+    Protected,
+}
+
+impl Condition {
+    /// A heartbeat for forwarding alone must not hide a failing receiver or a forgotten backup.
+    pub(super) fn of(options: &Options, prepared: &PreparedDelivery) -> Self {
+        if prepared.plan.is_some() || expect_protection(options) {
+            Self::Protected
+        } else {
+            Self::Forwarding
+        }
+    }
+}
 
 pub(super) struct Heartbeat {
     ping: Ping,
@@ -42,8 +61,20 @@ impl Heartbeat {
         }))
     }
 
+    /// Continues or pauses the heartbeat.
+    pub(super) fn follow(&mut self, verdict: &Verdict, prepared: &PreparedDelivery) {
+        // With a heartbeat, tocsin is a forwarder only under `Condition::Forwarding`.
+        let is_working =
+            if verdict.forwarder { verdict.is_forwarding() } else { verdict.keeps_heartbeat() };
+        if is_working {
+            self.beat(prepared);
+        } else {
+            self.next_at = None;
+        }
+    }
+
     /// Starts a request if one is due.
-    pub(super) fn beat(&mut self, prepared: &PreparedDelivery) {
+    fn beat(&mut self, prepared: &PreparedDelivery) {
         let now = Instant::now();
         if !self.running.is_empty() || self.next_at.is_some_and(|at| now < at) {
             return;
@@ -59,27 +90,27 @@ impl Heartbeat {
         });
     }
 
-    pub(super) const fn stop(&mut self) {
-        self.next_at = None;
-    }
-
     /// The Heartbeat link, which never fails the check.
-    pub(super) fn finding(&mut self, now: Timestamp) -> Finding {
+    pub(super) fn finding(&mut self, condition: Condition, now: Timestamp) -> Finding {
         if let Some(ended) = self.running.try_join_next() {
             self.record(ended.unwrap_or_else(|error| Err(error.to_string())));
         }
+
+        let condition = match condition {
+            Condition::Forwarding => "forwarding works",
+            Condition::Protected => "tocsin is protected",
+        };
         match &self.last {
             Some(Err(error)) => Finding::warning(
                 format!("the last request failed: {error}"),
                 "Check the URL and --heartbeat.method. A token, CA or proxy for the switch goes in \
                  --heartbeat.http.config.file.",
             ),
-            Some(Ok(at)) if self.next_at.is_none() => Finding::ok(format!(
-                "paused until tocsin is protected; last sent {}",
-                ago(now, *at)
-            )),
+            Some(Ok(at)) if self.next_at.is_none() => {
+                Finding::ok(format!("paused until {condition}; last sent {}", ago(now, *at)))
+            }
             Some(Ok(at)) => Finding::ok(format!("last sent {}", ago(now, *at))),
-            None => Finding::ok("runs while tocsin is protected; none sent yet"),
+            None => Finding::ok(format!("runs while {condition}; none sent yet")),
         }
     }
 

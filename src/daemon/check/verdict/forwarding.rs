@@ -11,10 +11,10 @@ impl Verdict {
             && self.forwarding_links().all(|link| link.status.passes())
     }
 
-    /// The Alertmanagers link, and the others that have a problem with forwarding.
+    /// The Alertmanagers and Heartbeat links, and the others that have a problem with forwarding.
     pub(crate) fn forwarding_links(&self) -> impl Iterator<Item = &Link> {
         self.links.iter().filter(|link| match link.id {
-            LinkId::Alertmanagers => true,
+            LinkId::Alertmanagers | LinkId::Heartbeat => true,
             LinkId::Pushes | LinkId::Storage | LinkId::Server => link.status != LinkStatus::Ok,
             LinkId::Mode
             | LinkId::Configuration
@@ -24,7 +24,6 @@ impl Verdict {
             | LinkId::Coverage
             | LinkId::Receivers
             | LinkId::Peers
-            | LinkId::Heartbeat
             | LinkId::Other(_) => false,
         })
     }

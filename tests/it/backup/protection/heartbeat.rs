@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
-use super::paging;
+use super::{mock_prometheus, paging};
 use crate::harness::{
     Authority, LOOPBACK, MockServer, Reply, Sink, Tocsin, TocsinBuilder, eventually, firing, ok,
     wait_for_check,
@@ -75,6 +75,64 @@ async fn the_heartbeat_follows_the_verdict() {
     sink.set_reply_at("/pager", Reply::Ok);
     tocsin.command(&["check", "--drill"]).await;
     switch.wait_for_beat().await;
+}
+
+fn forwarder(alertmanager: &Sink, switch: &Switch) -> TocsinBuilder {
+    let builder = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]);
+    builder.flag(FAST).flag(format!("--heartbeat.url={}", switch.url("a")))
+}
+
+#[tokio::test]
+async fn a_forwarders_heartbeat_runs_while_forwarding_works() {
+    let (alertmanager, switch) = (Sink::start().await, Switch::start().await);
+    let tocsin = forwarder(&alertmanager, &switch).start().await;
+    let printed = wait_for_check(&tocsin, 1, SENT).await;
+    assert!(printed.starts_with("Forwarding works\n"), "{printed}");
+
+    alertmanager.set_reply(Reply::Status(503));
+    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+    wait_for_check(&tocsin, 1, &["Forwarding fails", "paused until forwarding works"]).await;
+    assert_stopped(&switch).await;
+    alertmanager.set_reply(Reply::Ok);
+    switch.wait_for_beat().await;
+
+    switch.status.store(404, Ordering::Relaxed);
+    wait_for_check(&tocsin, 1, &["Forwarding works, with warnings", "! Heartbeat"]).await;
+    let output = tocsin.command(&["check", "--forwarding"]).await;
+    assert!(output.status.success());
+    assert!(String::from_utf8_lossy(&output.stdout).contains("404 Not Found"), "{output:?}");
+}
+
+#[tokio::test]
+async fn forwarding_does_not_hide_a_forgotten_backup() {
+    let (alertmanager, switch) = (Sink::start().await, Switch::start().await);
+    let prometheus = mock_prometheus(alertmanager.address().to_string(), "{}".to_owned()).await;
+    let polling = format!("--prometheus.url=http://{}", prometheus.address());
+    for flag in [polling.as_str(), "--delivery.pagers=webhook"] {
+        let tocsin = forwarder(&alertmanager, &switch).flag(flag).start().await;
+        wait_for_check(&tocsin, 1, &["NOT PROTECTED  Mode", "Forwarding works"]).await;
+
+        let printed = tocsin.printed(&["check", "--forwarding"]).await;
+        assert!(printed.contains("runs while tocsin is protected; none sent yet"), "{printed}");
+        assert_eq!(switch.beats(), 0, "{flag}");
+    }
+}
+
+#[tokio::test]
+async fn forwarding_does_not_hide_a_failing_receiver() {
+    let (alertmanager, switch) = (Sink::start().await, Switch::start().await);
+    let pager = Sink::start().await;
+    let builder = forwarder(&alertmanager, &switch)
+        .file("am.yml", paging(&pager, "/pager"))
+        .flag("--config.file=am.yml")
+        .flag("--delivery.local=always");
+    let tocsin = protected(builder).await;
+    wait_for_check(&tocsin, 0, SENT).await;
+
+    pager.set_reply(Reply::Status(401));
+    tocsin.command(&["check", "--drill"]).await;
+    let lines = ["✓ Alertmanagers", "✗ Receivers", "paused until tocsin is protected"];
+    wait_for_check(&tocsin, 1, &lines).await;
 }
 
 #[tokio::test]

@@ -51,14 +51,11 @@ async fn a_forwarder_looks_healthy_while_forwarding_works() {
     );
     assert_eq!(tocsin.metric("tocsin_protected", &[]).await, Some(0.0));
 
-    // Each of these flags asks for protection.
-    let heartbeat = format!("--heartbeat.url=http://{}/", alertmanager.address());
-    for flag in ["--delivery.pagers=webhook", &heartbeat] {
-        tocsin.stop().await;
-        tocsin.set_flags(&[flag]);
-        tocsin.start().await;
-        wait_for_check(&tocsin, 1, &["NOT PROTECTED  Mode: a sidecar without a backup"]).await;
-    }
+    // This flag asks for protection.
+    tocsin.stop().await;
+    tocsin.set_flags(&["--delivery.pagers=webhook"]);
+    tocsin.start().await;
+    wait_for_check(&tocsin, 1, &["NOT PROTECTED  Mode: a sidecar without a backup"]).await;
 
     alertmanager.set_reply(Reply::Status(503));
     assert_eq!(tocsin.push(&firing(1..2)).await, Ok(200));
