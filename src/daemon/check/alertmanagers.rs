@@ -166,17 +166,23 @@ impl Link<'_> {
     }
 
     fn none_discovered(&self, entry: &AlertmanagerConfig) -> Finding {
-        match self.followed {
-            Some(_) => Finding::unknown(
+        if self.followed.is_some() {
+            return Finding::unknown(
                 "tocsin knows no Alertmanager",
                 "Prometheus must be ready, and list its Alertmanagers beside tocsin.",
-            ),
-            None => Finding::failed(
-                format!("the entry at {} has discovered no Alertmanager", entry.position),
-                "See tocsin's log. If this is Prometheus's own file, its relative paths and its \
-                 discovery may not work here. With --prometheus.url, tocsin needs no prometheus.yml.",
-            ),
+            );
         }
+
+        let fix = if self.observed.is_some() || self.is_fallback {
+            "See tocsin's log. If this is Prometheus's own file, its relative paths and its \
+             discovery may not work here. With --prometheus.url, tocsin needs no prometheus.yml."
+        } else {
+            "Check its targets or its discovery, and see tocsin's log."
+        };
+        Finding::failed(
+            format!("the entry at {} has discovered no Alertmanager", entry.position),
+            fix,
+        )
     }
 
     /// Names a redirect that no credentials would avoid.

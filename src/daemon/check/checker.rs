@@ -11,6 +11,7 @@ use super::heartbeat::Condition;
 use super::pagers::PagerRecords;
 use super::protection_lost::Loss;
 use super::receivers::{Receivers, Versions};
+use super::senders::SeenSenders;
 use super::verdict::{
     Finding, LastPage, Link, LinkId, PagingPath, Sender, Verdict, integration_name,
 };
@@ -22,7 +23,8 @@ use crate::daemon::Options;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct CheckMemory {
-    pub(super) has_pushed: bool,
+    #[serde(flatten)]
+    pub(super) senders: SeenSenders,
     integrations: Versions,
     pagers: PagerRecords,
     pub(super) loss: Loss,

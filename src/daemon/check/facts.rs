@@ -7,6 +7,7 @@ use std::sync::{Arc, LazyLock};
 use super::alertmanagers::{self, Forwarding};
 use super::pushes::lost_event_findings;
 use super::receivers::{RoutedIntegration, routed};
+use super::senders::{SeenSenders, Senders};
 use super::settings::SettingsHasher;
 use super::verdict::Finding;
 use super::{rule_engine, setup, storage};
@@ -104,13 +105,13 @@ pub(super) struct Traffic {
 }
 
 impl Traffic {
-    async fn collect(daemon: &Handle, forwarding: &Forwarding) -> Option<Self> {
+    async fn collect(daemon: &Handle, forwarding: &Forwarding, senders: &Senders) -> Option<Self> {
         let view = daemon.engine.forwarding().await?;
         let accepting = forwarding.queues.iter().filter(|queue| forwarding.is_accepting(queue));
         let accepting = Vec::from_iter(accepting.map(|queue| queue.alertmanager.as_str()));
         let blocked = view.balances.iter().filter(|(to, _)| !accepting.contains(&&*to.url));
         Some(Self {
-            last_push_at: daemon.pushes.latest("").map(|push| push.at),
+            last_push_at: senders.last_push_at,
             alertmanagers: forwarding.queues.len(),
             accepting: accepting.len(),
             pending: blocked.map(|(_, balance)| balance.pending).max().unwrap_or(0),
@@ -120,13 +121,13 @@ impl Traffic {
 }
 
 impl Facts {
-    /// Asks the other tasks. `address` is where tocsin listens, and `has_pushed` includes earlier
-    /// runs. Returns `None` if the engine has stopped.
+    /// Asks the other tasks. `address` is where tocsin listens. Returns `None` if the engine has
+    /// stopped.
     pub(super) async fn collect(
         daemon: &Handle,
         options: &Options,
         address: Option<SocketAddr>,
-        has_pushed: bool,
+        seen: SeenSenders,
     ) -> Option<Self> {
         let prepared = Arc::clone(&daemon.prepared.borrow());
         let is_fallback = fallback_of(&prepared).is_some();
@@ -145,7 +146,8 @@ impl Facts {
         let up = up.map(|queue| queue.alertmanager.clone()).collect();
         let active = daemon.engine.active().borrow().clone();
         let forwarding = Forwarding { active, queues, stuck_before: now - options.fallback_after };
-        let traffic = Traffic::collect(daemon, &forwarding).await?;
+        let senders = Senders::new(daemon, &prepared, seen);
+        let traffic = Traffic::collect(daemon, &forwarding, &senders).await?;
         let prometheus = daemon.prometheus.as_ref().map(|handle| handle.observed.borrow().clone());
         let polled = prometheus.as_ref();
         let mut alertmanagers = alertmanagers::alertmanager_findings(
@@ -155,9 +157,15 @@ impl Facts {
             is_fallback,
         );
         alertmanagers.extend(setup::alertmanager_warnings(daemon, &forwarding.queues));
+
+        let mut rule_engine = rule_engine::silent(daemon, now);
+        match polled {
+            Some(polled) => rule_engine.extend(rule_engine::findings(daemon, polled, address, now)),
+            None => rule_engine.push(senders.finding(options, address, now)),
+        }
         let observed = Observed {
             configuration: setup::configuration(daemon, options),
-            rule_engine: rule_engine::findings(daemon, polled, address, has_pushed, now),
+            rule_engine,
             pushes: [daemon.check.rejected.findings(now), lost_event_findings(&lost, now)].concat(),
             alertmanagers,
             peers: setup::peers(daemon, options),

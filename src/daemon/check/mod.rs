@@ -24,6 +24,7 @@ mod pushes;
 mod receivers;
 mod routes;
 mod rule_engine;
+mod senders;
 mod settings;
 mod setup;
 mod storage;

@@ -23,35 +23,25 @@ const NO_TCP: &str = "tocsin listens only on a Unix socket, and Prometheus needs
 const WATCHDOG: &str = "Add a rule named Watchdog with `expr: vector(1)`, and route it to an empty \
                         receiver in Alertmanager.";
 
-/// `address` is where tocsin listens. `has_pushed` includes earlier runs.
-pub(super) fn findings(
-    daemon: &Handle,
-    observed: Option<&Observation>,
-    address: Option<SocketAddr>,
-    has_pushed: bool,
-    now: Timestamp,
-) -> Vec<Finding> {
+/// The rule engines that have stopped pushing.
+pub(super) fn silent(daemon: &Handle, now: Timestamp) -> Vec<Finding> {
     let mut findings = Vec::new();
     for engine in daemon.engine.silent_rule_engines() {
         let last = ago(now, engine.last_push_at);
         let message = format!("{} is silent, and last pushed {last}", engine.name);
         findings.push(Finding::failed(message, "Check that it runs and can reach tocsin."));
     }
-    let Some(observed) = observed else {
-        findings.push(match daemon.pushes.latest("") {
-            Some(push) => Finding::ok(format!("last pushed {}", ago(now, push.at))),
-            None if has_pushed => Finding::ok("has pushed before"),
-            None if address.is_none() => Finding::unknown("no sender has ever pushed", NO_TCP),
-            None => Finding::unknown(
-                "no sender has ever pushed",
-                &format!(
-                    "Add tocsin to Prometheus's alerting.alertmanagers. If no alert is firing: \
-                     {TEMPORARY_RULE}"
-                ),
-            ),
-        });
-        return findings;
-    };
+    findings
+}
+
+/// For the rule engine at `--prometheus.url`. `address` is where tocsin listens.
+pub(super) fn findings(
+    daemon: &Handle,
+    observed: &Observation,
+    address: Option<SocketAddr>,
+    now: Timestamp,
+) -> Vec<Finding> {
+    let mut findings = Vec::new();
     if observed.stores_no_samples() {
         findings.push(Finding::failed(
             "it stores no samples, so its rules see no data: writes to its WAL fail",
@@ -74,6 +64,16 @@ pub(super) fn findings(
         ));
     }
     findings
+}
+
+/// How to get a first push from a Prometheus that tocsin does not poll.
+pub(super) fn first_push_fix(address: Option<SocketAddr>) -> String {
+    if address.is_none() {
+        return NO_TCP.to_owned();
+    }
+    format!(
+        "Add tocsin to Prometheus's alerting.alertmanagers. If no alert is firing: {TEMPORARY_RULE}"
+    )
 }
 
 /// An earlier push, or another rule's, does not show that every alert arrives.

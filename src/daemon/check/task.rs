@@ -16,6 +16,7 @@ use super::heartbeat::{Condition, Heartbeat};
 use super::pushes::RejectedPushes;
 use super::verdict::{Finding, Link, LinkId, PagingPath, Risk, Verdict};
 use super::{flags, setup};
+use crate::daemon::backup::prometheus::Pushes;
 use crate::daemon::storage::json_file::JsonFile;
 use crate::daemon::{Handle, Options, clock};
 use crate::metrics::Instruments;
@@ -35,6 +36,8 @@ pub(crate) struct CheckHandle {
     risks: IntGaugeVec,
     pub(super) rule_table: TableCache,
     pub(super) rejected: RejectedPushes,
+    /// The pushes of tocsin's own commands, which are no evidence of a rule engine.
+    pub(crate) command_pushes: Pushes,
     /// Held by the drill that is running.
     pub(super) drill: Arc<Semaphore>,
     /// Notified when the engine has a result of a drill, so that it is stored.
@@ -114,6 +117,7 @@ impl CheckTask {
             )?,
             rule_table: TableCache::default(),
             rejected: RejectedPushes::default(),
+command_pushes: Pushes::default(),
             drill: Arc::new(Semaphore::new(1)),
             drilled: Arc::default(),
             poll_interval: options.prometheus_interval,
@@ -176,11 +180,10 @@ impl CheckTask {
         daemon: &Arc<Handle>,
         mut checker: Checker,
     ) -> Option<(Verdict, Checker)> {
-        checker.evidence.has_pushed |= daemon.pushes.latest("").is_some();
-        let has_pushed = checker.evidence.has_pushed;
-        let mut facts =
-            Facts::collect(daemon, &self.options, self.listeners.first().copied(), has_pushed)
-                .await?;
+        let seen = &mut checker.evidence.senders;
+        seen.update(daemon);
+        let address = self.listeners.first().copied();
+        let mut facts = Facts::collect(daemon, &self.options, address, *seen).await?;
         if let Some(heartbeat) = &mut self.heartbeat {
             let condition = Condition::of(&self.options, &facts.prepared);
             facts.observed.heartbeat.push(heartbeat.finding(condition, facts.now));

@@ -53,9 +53,12 @@ impl Handle {
     /// list of tocsins that they came through, and is empty for a rule engine.
     pub async fn push(&self, alerts: Vec<Alert>, path: Arc<str>, push: PushOrigin) -> PushOutcome {
         let path = (!path.is_empty()).then_some(path);
-        if let Some(alert) = alerts.first().filter(|_| !push.sender.starts_with(COMMAND_USER_AGENT))
-        {
-            self.pushes.record(alert);
+        if let Some(alert) = alerts.first() {
+            if push.sender.starts_with(COMMAND_USER_AGENT) {
+                self.check.command_pushes.record(alert);
+            } else {
+                self.pushes.record(alert);
+            }
         }
         let push = Arc::new(push);
         let mut last = None;

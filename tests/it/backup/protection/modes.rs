@@ -31,6 +31,37 @@ async fn a_standalone_tocsin_needs_a_push_from_a_rule_engine() {
 }
 
 #[tokio::test]
+async fn a_command_is_a_sender_until_tocsin_has_receivers() {
+    let (alertmanager, pager) = (Sink::start().await, Sink::start().await);
+    let mut tocsin =
+        TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
+    let printed = wait_for_check(&tocsin, 1, &["? Senders"]).await;
+    assert!(!printed.contains("Prometheus"), "{printed}");
+    assert!(tocsin.command(&["alert", "add", "Hello"]).await.status.success());
+    wait_for_check(&tocsin, 1, &["✓ Senders        last pushed"]).await;
+    let senders = &tocsin.json("/api/v1/check").await["path"]["parts"][0];
+    assert!(senders["figure"].to_string().contains("Pushed"), "{senders}");
+
+    tocsin.stop().await;
+    tocsin.start().await;
+    wait_for_check(&tocsin, 1, &["✓ Senders        has pushed before"]).await;
+
+    tocsin.stop().await;
+    tocsin.set_file("am.yml", &paging(&pager, "/pager"));
+    tocsin.set_flags(&["--config.file=am.yml", "--delivery.local=always"]);
+    tocsin.start().await;
+    assert!(tocsin.command(&["alert", "add", "Hello"]).await.status.success());
+    let url = format!("' {}/api/v2/alerts`", tocsin.address());
+    let printed = wait_for_check(&tocsin, 1, &["NOT PROTECTED  Senders", &url]).await;
+
+    let (_, command) = printed.split_once("`curl -d '").expect("the workaround");
+    let (body, _) = command.split_once(&url).expect("its URL");
+    assert_eq!(tocsin.push(&serde_json::from_str(body).expect("JSON")).await, Ok(200));
+    wait_for_check(&tocsin, 0, &["✓ Senders"]).await;
+    assert_eq!(tocsin.firing("alertname").await, ["Hello"]);
+}
+
+#[tokio::test]
 async fn a_forwarder_looks_healthy_while_forwarding_works() {
     let alertmanager = Sink::start().await;
     let mut tocsin =

@@ -1,0 +1,96 @@
+//! The Senders link, without `--prometheus.url`: whether anything pushes to tocsin.
+
+use std::net::SocketAddr;
+
+use serde::{Deserialize, Serialize};
+
+use super::rule_engine::first_push_fix;
+use super::verdict::{Finding, ago};
+use crate::daemon::reload::delivery::PreparedDelivery;
+use crate::daemon::{Handle, Options};
+use crate::model::Timestamp;
+use crate::net::ListenAddress;
+
+/// A resolve of an alert that never fired, so it notifies no one.
+const PROBE: &str = r#"[{"labels":{"alertname":"TocsinProbe"},"endsAt":"2000-01-01T00:00:00Z"}]"#;
+
+/// What has pushed, also in earlier runs. This is a stored format.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct SeenSenders {
+    has_pushed: bool,
+    /// tocsin's own commands are kept apart, because they stop counting when receivers are added.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    has_command_pushed: bool,
+}
+
+impl SeenSenders {
+    pub(super) fn update(&mut self, daemon: &Handle) {
+        self.has_pushed |= daemon.pushes.latest("").is_some();
+        self.has_command_pushed |= daemon.check.command_pushes.latest("").is_some();
+    }
+}
+
+pub(super) struct Senders {
+    /// The last push that counts, since startup.
+    pub(super) last_push_at: Option<Timestamp>,
+    /// False with receivers: `tocsin alert add` and a drill must not be enough for PROTECTED.
+    counts_commands: bool,
+    seen: SeenSenders,
+}
+
+impl Senders {
+    pub(super) fn new(daemon: &Handle, prepared: &PreparedDelivery, seen: SeenSenders) -> Self {
+        let counts_commands = prepared.plan.is_none() && daemon.prometheus.is_none();
+        let mut last_push_at = daemon.pushes.latest("").map(|push| push.at);
+        if counts_commands {
+            let command = daemon.check.command_pushes.latest("");
+            last_push_at = last_push_at.max(command.map(|push| push.at));
+        }
+        Self { last_push_at, counts_commands, seen }
+    }
+
+    /// `address` is where tocsin listens.
+    pub(super) fn finding(
+        &self,
+        options: &Options,
+        address: Option<SocketAddr>,
+        now: Timestamp,
+    ) -> Finding {
+        if let Some(at) = self.last_push_at {
+            return Finding::ok(format!("last pushed {}", ago(now, at)));
+        }
+        if self.seen.has_pushed || (self.counts_commands && self.seen.has_command_pushed) {
+            return Finding::ok("has pushed before");
+        }
+
+        let fix = if self.counts_commands {
+            "Any push counts, such as one by `tocsin alert add`.".to_owned()
+        } else if self.seen.has_command_pushed {
+            format!(
+                "tocsin's own commands and alert-on-failure do not count. If they are your only \
+                 senders, push once with `curl -d '{PROBE}' {}/api/v2/alerts`, which pages no one. \
+                 Otherwise: {}",
+                curl_target(options, address),
+                first_push_fix(address)
+            )
+        } else {
+            first_push_fix(address)
+        };
+        Finding::unknown("no sender has ever pushed", &fix)
+    }
+}
+
+fn curl_target(options: &Options, address: Option<SocketAddr>) -> String {
+    match (address, options.listen_addresses.first()) {
+        (Some(address), _) if address.ip().is_unspecified() => {
+            format!("localhost:{}", address.port())
+        }
+        (Some(address), _) => address.to_string(),
+        (None, Some(ListenAddress::Unix(path))) => {
+            format!("--unix-socket {} localhost", path.display())
+        }
+        // systemd has passed the socket.
+        (None, _) => "--unix-socket SOCKET localhost".to_owned(),
+    }
+}
