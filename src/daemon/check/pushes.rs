@@ -67,19 +67,25 @@ pub(super) fn lost_event_findings(events: &LostEvents, now: Timestamp) -> Vec<Fi
 
     let mut findings = Vec::new();
     for (loss, (names, last_at)) in by_loss {
-        let (what, fix) = match loss {
-            Loss::ArrivedEnded => (
-                "already ended on arrival",
-                "Check the sender's clock and time zone. In a resolve, leave out startsAt.",
-            ),
-            Loss::Undelivered => ("ended while waiting", "See `tocsin history --failed`."),
-            Loss::Rejected => ("rejected", "`tocsin rejected` shows why."),
-        };
         let (names, when) = (names.join(", "), ago(now, last_at));
-        findings.push(Finding::warning(
-            format!("no Alertmanager accepted {names}: {what}, {when}"),
-            &format!("{fix} This warning ends after a day, or when the event is accepted."),
-        ));
+        let (message, fix) = match loss {
+            // It may be the resolve of a delivered firing that the store has forgotten.
+            Loss::ArrivedEnded => (
+                format!("{names} had already ended on arrival, {when}"),
+                "If it was meant to fire, check the sender's clock and time zone. In a resolve, \
+                 leave out startsAt.",
+            ),
+            Loss::Undelivered => (
+                format!("no Alertmanager accepted {names}: ended while waiting, noticed {when}"),
+                "See `tocsin history --failed`.",
+            ),
+            Loss::Rejected => (
+                format!("no Alertmanager accepted {names}: rejected, {when}"),
+                "`tocsin rejected` shows why.",
+            ),
+        };
+        let fix = format!("{fix} This warning ends after a day, or when the event is accepted.");
+        findings.push(Finding::warning(message, &fix));
     }
     findings
 }

@@ -75,8 +75,7 @@ async fn both_checks_name_a_lost_event_until_it_is_accepted() {
     wait_for_check(&tocsin, 1, &["Forwarding works"]).await;
     assert_eq!(tocsin.push(&ended).await, Ok(200));
 
-    let warning =
-        ["Forwarding works, with warnings", "no Alertmanager accepted LocalTime: already"];
+    let warning = ["Forwarding works, with warnings", "  LocalTime had already ended on arrival"];
     wait_for_check(&tocsin, 1, &warning).await;
     tocsin.crash_and_restart().await;
     wait_for_check(&tocsin, 1, &warning).await;
