@@ -42,6 +42,9 @@ pub(super) fn find(
         problems.check_route_order(router);
         for rule in setup.rules.iter() {
             problems.check_lost_severity(paging, rule);
+            if let Some(labels) = &rule.labels {
+                router.check_value_labels(&mut problems, rule, labels);
+            }
         }
     } else if !setup.alertmanagers.is_empty() {
         let message = "No route has a receiver with an integration, so no alert reaches anyone. \

@@ -74,6 +74,7 @@ impl RuleCoverage {
             for rule in rules {
                 let Some(labels) = rule.stored_labels(relabeling) else { continue };
                 router.check_rule(&mut problems, &rule.name, &labels.known);
+                router.check_value_labels(&mut problems, rule, &labels);
                 problems.check_lost_severity(judge.paging, rule);
                 if judge.paging.of(&labels.known).may_page() {
                     problems.check_mutes(&mutes, judge.paging, &rule.name, &labels.known);
@@ -299,6 +300,7 @@ fn risk(problem: &Problem, lost: &BTreeSet<String>) -> Option<Risk> {
         // A silence is the user's choice.
         Kind::Silence => None,
         Kind::Inhibition => Some(Risk::Inhibited),
+        Kind::ValueInLabel => Some(Risk::NoBackup),
         Kind::Evaluation => Some(Risk::FailingRule),
         _ if problem.rules.is_disjoint(lost) => Some(Risk::NoPager),
         _ => Some(Risk::NoReceiver),

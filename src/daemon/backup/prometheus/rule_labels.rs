@@ -81,6 +81,18 @@ impl RuleLabels {
     }
 }
 
+/// Returns true if a label's template prints the sample's value. A condition on the value only
+/// chooses among a few strings, such as severities.
+pub(super) fn prints_value(template: &str) -> bool {
+    template.split("{{").skip(1).any(|rest| {
+        let action = rest.split("}}").next().unwrap_or_default();
+        let words =
+            Vec::from_iter(action.split(|it: char| it.is_whitespace() || "()|".contains(it)));
+        let has_any = |wanted: &[&str]| words.iter().any(|word| wanted.contains(word));
+        has_any(&["$value", ".Value", "$.Value"]) && !has_any(&["if", ":="])
+    })
+}
+
 fn reads_only_known_labels(config: &RelabelConfig, labels: &LabelSetBuilder) -> bool {
     let is_known = |name: &str| labels.get(name).is_some_and(|value| value != TEMPLATED);
     let reads_target =
@@ -142,6 +154,25 @@ mod tests {
             ),
         ] {
             assert_eq!(relabeled(relabeling), expected, "{relabeling}");
+        }
+    }
+
+    #[test]
+    fn only_an_action_that_prints_the_value_counts() {
+        for template in [
+            "{{$value}}",
+            "{{- .Value|humanize -}}",
+            r#"at {{ (printf "%.1f" $value) }}%"#,
+            "{{ if $labels.a }}{{ $value }}{{ end }}",
+        ] {
+            assert!(prints_value(template), "{template}");
+        }
+        for template in [
+            "$value {{ $labels.Value }} $value",
+            "{{ if gt $value 9.0 }}critical{{ else if gt $value 5.0 }}warning{{ end }}",
+            "{{ $high := gt $value 9.0 }}{{ $high }}",
+        ] {
+            assert!(!prints_value(template), "{template}");
         }
     }
 

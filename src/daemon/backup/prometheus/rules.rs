@@ -1,11 +1,11 @@
 //! Prometheus's alerting rules, from `/api/v1/rules`.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::Duration;
 
 use serde::Deserialize;
 
-use super::rule_labels::RuleLabels;
+use super::rule_labels::{RuleLabels, prints_value};
 use super::server::Server;
 use super::settings::Settings;
 use crate::config::PrometheusConfig;
@@ -22,6 +22,8 @@ pub(crate) struct Rule {
     pub(crate) written: LabelSet,
     /// As Prometheus sends them. `None` if it drops the rule's alerts.
     pub(crate) labels: Option<RuleLabels>,
+    /// The labels that print `$value`, before relabeling.
+    pub(crate) value_labels: BTreeSet<String>,
     /// How often it is evaluated.
     pub(crate) interval: Duration,
     /// Its `for`.
@@ -106,7 +108,10 @@ impl Rule {
 
     /// Returns true if the two differ at most in their state and their timing.
     pub(super) fn is_like(&self, other: &Self) -> bool {
-        self.written == other.written && self.labels == other.labels && self.health == other.health
+        self.written == other.written
+            && self.labels == other.labels
+            && self.value_labels == other.value_labels
+            && self.health == other.health
     }
 
     /// A healthy, inactive rule without relabeling.
@@ -117,6 +122,7 @@ impl Rule {
             name: name.to_owned(),
             written: labels.known.clone(),
             labels: Some(labels),
+            value_labels: BTreeSet::new(),
             interval: Duration::from_mins(1),
             hold: Duration::ZERO,
             state: RuleState::Inactive,
@@ -172,6 +178,7 @@ impl RuleGroups {
                     health: listed.health(failed.contains(written.known.as_packed())),
                     written: written.known.clone(),
                     labels: written.relabel(&settings.config),
+                    value_labels: listed.value_labels(),
                     interval: seconds(group.interval),
                     hold: seconds(listed.duration),
                     name: listed.name,
@@ -193,6 +200,11 @@ impl ListedRule {
     fn written_labels(&self) -> RuleLabels {
         let labels = self.labels.iter().flatten();
         RuleLabels::written(&self.name, labels.map(|(name, value)| (&**name, &**value)))
+    }
+
+    fn value_labels(&self) -> BTreeSet<String> {
+        let printing = self.labels.iter().flatten().filter(|(_, value)| prints_value(value));
+        printing.map(|(name, _)| name.clone()).collect()
     }
 
     fn state(&self) -> RuleState {

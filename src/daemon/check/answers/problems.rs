@@ -45,6 +45,7 @@ pub(crate) enum Kind {
     Inhibition,
     Routing,
     Evaluation,
+    ValueInLabel,
     RecordingRule,
     UnreachableRoute,
     FailedNotifications,
@@ -165,6 +166,16 @@ impl Problems {
             let cause = "Prometheus's alert_relabel_configs remove the label severity.";
             self.add_rule(Level::Warning, Kind::Routing, &rule.name, what, cause);
         }
+    }
+
+    /// Alertmanager pages for such a rule's group, but none of its alerts lasts long enough to
+    /// become overdue.
+    pub(super) fn add_value_label(&mut self, name: &str, label: &str) {
+        let rest = format!(
+            "$value in the label {label}. Each new value starts a new alert, which ends before the \
+             backup would be paged. Move the value to an annotation."
+        );
+        self.add_rule(Level::Warning, Kind::ValueInLabel, name, ["has", "have"], &rest);
     }
 
     /// Warns if all alerts of a rule with these `known` labels are muted for a long time.

@@ -83,6 +83,21 @@ impl<'a> Router<'a> {
         }
     }
 
+    /// Warns if a rule that may page prints `$value` in one of the `labels` that are left after
+    /// relabeling.
+    pub(crate) fn check_value_labels(
+        &self,
+        problems: &mut Problems,
+        rule: &Rule,
+        labels: &RuleLabels,
+    ) {
+        if let Some(label) = rule.value_labels.intersection(&labels.templated).next()
+            && self.judge.spread(&labels.known).may_page
+        {
+            problems.add_value_label(&rule.name, label);
+        }
+    }
+
     /// `None` if these labels alone rule out an error.
     fn route_if_suspect(&self, labels: &LabelSet) -> Option<Vec<Routed<'_>>> {
         let routed = self.route(labels);

@@ -103,6 +103,20 @@ async fn relabeling_that_removes_the_severity_is_named_if_a_route_reads_it() {
 }
 
 #[tokio::test]
+async fn a_paging_rule_is_named_if_it_sends_its_value_in_a_label() {
+    let drop = "alert_relabel_configs: [{action: labeldrop, regex: length, separator: ;, replacement: $1}]";
+    for (severity, alerting, part) in [
+        ("critical", "", "! QueueGrows has $value in the label length."),
+        ("critical", drop, "✓ No problems"),
+        ("warning", "", "✓ No problems"),
+    ] {
+        let rule = format!("QueueGrows severity={severity}") + " length={{$value}}";
+        let setup = Setup { alerting, ..Setup::new("chat", &[CRITICAL], &[DISK_FULL, &rule]) };
+        setup.audit(&["--delivery.pagers=pagerduty"]).await.assert(0, &[part]);
+    }
+}
+
+#[tokio::test]
 async fn an_entry_that_lists_no_alertmanager_does_not_count_as_other_relabeling() {
     let alerting = "alertmanagers: [{alert_relabel_configs: [{target_label: a, replacement: b}]}, \
                     {static_configs: [{targets: ['127.0.0.1:1']}]}]";

@@ -88,6 +88,17 @@ async fn the_readme_setup_has_no_warning_and_remembers_a_missed_page() {
     site.sink.set_reply_at("/alertmanager", Reply::Ok);
     site.prometheus.set_rules(&rules(&[("Repaired", "critical", true)])).await;
     wait_for_check(&site.tocsin, 0, &["✓ Pagers", "✓ Confirmation"]).await;
+
+    // The second version differs from the first only in its template.
+    for (template, line, at_risk) in [
+        ("$value", "! Coverage       DiskFull has $value in the label free.", 1.0),
+        ("$labels.free", "✓ Coverage", 0.0),
+    ] {
+        let labels = format!("'critical', free: '{{{{ {template} }}}}'");
+        site.prometheus.set_rules(&disk_full(false).replace("'critical'", &labels)).await;
+        wait_for_check(&site.tocsin, 0, &[line]).await;
+        assert_eq!(site.tocsin.metric("tocsin_pages_at_risk", &["no_backup"]).await, Some(at_risk));
+    }
 }
 
 #[tokio::test]
