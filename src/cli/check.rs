@@ -93,6 +93,7 @@ impl Check {
             self.repeat(began, &mut progress, |verdict| self.passes(verdict) || !is_delivered)?;
         if self.json {
             let rules = self.rules.then(|| self.read_rules()).transpose()?;
+            let verdict = Verdict { printed: None, ..verdict.clone() };
             let output = Output { verdict: &verdict, drill: self.drill.then_some(results), rules };
             super::exit_unless_written(rule_table::write_json(&output));
         } else {
@@ -213,24 +214,53 @@ fn render_result(result: &DrillResult) -> String {
 }
 
 fn render(verdict: &Verdict, is_forwarding_only: bool) -> String {
-    let mut lines = match &verdict.lapse {
-        _ if is_forwarding_only => vec![verdict.forwarding_headline()],
-        // Who is being paged matters most. The links give the reason for a failed check.
-        Some(lapse) if !verdict.protected => {
-            Verdict { summary: lapse.clone(), ..verdict.clone() }.headlines()
-        }
-        _ => verdict.headlines(),
+    let sections = match &verdict.printed {
+        Some(printed) => vec![printed.links.clone(), printed.notes.clone()],
+        None => vec![verdict.shown_links().cloned().collect()],
     };
-    lines.push(String::new());
-    if is_forwarding_only {
-        lines.extend(verdict.forwarding_links().flat_map(link_lines));
-    } else {
-        lines.extend(verdict.shown_links().flat_map(link_lines));
+
+    let mut lines = headlines(verdict, is_forwarding_only);
+    for mut links in sections {
+        links.retain(|link| !is_forwarding_only || link.is_about_forwarding());
+        if !links.is_empty() {
+            lines.push(String::new());
+            lines.extend(links.iter().flat_map(link_lines));
+        }
     }
     if verdict.only_forwards() && !is_forwarding_only {
         lines.extend([String::new(), NO_BACKUP.to_owned()]);
     }
     lines.iter().map(|line| printable_line(line) + "\n").collect()
+}
+
+/// They repeat neither an outage's errors nor a lapse that a link states.
+fn headlines(verdict: &Verdict, is_forwarding_only: bool) -> Vec<String> {
+    let outage = verdict.printed.as_ref().and_then(|printed| printed.outage.as_ref());
+    let forwarding = match outage {
+        Some(outage) => format!("Forwarding fails: {outage}"),
+        None => verdict.forwarding_headline(),
+    };
+    if is_forwarding_only {
+        return vec![forwarding];
+    }
+
+    let mut brief = verdict.clone();
+    if verdict.forwarding.is_some() {
+        brief.forwarding = Some(forwarding);
+    } else if let Some(outage) = outage {
+        brief.summary.clone_from(outage);
+    }
+
+    let Some(lapse) = &verdict.lapse else { return brief.headlines() };
+    let is_stated = verdict.printed.as_ref().is_some_and(|printed| printed.states_lapse);
+    if is_stated && verdict.protected {
+        return vec!["PROTECTED".to_owned()];
+    }
+    if !is_stated && !verdict.protected {
+        // Who is being paged matters most. The links give the reason for a failed check.
+        brief.summary.clone_from(lapse);
+    }
+    brief.headlines()
 }
 
 /// A link that has a problem shows only its problems.
@@ -241,10 +271,11 @@ fn link_lines(link: &Link) -> Vec<String> {
         LinkStatus::Unknown => '?',
         LinkStatus::Failed => '✗',
     };
+    let has_problem = link.findings.iter().any(|finding| finding.status != LinkStatus::Ok);
     let mut label = format!("{mark} {}", link.name);
     let mut lines = Vec::new();
     for finding in &link.findings {
-        if finding.status == LinkStatus::Ok && link.status != LinkStatus::Ok {
+        if finding.status == LinkStatus::Ok && has_problem {
             continue;
         }
         for text in [&finding.message, &finding.fix].into_iter().filter(|text| !text.is_empty()) {

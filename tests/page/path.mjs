@@ -11,6 +11,7 @@ const LAG = critical('ReplicationLag', 'db', 'db-2 is 48s behind db-1');
 const SHOP = [critical('ShopDown', 'shop', 'The shop does not respond'), critical('CartErrors', 'shop', '31% of carts fail')];
 
 const part = (page, name) => page.locator('.path').getByRole('link', { name });
+const coloredParts = page => page.locator('.path li:is([data-tone=red], [data-tone=amber]) b').allInnerTexts();
 const tabIcon = page => page.locator('link[rel=icon]').getAttribute('href');
 
 /**
@@ -49,6 +50,10 @@ async function look(page, folder, name) {
 async function pagerBreaks(context) {
   const { page, tocsin } = context;
   await tocsin.push([LAG]);
+  await page.goto(tocsin.url);
+  await part(page, 'OK Pagers').waitFor();
+  assert.deepEqual(await coloredParts(page), ['Backup']);
+
   await drill(tocsin);
   const start = ['OK Senders Pushed', 'OK tocsin Ready', 'OK Alertmanagers 1 of 1 up'];
   await shows(context, 'well', { verdict: 'Protected', parts: [...start, 'OK Pagers 2 watched', 'OK Backup Ready'] });
@@ -84,6 +89,7 @@ async function alertmanagerStops(context) {
     parts: ['OK Senders', 'OK tocsin 1 pending', 'Failed Alertmanagers 0 of 1 up', 'Unknown Pagers', 'OK Backup Got 1 alert'],
     sentence: /^Alertmanagers: only the backup can be paged.*Check that it runs/s,
   });
+  assert.deepEqual(await coloredParts(context.page), ['Alertmanagers']);
 }
 
 async function backlogGrows(context) {
@@ -109,6 +115,10 @@ async function pushIsRejected({ page, tocsin }) {
   await page.goto(tocsin.url);
   await part(page, 'Unknown Senders No push yet').waitFor();
   await page.locator('.protection[data-tone=green]').waitFor();
+
+  await tocsin.push([{ ...LAG, startsAt: new Date(Date.now() - 120_000), endsAt: new Date(Date.now() - 60_000) }]);
+  await page.locator('.path').getByText('ReplicationLag had already ended').waitFor();
+  assert.deepEqual(await coloredParts(page), []);
 
   await assert.rejects(tocsin.push([{ labels: {} }]));
   await page.reload();
@@ -191,7 +201,7 @@ export const PATH_TESTS = [
   { name: 'the path has one sentence for a broken pager and backup', test: pagerAndBackupBreak, backupStatus: 400 },
   { name: 'the path blames an outage on the Alertmanagers alone', test: alertmanagerStops },
   { name: 'the path and its details count the same backlog', test: backlogGrows, start: startForwarder },
-  { name: 'the path warns of a rejected push, but not of an idle sender', test: pushIsRejected, start: startForwarder },
+  { name: 'the path colors a rejected push, but not an idle sender or a past loss', test: pushIsRejected, start: startForwarder },
   { name: 'the path has nothing green without a connection', test: connectionIsLost },
   { name: 'the path opens 12 Alertmanagers and 30 pagers by keyboard', test: largeSite, start: startWithReplicas, config: manyPagers },
 ];

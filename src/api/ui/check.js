@@ -20,7 +20,7 @@ const STATUSES = {
  * @typedef {keyof typeof STATUSES} Status
  * @typedef {{ name: string, status: Status, message: string, fix: string, member: string | null }} Finding
  * @typedef {{ id: string, name: string, status: Status, figure: string, findings: Finding[] }} Part
- * @typedef {{ verdict: string, status: Status, parts: Part[], worst: string | null }} Path
+ * @typedef {{ verdict: string, status: Status, parts: Part[], worst: string | null, notes: Finding[] }} Path
  */
 
 /**
@@ -39,7 +39,7 @@ export function currentPath(feed) {
       ? { ...part, status: 'failed', figure: 'No reply' }
       : { ...part, status: 'unknown', figure: 'Unknown' },
   );
-  return { verdict: 'Offline', status: 'failed', parts, worst: null };
+  return { verdict: 'Offline', status: 'failed', parts, worst: null, notes: [] };
 }
 
 /** @param {Path} [path] */
@@ -67,19 +67,23 @@ export function pathPicture(path, size, open) {
   const worst = path.parts.find(part => part.id === path.worst);
   return html`
     <section class="path ${size}" aria-label="Paging path">
-      <ol>${path.parts.map(part => partItem(part, part === open))}</ol>
+      <ol>${path.parts.map(part => partItem(part, path, part === open))}</ol>
       ${worst && worst !== open && findingLine(worst.findings[0])}
+      ${path.notes.map(note => findingLine(size === 'full' ? note : { ...note, fix: '' }))}
     </section>
   `;
 }
 
 /**
  * @param {Part} part
+ * @param {Path} path
  * @param {boolean} isOpen
  */
-function partItem({ id, name, status, figure }, isOpen) {
+function partItem({ id, name, status, figure }, path, isOpen) {
+  // A part without evidence needs action only if no other part explains that.
+  const { tone } = STATUSES[status === 'unknown' && id === path.worst ? 'warning' : status];
   return html`
-    <li data-part=${id} data-tone=${STATUSES[status].tone}>
+    <li data-part=${id} data-tone=${tone}>
       <a href=${isOpen ? '#/delivery' : `#/delivery?part=${id}`} aria-current=${isOpen ? 'true' : null}>
         ${icon(STATUSES[status].picture, STATUSES[status].name)}<b>${name}</b> <span>${figure}</span>
       </a>

@@ -56,13 +56,16 @@ pub(super) fn alertmanager_findings(
             findings = vec![common::no_alertmanagers()]
         }
         Some(Listed::None) => findings.insert(0, common::no_alertmanagers()),
-        Some(Listed::NoneYet) => findings.push(Finding::warning(
-            "Prometheus lists none at the moment",
-            "That is normal for a few seconds after its startup or a reload.",
-        )),
+        Some(Listed::NoneYet) => findings.push(
+            Finding::warning(
+                "Prometheus lists none at the moment",
+                "That is normal for a few seconds after its startup or a reload.",
+            )
+            .about(Subject::Normal),
+        ),
         Some(Listed::Some) | None => {}
     }
-    findings.extend(observed.and_then(|it| common::push_errors(&it.failing_targets)));
+    findings.extend(observed.and_then(|it| other_push_errors(it, forwarding)));
     if observed.is_some_and(Observation::leaks_relabeling) {
         findings.push(Finding::warning(
             "an entry's own alert_relabel_configs need Prometheus 3.7: older versions leak them into \
@@ -86,6 +89,15 @@ pub(super) fn alertmanager_findings(
         ));
     }
     findings
+}
+
+/// An Alertmanager that fails tocsin too already has a finding.
+fn other_push_errors(observed: &Observation, forwarding: &Forwarding) -> Option<Finding> {
+    let mut urls = observed.failing_targets.clone();
+    for queue in forwarding.queues.iter().filter(|queue| forwarding.error(queue).is_some()) {
+        urls.retain(|url| *url != queue.alertmanager);
+    }
+    common::push_errors(&urls)
 }
 
 /// Why Prometheus's list cannot stand in for a `prometheus.yml`.
@@ -153,7 +165,8 @@ impl Link<'_> {
         for queue in &members {
             if let Some(error) = self.forwarding.error(queue) {
                 let finding = self.failing(queue, error, accepting, is_locked_out);
-                findings.push(finding.about(Subject::Alertmanager(queue.alertmanager.clone())));
+                let (url, error) = (queue.alertmanager.clone(), error.to_owned());
+                findings.push(finding.about(Subject::Alertmanager { url, error }));
             }
         }
         if accepting > 0 {

@@ -12,11 +12,9 @@ use super::pagers::PagerRecords;
 use super::protection_lost::Loss;
 use super::receivers::{Receivers, Versions};
 use super::senders::SeenSenders;
-use super::verdict::{
-    Finding, LastPage, Link, LinkId, PagingPath, Sender, Verdict, integration_name,
-};
+use super::verdict::{Finding, LastPage, Link, LinkId, Sender, Verdict, integration_name};
 use super::watched::Watched;
-use super::{failing, lapse, setup};
+use super::{failing, lapse, path, setup};
 use crate::daemon::Options;
 
 /// `check.json` in the data directory: what outlives a restart. This is a stored format.
@@ -94,7 +92,7 @@ impl Checker {
 
         let pagers = self.evidence.pagers.view(facts);
         let verdict = Verdict { lapse, pagers, last_page: self.last_page(facts), ..verdict };
-        Verdict { path: Some(PagingPath::new(&verdict, facts)), ..verdict }
+        path::with_views(verdict, facts)
     }
 
     /// Returns true if tocsin forwards, and neither a file nor a flag asks for protection.

@@ -89,7 +89,7 @@ impl Confirmation {
         let window = scaled(CRASH_LOOP_WINDOW, options.prometheus_interval);
         findings.extend(self.restarting(summary, window, facts.now));
         if up == 0 {
-            findings.push(Finding::unknown("tocsin reaches no Alertmanager", ""));
+            findings.push(Finding::unknown("needs a working Alertmanager", ""));
         } else if logs > 0 {
             findings.push(Finding::ok(format!("{logs} of {up} notification logs are readable")));
         }

@@ -162,7 +162,7 @@ impl RuleCoverage {
                     "the rules are unknown, so only firing alerts are checked",
                     "Set --prometheus.url.",
                 )
-                .about(Subject::Choice),
+                .about(Subject::Normal),
             ),
             Rules::Unreadable(error) => {
                 findings.push(Finding::unknown(format!("the rules are unknown: {error}"), ""));

@@ -6,7 +6,7 @@ use super::common::RECEIVER_NAMES;
 use super::facts::Facts;
 use super::routes::cases;
 use super::verdict::{Finding, Subject, ago, integration_name, list};
-use crate::engine::{NoLog, PagerHealth, Plan, Series, muting_interval};
+use crate::engine::{NoLog, PagerHealth, Paging, Plan, Series, muting_interval};
 use crate::model::{IntegrationId, LabelSet, LabelSetBuilder, Timestamp, ui_url};
 
 const TEST_ALERT: &str = "PagerTest";
@@ -24,8 +24,8 @@ pub(super) fn of_pagers(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
         let finding = Finding::warning(
             format!("{name} is failing ({detail}), and has not delivered since"),
             &format!(
-                "See Alertmanager's log, and repair the receiver. Its next delivery clears this \
-                 warning. Page it with {test}."
+                "See Alertmanager's log, and repair the receiver. Its next delivery clears this. \
+                 Page it with {test}."
             ),
         );
         findings.push(finding.about(Subject::FailingPager(name)));
@@ -56,10 +56,15 @@ pub(super) fn of_counters(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
     for failing in &health.failing_series {
         let what = notifications_of(&failing.series);
         let detail = detail(facts.now, failing.since, failing.reason.as_deref());
-        findings.push(Finding::warning(
+        let mut finding = Finding::warning(
             format!("Alertmanager's {what} are failing (since their last success: {detail})"),
             "Alertmanager's log names the receiver. The next success clears this warning.",
-        ));
+        );
+        // It may be only a chat. A pager that misses a page gets a finding of its own.
+        if counts_more_than_pagers(&failing.series, &facts.paging) {
+            finding.subject = Subject::Note("Notifications");
+        }
+        findings.push(finding);
     }
     if !health.sharing.is_empty() {
         let pagers = list(health.sharing.iter().map(integration_name).collect::<BTreeSet<_>>());
@@ -72,6 +77,19 @@ pub(super) fn of_counters(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
         ));
     }
     findings
+}
+
+fn counts_more_than_pagers(series: &Series, paging: &Paging) -> bool {
+    for plan in paging.plans() {
+        for id in (0..plan.routes.iter().len()).flat_map(|route| plan.integrations_of(route)) {
+            let is_counted = *id.kind == *series.kind
+                && series.receiver.as_ref().is_none_or(|name| **name == *id.receiver);
+            if is_counted && !paging.is_pager(id) {
+                return true;
+            }
+        }
+    }
+    false
 }
 
 fn detail(now: Timestamp, since: Timestamp, reason: Option<&str>) -> String {

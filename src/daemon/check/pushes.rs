@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use super::verdict::{Finding, ago};
+use super::verdict::{Finding, Subject, ago};
 use crate::engine::{Loss, LostEvents, PROTECTION_LOST};
 use crate::model::{Timestamp, truncate_for_display};
 
@@ -85,7 +85,7 @@ pub(super) fn lost_event_findings(events: &LostEvents, now: Timestamp) -> Vec<Fi
             ),
         };
         let fix = format!("{fix} This warning ends after a day, or when the event is accepted.");
-        findings.push(Finding::warning(message, &fix));
+        findings.push(Finding::warning(message, &fix).about(Subject::Note("Pushes")));
     }
     findings
 }

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use super::common;
-use super::verdict::{Finding, ago};
+use super::verdict::{Finding, Subject, ago};
 use crate::daemon::Handle;
 use crate::daemon::backup::prometheus::{List, Observation, OwnTarget, PUSH_PERIOD, error_of_all};
 use crate::daemon::backup::timers::scaled;
@@ -200,8 +200,5 @@ fn idle(observed: &Observation, target: &OwnTarget<'_>) -> Finding {
             TEMPORARY_RULE,
         );
     }
-    Finding::warning(
-        "ready, and lists tocsin, but has had no alert to push yet",
-        "Nothing needs to change. This warning ends with its first alert.",
-    )
+    Finding::warning("lists tocsin, but has had no alert to push yet", "").about(Subject::Normal)
 }

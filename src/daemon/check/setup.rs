@@ -105,8 +105,11 @@ pub(super) fn alertmanager_warnings(daemon: &Handle, queues: &[QueueView]) -> Ve
         }
     }
     findings.extend(discovery(daemon));
-    for warning in daemon.upstream.warnings() {
-        findings.push(Finding::warning(format!("silences: {warning}"), ""));
+    // During an outage, these would only repeat it.
+    if queues.iter().any(|queue| !queue.failing) {
+        for warning in daemon.upstream.warnings() {
+            findings.push(Finding::warning(format!("silences: {warning}"), ""));
+        }
     }
     findings
 }

@@ -13,8 +13,9 @@ use super::answers::TableCache;
 use super::checker::{CheckMemory, Checker};
 use super::facts::Facts;
 use super::heartbeat::{Condition, Heartbeat};
+use super::path::with_views;
 use super::pushes::RejectedPushes;
-use super::verdict::{Finding, Link, LinkId, PagingPath, Risk, Verdict};
+use super::verdict::{Finding, Link, LinkId, Risk, Verdict};
 use super::{flags, setup};
 use crate::daemon::backup::prometheus::Pushes;
 use crate::daemon::storage::json_file::JsonFile;
@@ -70,10 +71,7 @@ impl Handle {
                 vec![Finding::unknown("no result in time", fix)],
             );
             let verdict = Verdict::new(Vec::from_iter(late), "", clock::now());
-            Arc::new(Verdict {
-                path: Some(PagingPath::new(&verdict, &Facts::default())),
-                ..verdict
-            })
+            Arc::new(with_views(verdict, &Facts::default()))
         })
     }
 }

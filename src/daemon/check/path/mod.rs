@@ -1,18 +1,30 @@
-//! Computes the path from the senders to a phone, as the web UI draws it.
+//! What people see of the verdict: the web UI's picture, and the lines of `tocsin check`. Both come
+//! from [`Shown`], so they agree.
 //!
-//! A link's status says whether tocsin is protected, and a part's whether that part works. So a
-//! failing pager is a warning in the check, because the backup replaces it, and has failed here.
+//! In the verdict, a status says whether tocsin is protected. Here it says whether a part needs
+//! action now. So a failing pager is a warning there, because the backup replaces it, and has failed
+//! here.
 
 mod figure;
 mod findings;
+mod printed;
+mod shown;
 
 use std::cmp::Reverse;
 
+use self::shown::Shown;
 use super::facts::Facts;
-use super::verdict::{LinkId, LinkStatus, PagingPath, Part, PartId, Verdict};
+use super::verdict::{LinkId, LinkStatus, PagingPath, Part, PartFinding, PartId, Printed, Verdict};
+
+pub(super) fn with_views(verdict: Verdict, facts: &Facts) -> Verdict {
+    let shown = Shown::new(&verdict, facts);
+    let path = PagingPath::new(&shown, &verdict, facts);
+    let printed = Printed::new(shown, &path, facts);
+    Verdict { path: Some(path), printed: Some(printed), ..verdict }
+}
 
 impl PagingPath {
-    pub(super) fn new(verdict: &Verdict, facts: &Facts) -> Self {
+    fn new(shown: &Shown, verdict: &Verdict, facts: &Facts) -> Self {
         let names = [
             (PartId::Senders, "Senders"),
             (PartId::Tocsin, "tocsin"),
@@ -20,11 +32,12 @@ impl PagingPath {
             (PartId::Pagers, "Pagers"),
             (PartId::Receivers, facts.receivers_name()),
         ];
-        let mut by_part = findings::by_part(verdict, facts);
+        let mut by_part = findings::by_part(&shown.links, verdict, facts);
         let mut parts = Vec::new();
         for (id, name) in names {
             let Some(mut findings) = by_part.remove(&id) else { continue };
-            findings.sort_by_key(|it| Reverse((it.is_problem, it.status)));
+            // A lapse has no link. It comes first, because who is being paged matters most.
+            findings.sort_by_key(|it| Reverse((it.is_problem, it.status, it.link.is_none())));
             let Some(first) = findings.first() else { continue };
 
             let (status, figure) = (first.status, figure::of(id, &findings, verdict, facts));
@@ -32,10 +45,15 @@ impl PagingPath {
             parts.push(Part { id, name, status, figure, findings });
         }
 
+        let mut notes = Vec::new();
+        for link in &shown.notes {
+            notes.extend(link.findings.iter().map(|it| PartFinding::new(it, link, verdict)));
+        }
+
         let troubled = parts.iter().filter(|part| part.findings.iter().any(|it| it.is_problem));
         let worst = troubled.min_by_key(|part| (Reverse(part.status), part.id));
         let (verdict, status) = headline(verdict, facts, worst);
-        Self { verdict, status, worst: worst.map(|part| part.id), parts }
+        Self { verdict, status, worst: worst.map(|part| part.id), parts, notes }
     }
 }
 

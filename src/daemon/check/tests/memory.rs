@@ -2,6 +2,7 @@
 
 use super::model::{Labels, Route, Rule, Setup};
 use super::world::{MINUTE, World, rejected};
+use crate::daemon::check::verdict::{LinkId, LinkStatus, PartId};
 use crate::model::{DeliveryOutcome, FailureReason};
 
 /// A setup in which Alertmanager pages `oncall` for the one rule, `A`.
@@ -190,6 +191,40 @@ fn failing_chat_is_a_warning_and_pages_no_one() {
     let lines = world.verdict().lines().join("\n");
     assert!(lines.contains("Alertmanager's slack notifications are failing"), "{lines}");
     assert!(world.paged.is_empty());
+
+    // These routes have no pager, which is the only reason to mark Pagers.
+    let path = world.verdict().path.unwrap();
+    let pagers = path.parts.iter().find(|part| part.id == PartId::Pagers).unwrap();
+    for problem in pagers.findings.iter().filter(|it| it.is_problem) {
+        assert!(problem.message.contains("matches no routed integration"), "{problem:?}");
+    }
+    assert!(path.notes[0].message.contains("slack notifications"));
+}
+
+/// The status of Pagers, on which the picture and the command must agree.
+fn pagers_status(world: &mut World) -> LinkStatus {
+    let verdict = world.verdict();
+    let (parts, links) = (verdict.path.unwrap().parts, verdict.printed.unwrap().links);
+    let part = parts.iter().find(|part| part.id == PartId::Pagers).unwrap();
+    let link = links.iter().find(|link| link.id == LinkId::Pagers).unwrap();
+    assert_eq!(part.status, link.status);
+    link.status
+}
+
+#[test]
+fn the_command_marks_the_pagers_as_the_picture_does() {
+    let mut world = protected();
+    assert_eq!(pagers_status(&mut world), LinkStatus::Ok);
+    world.fire_every_rule();
+    for _ in 0..10 {
+        world.run(1);
+        pagers_status(&mut world);
+    }
+    assert_eq!(pagers_status(&mut world), LinkStatus::Failed);
+
+    let mut world = protected();
+    world.alertmanager.is_up = false;
+    assert_eq!(pagers_status(&mut world), LinkStatus::Unknown);
 }
 
 #[test]

@@ -55,12 +55,19 @@ impl Risk {
 pub(crate) enum Subject {
     #[default]
     Link,
-    /// A limit of a valid setup, such as one with only scripts. Nothing needs a repair.
-    Choice,
-    /// The Alertmanagers or receivers that have no problem.
+    /// A limit of a valid setup, or a state that ends by itself. Nothing needs a repair.
+    Normal,
+    /// A warning that marks no part, because every part works. It is shown under this name.
+    Note(&'static str),
+    /// Firing alerts that Alertmanager has not paged for.
+    Lapse,
+    /// The Alertmanagers, pagers or receivers that have no problem.
     WorkingMembers,
-    /// By push URL.
-    Alertmanager(String),
+    /// Its push URL, and why it accepts no alerts.
+    Alertmanager {
+        url: String,
+        error: String,
+    },
     FailingPager(String),
     Receiver(String),
 }

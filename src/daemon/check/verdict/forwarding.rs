@@ -11,21 +11,8 @@ impl Verdict {
             && self.forwarding_links().all(|link| link.status.passes())
     }
 
-    /// The Alertmanagers and Heartbeat links, and the others that have a problem with forwarding.
     pub(crate) fn forwarding_links(&self) -> impl Iterator<Item = &Link> {
-        self.links.iter().filter(|link| match link.id {
-            LinkId::Alertmanagers | LinkId::Heartbeat => true,
-            LinkId::Pushes | LinkId::Storage | LinkId::Server => link.status != LinkStatus::Ok,
-            LinkId::Mode
-            | LinkId::Configuration
-            | LinkId::RuleEngine
-            | LinkId::Pagers
-            | LinkId::Confirmation
-            | LinkId::Coverage
-            | LinkId::Receivers
-            | LinkId::Peers
-            | LinkId::Other(_) => false,
-        })
+        self.links.iter().filter(|link| link.is_about_forwarding())
     }
 
     #[must_use]

@@ -44,4 +44,21 @@ impl Link {
         let status = findings.first()?.status;
         Some(Self { id, name: name.to_owned(), status, findings })
     }
+
+    /// Returns true if `tocsin check --forwarding` shows it.
+    pub(crate) fn is_about_forwarding(&self) -> bool {
+        match self.id {
+            LinkId::Alertmanagers | LinkId::Heartbeat => true,
+            LinkId::Pushes | LinkId::Storage | LinkId::Server => self.status != LinkStatus::Ok,
+            LinkId::Mode
+            | LinkId::Configuration
+            | LinkId::RuleEngine
+            | LinkId::Pagers
+            | LinkId::Confirmation
+            | LinkId::Coverage
+            | LinkId::Receivers
+            | LinkId::Peers
+            | LinkId::Other(_) => false,
+        }
+    }
 }

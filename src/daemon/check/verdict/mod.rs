@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 pub use self::finding::{Finding, LinkStatus};
 pub(super) use self::finding::{Risk, Subject};
 pub use self::link::{Link, LinkId};
-pub(super) use self::path::{PagingPath, Part, PartFinding, PartId};
+pub(super) use self::path::{PagingPath, Part, PartFinding, PartId, Printed};
 pub(super) use self::text::{ago, integration_name, list};
 pub(crate) use self::text::{count, list_up_to};
 use crate::model::{Timestamp, printable_line};
@@ -45,6 +45,9 @@ pub struct Verdict {
     /// For the web UI. The commands do not read it.
     #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
     pub path: Option<PagingPath>,
+    /// For `tocsin check`. Servers before 0.11.0 omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub printed: Option<Printed>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -95,6 +98,7 @@ impl Verdict {
             last_page: None,
             unmatched_pagers: Vec::new(),
             path: None,
+            printed: None,
         }
     }
 

@@ -1,9 +1,9 @@
 //! The path from the senders to a phone. The field names are part of the JSON API.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::finding::LinkStatus;
-use super::link::LinkId;
+use super::link::{Link, LinkId};
 
 #[derive(Debug, Clone, Serialize)]
 pub struct PagingPath {
@@ -14,6 +14,20 @@ pub struct PagingPath {
     pub(crate) parts: Vec<Part>,
     /// The part whose first finding is to be repaired first.
     pub(crate) worst: Option<PartId>,
+    /// The warnings that mark no part.
+    pub(crate) notes: Vec<PartFinding>,
+}
+
+/// The same findings with the same statuses, by link.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Printed {
+    pub(crate) links: Vec<Link>,
+    pub(crate) notes: Vec<Link>,
+    /// While the Alertmanagers are down: a short reason for the headline.
+    pub(crate) outage: Option<String>,
+    /// Whether a link states the verdict's lapse, so that the headline need not.
+    pub(crate) states_lapse: bool,
 }
 
 /// Among parts with the same status, the first in this order is the worst.

@@ -42,7 +42,7 @@ async fn the_commands_that_the_demo_prints_find_nothing_wrong_with_its_setup() {
     let checked = run(&command("check --")).await;
     checked.assert(0, &["✓ Prometheus", "✓ Coverage 4 of"]);
     let is_about_pager = |line: &str| {
-        line.starts_with("! Pagers")
+        line.starts_with("✗ Pagers")
             || line.starts_with("! Confirmation")
             || line.contains("not notified pager (webhook)")
     };

@@ -201,7 +201,7 @@ async fn a_prometheus_in_another_container_gets_advice_about_the_address() {
     mock.change(|facts| facts.listed = vec![tocsin.address()]);
     wait_for_check(&tocsin, 1, &["? Prometheus", "may not be this tocsin", "empty receiver"]).await;
     mock.change(|facts| facts.host = None);
-    wait_for_check(&tocsin, 1, &["! Prometheus", "has had no alert to push yet"]).await;
+    wait_for_check(&tocsin, 1, &["✓ Prometheus", "has had no alert to push yet"]).await;
 }
 
 #[tokio::test]
@@ -209,7 +209,7 @@ async fn a_push_does_not_vouch_for_a_later_url() {
     let (mock, sink) = (Mock::start().await, Sink::start().await);
     let tocsin = start_tocsin(&mock.server, &sink).await;
     mock.change(|facts| facts.listed = vec![tocsin.address()]);
-    wait_for_check(&tocsin, 1, &["! Prometheus", "has had no alert to push yet"]).await;
+    wait_for_check(&tocsin, 1, &["✓ Prometheus", "has had no alert to push yet"]).await;
     let alert = json!([{ "labels": { "alertname": "A" }, "generatorURL": "http://p:9090/graph" }]);
     assert_eq!(tocsin.push(&alert).await, Ok(200));
     wait_for_check(&tocsin, 1, &["✓ Prometheus     ready, and last pushed"]).await;

@@ -34,12 +34,12 @@ async fn start_behind_proxy(rules: &[&str]) -> (Site, Proxy) {
 async fn no_rule_needs_to_fire_and_removing_the_last_one_pages_no_one() {
     let site = start(&[IDLE], &[]).await;
     prove(&site.tocsin).await;
-    wait_for_check(&site.tocsin, 0, &["! Prometheus", "has had no alert to push"]).await;
+    wait_for_check(&site.tocsin, 0, &["✓ Prometheus", "has had no alert to push"]).await;
     site.prometheus.set_rules(&rules(&[IDLE, NOISY])).await;
     wait_for_resend(&site).await;
     site.prometheus.set_rules(&rules(&[IDLE])).await;
     assert_never_silent(&site).await;
-    wait_for_check(&site.tocsin, 0, &["✓ Prometheus"]).await;
+    wait_for_check(&site.tocsin, 0, &["✓ Prometheus     ready"]).await;
 }
 
 #[tokio::test]
@@ -47,7 +47,7 @@ async fn no_rule_needs_to_fire_and_removing_the_last_one_pages_no_one() {
 async fn removing_tocsin_from_the_list_pages_no_one_and_removing_the_list_does() {
     let site = start(&[IDLE, NOISY], &[]).await;
     wait_for_resend(&site).await;
-    wait_for_check(&site.tocsin, 1, &["✓ Prometheus", "✓ Alertmanagers"]).await;
+    wait_for_check(&site.tocsin, 1, &["✓ Prometheus     ready", "✓ Alertmanagers"]).await;
     site.prometheus.set_config(&config(&entries(&site)[..1], "")).await;
     wait_for_check(&site.tocsin, 1, &["✗ Prometheus", "is not among its Alertmanagers"]).await;
     assert_never_silent(&site).await;

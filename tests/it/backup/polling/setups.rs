@@ -43,7 +43,7 @@ async fn dropequal_as_prometheus_2_prints_it_is_understood() {
     let config = config(&entries(&site), relabeling);
     start_prometheus(&mut site, "2.42", &config, &[IDLE, NOISY]).await;
     poll(&mut site, &[]).await;
-    wait_for_check(&site.tocsin, 1, &["✓ Prometheus", "✓ Alertmanagers  1 of 1"]).await;
+    wait_for_check(&site.tocsin, 1, &["✓ Prometheus     ready", "✓ Alertmanagers  1 of 1"]).await;
 }
 
 #[tokio::test]
@@ -55,7 +55,7 @@ async fn an_entry_with_api_v1_is_read_through_v2_and_reaches_tocsin() {
     let entries = [v1(site.alertmanagers[0].address()), v1(site.tocsin.address())];
     start_prometheus(&mut site, "2.", &config(&entries, ""), &[IDLE, NOISY]).await;
     poll(&mut site, &[]).await;
-    let lines = ["✓ Prometheus", "last pushed", "✓ Alertmanagers", "✓ Confirmation"];
+    let lines = ["✓ Prometheus     ready", "last pushed", "✓ Alertmanagers", "✓ Confirmation"];
     wait_for_check(&site.tocsin, 1, &lines).await;
 }
 
@@ -79,7 +79,8 @@ async fn vmalert_needs_a_file_and_then_passes_once_it_has_pushed() {
     let mut vmalert = spawn_logged(&mut command, directory.path());
     let url = format!("--prometheus.url=http://{address}");
     poll(&mut site, &[&url]).await;
-    let lines = ["✓ Prometheus", "cannot read the Alertmanagers", "Pass a prometheus.yml"];
+    let lines =
+        ["✓ Prometheus     ready", "cannot read the Alertmanagers", "Pass a prometheus.yml"];
     wait_for_check(&site.tocsin, 1, &lines).await;
 
     site.tocsin.stop().await;

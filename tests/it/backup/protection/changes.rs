@@ -44,7 +44,7 @@ async fn the_list_outlives_prometheus_and_its_restart_pages_no_one() {
 async fn a_dead_prometheus_pages_once_across_a_restart() {
     let flags = ["--prometheus.poll-interval=250ms", "--delivery.fallback-after=1m"];
     let mut site = listed_site(&flags).await;
-    wait_for_check(&site.tocsin, 1, &["✓ Prometheus"]).await;
+    wait_for_check(&site.tocsin, 1, &["✓ Prometheus     ready"]).await;
     site.prometheus.kill().await;
     eventually("time has been counted", || async {
         let text = std::fs::read(site.tocsin.directory().join("data/prometheus.json")).ok()?;
@@ -110,7 +110,7 @@ async fn the_sidecars_of_a_pair_do_not_forward_to_each_other_and_page_once() {
     }
     site.list(&[site.alertmanagers[0].address(), pair[0].address(), pair[1].address()]);
     for tocsin in &pair {
-        wait_for_check(tocsin, 1, &["✓ Prometheus", "✓ Peers          2"]).await;
+        wait_for_check(tocsin, 1, &["✓ Prometheus     ready", "✓ Peers          2"]).await;
         wait_for_targets(tocsin, &[site.alertmanagers[0].address()]).await;
     }
     site.sink.set_reply_at("/alertmanager", Reply::Status(403));

@@ -46,7 +46,7 @@ async fn a_receiver_must_deliver_with_its_present_settings() {
     wait_for_check(&site.tocsin, 0, &["! Coverage       time intervals can mute"]).await;
     reload(usual.replace("critical", "critcal")).await;
     let gap = "can end at the backup's root route";
-    wait_for_check(&site.tocsin, 1, &["✗ Coverage", gap, "✓ Backup"]).await;
+    wait_for_check(&site.tocsin, 1, &["✗ Coverage", gap, "✗ Backup", "ago; see Coverage"]).await;
 
     let changed = ["? Backup         pager (webhook) is not yet proven with its present settings"];
     let url = |path: &str| format!("http://{}{path}", site.sink.address());

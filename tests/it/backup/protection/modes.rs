@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use super::paging;
 use crate::harness::{
-    MockServer, Reply, Sink, TocsinBuilder, eventually, firing, notified, ok, wait_for_check,
-    wait_for_finding,
+    MockServer, Reply, Sink, TocsinBuilder, eventually, firing, free_addr, notified, ok,
+    wait_for_check, wait_for_finding,
 };
 
 #[tokio::test]
@@ -95,6 +95,32 @@ async fn a_forwarder_looks_healthy_while_forwarding_works() {
     let output = tocsin.command(&["check", "--drill"]).await;
     let error = String::from_utf8_lossy(&output.stderr);
     assert!(error.contains("no route of the server leads to an integration"), "{error}");
+}
+
+#[tokio::test]
+async fn an_outage_is_stated_once() {
+    let replicas = [free_addr().to_string(), free_addr().to_string()];
+    let forwarder = || TocsinBuilder::forwarding_to(&replicas);
+    let backup = Sink::start().await;
+    let sidecar =
+        forwarder().file("am.yml", paging(&backup, "/pager")).flag("--config.file=am.yml");
+
+    for (builder, symptom, verdict) in [
+        (forwarder(), "2 failing", "Forwarding fails: "),
+        (sidecar, "silences: cannot be read", "NOT PROTECTED  "),
+    ] {
+        let tocsin = builder.start().await;
+        let readiness =
+            || async { tocsin.get("/-/ready?verbose").await.filter(|it| it.contains(symptom)) };
+        eventually(symptom, readiness).await;
+
+        let headline = format!("{verdict}0 of 2 Alertmanagers accept alerts\n");
+        let printed =
+            wait_for_check(&tocsin, 1, &[&headline, "likewise", &replicas[0], &replicas[1]]).await;
+        for words in ["connection refused", "Check that it runs"] {
+            assert_eq!(printed.matches(words).count(), 1, "{printed}");
+        }
+    }
 }
 
 #[tokio::test]

@@ -23,6 +23,7 @@ async fn both_checks_name_the_client_and_the_reason() {
         "rejected a push from cron at 127.0.0.1: alerts in body is required",
     ];
     wait_for_check(&tocsin, 1, &warnings).await;
+    wait_for_check(&tocsin, 1, &["! Senders", "ago; see Pushes"]).await;
     let output = tocsin.command(&["check", "--forwarding"]).await;
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{text}");
@@ -80,6 +81,8 @@ async fn both_checks_name_a_lost_event_until_it_is_accepted() {
     tocsin.crash_and_restart().await;
     wait_for_check(&tocsin, 1, &warning).await;
     assert!(tocsin.printed(&["check", "--forwarding"]).await.contains(warning[1]));
+    let path = &tocsin.json("/api/v1/check").await["path"];
+    assert!(path["worst"].is_null() && path["notes"].to_string().contains("LocalTime"), "{path}");
 
     assert_eq!(tocsin.push(&json!([{ "labels": labels }])).await, Ok(200));
     eventually("the warning's end", || async {

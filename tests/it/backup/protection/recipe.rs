@@ -16,7 +16,8 @@ async fn follow_the_recipe(version: &str) {
 
     site.list_all();
     let unproven = "? Backup         pager (webhook) has never delivered";
-    wait_for_check(&site.tocsin, 1, &["✓ Prometheus", "1 of 2 rules page", unproven]).await;
+    wait_for_check(&site.tocsin, 1, &["✓ Prometheus     ready", "1 of 2 rules page", unproven])
+        .await;
     prove(&site.tocsin).await;
     let drill = ["+TocsinTestNotification", "-TocsinTestNotification"];
     assert_eq!(notified(&site.sink, "/fallback"), drill);
@@ -26,7 +27,8 @@ async fn follow_the_recipe(version: &str) {
     site.tocsin.stop().await;
     site.prometheus.set_rules(&rules(false).replace("vector(1)", "vector(1) > 1")).await;
     site.tocsin.start().await;
-    wait_for_check(&site.tocsin, 0, &["✓ Prometheus", "✓ Confirmation", "✓ Backup"]).await;
+    wait_for_check(&site.tocsin, 0, &["✓ Prometheus     ready", "✓ Confirmation", "✓ Backup"])
+        .await;
 
     site.sink.set_reply_at("/alertmanager", Reply::Status(403));
     site.prometheus.set_rules(&rules(true)).await;

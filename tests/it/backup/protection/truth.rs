@@ -82,7 +82,7 @@ async fn settled_check(tocsin: &Tocsin) -> String {
         let is_read = evidence.iter().any(|part| findings.contains(part));
         let is_settled = is_read && findings.contains("1 of 1 accept alerts");
         let printed = tocsin.printed(&["check"]).await;
-        (is_settled && printed.contains("✓ Prometheus")).then_some(printed)
+        (is_settled && printed.contains("✓ Prometheus     ready")).then_some(printed)
     })
     .await
 }

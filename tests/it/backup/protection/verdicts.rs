@@ -77,7 +77,7 @@ async fn the_readme_setup_has_no_warning_and_remembers_a_missed_page() {
     wait_for_check(&site.tocsin, 0, &["not notified pager (webhook)", "so tocsin paged backup."])
         .await;
     site.prometheus.set_rules(&rules(&[("Missed", "critical", false)])).await;
-    let missed = "! Pagers         pager (webhook) is failing";
+    let missed = "✗ Pagers         pager (webhook) is failing";
     let lines = ["PROTECTED  If Alertmanager does not page", missed];
     wait_for_check(&site.tocsin, 0, &lines).await;
     site.tocsin.stop().await;
@@ -157,7 +157,7 @@ async fn a_rejected_page_fails_the_check_and_stops_the_heartbeat_until_the_backu
     site.tocsin.stop().await;
     site.tocsin.start().await;
     let cause = "✗ Backup         backup (webhook) rejected its last request";
-    wait_for_check(&site.tocsin, 1, &[cause, "401", "✓ Prometheus"]).await;
+    wait_for_check(&site.tocsin, 1, &[cause, "401", "✓ Prometheus     ready"]).await;
     wait_for_finding(&site.tocsin, "logs are readable").await;
     switch.assert_stopped(HEARTBEAT_PERIOD).await;
 
