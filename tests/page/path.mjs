@@ -191,6 +191,7 @@ async function largeSite(context) {
     assert.ok(rows[0].includes(problem), rows[0]);
     await look(page, folder, `details-${name.toLowerCase()}`);
   }
+  assert.equal(await details.getByText('No page seen yet').count(), 29);
   assert.equal(await page.locator('main img').count(), 0);
   await page.keyboard.press('Enter');
   await details.waitFor({ state: 'detached' });

@@ -144,9 +144,10 @@ function pagerTable(pagers, findings) {
   `;
 }
 
-function pagerRow({ name, receiver, lastPageAt, missedAt, findings }, hasTimes) {
+function pagerRow({ name, receiver, lastPageAt, untested, missedAt, findings }, hasTimes) {
   const link = `#/${hasHistory ? 'history' : 'alerts'}?receiver=${encodeURIComponent(receiver)}`;
-  const usual = missedAt ? { status: 'warning', message: 'May be failing' } : NOT_FAILING;
+  const healthy = untested ? { status: 'unknown', message: 'No page seen yet' } : NOT_FAILING;
+  const usual = missedAt ? { status: 'warning', message: 'May be failing' } : healthy;
   const last = lastPageAt ? html`${distance(lastPageAt, 1)} ago` : 'None';
   return html`
     <tr>

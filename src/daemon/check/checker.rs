@@ -8,11 +8,11 @@ use super::confirmation::Confirmation;
 use super::coverage::RuleCoverage;
 use super::facts::{Facts, Rules};
 use super::heartbeat::Condition;
-use super::pagers::PagerRecords;
+use super::pagers::{PagerRecords, untested};
 use super::protection_lost::Loss;
 use super::receivers::{Receivers, Versions};
 use super::senders::SeenSenders;
-use super::verdict::{Finding, LastPage, Link, LinkId, Sender, Verdict, integration_name};
+use super::verdict::{Finding, LastPage, Link, LinkId, Pager, Sender, Verdict, integration_name};
 use super::watched::Watched;
 use super::{failing, lapse, path, setup};
 use crate::daemon::Options;
@@ -56,6 +56,7 @@ impl Checker {
         // Confirmation needs the tally.
         let coverage = self.coverage(facts);
         let watched = Watched::new(&facts.paging, self.options.pagers.as_ref());
+        let pagers = self.evidence.pagers.view(facts);
         let observed = &facts.observed;
         let engine = if matches!(facts.rules, Rules::NotPolled) { "Senders" } else { "Prometheus" };
         let links = [
@@ -64,7 +65,7 @@ impl Checker {
             (LinkId::RuleEngine, engine, observed.rule_engine.clone()),
             (LinkId::Pushes, "Pushes", observed.pushes.clone()),
             (LinkId::Alertmanagers, "Alertmanagers", observed.alertmanagers.clone()),
-            (LinkId::Pagers, "Pagers", pager_findings(&watched, facts)),
+            (LinkId::Pagers, "Pagers", pager_findings(&watched, &pagers, facts)),
             (LinkId::Confirmation, "Confirmation", self.confirmation(facts)),
             (LinkId::Coverage, "Coverage", coverage),
             (LinkId::Receivers, facts.receivers_name(), self.receivers(facts)),
@@ -90,7 +91,6 @@ impl Checker {
             verdict.unmatched_pagers = watched.unmatched_items;
         }
 
-        let pagers = self.evidence.pagers.view(facts);
         let verdict = Verdict { lapse, pagers, last_page: self.last_page(facts), ..verdict };
         path::with_views(verdict, facts)
     }
@@ -156,13 +156,13 @@ impl Checker {
     }
 }
 
-fn pager_findings(watched: &Watched<'_>, facts: &Facts) -> Vec<Finding> {
+fn pager_findings(watched: &Watched<'_>, pagers: &[Pager], facts: &Facts) -> Vec<Finding> {
     if !is_watching(facts) {
         return Vec::new();
     }
     let summary = facts.confirmation.iter();
     let failing = summary.flat_map(|summary| failing::of_pagers(&summary.health, facts));
-    failing.chain(watched.findings()).collect()
+    failing.chain(watched.findings()).chain(untested(pagers)).collect()
 }
 
 /// Returns true for a fallback, and for a sidecar that only confirms.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::facts::Facts;
-use super::verdict::{Finding, Pager, integration_name, list};
+use super::verdict::{Finding, Pager, Subject, integration_name, list};
 use crate::daemon::backup::alertmanagers::logs::Summary;
 use crate::engine::Paging;
 use crate::model::{
@@ -80,12 +80,15 @@ impl PagerRecords {
     pub(super) fn view(&self, facts: &Facts) -> Vec<Pager> {
         let failing = facts.confirmation.iter().flat_map(|summary| &summary.health.failing);
         let failing: BTreeMap<_, _> = failing.map(|it| (&it.pager, it.since)).collect();
+        let has_logs =
+            facts.confirmation.as_ref().is_some_and(|it| it.health.by_counters.is_empty());
         let time = |millis| Timestamp::from_unix_millis(millis).to_rfc3339_millis();
         let pagers = facts.paging.pagers().into_iter().map(|id| Pager {
             name: integration_name(id),
             receiver: id.receiver.to_string(),
             integration: id.short_name(),
             last_page_at: self.of(id).delivered_at.map(time),
+            untested: has_logs && self.of(id).delivered_at.is_none(),
             missed_at: failing.get(id).map(|since| since.to_rfc3339_millis()),
         });
         pagers.collect()
@@ -104,6 +107,15 @@ impl PagerRecords {
     fn of(&self, id: &IntegrationId) -> Results {
         self.results.get(&id.name()).copied().unwrap_or_default()
     }
+}
+
+/// This is no warning, because a pager can be idle for months.
+pub(super) fn untested(pagers: &[Pager]) -> Option<Finding> {
+    let names = list(pagers.iter().filter(|it| it.untested).map(|it| it.name.clone()));
+    if names.is_empty() {
+        return None;
+    }
+    Some(Finding::ok(format!("no page seen yet from {names}")).about(Subject::WorkingMembers))
 }
 
 /// The names of the alerts that page and are silenced or inhibited.

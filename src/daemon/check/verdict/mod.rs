@@ -59,6 +59,9 @@ pub struct Pager {
     /// Such as `pagerduty[0]`.
     pub integration: String,
     pub last_page_at: Option<String>,
+    /// Whether the notification log has shown no page yet. False if tocsin watches by counters.
+    #[serde(default)]
+    pub untested: bool,
     /// Since when it has been failing. Its next delivery ends that.
     pub missed_at: Option<String>,
 }

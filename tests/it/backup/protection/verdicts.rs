@@ -59,6 +59,7 @@ pub(super) async fn recipe(flags: &[&str]) -> Site {
 #[ignore = "needs real peers"]
 async fn the_readme_setup_has_no_warning_and_remembers_a_missed_page() {
     let mut site = recipe(&[]).await;
+    wait_for_check(&site.tocsin, 0, &["✓ Pagers", "no page seen yet from pager (webhook)"]).await;
     site.prometheus.set_rules(&disk_full(true)).await;
     wait_for_pages(&site.sink, "/alertmanager", &["+DiskFull"]).await;
     let pager = async |tocsin: &Tocsin| tocsin.json("/api/v1/check").await["pagers"][0].clone();
