@@ -97,7 +97,7 @@ impl Check {
             let output = Output { verdict: &verdict, drill: self.drill.then_some(results), rules };
             super::exit_unless_written(rule_table::write_json(&output));
         } else {
-            print!("{}", Screen::stdout().fit(&render(&verdict, self.forwarding)));
+            terminal::print_advice(&render(&verdict, self.forwarding));
             if self.rules {
                 rule_table::print(&self.read_rules()?);
             }

@@ -2,6 +2,7 @@
 
 mod wrap;
 
+use std::io::IsTerminal;
 use std::os::fd::AsFd;
 
 use rustix::termios::tcgetwinsize;
@@ -14,6 +15,9 @@ const DEFAULT_COLUMNS: usize = 100;
 const MIN_COLUMNS: usize = 40;
 /// In a table that does not fit, a longer cell shifts only its own row.
 const MAX_CELL_COLUMNS: usize = 40;
+const PROGRAMS: [&str; 3] = ["tocsin ", "amtool ", "curl "];
+const BOLD: &str = "\x1b[1m";
+const RESET: &str = "\x1b[0m";
 const GAP: &str = "  ";
 /// Starts the part of a row that has moved to the next line.
 pub(super) const FOLD: &str = "    ";
@@ -21,6 +25,34 @@ pub(super) const FOLD: &str = "    ";
 /// Prints a line to standard error.
 pub(super) fn note(line: &str) {
     eprint!("{}", Screen::of(std::io::stderr()).fit(line));
+}
+
+/// Prints text that advises commands. A terminal shows them in bold, because a shell would run the
+/// output of a command that is pasted with its backticks.
+pub(super) fn print_advice(text: &str) {
+    let text = Screen::stdout().fit(text);
+    let has_styles = std::io::stdout().is_terminal()
+        && std::env::var_os("NO_COLOR").is_none()
+        && std::env::var_os("TERM").is_some_and(|name| name != "dumb");
+    print!("{}", if has_styles { with_bold_commands(&text) } else { text });
+}
+
+/// Other backticks stay, because they may be part of a name or a response.
+fn with_bold_commands(text: &str) -> String {
+    let mut styled = String::new();
+    let mut rest = text;
+    while let Some((before, after)) = rest.split_once('`') {
+        if PROGRAMS.iter().any(|program| after.starts_with(program))
+            && let Some((command, tail)) = after.split_once('`')
+        {
+            styled.extend([before, BOLD, command, RESET]);
+            rest = tail;
+        } else {
+            styled.extend([before, "`"]);
+            rest = after;
+        }
+    }
+    styled + rest
 }
 
 /// Where output goes.
@@ -119,6 +151,14 @@ impl Screen {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_command_loses_its_backticks() {
+        assert_eq!(
+            with_bold_commands("`db` isn`t up. Run `tocsin check`."),
+            "`db` isn`t up. Run \x1b[1mtocsin check\x1b[0m."
+        );
+    }
 
     #[test]
     fn text_continues_beside_its_label() {
