@@ -106,6 +106,10 @@ async function backlogGrows(context) {
     sentence: /accepts no alerts/,
   });
 
+  await page.setViewportSize(SIZES.phone);
+  const figures = await page.locator('.path a span').evaluateAll(all => all.filter(one => one.clientWidth > 1).map(one => one.innerText));
+  assert.deepEqual(figures, ['3 pending', '0 of 1 up']);
+
   await part(page, 'Alertmanagers').click();
   assert.equal(await page.locator('td[data-name=Pending]').innerText(), '3');
   assert.equal(await page.getByText('accepts no alerts').count(), 1);
@@ -134,6 +138,16 @@ async function connectionIsLost(context) {
   await page.locator('.protection[data-tone=green]').waitFor();
   await part(page, 'OK tocsin').waitFor();
 
+  const direct = page.getByRole('img', { name: /sends to the Alertmanagers directly/ });
+  assert.equal(await direct.count(), 0);
+  // These tests have no Prometheus, so a real response gets its direct path.
+  const json = await (await fetch(`${tocsin.url}api/v1/check`)).json();
+  json.path.direct = true;
+  await page.route('**/api/v1/check', route => route.fulfill({ json }));
+  await page.reload();
+  await direct.waitFor();
+  await page.route('**/api/v1/check', route => route.abort());
+
   // Only the tab's icon can tell someone who is looking at another tab.
   const healthyIcon = await tabIcon(page);
   await page.evaluate('Object.defineProperty(document, "hidden", { value: true })');
@@ -142,6 +156,7 @@ async function connectionIsLost(context) {
   await shows(context, 'offline', {
     verdict: 'Offline',
     parts: ['Unknown Senders', 'Failed tocsin No reply', 'Unknown Alertmanagers', 'Unknown Pagers', 'Unknown Backup'],
+    sentence: /can page without tocsin/,
   });
 }
 

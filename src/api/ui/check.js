@@ -20,8 +20,17 @@ const STATUSES = {
  * @typedef {keyof typeof STATUSES} Status
  * @typedef {{ name: string, status: Status, message: string, fix: string, member: string | null }} Finding
  * @typedef {{ id: string, name: string, status: Status, figure: string, findings: Finding[] }} Part
- * @typedef {{ verdict: string, status: Status, parts: Part[], worst: string | null, notes: Finding[] }} Path
+ * @typedef {{ verdict: string, status: Status, parts: Part[], worst: string | null, notes: Finding[], direct?: boolean, pending?: number }} Path
  */
+
+/** @type {Finding} */
+const DIRECT = {
+  name: '',
+  status: 'ok',
+  message: 'Prometheus also sends to the Alertmanagers directly, so they can page without tocsin.',
+  fix: '',
+  member: null,
+};
 
 /**
  * Without a connection, the last response says nothing about the present.
@@ -39,7 +48,9 @@ export function currentPath(feed) {
       ? { ...part, status: 'failed', figure: 'No reply' }
       : { ...part, status: 'unknown', figure: 'Unknown' },
   );
-  return { verdict: 'Offline', status: 'failed', parts, worst: null, notes: [] };
+  const direct = path?.direct;
+  const notes = direct ? [DIRECT] : [];
+  return { verdict: 'Offline', status: 'failed', parts, worst: null, notes, direct };
 }
 
 /** @param {Path} [path] */
@@ -82,11 +93,14 @@ export function pathPicture(path, size, open) {
 function partItem({ id, name, status, figure }, path, isOpen) {
   // A part without evidence needs action only if no other part explains that.
   const { tone } = STATUSES[status === 'unknown' && id === path.worst ? 'warning' : status];
+  const isBypassed = id === 'tocsin' && path.direct;
+  const isCalm = status === 'ok' && !(id === 'tocsin' && path.pending);
   return html`
     <li data-part=${id} data-tone=${tone}>
       <a href=${isOpen ? '#/delivery' : `#/delivery?part=${id}`} aria-current=${isOpen ? 'true' : null}>
-        ${icon(STATUSES[status].picture, STATUSES[status].name)}<b>${name}</b> <span>${figure}</span>
+        ${icon(STATUSES[status].picture, STATUSES[status].name)}<b>${name}</b> <span class=${isCalm ? 'calm' : null}>${figure}</span>
       </a>
+      ${isBypassed && html`<small class="direct" role="img" aria-label=${DIRECT.message}><span>Prometheus, directly</span></small>`}
     </li>
   `;
 }

@@ -95,6 +95,7 @@ pub(super) struct Observed {
 #[derive(Debug, Default)]
 pub(super) struct Traffic {
     pub(super) last_push_at: Option<Timestamp>,
+    pub(super) has_direct_path: bool,
     pub(super) alertmanagers: usize,
     pub(super) accepting: usize,
     /// The longest backlog of an Alertmanager that accepts nothing. A sum would count an alert once
@@ -112,6 +113,10 @@ impl Traffic {
         let blocked = view.balances.iter().filter(|(to, _)| !accepting.contains(&&*to.url));
         Some(Self {
             last_push_at: senders.last_push_at,
+            has_direct_path: daemon
+                .prometheus
+                .as_ref()
+                .is_some_and(|it| it.observed.borrow().has_direct_path()),
             alertmanagers: forwarding.queues.len(),
             accepting: accepting.len(),
             pending: blocked.map(|(_, balance)| balance.pending).max().unwrap_or(0),

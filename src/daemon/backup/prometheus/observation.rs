@@ -293,6 +293,11 @@ impl Observation {
         }
     }
 
+    /// Returns true if it lists an Alertmanager, which it then reaches without tocsin.
+    pub(crate) fn has_direct_path(&self) -> bool {
+        self.listed != Listed::None && self.state.targets.alertmanagers().next().is_some()
+    }
+
     /// The target in its list that is this tocsin.
     pub(crate) fn own_target(&self) -> Option<OwnTarget<'_>> {
         self.state.targets.own()

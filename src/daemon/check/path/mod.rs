@@ -53,7 +53,15 @@ impl PagingPath {
         let troubled = parts.iter().filter(|part| part.findings.iter().any(|it| it.is_problem));
         let worst = troubled.min_by_key(|part| (Reverse(part.status), part.id));
         let (verdict, status) = headline(verdict, facts, worst);
-        Self { verdict, status, worst: worst.map(|part| part.id), parts, notes }
+        Self {
+            verdict,
+            status,
+            worst: worst.map(|part| part.id),
+            parts,
+            notes,
+            direct: facts.traffic.has_direct_path,
+            pending: facts.traffic.pending,
+        }
     }
 }
 

@@ -16,6 +16,10 @@ pub struct PagingPath {
     pub(crate) worst: Option<PartId>,
     /// The warnings that mark no part.
     pub(crate) notes: Vec<PartFinding>,
+    /// Whether Prometheus also sends to the Alertmanagers itself.
+    pub(crate) direct: bool,
+    /// The longest backlog of an Alertmanager that accepts nothing.
+    pub(crate) pending: u64,
 }
 
 /// The same findings with the same statuses, by link.

@@ -70,6 +70,7 @@ async fn the_readme_setup_has_no_warning_and_remembers_a_missed_page() {
     assert!(links.len() == 7 && links.iter().all(|line| line.starts_with('✓')), "{printed}");
     let verdict = site.tocsin.json("/api/v1/check").await;
     assert_eq!(verdict["lastPage"]["name"], "pager (webhook)");
+    assert_eq!(verdict["path"]["direct"], true);
     assert_eq!(verdict["lastPage"]["by"], "alertmanager");
     assert_eq!(site.tocsin.metric("tocsin_protected", &["expected=\"true\""]).await, Some(1.0));
 
