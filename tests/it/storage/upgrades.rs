@@ -4,6 +4,7 @@
 mod events;
 mod history;
 mod main_mode;
+mod restarted;
 mod unreadable;
 mod virtual_time;
 
@@ -17,13 +18,15 @@ use crate::harness::{
 };
 use crate::seeds;
 
-const RELEASES: [&str; 10] = [
+const RELEASES: [&str; 11] = [
     "e485d82", "dd421ce", "fa136ed", "06d56cfd", "f5d07dc7", "e8846880", "f1255104", "0b48b744",
-    "ca7bdf7d", "2fd80dd0",
+    "ca7bdf7d", "2fd80dd0", "535ae414",
 ];
 
 /// Where the receiver listened, since 0.4.0.
 const RECEIVER: &str = "127.0.0.1:9099";
+/// Where the Alertmanager listened, in the scenarios that depend on it.
+const ALERTMANAGER: &str = "127.0.0.1:9093";
 
 /// The alerts that fire at the end of the `always` scenario.
 const FIRING: [&str; 7] =
@@ -59,6 +62,7 @@ impl Fixture {
             "once" => &RELEASES[7..],
             "events" | "backup" => &RELEASES[8..],
             "missed" => &RELEASES[9..],
+            "restarted" => &RELEASES[10..],
             _ => &RELEASES,
         };
         releases.iter().copied().flat_map(endings)

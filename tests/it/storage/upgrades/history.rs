@@ -55,6 +55,7 @@ async fn every_row_is_kept_and_every_notification_is_named() {
         "events",
         "backup",
         "missed",
+        "restarted",
     ];
     let fixtures = scenarios.into_iter().flat_map(Fixture::sampled);
     let (mut named, mut versions) = (0, Vec::new());

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Fixture, RECEIVER, notifications, resend, sorted, text};
+use super::{ALERTMANAGER, Fixture, RECEIVER, notifications, resend, sorted, text};
 use crate::backup::protection::heartbeat::Switch;
 use crate::harness::{
     Alertmanager, Prometheus, Release, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually,
@@ -11,7 +11,6 @@ use crate::harness::{
 };
 
 const PROMETHEUS: &str = "127.0.0.1:9090";
-const ALERTMANAGER: &str = "127.0.0.1:9093";
 const STORM_SIZE: usize = 40;
 
 fn config(receiver: &Sink) -> String {
