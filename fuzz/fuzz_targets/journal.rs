@@ -31,8 +31,11 @@ fuzz_target!(|input: &[u8]| {
     assert_eq!(recover(&disk), first, "the second recovery finds the same as the first");
 });
 
+/// A position and the bytes there.
+type Record = (u64, Vec<u8>);
+
 /// The recovered snapshot and records. There are none if a file has a newer format version.
-fn recover(disk: &SimulatedDisk) -> (Option<Vec<u8>>, Vec<(u64, Vec<u8>)>) {
+fn recover(disk: &SimulatedDisk) -> (Option<Vec<u8>>, Vec<Record>) {
     let mut recovery =
         Journal::recover(disk.clone(), Options::default()).expect("recovery succeeds");
     let snapshot = recovery.snapshot().map(|mut reader| {

@@ -16,6 +16,9 @@ mod docs;
 mod forwarding;
 mod harness;
 mod intake;
+#[cfg(test)]
+#[path = "../library/src/client.rs"]
+mod library;
 #[path = "../../src/seeds.rs"]
 mod seeds;
 mod server;

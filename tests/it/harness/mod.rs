@@ -81,8 +81,11 @@ pub(crate) fn ago(seconds: i64) -> String {
 /// is below the ephemeral range, so no outgoing connection can take it while its server is down.
 pub(crate) fn free_addr() -> SocketAddr {
     static USED: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
+    // CI runs the ignored tests beside the others, in a process that does not share `USED`.
+    let runs_ignored = std::env::args().any(|argument| argument == "--ignored");
+    let ports = if runs_ignored { 10_000..21_000 } else { 21_000..32_000 };
     loop {
-        let addr = SocketAddr::from(([127, 0, 0, 1], fastrand::u16(10_000..32_000)));
+        let addr = SocketAddr::from(([127, 0, 0, 1], fastrand::u16(ports.clone())));
         let is_free = TcpListener::bind(addr).is_ok() && UdpSocket::bind(addr).is_ok();
         if is_free && USED.lock().expect("an unpoisoned lock").insert(addr.port()) {
             return addr;

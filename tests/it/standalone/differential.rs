@@ -21,7 +21,7 @@ use processes::Program;
 use script::Script;
 use transcript::Transcript;
 
-/// The scripts that CI runs against real processes. They cover what the virtual-time run leaves
+/// The scripts that the release part `variants` runs. They cover what the virtual-time run leaves
 /// out: gossip, flags, the HTTP server, reading files on reload, the journal and real timers.
 const SUBSET: [&str; 9] = [
     "classic_mode",

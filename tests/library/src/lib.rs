@@ -3,17 +3,21 @@
 //!
 //! `examples/` holds an unmodified copy of each release's `examples/rule_engine.rs`.
 //!
+//! CI only type-checks and lints this crate, which saves a build of the library. The tests in
+//! `client.rs` run as part of `tests/it`.
+//!
 //! ```sh
-//! cargo test --locked -p tocsin-library-tests
+//! cargo clippy -p tocsin-library-tests --all-targets
 //! ```
 
 #![cfg(test)]
+#![warn(clippy::all)]
 
 mod client;
 
 /// Fails to compile if tocsin exports its internals, which would let everything else here compile
 /// by accident: a name that two glob imports provide is ambiguous.
-#[expect(unused_imports)]
+#[expect(unused_imports, reason = "only the names matter")]
 mod internals_are_private {
     mod decoys {
         pub struct Silence;
@@ -26,5 +30,7 @@ mod internals_are_private {
     use tocsin::net::*;
     use tocsin::*;
 
-    use self::{Listener as _, Silence as _, daemon as _};
+    use self::daemon as _;
+
+    const _: (Listener, Silence) = (Listener, Silence);
 }
