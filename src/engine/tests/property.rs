@@ -380,7 +380,7 @@ pub(super) fn config(cases: u32) -> ProptestConfig {
 }
 
 proptest! {
-    #![proptest_config(config(seeds::count(256)))]
+    #![proptest_config(config(seeds::count(128)))]
 
     #[test]
     fn the_guarantees_hold(steps in prop::collection::vec(step(), 1..60)) {

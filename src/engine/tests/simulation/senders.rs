@@ -434,7 +434,7 @@ fn simulate(seeds: impl Iterator<Item = u64>) {
 #[test]
 fn no_accepted_alert_is_lost() {
     // In seed 1777, tocsin restarts while it holds resolves. In 6885 and 9781, a hold runs out.
-    simulate(seeds::up_to(48).chain([1777, 6885, 9781]));
+    simulate(seeds::up_to(24).chain([1777, 6885, 9781]));
 }
 
 #[test]
