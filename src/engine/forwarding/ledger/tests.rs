@@ -118,6 +118,29 @@ fn an_outcome_applies_to_the_state_that_was_sent() {
 }
 
 #[test]
+fn changes_during_a_request_are_pending_after_its_outcome_and_a_restart() {
+    let am = to(1, "am");
+    // The ends of the pushes. The first is in flight during the others, and 0 is a resolve.
+    for ends in [&[600, 0][..], &[0, 600], &[600, 0, 600], &[0, 600, 0]] {
+        for outcome in [ChangeOutcome::Delivered, ChangeOutcome::Rejected] {
+            let mut fixture = Fixture::with(std::slice::from_ref(&am));
+            fixture.push(0, alert("a", 0, ends[0]));
+            let in_flight = fixture.due(0, &am);
+            for (now, end) in (1..).zip(&ends[1..]) {
+                fixture.push(now, alert("a", now, now + end));
+            }
+            fixture.report(5, &am, &in_flight, outcome);
+
+            let started = DeliveryEvent::Started { cluster: Cluster::default(), stopped_at: at(5) };
+            fixture.0.handle(at(60), Event::Delivery(started));
+            let due = Vec::from_iter(fixture.due(60, &am).iter().map(|state| state.change));
+            let last = if ends.ends_with(&[0]) { Change::Resolved } else { Change::Firing };
+            assert_eq!(due, [Some(last)], "{ends:?}, {outcome:?}");
+        }
+    }
+}
+
+#[test]
 fn a_retry_resends_only_rejected_alerts_that_still_matter() {
     let am = to(1, "am");
     let mut fixture = Fixture::with(std::slice::from_ref(&am));

@@ -225,6 +225,26 @@ fn a_push_during_a_request_is_sent_after_it() {
 }
 
 #[test]
+fn a_failure_during_the_request_for_its_resolve_survives_an_outage_and_a_crash() {
+    let mut world = world(false, 1);
+    world.alertmanagers[0].conditions[0] = Some(Condition::Slow);
+    for validity in [0, DAY] {
+        world.advance(secs(1));
+        world.push(vec![with_link(&world, "a", validity)]);
+    }
+
+    // The Alertmanager keeps running, so no refill makes up for a forgotten firing.
+    world.cut_off();
+    world.wait(MINUTE);
+    assert_eq!(copies(&world, 0, "a"), 1, "only the resolve has arrived");
+
+    world.kill_sidecar();
+    world.repair_links();
+    world.wait(2 * MINUTE);
+    assert_eq!(notified(&world), ["a"]);
+}
+
+#[test]
 fn a_full_store_gives_up_an_event_that_has_timed_out_for_a_new_one() {
     let mut world = in_outage(1);
     world.sidecar.engine.limits.max_alerts = 1;
