@@ -206,6 +206,21 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_password_works_only_for_its_own_user() {
+        let names = ["ann", "bob"];
+        let user = |name: &str| (name.to_owned(), Secret::new(&bcrypt::hash(name, 4).unwrap()));
+        let users = BTreeMap::from(names.map(user));
+        let auth = WebAuth::new(&WebConfig { users, ..WebConfig::default() });
+        // The second round uses the cache.
+        for user in names.repeat(2) {
+            for password in ["ann", "bob", ""] {
+                let result = auth.check(Some(&header(user, password)), "here").await;
+                assert_eq!(result.is_ok(), user == password, "{user}:{password}");
+            }
+        }
+    }
+
+    #[tokio::test]
     #[ignore = "slow"]
     async fn password_guessing_does_not_block_known_users() {
         let hash = bcrypt::hash("right", 4).unwrap();

@@ -1,7 +1,11 @@
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
+use rustls::sign::{CertifiedKey as SigningPair, SingleCertAndKey};
+use rustls::{ClientConfig, RootCertStore};
 use tokio::time::Instant;
+use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::headers::response_headers;
 use super::rate_limit::RateLimiter;
@@ -12,7 +16,7 @@ use crate::config::{
 };
 use crate::net::certificate::alternative_names;
 use crate::net::testing::{Authority, CertifiedKey, Server, ok, self_signed, server_tls};
-use crate::net::{ClientOptions, HttpClient, Request};
+use crate::net::{ClientOptions, HttpClient, Request, pem};
 
 async fn serve(config: &ServerTls) -> Server {
     Server::start_tls(TlsServer::new(config, true).unwrap(), |_| ok("in")).await
@@ -61,6 +65,48 @@ async fn client_auth_types() {
     }
 }
 
+/// Returns true if the server accepts a client that presents `cert` and signs with `key`. tocsin's
+/// own client would reject a pair that does not match.
+async fn accepts_signature(config: &ServerTls, ca: &Authority, cert: &str, key: &str) -> bool {
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let key = provider.key_provider.load_private_key(pem::private_key(key.as_bytes()).unwrap());
+    let pair = SigningPair::new(pem::certificates(cert.as_bytes()).unwrap(), key.unwrap());
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(pem::certificates(ca.pem.as_bytes()).unwrap());
+    let client = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_root_certificates(roots)
+        .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(pair)));
+
+    let server = TlsServer::new(config, true).unwrap().current().await;
+    let (near, far) = tokio::io::duplex(1 << 16);
+    let (_client, accepted) = tokio::join!(
+        TlsConnector::from(Arc::new(client)).connect("localhost".try_into().unwrap(), near),
+        TlsAcceptor::from(server).accept(far)
+    );
+    accepted.is_ok()
+}
+
+#[tokio::test]
+async fn a_client_certificate_needs_its_own_key() {
+    let ca = Authority::new("ours");
+    let (client, other) = (ca.issue(&["client"]), ca.issue(&["client"]));
+    for max_version in [TlsVersion::Tls12, TlsVersion::Tls13] {
+        for client_auth in [ClientAuth::RequireAny, ClientAuth::RequireAndVerify] {
+            let config = ServerTls {
+                client_ca: Some(Source::Inline(ca.pem.clone())),
+                client_auth,
+                max_version,
+                ..server_tls(&ca.issue(&["localhost"]))
+            };
+            let with_own = accepts_signature(&config, &ca, &client.cert, &client.key).await;
+            let with_other = accepts_signature(&config, &ca, &client.cert, &other.key).await;
+            assert_eq!((with_own, with_other), (true, false), "{max_version:?}, {client_auth:?}");
+        }
+    }
+}
+
 #[tokio::test]
 async fn a_configured_self_signed_client_is_accepted() {
     let ca = Authority::new("server");
@@ -93,12 +139,15 @@ async fn only_allowed_sans_are_accepted() {
     ] {
         assert_eq!(is_accepted(&server, &ca, Some(&ca.issue(names))).await, expected, "{names:?}");
     }
+
+    let untrusted = Authority::new("others").issue(&["good.example"]);
+    assert!(!is_accepted(&server, &ca, Some(&untrusted)).await);
 }
 
 #[test]
 fn alternative_names_are_read() {
     let pair = Authority::new("x").issue(&["a.example", "192.0.2.1", "2001:db8::1"]);
-    let der = crate::net::pem::certificates(pair.cert.as_bytes()).unwrap().remove(0);
+    let der = pem::certificates(pair.cert.as_bytes()).unwrap().remove(0);
     assert_eq!(alternative_names(&der), ["a.example", "192.0.2.1", "2001:db8::1"]);
     for end in 0..der.len() {
         assert!(alternative_names(&der[..end]).is_empty(), "cut at {end}");
