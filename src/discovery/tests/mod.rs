@@ -12,6 +12,7 @@ mod consul;
 mod dns;
 mod file;
 mod follower;
+mod hangs;
 mod http;
 mod kubernetes;
 mod manager;

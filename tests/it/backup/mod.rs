@@ -4,6 +4,7 @@ mod audit;
 mod confirmation;
 mod explain_confirmation;
 mod fallback;
+mod hangs;
 mod pagers;
 mod polling;
 pub(crate) mod protection;
