@@ -5,4 +5,5 @@ mod expand_env;
 mod legacy;
 mod regexes;
 mod reload;
+mod two_sources;
 mod validation;
