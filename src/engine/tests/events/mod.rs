@@ -3,7 +3,6 @@
 mod backup;
 mod checker;
 mod kept;
-mod known;
 mod observed;
 mod resolves;
 mod run;

@@ -5,6 +5,7 @@
 //! Alertmanagers. `paging` checks what happens before the end: that every due page is sent.
 
 mod alertmanager;
+pub(super) mod ceilings;
 mod checker;
 mod fallback;
 mod load;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::story::{Notice, Story};
-use super::{RECONNECT, RECOVERY, Verdict};
+use super::{RECONNECT, RECOVERY, Verdict, Violation};
 use crate::engine::tests::events::script::Fault;
 use crate::engine::tests::events::sender::{Mute, RESOLVE_TIMEOUT};
 use crate::engine::tests::world::{DEADLINE, MINUTE};
@@ -43,7 +43,7 @@ impl Story<'_> {
             {
                 return Verdict::Exempt("paged again, since only the other tocsin had the resolve");
             }
-            return Verdict::Violated("paged after its resolve");
+            return Verdict::Violated(Violation::PagedAfterResolve);
         }
 
         let pushed_at = sender.last_push(at).unwrap_or(0);
@@ -55,7 +55,7 @@ impl Story<'_> {
                     && used_faults.insert(it.start)
             });
         if !was_resent {
-            Verdict::Violated("paged after its timeout")
+            Verdict::Violated(Violation::PagedAfterTimeout)
         } else if self.was_always_muted(opening) {
             self.judge_muted_page()
         } else if self.pager.pages().any(|it| (firing.pushes[0]..opening.at).contains(&it.at)) {
@@ -78,7 +78,7 @@ impl Story<'_> {
         if is_inhibited && self.faults(0, MINUTE).any(|(it, _)| self.script.breaks_contact(it)) {
             return Verdict::Exempt("paged, since tocsin had never read the inhibition rules");
         }
-        Verdict::Violated("paged although muted")
+        Verdict::Violated(Violation::PagedAlthoughMuted)
     }
 
     /// Without the log, only a later success shows that the pager works again.
@@ -101,7 +101,7 @@ impl Story<'_> {
         let firing = &sender.firings[sender.firing_at(at)];
         let is_resolved = firing.resolve.is_some_and(|it| it < at);
         if is_resolved && !sender.alternates {
-            return Verdict::Violated("backup page after its resolve");
+            return Verdict::Violated(Violation::BackupPagedAfterResolve);
         }
 
         let pushed_at = firing.pushes[0];
@@ -121,7 +121,7 @@ impl Story<'_> {
             if is_resolved {
                 return Verdict::Exempt("backup page, since only the other tocsin had the resolve");
             }
-            return Verdict::Violated("needless backup page");
+            return Verdict::Violated(Violation::NeedlessBackupPage);
         };
 
         let confirmed_at = if self.script.has_log { page.at + READ_TIME } else { at };
@@ -132,6 +132,6 @@ impl Story<'_> {
                 "backup page too, since a fault hid the page or stopped a repeat",
             );
         }
-        Verdict::Violated("needless backup page")
+        Verdict::Violated(Violation::NeedlessBackupPage)
     }
 }

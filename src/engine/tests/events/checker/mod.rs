@@ -34,12 +34,34 @@ pub(super) type Counts = BTreeMap<String, usize>;
 enum Verdict {
     Held(&'static str),
     Exempt(&'static str),
-    Violated(&'static str),
+    Violated(Violation),
 }
 
-/// Returns what is wrong. The alerts of one sender count once if they fared alike.
-pub(super) fn check(script: &Script, observed: &Observed, counts: &mut Counts) -> Vec<String> {
-    let mut errors = Vec::new();
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Violation {
+    /// No page came by the deadline.
+    LostPage,
+    FalseResolve,
+    LostResolve,
+    MissingAtReplica,
+    StillWaitsForBackup,
+    PagedAfterResolve,
+    PagedAfterTimeout,
+    PagedAlthoughMuted,
+    BackupPagedAfterResolve,
+    NeedlessBackupPage,
+}
+
+/// Returns each violation with its story. The alerts of one sender count once if they fared alike.
+pub(super) fn check(
+    script: &Script,
+    observed: &Observed,
+    counts: &mut Counts,
+) -> Vec<(Violation, String)> {
+    let Script { has_backup, has_log, replicas, faults, .. } = script;
+    let setup = format!("backup {has_backup}, log {has_log}, {replicas} replicas, {faults:?}");
+
+    let mut violations = Vec::new();
     for sender in &script.senders {
         let mut seen = BTreeSet::new();
         for name in sender.alert_names() {
@@ -57,16 +79,16 @@ pub(super) fn check(script: &Script, observed: &Observed, counts: &mut Counts) -
                 let line = match verdict {
                     Verdict::Held(what) => format!("held: {what}"),
                     Verdict::Exempt(why) => format!("exempt: {why}"),
-                    Verdict::Violated(what) => {
-                        errors.push(format!("{what}: {story}"));
-                        format!("violated: {what}")
+                    Verdict::Violated(kind) => {
+                        violations.push((kind, format!("{setup}\n{story}")));
+                        format!("violated: {kind:?}")
                     }
                 };
                 *counts.entry(line).or_default() += 1;
             }
         }
     }
-    errors
+    violations
 }
 
 /// Counts the differences from the reference, whether or not they are exempt.

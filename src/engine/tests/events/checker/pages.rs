@@ -1,7 +1,7 @@
 //! If an Alertmanager that never failed would have paged, the pager or the backup is paged in time.
 
 use super::story::{Notices, Story};
-use super::{GROUP_INTERVAL, PEER_WAIT, RECONNECT, Verdict};
+use super::{GROUP_INTERVAL, PEER_WAIT, RECONNECT, Verdict, Violation};
 use crate::engine::tests::events::script::Fault;
 
 /// A firing for which the reference has opened an incident.
@@ -63,7 +63,9 @@ impl Story<'_> {
             }
         }
 
-        let Some(deadline) = page.delayed_until else { return Verdict::Violated("lost page") };
+        let Some(deadline) = page.delayed_until else {
+            return Verdict::Violated(Violation::LostPage);
+        };
         if self.sender.end(page.firing).is_some_and(|end| end <= deadline) {
             return Verdict::Exempt("no page, since its sender ended it before the deadline");
         }
@@ -80,7 +82,7 @@ impl Story<'_> {
         if self.has_misleading_counters(page) {
             return Verdict::Exempt("no page, since the counters showed another's success");
         }
-        Verdict::Violated("lost page")
+        Verdict::Violated(Violation::LostPage)
     }
 
     fn joins_open_incident(&self, page: &DuePage) -> bool {

@@ -1,7 +1,7 @@
 //! tocsin closes no incident that would have stayed open without it, and the last state is true.
 
 use super::story::{Notice, Story};
-use super::{GROUP_INTERVAL, PEER_WAIT, RECONNECT, RECOVERY, RESEND_TIME, Verdict};
+use super::{GROUP_INTERVAL, PEER_WAIT, RECONNECT, RECOVERY, RESEND_TIME, Verdict, Violation};
 use crate::engine::tests::events::script::Fault;
 use crate::engine::tests::events::sender::{DAY, RESOLVE_TIMEOUT};
 use crate::engine::tests::world::{Condition, MINUTE};
@@ -35,7 +35,7 @@ impl Story<'_> {
             } else if self.may_get_outdated_resolve(closing.flushed_at) {
                 OUTDATED_RESOLVE
             } else {
-                Verdict::Violated("false resolve")
+                Verdict::Violated(Violation::FalseResolve)
             }
         };
         self.false_resolves().map(judge).collect()
@@ -67,7 +67,7 @@ impl Story<'_> {
         let (sender, observed) = (self.sender, self.observed);
         let last = sender.firings.last()?;
         if sender.validity.is_none() && observed.firing_in_tocsin.contains(&self.name) {
-            return Some(Verdict::Violated("still waits for the backup"));
+            return Some(Verdict::Violated(Violation::StillWaitsForBackup));
         }
 
         let Some(resolved_at) = last.resolve else {
@@ -76,7 +76,7 @@ impl Story<'_> {
                 return None;
             }
             return (sender.validity == Some(DAY) && is_lost)
-                .then_some(Verdict::Violated("a replica lacks a firing event"));
+                .then_some(Verdict::Violated(Violation::MissingAtReplica));
         };
         if !self.pager.is_open_at(u64::MAX) {
             return Some(Verdict::Held("resolved"));
@@ -113,6 +113,6 @@ impl Story<'_> {
         if self.sender.alternates && is_resent {
             return Verdict::Exempt("left open, since only the other tocsin had the resolve");
         }
-        Verdict::Violated("lost resolve")
+        Verdict::Violated(Violation::LostResolve)
     }
 }
