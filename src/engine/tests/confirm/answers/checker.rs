@@ -8,6 +8,7 @@ use super::firing::{
     CHECK_INTERVAL, Firing, GROUP_INTERVAL, LAG, failed_requests, hung_requests, is_pager,
     mentions, second,
 };
+use super::verdict::{Objection, Violation};
 use crate::engine::tests::confirm::must_page::routing;
 use crate::engine::tests::sim::{START, secs};
 use crate::engine::tests::world::{DEADLINE, Link, MINUTE, STEP, Views, World, labels_of};
@@ -97,7 +98,7 @@ impl AnswerChecker {
         }
     }
 
-    pub(crate) fn check(&mut self, world: &mut World) -> Result<(), String> {
+    pub(crate) fn check(&mut self, world: &mut World) -> Result<(), Objection> {
         self.observe(world);
         let now = world.elapsed();
         for index in 0..self.firings.len() {
@@ -105,10 +106,13 @@ impl AnswerChecker {
                 && self.firings[index].ended_at.is_none_or(|at| now < at + 20 * MINUTE)
             {
                 self.check_firing(world, index)
-                    .map_err(|error| self.describe(world, index, error))?;
+                    .map_err(|it| it.kind.with(self.describe(world, index, &it.details)))?;
             }
         }
-        if now.is_multiple_of(20 * MINUTE) { self.compare_views(world) } else { Ok(()) }
+        if now.is_multiple_of(20 * MINUTE) {
+            self.compare_views(world).map_err(|it| Violation::ViewsDisagree.with(it))?;
+        }
+        Ok(())
     }
 
     /// Asks again after a reload that removes every route to a pager, and a restart of tocsin.
@@ -188,13 +192,13 @@ impl AnswerChecker {
         }
     }
 
-    fn check_firing(&mut self, world: &World, index: usize) -> Result<(), &'static str> {
+    fn check_firing(&mut self, world: &World, index: usize) -> Result<(), Objection> {
         let (now, firing) = (world.elapsed(), &self.firings[index]);
         let judgment = self.facts(firing).judge();
         let outcome = judgment.outcome();
         let backup_at = match judgment.reason {
             PageReason::Lost(LostEvidence::LockedOut) if !firing.was_locked_out => {
-                return Err("called a lockout without one");
+                return Err(Violation::LockoutWithoutOne.with(outcome.name()));
             }
             PageReason::Failing { deadline: at } | PageReason::NotAccepted { backup_at: at } => {
                 at.map(second)
@@ -203,10 +207,10 @@ impl AnswerChecker {
         };
         let is_unaccepted = matches!(judgment.reason, PageReason::NotAccepted { .. });
         if firing.was_paged_early(world) || backup_at.is_some_and(|at| at + LAG < now) {
-            return Err("the time that it gave for the backup did not hold");
+            return Err(Violation::WrongTimeForBackup.with(outcome.name()));
         }
         if firing.settled.is_some_and(|it| it != outcome) && !self.may_change(world, firing) {
-            return Err("changed after its end");
+            return Err(Violation::ChangedAfterItsEnd.with(outcome.name()));
         }
         let is_in_doubt = matches!(outcome, Unknown | Missed);
         let has_paged_backup = firing.sent_at(&firing.at_backup(world)).is_some();
@@ -215,7 +219,7 @@ impl AnswerChecker {
             && !firing.is_in_old_log
             && !firing.has_met_fault(world)
         {
-            return Err("in doubt or sent to the backup without a fault");
+            return Err(Violation::DoubtedWithoutFault.with(outcome.name()));
         }
 
         let truth = self.check_truth(world, firing, outcome).map(drop);
@@ -225,7 +229,7 @@ impl AnswerChecker {
         if firing.ended_at.is_some_and(is_read) {
             firing.settled = Some(outcome);
         }
-        firing.false_since = truth.err().map(|_| firing.false_since.unwrap_or(now));
+        firing.false_since = truth.is_err().then(|| firing.false_since.unwrap_or(now));
         if firing.false_since.is_some_and(|at| at + LAG <= now) { truth } else { Ok(()) }
     }
 
@@ -255,7 +259,7 @@ impl AnswerChecker {
         world: &World,
         firing: &Firing,
         outcome: PageOutcome,
-    ) -> Result<Option<&'static str>, &'static str> {
+    ) -> Result<Option<&'static str>, Objection> {
         let (pager, backup) = (firing.at_pager(world), firing.at_backup(world));
         // A dead man's switch is sent all the time, and wakes no one.
         let was_paged = firing.sent_at(&pager).is_some() && firing.name != "Watchdog";
@@ -294,7 +298,11 @@ impl AnswerChecker {
             ProbablyPaged if self.has_log => ("Probably paged, with the log", None),
             _ => return Ok(None),
         };
-        if exemption.is_some() { Ok(exemption) } else { Err(error) }
+        if exemption.is_some() {
+            Ok(exemption)
+        } else {
+            Err(Violation::Untrue(outcome).with(error))
+        }
     }
 
     /// Every view must give the outcome of the facts that were checked against the truth.

@@ -9,6 +9,7 @@ mod scenarios;
 mod self_tests;
 mod simulation;
 mod told;
+mod verdict;
 
 use std::ops::Range;
 

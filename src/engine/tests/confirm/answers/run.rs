@@ -3,6 +3,7 @@
 use super::checker::{AnswerChecker, Totals};
 use super::firing::GROUP_WAIT;
 use super::told::ToldChecker;
+use super::verdict::Objection;
 use crate::engine::Event;
 use crate::engine::tests::sim::{START, secs};
 use crate::engine::tests::world::{Alertmanager, MINUTE, STEP, World};
@@ -63,7 +64,7 @@ impl Run {
         self.wait(25 * MINUTE);
     }
 
-    pub(super) fn check_told(&self, totals: &mut Totals) -> Result<(), String> {
+    pub(super) fn check_told(&self, totals: &mut Totals) -> Vec<Objection> {
         let Self { world, answers, reference } = self;
         ToldChecker { answers, world, reference }.check(totals)
     }

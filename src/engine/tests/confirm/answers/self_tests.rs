@@ -3,9 +3,11 @@
 use super::checker::Totals;
 use super::run::Run;
 use super::told::check_incidents;
+use super::verdict::{Objection, Violation};
 use crate::engine::tests::confirm::failing_pagers::{Setup, config, quiet_site};
 use crate::engine::tests::sim::{Answer, secs};
 use crate::engine::tests::world::{MINUTE, STEP};
+use crate::model::PageOutcome::{BackupPaged, Paged};
 
 /// An alert fires for this time, long after a restart that must excuse nothing.
 fn fired(answer: Answer, seconds: u64) -> Run {
@@ -19,7 +21,7 @@ fn fired(answer: Answer, seconds: u64) -> Run {
     run
 }
 
-fn check_answers(run: &mut Run) -> Result<(), String> {
+fn check_answers(run: &mut Run) -> Result<(), Objection> {
     for _ in 0..3 * MINUTE / STEP {
         run.step();
         run.answers.check(&mut run.world)?;
@@ -28,21 +30,21 @@ fn check_answers(run: &mut Run) -> Result<(), String> {
 }
 
 #[track_caller]
-fn assert_objects(result: Result<(), String>, objection: &str) {
-    let error = result.unwrap_err();
-    assert!(error.starts_with(objection), "{error}");
+fn assert_objects(objections: impl IntoIterator<Item = Objection>, kind: Violation) {
+    let objections = Vec::from_iter(objections);
+    assert!(matches!(&objections[..], [only] if only.kind == kind), "{objections:?}");
 }
 
 #[test]
 fn an_erased_or_needless_page_is_noticed() {
     let mut calm = fired(Answer::Ok, 2 * MINUTE);
     calm.world.alertmanagers.iter_mut().for_each(|it| it.sim.sent.clear());
-    assert_objects(check_answers(&mut calm), "Paged, but");
+    assert_objects(check_answers(&mut calm).err(), Violation::Untrue(Paged));
 
     let (mut calm, mut broken) = (fired(Answer::Ok, 2 * MINUTE), fired(Answer::Refuse, 2 * MINUTE));
     calm.world.sidecar.sent = std::mem::take(&mut broken.world.sidecar.sent);
-    assert_objects(check_answers(&mut broken), "Backup paged, but");
-    assert_objects(check_answers(&mut calm), "in doubt or sent to the backup without a fault");
+    assert_objects(check_answers(&mut broken).err(), Violation::Untrue(BackupPaged));
+    assert_objects(check_answers(&mut calm).err(), Violation::DoubtedWithoutFault);
 }
 
 #[test]
@@ -51,19 +53,19 @@ fn an_erased_needless_unresolved_or_reopened_pages_missed_is_noticed() {
     let [mut calm, mut broken] = [Answer::Ok, Answer::Refuse].map(|answer| {
         let mut run = fired(answer, 50);
         run.wait(4 * MINUTE);
-        assert_eq!(run.check_told(totals), Ok(()));
+        assert_eq!(run.check_told(totals), []);
         run
     });
     broken.world.sidecar.advance(secs(70 * MINUTE));
 
     let mut sent = std::mem::take(&mut broken.world.sidecar.pages_missed);
     calm.world.sidecar.pages_missed.clone_from(&sent);
-    assert_objects(broken.check_told(totals), "lost and untold");
-    assert_objects(calm.check_told(totals), "named without a fault");
+    assert_objects(broken.check_told(totals), Violation::LostAndUntold);
+    assert_objects(calm.check_told(totals), Violation::NamedWithoutFault);
 
     assert_eq!(check_incidents(&sent), Ok(()));
-    assert_objects(check_incidents(&sent[..1]), "a PagesMissed is never resolved");
+    assert_objects(check_incidents(&sent[..1]).err(), Violation::UnresolvedPagesMissed);
     sent.push(sent[0].clone());
     sent[2].at = broken.world.now();
-    assert_objects(check_incidents(&sent), "a second PagesMissed");
+    assert_objects(check_incidents(&sent).err(), Violation::RepeatedPagesMissed);
 }

@@ -6,13 +6,18 @@ use super::checker::Totals;
 use super::long_seeds;
 use super::run::Run;
 use super::told::check_incidents;
+use super::verdict::{Objection, Violation};
 use crate::engine::tests::confirm::failing_pagers::{Setup, config, quiet_site};
 use crate::engine::tests::confirm::simulation::every;
 use crate::engine::tests::sim::{Answer, secs};
+use crate::engine::tests::simulation::ceilings::{Rate, Violations};
 use crate::engine::tests::world::{MINUTE, STEP, World};
 use crate::seeds;
 
 const ALERTS: [&str; 5] = ["a", "b", "apart", "source", "noise"];
+
+/// The objections to a finished run, or why it ended early.
+type Played = Result<Vec<Objection>, String>;
 
 /// Each includes the previous ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -95,7 +100,7 @@ fn site(setup: Setup, random: &mut Rng) -> World {
     world
 }
 
-fn run(seed: u64, faults: Faults, totals: &mut Totals) -> Result<(), String> {
+fn run(seed: u64, faults: Faults, totals: &mut Totals) -> Played {
     let mut random = Rng::with_seed(seed);
     let setup = if seed.is_multiple_of(2) { Setup::Log } else { Setup::Counters };
     let mut run = Run::new(site(setup, &mut random), &ALERTS);
@@ -107,14 +112,15 @@ fn run(seed: u64, faults: Faults, totals: &mut Totals) -> Result<(), String> {
     }
 
     run.drain();
-    run.check_told(totals)?;
+    let mut objections = run.check_told(totals);
     run.answers.finish(&mut run.world, totals)?;
     run.world.sidecar.advance(secs(70 * MINUTE));
-    check_incidents(&run.world.sidecar.pages_missed)
+    objections.extend(check_incidents(&run.world.sidecar.pages_missed).err());
+    Ok(objections)
 }
 
 /// One or two Alertmanagers with a log. Only `PagesMissed` is judged.
-fn run_with_reloads(seed: u64, has_faults: bool, totals: &mut Totals) -> Result<(), String> {
+fn run_with_reloads(seed: u64, has_faults: bool, totals: &mut Totals) -> Played {
     let mut random = Rng::with_seed(seed);
     let setup = if seed.is_multiple_of(3) { Setup::Log } else { Setup::Counters };
     let mut world = site(setup, &mut random);
@@ -132,36 +138,42 @@ fn run_with_reloads(seed: u64, has_faults: bool, totals: &mut Totals) -> Result<
     }
 
     run.drain();
-    run.check_told(totals)
+    Ok(run.check_told(totals))
 }
 
 fn simulate_with(
-    run: impl Fn(u64, &mut Totals) -> Result<(), String>,
+    run: impl Fn(u64, &mut Totals) -> Played,
     seeds: impl Iterator<Item = u64>,
+    known: &[(Violation, Rate)],
 ) -> Totals {
-    let mut totals = Totals::default();
+    let (mut totals, mut violations) = (Totals::default(), Violations::default());
     for seed in seeds {
-        if let Err(error) = run(seed, &mut totals) {
-            totals.failures.push(format!("seed {seed}: {error}"));
+        match run(seed, &mut totals) {
+            Ok(found) => {
+                violations.add_run(seed, found.into_iter().map(|it| (it.kind, it.details)))
+            }
+            Err(error) => totals.failures.push(format!("seed {seed}: {error}")),
         }
     }
+
     totals.assert_true();
+    violations.assert_within(known);
     totals
 }
 
 fn simulate(faults: Faults, seeds: impl Iterator<Item = u64>) -> Totals {
-    simulate_with(|seed, totals| run(seed, faults, totals), seeds)
+    simulate_with(|seed, totals| run(seed, faults, totals), seeds, &[])
 }
 
 #[test]
 fn reloads_cause_no_pages_missed() {
-    simulate_with(|seed, totals| run_with_reloads(seed, false, totals), seeds::up_to(4))
+    simulate_with(|seed, totals| run_with_reloads(seed, false, totals), seeds::up_to(4), &[])
         .assert_counts("reloads");
 }
 
 #[test]
 fn the_backup_is_told_of_the_pages_that_brief_faults_lose() {
-    simulate_with(|seed, totals| run_with_reloads(seed, true, totals), seeds::up_to(12))
+    simulate_with(|seed, totals| run_with_reloads(seed, true, totals), seeds::up_to(12), &[])
         .assert_counts("brief_faults");
 }
 
@@ -210,5 +222,7 @@ fn long_runs_with_outages_lockouts_and_restarts() {
 #[test]
 #[ignore = "long"]
 fn long_runs_with_brief_faults() {
-    simulate_with(|seed, totals| run_with_reloads(seed, true, totals), long_seeds());
+    // The manual states this limit of `PagesMissed`.
+    let known = [(Violation::UntoldBetweenFlushes, Rate { count: 11, runs: 200 })];
+    simulate_with(|seed, totals| run_with_reloads(seed, true, totals), long_seeds(), &known);
 }

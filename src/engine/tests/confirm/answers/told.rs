@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::checker::{AnswerChecker, Totals};
 use super::firing::{Firing, GROUP_INTERVAL, GROUP_WAIT, LAG, mentions, second};
+use super::verdict::{Objection, Verdict, Violation};
 use crate::engine::tests::sim::{Sent, secs};
 use crate::engine::tests::world::{Alertmanager, DEADLINE, MINUTE, STEP, World};
 use crate::model::{Alert, PageOutcome, PageStage, Timestamp};
@@ -21,22 +22,67 @@ pub(super) struct ToldChecker<'a> {
 
 impl ToldChecker<'_> {
     /// Every firing must have ended, and the backup must have had time to get the last batch.
-    pub(super) fn check(&self, totals: &mut Totals) -> Result<(), String> {
-        let named = self.named_firings()?;
-        let mut result = Ok(());
+    pub(super) fn check(&self, totals: &mut Totals) -> Vec<Objection> {
+        let named = match self.named_firings() {
+            Ok(named) => named,
+            Err(objection) => return vec![objection],
+        };
+
+        let mut objections = Vec::new();
         for (index, firing) in self.answers.firings.iter().enumerate() {
-            let class = match (self.is_lost(firing), named.contains(&index)) {
-                (true, true) => Ok("lost and told"),
-                (true, false) => self.why_untold(firing).ok_or("lost and untold"),
-                (false, true) => self.why_needless(firing).ok_or("named without a fault"),
-                (false, false) => Ok("neither lost nor named"),
-            };
-            totals.count(class.unwrap_or_else(|error| error));
-            if let Err(error) = class {
-                result = Err(self.answers.describe(self.world, index, error));
+            let is_named = named.contains(&index);
+            match if is_named { self.judge_named(firing) } else { self.judge_unnamed(firing) } {
+                Verdict::Held(what) | Verdict::Exempt(what) => totals.count(what),
+                Verdict::Violated(kind) => {
+                    objections.push(kind.with(self.describe(index)));
+                }
             }
         }
-        result
+        objections
+    }
+
+    /// Includes the alert's other firings, because a batch may have been matched to the wrong one.
+    fn describe(&self, index: usize) -> String {
+        let mut lines = vec![self.answers.describe(self.world, index, "found")];
+        let firings = &self.answers.firings;
+        for it in firings.iter().filter(|it| it.name == firings[index].name) {
+            let reason = self.answers.facts(it).judge().reason;
+            lines.push(format!("fired from {} to {:?}: {reason:?}", it.began_at, it.ended_at));
+        }
+        for batch in batches(self.world) {
+            lines.push(format!("told at {}: {:?}", second(batch.starts_at), batch.annotations));
+        }
+        lines.join("\n")
+    }
+
+    fn judge_named(&self, firing: &Firing) -> Verdict {
+        if self.is_lost(firing) {
+            Verdict::Held("lost and told")
+        } else if let Some(why) = self.why_needless(firing) {
+            Verdict::Exempt(why)
+        } else {
+            Verdict::Violated(Violation::NamedWithoutFault)
+        }
+    }
+
+    fn judge_unnamed(&self, firing: &Firing) -> Verdict {
+        if !self.is_lost(firing) {
+            Verdict::Held("neither lost nor named")
+        } else if let Some(why) = self.why_untold(firing) {
+            Verdict::Exempt(why)
+        } else if self.ended_between_flushes(firing) {
+            Verdict::Violated(Violation::UntoldBetweenFlushes)
+        } else {
+            Verdict::Violated(Violation::LostAndUntold)
+        }
+    }
+
+    /// An outage moves the group's flushes, so only the reference's flush met this short firing.
+    fn ended_between_flushes(&self, firing: &Firing) -> bool {
+        firing.outage_at.is_some()
+            && firing.longest_due <= GROUP_INTERVAL
+            && !firing.was_rejected(self.world)
+            && self.answers.facts(firing).judge().outcome() != PageOutcome::Missed
     }
 
     fn is_lost(&self, firing: &Firing) -> bool {
@@ -102,7 +148,7 @@ impl ToldChecker<'_> {
     }
 
     /// A batch only counts the firings of each name, so the likeliest ones stand for them.
-    fn named_firings(&self) -> Result<BTreeSet<usize>, String> {
+    fn named_firings(&self) -> Result<BTreeSet<usize>, Objection> {
         let (mut named, mut previous_at) = (BTreeSet::new(), 0);
         for alert in batches(self.world) {
             let raised_at = second(alert.starts_at);
@@ -118,11 +164,13 @@ impl ToldChecker<'_> {
                 let likeliest = candidates.min_by_key(|(_, it)| {
                     let outcome = self.answers.facts(it).judge().outcome();
                     let is_settled = !matches!(outcome, PageOutcome::Missed | PageOutcome::Unknown);
-                    let is_required = self.is_lost(it) && self.why_untold(it).is_none();
+                    let is_required =
+                        self.judge_unnamed(it) == Verdict::Violated(Violation::LostAndUntold);
                     (is_settled, !is_required, !self.is_lost(it), self.why_needless(it).is_none())
                 });
-                let (index, _) = likeliest
-                    .ok_or_else(|| format!("no firing of {name} to name at {raised_at}s"))?;
+                let (index, _) = likeliest.ok_or_else(|| {
+                    Violation::NamedWithoutFiring.with(format!("{name} at {raised_at}s"))
+                })?;
                 named.insert(index);
             }
             previous_at = raised_at;
@@ -149,7 +197,7 @@ pub(super) fn names(batch: &Alert) -> Vec<&str> {
 }
 
 /// Each batch opens one incident, at least 15m after the previous one, and closes it.
-pub(super) fn check_incidents(sent: &[Sent]) -> Result<(), String> {
+pub(super) fn check_incidents(sent: &[Sent]) -> Result<(), Objection> {
     let (mut is_open, mut opened_at) = (BTreeMap::new(), Timestamp::ZERO);
     for Sent { at, notification, .. } in sent {
         let fires = !notification.is_resolved(&notification.alerts[0]);
@@ -158,13 +206,13 @@ pub(super) fn check_incidents(sent: &[Sent]) -> Result<(), String> {
             continue;
         }
         if is_known || *at < opened_at + secs(15 * MINUTE) {
-            return Err(format!("a second PagesMissed at {}s", second(*at)));
+            return Err(Violation::RepeatedPagesMissed.with(format!("at {}s", second(*at))));
         }
         opened_at = *at;
     }
 
-    if is_open.into_values().any(|it| it) {
-        return Err("a PagesMissed is never resolved".to_owned());
+    if let Some((key, _)) = is_open.into_iter().find(|(_, fires)| *fires) {
+        return Err(Violation::UnresolvedPagesMissed.with(format!("{key:?}")));
     }
     Ok(())
 }

@@ -1,0 +1,48 @@
+//! What the checkers conclude.
+
+use crate::model::PageOutcome;
+
+/// The text is the name under which a firing is counted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Verdict {
+    Held(&'static str),
+    Exempt(&'static str),
+    Violated(Violation),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Violation {
+    /// What the receivers got contradicts this outcome.
+    Untrue(PageOutcome),
+    LockoutWithoutOne,
+    WrongTimeForBackup,
+    ChangedAfterItsEnd,
+    /// It is Missed or Unknown, or was sent to the backup.
+    DoubtedWithoutFault,
+    ViewsDisagree,
+    LostAndUntold,
+    /// Like `LostAndUntold`, for a short firing that met no flush because of an outage.
+    UntoldBetweenFlushes,
+    NamedWithoutFault,
+    NamedWithoutFiring,
+    RepeatedPagesMissed,
+    UnresolvedPagesMissed,
+}
+
+impl Violation {
+    pub(super) fn with(self, details: impl Into<String>) -> Objection {
+        Objection { kind: self, details: details.into() }
+    }
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Objection {
+    pub(super) kind: Violation,
+    pub(super) details: String,
+}
+
+impl From<Objection> for String {
+    fn from(Objection { kind, details }: Objection) -> Self {
+        format!("{kind:?}: {details}")
+    }
+}
