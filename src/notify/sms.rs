@@ -6,7 +6,8 @@
 pub(super) const MAX_SEGMENTS: usize = 10;
 /// A segment holds one more, which stays unused if the next character needs two.
 const GSM_UNITS_PER_SEGMENT: usize = 152;
-const UCS2_UNITS_PER_SEGMENT: usize = 66;
+/// The segments would hold 660, but AWS's SMS service rejects more than this.
+const MAX_UCS2_UNITS: usize = 630;
 
 /// The characters that need two units in GSM-7.
 const ESCAPED: &str = "[]{}\\^|~€";
@@ -55,7 +56,7 @@ pub(super) fn length(text: &str) -> usize {
 pub(super) fn capacity(text: &str) -> usize {
     match Encoding::of(text) {
         Encoding::Gsm => MAX_SEGMENTS * GSM_UNITS_PER_SEGMENT,
-        Encoding::Ucs2 => MAX_SEGMENTS * UCS2_UNITS_PER_SEGMENT,
+        Encoding::Ucs2 => MAX_UCS2_UNITS,
     }
 }
 
@@ -80,7 +81,7 @@ mod tests {
 
     #[test]
     fn text_is_cut_by_its_encoding() {
-        for (character, kept) in [("ü", 1517), ("{", 758), ("°", 657), ("🔥", 328)] {
+        for (character, kept) in [("ü", 1517), ("{", 758), ("°", 627), ("🔥", 313)] {
             assert_eq!(truncate(&character.repeat(2000)), character.repeat(kept) + "...");
             assert_eq!(truncate(&character.repeat(kept + 1)), character.repeat(kept + 1));
         }

@@ -103,6 +103,11 @@ pub(crate) fn context() -> Arc<NotifyContext> {
     })
 }
 
+/// The annotation of [`with_long_text`], shortened to `kept` characters and an ellipsis.
+pub(crate) fn shortened_text(kept: usize) -> String {
+    format!("{}…{}", "汉".repeat(kept / 2), "汉".repeat(kept.div_ceil(2)))
+}
+
 /// Parses the receiver `team` from `yaml`, such as `webhook_configs: [{url: …}]`. A `global`
 /// section may come first, followed by a `---` line.
 pub(crate) fn receiver(yaml: &str) -> ReceiverConfig {

@@ -1,4 +1,4 @@
-//! Truncates text to a service's length limit, with the same results as Alertmanager.
+//! Truncates text to a service's length limit. A cut at the end gives Alertmanager's result.
 
 const ELLIPSIS: &str = "…";
 
@@ -13,6 +13,16 @@ pub(super) fn chars(text: &str, limit: usize) -> String {
     let mut cut: String = text.chars().take(limit - 1).collect();
     cut.push_str(ELLIPSIS);
     cut
+}
+
+/// Replaces the middle with `…`, so that `limit` characters remain. Returns `None` if the text fits.
+pub(super) fn middle(text: &str, limit: usize) -> Option<String> {
+    text.chars().nth(limit)?;
+
+    let kept = limit.saturating_sub(1);
+    let head: usize = text.chars().take(kept / 2).map(char::len_utf8).sum();
+    let tail: usize = text.chars().rev().take(kept.div_ceil(2)).map(char::len_utf8).sum();
+    Some([&text[..head], ELLIPSIS, &text[text.len() - tail..]].concat())
 }
 
 /// Truncates to `limit` bytes at a character boundary. Truncated text ends with `…`, or is all dots
@@ -33,12 +43,14 @@ mod tests {
     fn text_within_the_limit_is_unchanged() {
         assert_eq!(chars("größer", 6), "größer");
         assert_eq!(bytes("größer", 8), "größer");
+        assert_eq!(middle("größer", 6), None);
     }
 
     #[test]
     fn the_ellipsis_counts_toward_the_limit() {
         assert_eq!(chars("disk full", 8), "disk fu…");
         assert_eq!(bytes("disk full", 8), "disk …");
+        assert_eq!(middle("öl 35°C", 6).unwrap(), "öl…5°C");
     }
 
     #[test]

@@ -70,12 +70,13 @@ pub(super) fn select(data: &Data, ranked: &[(Rank, usize)]) -> Data {
     Data { alerts: alerts.collect(), ..data.clone() }
 }
 
-/// Truncates annotations to `max_chars`, and labels if they are very long.
+/// Shortens annotations to `max_chars`, and labels if they are very long. An annotation keeps both
+/// ends, because a job's output ends with its error.
 pub(super) fn shorten(data: &Data, max_chars: usize) -> Data {
-    let cut = |text: &str, max: usize| (text.len() > max).then(|| truncate::chars(text, max));
+    let label_chars = max_chars.max(MIN_LABEL_CHARS);
     let edit = Edit {
-        label: &|text| cut(text, max_chars.max(MIN_LABEL_CHARS)),
-        annotation: &|text| cut(text, max_chars),
+        label: &|text| (text.len() > label_chars).then(|| truncate::chars(text, label_chars)),
+        annotation: &|text| truncate::middle(text, max_chars),
         url: &|url| (url.len() > max_chars.max(MIN_URL_CHARS)).then(String::new),
     };
     edit.data(data)

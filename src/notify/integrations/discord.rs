@@ -141,10 +141,11 @@ mod tests {
             testing::alert(&[("alertname", "A")], &[("text", &text)], std::time::Duration::ZERO);
         let body = testing::send(&yaml, testing::notification(vec![long])).await.json();
         let cut = |limit: usize| serde_json::Value::from(format!("{}…", "x".repeat(limit - 1)));
+        let description = format!("{}…{}", "x".repeat(2047), "x".repeat(2048));
         let embed = &body["embeds"][0];
         assert_eq!(
             (&body["content"], &embed["title"], &embed["description"]),
-            (&cut(2000), &cut(256), &cut(4096))
+            (&cut(2000), &cut(256), &description.into())
         );
     }
 

@@ -422,7 +422,7 @@ mod tests {
         assert_eq!(summary, format!("{}…", "汉".repeat(1023)));
         let body = testing::send(yaml, with_long_text(170_000)).await.json();
         let text = &body["payload"]["custom_details"]["firing"][0]["annotations"]["text"];
-        assert!(text.as_str().unwrap().ends_with("汉…"));
+        assert!(text.as_str().unwrap().contains("汉…汉"));
         let body = testing::send(yaml, with_long_text(169_000)).await.json();
         assert_eq!(body["payload"]["custom_details"]["num_firing"], 1);
     }

@@ -196,10 +196,10 @@ mod tests {
         assert_eq!(
             seen[2].uri.query().unwrap(),
             format!(
-                "device=d&expire=7200&html=1&message=%3Cb%3E%26lt%3Beu%26gt%3B%3C%2Fb%3E{}%E2%80%A6&priority=1&retry=90&\
+                "device=d&expire=7200&html=1&message=%3Cb%3E%26lt%3Beu%26gt%3B%3C%2Fb%3E{half}%E2%80%A6{half}&priority=1&retry=90&\
                  sound=s&title={}%E2%80%A6&token=TOKEN&ttl=600&url=http%3A%2F%2Fx%2F~%2A&url_title=ut&user=u-firing",
-                character.repeat(1023 - 17),
-                character.repeat(249)
+                character.repeat(249),
+                half = character.repeat((1023 - 17) / 2)
             )
         );
         let query = seen[3].uri.query().unwrap();

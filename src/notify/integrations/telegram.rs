@@ -256,7 +256,7 @@ mod tests {
         assert_eq!(sent.seen[0].uri.path(), "/base/bot1:TOK/sendMessage");
         assert_eq!(
             sent.json(),
-            serde_json::json!({"chat_id": "-42", "disable_web_page_preview": "true", "text": format!("<{}…", "汉".repeat(4094))})
+            serde_json::json!({"chat_id": "-42", "disable_web_page_preview": "true", "text": format!("<{}", testing::shortened_text(4094))})
         );
         let body =
             send_with_handler(&yaml("MarkdownV2"), with_long_text(10), |_| accepted()).await.json();
@@ -272,7 +272,7 @@ mod tests {
         let text =
             send_with_handler(&html, with_long_text(4097), |_| accepted()).await.json()["text"]
                 .clone();
-        assert_eq!(text, format!("{}…", "汉".repeat(4095)));
+        assert_eq!(text, testing::shortened_text(4095));
     }
 
     #[tokio::test(start_paused = true)]

@@ -124,7 +124,7 @@ mod tests {
             );
             let body = testing::send(&yaml, with_long_text(20481)).await.json();
             assert_eq!(body["message_type"], sent);
-            assert_eq!(body["state_message"], format!("{}…", "汉".repeat(20479)));
+            assert_eq!(body["state_message"], testing::shortened_text(20479));
             assert_eq!(
                 (&body["entity_display_name"], &body["monitoring_tool"]),
                 (&"n".into(), &"t".into())

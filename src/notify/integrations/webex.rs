@@ -91,7 +91,7 @@ mod tests {
         let text = |sent: &testing::Sent| sent.json()["markdown"].as_str().unwrap().to_owned();
         // The limit is in bytes, so it applies although the text has fewer characters.
         let cut = text(&testing::send(&yaml, with_long_text(2480)).await);
-        assert_eq!((cut.len(), cut.chars().last()), (7437, Some('…')));
+        assert_eq!(cut, testing::shortened_text(2478));
         assert_eq!(text(&testing::send(&yaml, with_long_text(2479)).await), "汉".repeat(2479));
     }
 

@@ -203,7 +203,7 @@ async fn long_text_is_truncated() {
     let body: serde_json::Value = serde_json::from_slice(&sent.seen[1].body).unwrap();
     let text = |name: &str| body["fields"][name].as_str().unwrap().to_owned();
     assert_eq!(text("summary"), format!("{}…", "汉".repeat(254)));
-    assert_eq!(text("description"), format!("{}…", "汉".repeat(32_766)));
+    assert_eq!(text("description"), testing::shortened_text(32_766));
 }
 
 #[tokio::test]

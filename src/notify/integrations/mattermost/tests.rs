@@ -94,7 +94,7 @@ async fn lower_priorities_drop_unsupported_options() {
 
 #[tokio::test]
 async fn long_text_is_truncated() {
-    let cut = format!("{}…", "汉".repeat(16_382));
+    let cut = testing::shortened_text(16_382);
     let text = "text: '{{ .CommonAnnotations.text }}', webhook_url:";
     let body = testing::send(&MINIMAL_CONFIG.replace("webhook_url:", text), with_long_text(16_384))
         .await

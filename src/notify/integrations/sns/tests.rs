@@ -122,7 +122,7 @@ async fn long_messages_are_truncated_at_a_character_boundary() {
         assert_eq!(parameters(&sent)[1].len(), "Message=".len() + whole * 3);
         let sent = send(&yaml, with_long_text(whole + 1)).await;
         let parameters = parameters(&sent);
-        assert_eq!(parameters[1], format!("Message={}…", "汉".repeat(cut)));
+        assert_eq!(parameters[1], format!("Message={}", testing::shortened_text(cut)));
         assert_eq!(parameters[2], "MessageAttributes.entry.1.Name=truncated");
         assert_eq!(parameters[4], "MessageAttributes.entry.1.Value.StringValue=true");
     }

@@ -71,9 +71,31 @@ async fn a_unicode_text_keeps_its_summary_and_reason_in_ten_segments() {
 
     for page in [page(15, summary, &[]), long_link] {
         for text in texts(page).await {
-            assert!(text.encode_utf16().count() <= 670, "{text}");
+            assert!(text.encode_utf16().count() <= 630, "{text}");
             assert!(text.contains(summary) && text.contains(REASON), "{text}");
         }
+    }
+}
+
+#[tokio::test]
+async fn a_jobs_output_keeps_its_last_line() {
+    let error = "FATAL: disk quota exceeded";
+    let output = "copied table ‘orders’\n".repeat(40) + error;
+    let labels = [
+        ("alertname", "ExportFailed"),
+        ("instance", "db-1.example.org"),
+        ("severity", "critical"),
+        ("source", "cron"),
+    ];
+    let annotations = [
+        ("description", output.as_str()),
+        ("fallback_reason", REASON),
+        ("summary", "The job exited with status 1"),
+    ];
+    let alerts = vec![alert(&labels, &annotations, Duration::ZERO)];
+
+    for text in texts(Notification { fallback: true, ..notification(alerts) }).await {
+        assert!(text.contains(error) && text.encode_utf16().count() <= 630, "{text}");
     }
 }
 

@@ -70,7 +70,7 @@ mod tests {
         let yaml = MINIMAL_CONFIG
             .replace("url:", "payload: {message: '{{ .CommonAnnotations.text }}'}, url:");
         let body = testing::send(&yaml, with_long_text(30_000)).await.json();
-        assert_eq!(body["message"], format!("{}…", "汉".repeat(21_844)));
+        assert_eq!(body["message"], testing::shortened_text(21_844));
     }
 
     #[tokio::test]

@@ -191,7 +191,7 @@ mod tests {
         let text = "payload: {body: 'x{{ .CommonAnnotations.text }}', formatted_body: '<b>{{ .CommonAnnotations.text }}</b>'}, url:";
         let body =
             testing::send(&MINIMAL_CONFIG.replace("url:", text), with_long_text(7000)).await.json();
-        assert_eq!(body["body"], format!("x{}…", "汉".repeat(6665)));
+        assert_eq!(body["body"], format!("x{}", testing::shortened_text(6665)));
         assert_eq!((body.get("formatted_body"), body.get("format")), (None, None));
     }
 

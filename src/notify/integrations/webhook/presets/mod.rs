@@ -104,6 +104,6 @@ mod tests {
             assert!(!body(preset, resolved()).await.contains("/ack?"), "{preset}");
         }
         let sms = body(PRESETS[7], with_long_text(2000)).await;
-        assert_eq!(sms.chars().count(), "a".len() + 660);
+        assert_eq!(sms.chars().count(), "a".len() + 630);
     }
 }

@@ -103,7 +103,7 @@ mod tests {
         let text = "payload: {message: '{{ .CommonAnnotations.text }}', title: '{{ .CommonAnnotations.text }}'}, url:";
         let body =
             testing::send(&MINIMAL_CONFIG.replace("url:", text), with_long_text(1366)).await.json();
-        assert_eq!(body["message"], format!("{}…", "汉".repeat(1364)));
+        assert_eq!(body["message"], testing::shortened_text(1364));
         assert_eq!(body["title"], format!("{}…", "汉".repeat(82)));
     }
 

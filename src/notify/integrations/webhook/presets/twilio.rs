@@ -102,7 +102,7 @@ mod tests {
             MINIMAL_CONFIG.replace("form: {", "form: {Body: '{{ .CommonAnnotations.text }}', ");
         let body = testing::send(&yaml, with_long_text(1601)).await.body();
         let text = url::form_urlencoded::parse(body.as_bytes()).last().unwrap().1.into_owned();
-        assert_eq!(text, format!("{}…", "汉".repeat(1599)));
+        assert_eq!(text, testing::shortened_text(1599));
     }
 
     #[tokio::test]

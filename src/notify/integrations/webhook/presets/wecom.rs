@@ -85,7 +85,7 @@ mod tests {
             "payload: {markdown: {content: '{{ .CommonAnnotations.text }}'}}, url:",
         );
         for (characters, expected) in
-            [(1366, format!("{}…", "汉".repeat(1364))), (1365, "汉".repeat(1365))]
+            [(1366, testing::shortened_text(1364)), (1365, "汉".repeat(1365))]
         {
             let sent =
                 testing::send_with_handler(&yaml, with_long_text(characters), |_| ok(OK)).await;
