@@ -1,5 +1,7 @@
 //! `examples/alert-on-failure`.
 
+mod shells;
+
 use std::path::Path;
 use std::process::{Output, Stdio};
 
@@ -10,17 +12,28 @@ use tokio::process::Command;
 use super::ROUTING;
 use crate::harness::{Alertmanager, Release, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually};
 
-fn wrapper(tocsin: &Tocsin, arguments: &[&str]) -> Command {
+const WRAPPER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/alert-on-failure");
+
+fn search_path() -> String {
     let binaries = Path::new(env!("CARGO_BIN_EXE_tocsin")).parent().expect("a directory");
-    let mut command =
-        Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/examples/alert-on-failure"));
+    format!("{}:/usr/bin:/bin", binaries.display())
+}
+
+/// A command with the environment of a cron job.
+fn job_command(tocsin: &Tocsin, program: &str) -> Command {
+    let mut command = Command::new(program);
     command
-        .args(arguments)
         .env_clear()
-        .env("PATH", format!("{}:/usr/bin:/bin", binaries.display()))
+        .env("PATH", search_path())
         .env("HOME", tocsin.directory())
         .env("TOCSIN_URL", tocsin.url(""))
         .kill_on_drop(true);
+    command
+}
+
+fn wrapper(tocsin: &Tocsin, arguments: &[&str]) -> Command {
+    let mut command = job_command(tocsin, WRAPPER);
+    command.args(arguments);
     command
 }
 
@@ -51,6 +64,56 @@ async fn a_failure_fires_for_a_year_with_the_end_of_the_output() {
     assert!(description.ends_with("\n50000\n\u{fffd}\"C:\\new\" is full"), "{description}");
     assert!(alert["startsAt"].as_str() < Some(ago(-1).as_str()), "{alert}");
     assert!(alert["endsAt"].as_str() > Some(ago(-364 * 86_400).as_str()), "{alert}");
+}
+
+/// The lines that 0.10.0 documents.
+#[tokio::test]
+async fn a_released_line_keeps_its_labels() {
+    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").expect("the host name");
+    let labels =
+        json!({ "alertname": "ExportFailed", "instance": host.trim(), "severity": "critical" });
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    let start = ["ExportFailed", "severity=critical"];
+
+    for job in ["/usr/local/bin/export-orders", "export-orders --all", "false", "-- false"] {
+        wrapper(&tocsin, &start).args(job.split(' ')).output().await.expect("the wrapper");
+        assert_eq!(only_alert(&tocsin).await["labels"], labels, "{job}");
+
+        let output = wrapper(&tocsin, &start).arg("true").output().await.expect("the wrapper");
+        assert!(output.stderr.is_empty() && tocsin.firing("alertname").await.is_empty());
+    }
+}
+
+#[tokio::test]
+async fn a_variable_reaches_the_job_and_a_secret_stays_out_of_the_alert() {
+    // The arguments, the labels, what the job prints, and the number of warnings.
+    let cases: [(&str, &[&str], &str, usize); 8] = [
+        ("ENV=prod team=db --", &["ENV", "team"], ",,0", 0),
+        ("-- ENV=prod team=db PGPASSWORD=hunter2", &[], "prod,db,7", 0),
+        ("ENV=prod team=db PGPASSWORD=hunter2", &["ENV", "team"], "prod,,7", 2),
+        ("SECRET_KEY=hunter2 S3_TOKEN=hunter2", &[], ",,0", 2),
+        ("PGPASSWORD=hunter2 env --", &[], ",,7", 1),
+        ("PATH=/srv/data", &["PATH"], ",,0", 1),
+        ("K8S.POD=a Team=db", &["K8S.POD", "Team"], ",,0", 0),
+        ("-- timeout 1h PGPASSWORD=hunter2", &[], "", 0),
+    ];
+    let job = ["sh", "-c", "printf %s $ENV,$team,${#PGPASSWORD}; exit 1"];
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+
+    for (number, (line, labels, printed, warnings)) in cases.into_iter().enumerate() {
+        let mut command = wrapper(&tocsin, &[&format!("Job{number}")]);
+        let output = command.args(line.split(' ')).args(job).output().await.expect("the wrapper");
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(String::from_utf8_lossy(&output.stdout), printed, "{line}");
+        assert_eq!(errors.matches("=VALUE -- COMMAND").count(), warnings, "{line}: {errors}");
+        assert!(warnings == 0 || !errors.contains("hunter2"), "{errors}");
+
+        let alerts = tocsin.json(&format!("/api/v2/alerts?filter=alertname=Job{number}")).await;
+        let mut names: Vec<_> = alerts[0]["labels"].as_object().expect(line).keys().collect();
+        names.retain(|name| !["alertname", "instance"].contains(&name.as_str()));
+        assert_eq!(names, labels, "{line}");
+        assert!(!alerts.to_string().contains("hunter2"), "{alerts}");
+    }
 }
 
 #[tokio::test]
@@ -109,16 +172,20 @@ async fn the_output_and_status_are_passed_on_while_tocsin_is_down() {
 }
 
 #[tokio::test]
-async fn the_push_is_retried_until_tocsin_is_back() {
+async fn the_push_is_retried_until_tocsin_is_back_despite_a_signal() {
     let mut tocsin = TocsinBuilder::new(ROUTING).start().await;
     let socket = format!("unix:{}", tocsin.socket().display());
     for (name, url) in [("Port", tocsin.url("")), ("Socket", socket)] {
         tocsin.stop().await;
         let mut command = wrapper(&tocsin, &[name, "false"]);
-        let mut job = command.env("TOCSIN_URL", url).stderr(Stdio::piped()).spawn().unwrap();
+        command.env("TOCSIN_URL", url).stderr(Stdio::piped()).process_group(0);
+        let mut job = command.spawn().unwrap();
         let mut errors = BufReader::new(job.stderr.take().expect("a pipe")).lines();
         let warning = errors.next_line().await.unwrap().expect("a warning");
         assert!(warning.contains("retrying"), "{warning}");
+        let group = format!("-{}", job.id().expect("a process"));
+        let signal = Command::new("kill").args(["-TERM", "--", &group]).status().await;
+        assert!(signal.expect("kill").success());
 
         tocsin.start().await;
         assert_eq!(errors.next_line().await.unwrap(), None);
@@ -141,7 +208,7 @@ async fn a_503_is_retried_and_a_rejection_is_not() {
 
 /// A script that resolves `BackupOk` when it fails must still be reported missing.
 #[tokio::test]
-async fn a_success_is_a_heartbeat_only_with_count_resolved() {
+async fn a_success_counts_as_the_expected_alert_only_with_count_resolved() {
     let entries = "expected_alerts:
 - {name: any, matchers: [alertname=Export], within: 1h, count_resolved: true}
 - {name: firing, matchers: [alertname=Export], within: 1h}";
