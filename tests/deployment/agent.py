@@ -1,7 +1,7 @@
 """Runs in the guest. Executes the host's scripts, and mocks every outside service at 10.99.0.1.
 
-The mock logs each request since the boot to /run/requests, as `PATH STATUS:ALERTNAME...`. It rejects requests for /pager while
-/var/tmp/revoked exists.
+The mock logs each request since the boot to /run/requests, as `PATH STATUS:ALERTNAME...`. An expected alert also has `:NAME`.
+It rejects requests for /pager while /var/tmp/revoked exists.
 """
 
 import json
@@ -24,10 +24,14 @@ dnsmasq --no-resolv --local=/#/ --host-record=alertmanager-0,alertmanager.exampl
 """
 
 
+def describe(status: str, labels: dict[str, str]) -> str:
+    return ":".join([status, *(labels[name] for name in ("alertname", "expected") if name in labels)])
+
+
 class Mock(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         body = json.loads(self.rfile.read(int(self.headers.get("Content-Length", 0))) or "{}")
-        alerts = [f"{alert['status']}:{alert['labels']['alertname']}" for alert in body.get("alerts", [])]
+        alerts = [describe(alert["status"], alert["labels"]) for alert in body.get("alerts", [])]
         with REQUESTS.open("a") as log:
             print(self.path, *alerts, file=log)
 

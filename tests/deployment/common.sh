@@ -60,8 +60,16 @@ start_alertmanager() {
 save() {
   case $1 in
     /etc/default/tocsin)
-      sudo sed -i '/^#ARGS=/,$s/^#//' "$1"
+      if [[ $2 == *--delivery.pagers* ]]; then
+        sudo sed -i '/^#ARGS=/,$s/^#//' "$1"
+      else
+        sudo sed -i -e '/^ARGS=/{r /dev/stdin' -e 'd}' "$1" <<<"$2"
+      fi
       prints "${2%$'\n'}" cat "$1"
+      ;;
+    'alertmanager.yml, additions')
+      grep '^    - ' <<<"$2" | sudo sed -i '/^  routes:$/r /dev/stdin' /etc/prometheus/alertmanager.yml
+      curl -fsS -X POST localhost:9093/-/reload
       ;;
     /etc/prometheus/prometheus.yml) sudo tee "$1" <<<"$2rule_files: [rules.yml]" ;;
     *) sudo tee "$1" <<<"$2" ;;

@@ -1,25 +1,89 @@
 # shellcheck shell=bash
-# The forwarder's recipe with install.sh, and how systemd supervises the service.
+# The recipe for scripts, under cron and a timer, and how systemd supervises the service.
 
 step_the_recipe_works() {
   start_alertmanager
+  # Without the recipe's route, all jobs would share a group.
+  save /etc/prometheus/alertmanager.yml '
+route:
+  receiver: chat
+  group_by: [team]
+  group_wait: 5s
+  group_interval: 15s
+  routes:
+    - {matchers: [severity=critical], receiver: on-call}
+receivers:
+  - {name: chat}
+  - {name: on-call, webhook_configs: [{url: "http://hooks.example.org/pager"}]}'
   mkdir -p .cargo/bin
   ln -s /share/tocsin .cargo/bin
+  sudo install /share/checkout/tests/deployment/job.sh /usr/local/bin/export-orders
+
   guide_forward_alerts_with_systemd
+  guide_watch_a_cron_job
+  guide_use_a_systemd_timer
+  guide_push_with_curl
+  retry is_forwarded UploadFailed
 }
 
-has_no_alerts() { [ "$(curl -fsS localhost:9093/api/v2/alerts)" = '[]' ]; }
+step_the_forwarder_sends_its_heartbeat() { retry grep /ping/TOKEN /run/requests; }
 
-step_the_cron_job_fires_with_its_output_and_resolves() {
-  printf '#!/bin/sh\necho "The database is locked" >&2\nexit 1\n' | sudo tee /usr/local/bin/export-orders
-  sudo chmod 755 /usr/local/bin/export-orders
-  sudo sed -i 's/^0 3/* */' /etc/cron.d/export
-  retry is_forwarded ExportFailed
+step_a_stopped_service_cleans_up_and_pages() {
+  sudo systemctl start --no-block export
+  retry test -e /tmp/export.lock
+  sudo systemctl stop export
+  [ ! -e /tmp/export.lock ]
+  retry received 1 '/pager firing:ExportFailed$'
+  prints 'Cleaning up' curl -fsS localhost:9093/api/v2/alerts
+}
+
+# Prints a file of the recipe for the job $1. Only names and times differ, so that all jobs can run at once, every minute.
+copy_for() {
+  sed "s/ExportFailed/$1/; s/name: export/name: $1/; s/export-orders/& $1/; s/^0 3/* */; s/-k 1m 1h/-k 5s 20s/; s/27h/150s/" "$2"
+}
+
+schedule() {
+  local kind
+  for kind; do
+    save "/etc/cron.d/Cron$kind" "$(copy_for "Cron$kind" /etc/cron.d/export)"
+    save "/etc/systemd/system/Timer$kind.service" "$(copy_for "Timer$kind" /etc/systemd/system/export.service)"
+    save "/etc/systemd/system/Timer$kind.timer" $'[Timer]\nOnCalendar=minutely\nAccuracySec=1s'
+    sudo systemctl start "Timer$kind.timer"
+  done
+}
+
+# Succeeds if the pager has one notification of each broken job for each given status, and nothing else.
+pager_has_only() {
+  local status
+  for status; do
+    printf '/pager %s\n' "$status":{ExportFailed,{Cron,Timer}{Failed,Hung,Killed},ExpectedAlertMissing:{Cron,Timer}Missing}
+  done | sort | diff - <(grep ^/pager /run/requests | sort)
+}
+
+step_a_failed_a_hung_a_killed_and_a_missing_job_each_page_once() {
+  local job entries
+  schedule Failed Hung Killed Healthy
+  entries=$(for job in {Cron,Timer}{Failed,Hung,Killed,Healthy,Missing}; do copy_for "$job" /etc/tocsin/jobs.yml | tail -n +2; done)
+  sudo tee -a /etc/tocsin/jobs.yml <<<"$entries"
+
+  retry pager_has_only firing
   prints 'The database is locked' curl -fsS localhost:9093/api/v2/alerts
+}
 
-  sudo sed -i 's/exit 1/exit 0/' /usr/local/bin/export-orders
-  retry has_no_alerts
-  sudo rm /etc/cron.d/export
+step_the_next_success_resolves_each_page() {
+  touch /var/tmp/repaired
+  schedule Missing
+  sudo systemctl start export
+  retry pager_has_only firing resolved
+}
+
+step_healthy_jobs_notify_no_one() {
+  sleep 80 # one more run, and the group_interval
+  pager_has_only firing resolved
+
+  save /etc/tocsin/jobs.yml 'expected_alerts: []'
+  sudo rm /etc/cron.d/{export,Cron*}
+  sudo systemctl stop 'Timer*.timer'
 }
 
 step_the_jobs_user_cannot_read_secrets() {

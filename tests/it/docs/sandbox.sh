@@ -355,6 +355,7 @@ after_permanent() {
   # An upgrade keeps the user's files.
   cd "$work" || return
   sed -i 's/^route: {/&group_wait: 0s, /' /etc/tocsin/fallback.yml
+  sed s/27h/1s/ /etc/tocsin/jobs.yml >>/etc/tocsin/tocsin.yml
   sha256sum /etc/tocsin/* /etc/default/tocsin >edited
   sudo packaging/install.sh .cargo/bin/tocsin
   sha256sum --check edited
@@ -371,7 +372,10 @@ after_permanent() {
   sed -i 's/vector(0) > 1/vector(1)/' /etc/prometheus/rules.yml
   kill -HUP "$prometheus_pid"
   retry paged DiskFull 'on-call (pagerduty)'
-  retry grep -q 'heartbeat from' "$work/webhook.log"
+  retry paged ExportFailed 'on-call (pagerduty)'
+  retry paged ExpectedAlertMissing 'on-call (pagerduty)'
+  # The heartbeats before the first test page are the forwarder's.
+  retry grep -qz 'TocsinTestNotification.*heartbeat from' "$work/webhook.log"
 }
 
 before_deployment() {

@@ -1,5 +1,6 @@
 //! `examples/alert-on-failure`.
 
+mod recipe;
 mod shells;
 
 use std::path::Path;
