@@ -10,7 +10,9 @@ data:
     alerting:
       alertmanagers:
         - dns_sd_configs:
-            - names: [_web._tcp.alertmanager-operated.monitoring.svc.cluster.local]
+            - names: [alertmanager-operated.monitoring.svc.cluster.local]
+              type: A # or AAAA, in an IPv6 cluster
+              port: 9093
   # Logs in the liveness probe, and the commands that you run in the pod.
   client.yml: |
     basic_auth: {username: sender, password_file: password}
@@ -56,6 +58,7 @@ spec:
           image: registry.example.org/tocsin:0.11.0
           args:
             - --config.file=/etc/tocsin/prometheus.yml
+            - --heartbeat.url-file=/etc/tocsin/heartbeat.url
             - --web.config.file=/etc/tocsin/web.yml
             - --web.listen-address=:9095
             - --storage.path=/data

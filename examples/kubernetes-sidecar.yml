@@ -34,7 +34,9 @@ data:
             - targets: ["127.0.0.1:9095"]
           timeout: 2s # so that a hung tocsin does not hold up Prometheus
         - dns_sd_configs:
-            - names: [_web._tcp.alertmanager-operated.monitoring.svc.cluster.local]
+            - names: [alertmanager-operated.monitoring.svc.cluster.local]
+              type: A # or AAAA, in an IPv6 cluster
+              port: 9093
     scrape_configs:
       - job_name: tocsin
         static_configs:

@@ -19,8 +19,8 @@ REQUESTS = Path("/run/requests")
 NETWORK = """
 ip link add lan up type dummy
 ip address add 10.99.0.1/24 dev lan
-dnsmasq --no-resolv --local=/#/ --host-record=alertmanager-0,alertmanager.example.org,10.99.0.1 \
-  --srv-host=_web._tcp.alertmanager-operated.monitoring.svc.cluster.local,alertmanager.example.org,9093
+dnsmasq --no-resolv --local=/#/ --host-record=alertmanager-0,10.99.0.1 \
+  --host-record=alertmanager-operated.monitoring.svc.cluster.local,10.99.0.1
 """
 
 

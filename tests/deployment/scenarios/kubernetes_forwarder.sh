@@ -5,6 +5,7 @@ service_ip() { kubectl get service tocsin-forwarder --output=jsonpath='{.spec.cl
 
 step_the_recipe_works_under_the_restricted_profile() {
   guide_start_the_forwarder
+  retry grep /ping/TOKEN /run/requests
 }
 
 step_the_service_rejects_a_push_without_the_password() {
