@@ -62,7 +62,8 @@ pub struct PagerFacts {
     pub evidence: PageEvidence,
     /// What stood in the way while the page was due.
     pub obstacle: Option<Obstacle>,
-    /// Whether tocsin was following the notification log while the page was unconfirmed.
+    /// Whether tocsin was following the notification log while the page was unconfirmed. It was not
+    /// if a lockout only looked like an outage.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_log: bool,
 }
@@ -191,12 +192,13 @@ impl PagerFacts {
         let (stage, evidence) = (PageStage::GroupWait, PageEvidence::NotSent);
         Self { pager, group_wait, group_interval, stage, evidence, obstacle: None, has_log: false }
     }
+}
 
-    /// Notes that a request may have gone unseen.
-    pub fn lose_evidence(&mut self, why: LostEvidence) {
-        if self.evidence == PageEvidence::NotSent {
-            self.evidence = PageEvidence::Lost(why);
-        }
+impl PageEvidence {
+    /// The evidence once a request may have gone unseen.
+    #[must_use]
+    pub fn after_gap(self, why: LostEvidence) -> Self {
+        if self == Self::NotSent { Self::Lost(why) } else { self }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Follows each firing from its arrival until its outcome is final.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::open::{FactChanges, FiringKey, OpenFiring, OpenFirings, Span};
 use crate::engine::action::Action;
@@ -12,7 +13,7 @@ use crate::engine::report::RecordedFacts;
 use crate::engine::store::alerts::Origin;
 use crate::model::{
     Alert, AlertId, AtBackup, Change, ChangeOutcome, FiringFacts, FiringPhase, LostEvidence,
-    PageOutcome, PageStage, Timestamp, hash_labels,
+    PageOutcome, PageStage, PagerFacts, Timestamp, hash_labels,
 };
 
 /// Beyond this, a flapping alert's oldest firing is closed early.
@@ -215,10 +216,7 @@ impl Engine {
         if std::mem::replace(&mut facts.phase, FiringPhase::Read) != FiringPhase::Read {
             let lasted = span.ended_at.unwrap_or(now).since(span.began_at);
             for at in &mut facts.pagers {
-                at.lose_evidence(LostEvidence::NotWatched);
-                if at.stage == PageStage::GroupWait && lasted >= at.group_wait {
-                    at.stage = PageStage::GroupInterval;
-                }
+                *at = closed_unread(at, lasted);
             }
         }
         if matches!(facts.backup, AtBackup::Due(_) | AtBackup::Expected(_)) {
@@ -273,4 +271,13 @@ impl Engine {
             });
         }
     }
+}
+
+/// For a firing that is closed before the Alertmanagers have been read since its end.
+fn closed_unread(old: &PagerFacts, lasted: Duration) -> PagerFacts {
+    let stage = match &old.stage {
+        PageStage::GroupWait if lasted >= old.group_wait => PageStage::GroupInterval,
+        stage => stage.clone(),
+    };
+    PagerFacts { stage, evidence: old.evidence.after_gap(LostEvidence::NotWatched), ..old.clone() }
 }

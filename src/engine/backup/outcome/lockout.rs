@@ -4,7 +4,7 @@ use super::open::{FiringKey, Span};
 use crate::engine::engine::Engine;
 use crate::engine::store::direct_path::DirectPath;
 use crate::model::{
-    AlertId, AtBackup, FiringFacts, LostEvidence, Obstacle, PageEvidence, Timestamp,
+    AlertId, AtBackup, FiringFacts, LostEvidence, Obstacle, PageEvidence, PagerFacts, Timestamp,
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,15 +48,7 @@ impl Engine {
     pub(super) fn apply_lockout(&self, key: FiringKey, span: Span, facts: &mut FiringFacts) {
         let lost = self.lockout(key.0, key.1, facts).lost_evidence();
         for at in &mut facts.pagers {
-            if let (Some(why), None) = (lost, span.accepted_at) {
-                at.lose_evidence(why);
-            }
-
-            let was_locked_out =
-                lost.is_some() || at.evidence == PageEvidence::Lost(LostEvidence::LockedOut);
-            if was_locked_out && at.obstacle == Some(Obstacle::Outage) {
-                at.has_log = false;
-            }
+            *at = after_lockout(at, span, lost);
         }
     }
 
@@ -85,4 +77,15 @@ impl Engine {
         let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
         policy.is_some_and(|policy| policy.entries.iter().any(|entry| entry.is_unproven))
     }
+}
+
+fn after_lockout(old: &PagerFacts, span: Span, lost: Option<LostEvidence>) -> PagerFacts {
+    let evidence = match lost {
+        Some(why) if span.accepted_at.is_none() => old.evidence.after_gap(why),
+        _ => old.evidence,
+    };
+
+    let was_locked_out = lost.is_some() || evidence == PageEvidence::Lost(LostEvidence::LockedOut);
+    let is_false_outage = was_locked_out && old.obstacle == Some(Obstacle::Outage);
+    PagerFacts { evidence, has_log: old.has_log && !is_false_outage, ..old.clone() }
 }

@@ -1,7 +1,14 @@
 //! Adds what a round has shown to the facts of each open firing. None of it strands an alert.
+//!
+//! `stage`, `evidence` and `obstacle` each compute one fact from its old value and a `read`, and
+//! `update` puts them together.
 
-mod at_pager;
+mod evidence;
 mod flushes;
+mod obstacle;
+mod read;
+mod stage;
+mod update;
 mod watch;
 
 use std::collections::{BTreeMap, HashMap};
@@ -9,7 +16,7 @@ use std::sync::Arc;
 
 use smol_str::SmolStr;
 
-use self::at_pager::PagerRead;
+use self::read::PagerRead;
 use self::watch::{EntryRead, Watch};
 use super::clock::Clock;
 use super::entry::Entry;
@@ -18,7 +25,7 @@ use crate::engine::backup::outcome::open::{FactChanges, FiringKey, OpenFiring};
 use crate::engine::backup::pagers::paging::Paging;
 use crate::model::{
     AlertId, AtBackup, Fingerprint, FiringFacts, FiringPhase, LabelSet, PageEvidence, PageRoute,
-    PageStage, Timestamp, UpstreamMute,
+    PageStage, PagerFacts, Timestamp, UpstreamMute,
 };
 
 #[derive(Debug, Default)]
@@ -130,14 +137,16 @@ impl FactRound<'_> {
         let candidates = responsible(&self.reads, self.paging, labels);
         let mut is_read = true;
         for at in facts.pagers.iter_mut().filter(|at| at.stage != PageStage::Rerouted) {
-            let Some(mut read) = PagerRead::new(&candidates, id, firing, next_at, &at.pager) else {
+            let Some(mut read) = PagerRead::new(&candidates, id, firing, next_at, at) else {
                 continue;
             };
             if firing.span.accepted_at.is_some() && at.evidence != PageEvidence::Logged {
-                read.apply_time_intervals(self.paging, labels, at);
+                read.apply_time_intervals(self.paging, labels);
             }
-            is_read &= read.update(at, earlier);
-            self.awaits_retry |= read.awaits_retry(at);
+            let new = update::updated(&read, earlier);
+            is_read &= read.is_complete(&new);
+            self.awaits_retry |= read.awaits_retry(&new);
+            *at = new;
 
             if let PageStage::Muted(UpstreamMute::Inhibition(source)) = &mut at.stage {
                 let names = self.names.get_or_insert_with(|| alert_names(self.entries));
@@ -171,20 +180,18 @@ fn responsible<'a>(
 fn reroute(facts: &mut FiringFacts, routed: FiringFacts) {
     let is_replaced = !routed.pagers.is_empty();
     facts.route = routed.route;
-    for mut old in std::mem::replace(&mut facts.pagers, routed.pagers) {
+    for old in std::mem::replace(&mut facts.pagers, routed.pagers) {
         if let Some(new) = facts.pagers.iter_mut().find(|new| new.pager == old.pager) {
-            (new.evidence, new.obstacle, new.has_log) = (old.evidence, old.obstacle, old.has_log);
-            if old.stage != PageStage::Rerouted {
-                new.stage = old.stage;
-            }
+            let PagerFacts { group_wait, group_interval, .. } = *new;
+            let stage = if old.stage == PageStage::Rerouted { &new.stage } else { &old.stage };
+            *new = PagerFacts { group_wait, group_interval, stage: stage.clone(), ..old };
             continue;
         }
 
         let was_paged = matches!(old.evidence, PageEvidence::Logged | PageEvidence::Success);
         let may_be_missed = old.obstacle.is_some() && !is_replaced;
         if old.pager.integration().is_some() && (was_paged || may_be_missed) {
-            old.stage = PageStage::Rerouted;
-            facts.pagers.push(old);
+            facts.pagers.push(PagerFacts { stage: PageStage::Rerouted, ..old });
         }
     }
 }

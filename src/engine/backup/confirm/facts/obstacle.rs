@@ -1,0 +1,69 @@
+//! What stood in the way while a page was due. Of several, the most specific stays.
+//!
+//! | From | When | To |
+//! |---|---|---|
+//! | none | No Alertmanager has accepted it, or all have stopped | `Outage` |
+//! | none, `Outage` | It is overdue | `Deadline` |
+//! | any | A request of its type fails while it is unmuted, or it ends at a failing pager | `FailedRequests` |
+//! | none | A request failed while tocsin was down, or was hanging when it ended | `FailedRequests` |
+//! | any | It is muted within `group_wait` | none |
+//! | `FailedRequests`, `Outage` | The log places it between two flushes | none |
+
+use super::read::PagerRead;
+use crate::engine::backup::failing::health::IntegrationHealth;
+use crate::model::{AtBackup, LostEvidence, Obstacle, PageEvidence, PageStage};
+
+/// What this read or an earlier one has shown.
+pub(super) fn seen(read: &PagerRead<'_>, reached: &PageStage) -> Option<Obstacle> {
+    // `group_wait` exists to let an inhibiting alert arrive.
+    let is_muted_in_time =
+        matches!(reached, PageStage::Muted(_)) && read.entry.previous_at < read.due_at();
+    let old = if is_muted_in_time { None } else { read.old.obstacle };
+    let Some(from) = read.counted_from(reached) else { return old };
+
+    let ended_failing = read.has_ended() && read.health.is_some_and(IntegrationHealth::is_failing);
+    let has_failed = ended_failing || read.has_failed_since(from);
+    let had_failed = old == Some(Obstacle::FailedRequests);
+    let is_excused = (has_failed || had_failed) && read.excused().failed_requests;
+
+    let new = match reached {
+        PageStage::NotAccepted => Some(Obstacle::Outage),
+        _ if has_failed && !is_excused => Some(Obstacle::FailedRequests),
+        PageStage::Overdue { .. } => Some(Obstacle::Deadline),
+        _ if read.entry.have_all_stopped_since(read.firing.span.began_at) => Some(Obstacle::Outage),
+        _ => None,
+    };
+    if had_failed && is_excused { new } else { old.max(new) }
+}
+
+/// Adds what the log shows only once the firing has ended.
+pub(super) fn settled(
+    read: &PagerRead<'_>,
+    reached: &PageStage,
+    evidence: PageEvidence,
+    seen: Option<Obstacle>,
+) -> Option<Obstacle> {
+    if !read.has_ended() || !read.has_log() {
+        return seen;
+    }
+
+    let was_stranded = matches!(read.firing.facts.backup, AtBackup::Due(_) | AtBackup::Failed(_));
+    let is_excused = seen == Some(Obstacle::Outage) && !was_stranded && read.excused().outage;
+    if seen.is_some() && !is_excused {
+        return seen;
+    }
+
+    // After tocsin's restart, the counters do not show when their requests failed.
+    let may_have_failed = evidence == PageEvidence::Lost(LostEvidence::NotWatched)
+        && matches!(reached, PageStage::GroupInterval | PageStage::Flushed)
+        && read.health.is_some_and(|it| it.has_failed_requests && it.delivered_at < read.due_at());
+    (may_have_failed && !read.excused().failed_requests).then_some(Obstacle::FailedRequests)
+}
+
+/// For a firing that has been read since its end.
+pub(super) fn after_end(read: &PagerRead<'_>) -> Option<Obstacle> {
+    match read.old.obstacle {
+        None if read.was_hanging() => Some(Obstacle::FailedRequests),
+        old => old,
+    }
+}

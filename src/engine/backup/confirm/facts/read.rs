@@ -1,0 +1,192 @@
+//! What one round shows about one firing at one pager.
+
+use std::sync::Arc;
+
+use super::flushes::{self, Excused};
+use super::watch::EntryRead;
+use crate::engine::backup::confirm::tracked::Tracked;
+use crate::engine::backup::failing::health::IntegrationHealth;
+use crate::engine::backup::fallback::evidence::Mark;
+use crate::engine::backup::outcome::open::OpenFiring;
+use crate::engine::backup::pagers::paging::Paging;
+use crate::model::{
+    AlertId, Confirmation, FiringPhase, LabelSet, Obstacle, PageEvidence, PageStage, PagerFacts,
+    Timestamp,
+};
+
+pub(super) struct PagerRead<'a> {
+    /// The facts before this round.
+    pub(super) old: &'a PagerFacts,
+    pub(super) entry: &'a EntryRead<'a>,
+    id: AlertId,
+    pub(super) firing: &'a OpenFiring,
+    /// When the alert fired again. `tracked` is about its latest firing.
+    next_at: Option<Timestamp>,
+    pub(super) tracked: Option<&'a Tracked>,
+    /// What was stored about it, until an Alertmanager has been read.
+    pub(super) mark: Option<Mark>,
+    /// `None` unless it fires, and the entry has accepted it.
+    pub(super) state: Option<&'a Confirmation>,
+    pub(super) health: Option<&'a IntegrationHealth>,
+    /// What mutes its routes to the pager, by the copied configuration.
+    pub(super) time_mute: Option<Arc<str>>,
+    /// Whether such a mute has ended so recently that `state` may still show it.
+    pub(super) is_time_mute_over: bool,
+    pub(super) now: Timestamp,
+}
+
+impl<'a> PagerRead<'a> {
+    /// If several entries have the pager, one where the alert is overdue or confirmed counts.
+    pub(super) fn new(
+        entries: &[&'a EntryRead<'a>],
+        id: AlertId,
+        firing: &'a OpenFiring,
+        next_at: Option<Timestamp>,
+        old: &'a PagerFacts,
+    ) -> Option<Self> {
+        let all = entries.iter().map(|&read| {
+            let (mut tracked, mut mark, mut state) = (None, None, None);
+            if let Some(latest) = read.entry.alerts.get(&id) {
+                tracked = latest.subjects.iter().find(|it| it.expected.subject == old.pager);
+                if latest.subjects.is_empty() && next_at.is_none() {
+                    mark = latest.forwarded.mark;
+                }
+                if firing.span.ended_at.is_none() {
+                    state = latest.states.iter().find(|it| it.subject == old.pager);
+                }
+            }
+
+            Self {
+                old,
+                entry: read,
+                id,
+                firing,
+                next_at,
+                tracked,
+                mark,
+                state,
+                health: read.entry.health.of(old.pager.integration()),
+                time_mute: None,
+                is_time_mute_over: false,
+                now: read.round.began_at,
+            }
+        });
+
+        all.max_by_key(|it| {
+            (it.tracked.map(Tracked::is_overdue), it.is_logged(), it.health.is_some())
+        })
+    }
+
+    /// Applies the copied time intervals. Alertmanager lists a group's time mute as of its last flush,
+    /// and is asked again only after a deadline.
+    pub(super) fn apply_time_intervals(&mut self, paging: &Paging, labels: &LabelSet) {
+        let at = self.old;
+        self.time_mute = paging.time_mute(labels, &at.pager, self.until());
+        let deadline = at.group_wait + at.group_interval + self.entry.round.fallback_after;
+        let listed_as_of = self.until() - at.group_interval - deadline;
+        self.is_time_mute_over =
+            self.time_mute.is_none() && paging.time_mute(labels, &at.pager, listed_as_of).is_some();
+    }
+
+    /// Returns false if an ended firing must be read again.
+    pub(super) fn is_complete(&self, new: &PagerFacts) -> bool {
+        self.entry.error.is_none()
+            || new.evidence == PageEvidence::Logged
+            || new.stage == PageStage::GroupWait
+            || self.entry.round.sources.is_empty()
+            || self.firing.span.accepted_at.is_none()
+    }
+
+    /// Returns true if Alertmanager may still retry the page of an alert that is muted or has ended.
+    /// The log shows such a delivery only until the group's next flush, which omits the alert.
+    pub(super) fn awaits_retry(&self, new: &PagerFacts) -> bool {
+        let round = &self.entry.round;
+        let is_retrying = self.health.is_some_and(|it| {
+            it.request_failed_at > it.gave_up_at
+                && self.now < it.request_failed_at + round.fallback_after
+        });
+        is_retrying
+            && !round.by_counters
+            && new.evidence == PageEvidence::NotSent
+            && new.obstacle == Some(Obstacle::FailedRequests)
+            && (self.has_ended() || matches!(new.stage, PageStage::Muted(_)))
+    }
+
+    pub(super) fn is_logged(&self) -> bool {
+        let Some(tracked) = self.tracked else { return false };
+        let Some(entry) = tracked.confirmation(&self.entry.round) else { return false };
+
+        // An older entry counts only if this read shows it, up to the first one after the end.
+        let takes_older =
+            self.firing.facts.phase != FiringPhase::Read && self.entry.error.is_none();
+        if entry.at < self.firing.span.began_at && !takes_older {
+            return false;
+        }
+
+        // The next firing's page says nothing about this one.
+        self.next_at.is_none_or(|next| entry.at <= next)
+    }
+
+    pub(super) fn has_log(&self) -> bool {
+        self.entry.has_logs.unwrap_or(self.old.has_log)
+    }
+
+    pub(super) fn is_overdue(&self) -> bool {
+        self.state.is_some_and(|it| it.state.strands())
+    }
+
+    pub(super) fn has_ended(&self) -> bool {
+        self.firing.span.ended_at.is_some()
+    }
+
+    pub(super) fn until(&self) -> Timestamp {
+        self.firing.span.ended_at.unwrap_or(self.now)
+    }
+
+    pub(super) fn due_at(&self) -> Timestamp {
+        self.firing.span.began_at + self.old.group_wait
+    }
+
+    /// When its group has certainly been flushed with it, unmuted.
+    pub(super) fn flushed_by(&self) -> Timestamp {
+        let own = self.tracked.filter(|_| self.next_at.is_none());
+        let since = own.map(|it| it.deadline.waiting_since).max(self.firing.span.accepted_at);
+        since.unwrap_or(self.now) + self.old.group_wait.max(self.old.group_interval)
+    }
+
+    /// From which read on the counters can concern the alert. `None` if a mute has lasted.
+    pub(super) fn counted_from(&self, reached: &PageStage) -> Option<Timestamp> {
+        let was_listed =
+            self.firing.span.accepted_at.is_some_and(|it| self.entry.complete_at > Some(it));
+        let was_due = was_listed && self.now >= self.due_at();
+        match (&self.old.stage, reached) {
+            (
+                PageStage::Muted(_) | PageStage::Unreadable(_) | PageStage::NotAccepted,
+                PageStage::Muted(_),
+            ) => None,
+            (PageStage::Muted(_), PageStage::Unreadable(_)) => None,
+            (_, PageStage::Muted(_)) if !was_due => None,
+            // The end of a mute is noticed late.
+            (PageStage::Muted(_), _) => Some(self.now - self.entry.round.fallback_after),
+            _ => Some(self.now),
+        }
+    }
+
+    pub(super) fn has_failed_since(&self, time: Timestamp) -> bool {
+        self.health.is_some_and(|it| it.request_failed_at.max(it.gave_up_at) >= time)
+    }
+
+    /// A request that times out within `group_interval` of the end was hanging while the alert fired.
+    pub(super) fn was_hanging(&self) -> bool {
+        self.health.is_some_and(|it| it.timed_out_at >= self.now)
+            && self.entry.previous_at < self.until() + self.old.group_interval
+            && !matches!(self.old.stage, PageStage::Muted(_))
+            && !self.excused().failed_requests
+    }
+
+    pub(super) fn excused(&self) -> Excused {
+        let Some(health) = self.health else { return Excused::default() };
+        let fired = self.firing.span.began_at..self.until();
+        flushes::excused(self.entry, self.id, fired, self.old, health).unwrap_or_default()
+    }
+}

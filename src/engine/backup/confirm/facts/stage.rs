@@ -1,0 +1,110 @@
+//! How far a firing has come at a pager. The first row that applies wins.
+//!
+//! | The read shows that | Stage |
+//! |---|---|
+//! | It is overdue | `Overdue` |
+//! | The log has its page | `Flushed` |
+//! | It is muted | `Muted` |
+//! | It waits while its pager or its requests fail | `Failing` |
+//! | It is younger than `group_wait` | `GroupWait` |
+//! | No Alertmanager has accepted it | `NotAccepted` |
+//! | An Alertmanager gives no evidence | `Unreadable` |
+//! | Without the log, its deadline has passed without a failure | `PastDeadline` |
+//! | Its group need not have been flushed yet | `GroupInterval` |
+//! | None of these | `Flushed` |
+//!
+//! Alertmanager does not list an ended firing, so that keeps `Overdue`, `Muted`, `Unreadable` and
+//! `PastDeadline`.
+
+use std::sync::Arc;
+
+use super::read::PagerRead;
+use crate::model::{
+    ConfirmationState, ConfirmationSubject, Obstacle, PageEvidence, PageStage, UpstreamMute,
+};
+
+/// The backup's page that follows a withdrawn confirmation needs its reason.
+pub(super) fn once_logged(read: &PagerRead<'_>) -> PageStage {
+    if read.is_overdue() { overdue(read) } else { PageStage::Flushed }
+}
+
+/// The stage apart from `Failing`, which depends on the other facts.
+pub(super) fn reached(read: &PagerRead<'_>) -> PageStage {
+    if read.is_overdue() {
+        return overdue(read);
+    }
+
+    match (read.state.map(|it| &it.state), &read.old.stage) {
+        (Some(ConfirmationState::Muted(by)), _) | (None, PageStage::Muted(by))
+            if !(read.is_time_mute_over && matches!(by, UpstreamMute::Time(_))) =>
+        {
+            PageStage::Muted(by.clone())
+        }
+        (None, last @ PageStage::Overdue { .. }) => last.clone(),
+        // Alertmanager lists a group as muted only once it has flushed it.
+        (Some(ConfirmationState::Waiting { .. }) | None, _)
+            if let Some(interval) = &read.time_mute =>
+        {
+            PageStage::Muted(UpstreamMute::Time((**interval).into()))
+        }
+        _ if read.until() < read.due_at() => PageStage::GroupWait,
+        _ if read.firing.span.accepted_at.is_none() => PageStage::NotAccepted,
+        (Some(ConfirmationState::Unknown(why)), _) => PageStage::Unreadable(Arc::clone(why)),
+        (None, _) if let Some(why) = &read.entry.error => PageStage::Unreadable(Arc::clone(why)),
+        // It may have been muted.
+        (None, last @ PageStage::Unreadable(_)) => last.clone(),
+        (Some(ConfirmationState::NoFailureSeen { .. }), _) | (None, PageStage::PastDeadline) => {
+            PageStage::PastDeadline
+        }
+        _ if read.until() < read.flushed_by() => PageStage::GroupInterval,
+        _ => PageStage::Flushed,
+    }
+}
+
+/// `Failing` for an alert that waits while something fails, and otherwise the stage that it `reached`.
+pub(super) fn with_failures(
+    read: &PagerRead<'_>,
+    reached: PageStage,
+    evidence: PageEvidence,
+    obstacle: Option<Obstacle>,
+) -> PageStage {
+    let (Some(tracked), Some(confirmation)) = (read.tracked, read.state) else { return reached };
+    if matches!(reached, PageStage::Muted(_)) {
+        return reached;
+    }
+
+    let will_miss = tracked.has_failing_pager() || read.old.pager == ConfirmationSubject::Pager;
+    let has_failed =
+        obstacle == Some(Obstacle::FailedRequests) && evidence != PageEvidence::Success;
+    match confirmation.state {
+        ConfirmationState::Waiting { deadline, .. } if will_miss => {
+            PageStage::Failing { deadline: (deadline >= read.now).then_some(deadline) }
+        }
+        // The deadline shortens if the pager turns out to be failing.
+        ConfirmationState::Waiting { .. } if has_failed => PageStage::Failing { deadline: None },
+        ConfirmationState::NoFailureSeen { .. } if has_failed && !tracked.tally.is_settled() => {
+            PageStage::Failing { deadline: None }
+        }
+        _ => reached,
+    }
+}
+
+/// Only the log, or a failing pager's own counters, make a miss certain.
+fn overdue(read: &PagerRead<'_>) -> PageStage {
+    let round = &read.entry.round;
+    let (is_certain, has_failures) = match read.old.stage {
+        PageStage::Overdue { is_certain, has_failures } => {
+            (is_certain || round.has_logs(), has_failures)
+        }
+        _ => (true, false),
+    };
+    let (Some(tracked), Some(health)) = (read.tracked, read.health) else {
+        return PageStage::Overdue { is_certain, has_failures };
+    };
+
+    let has_own_failures = tracked.has_failing_pager() && !health.is_sharing;
+    PageStage::Overdue {
+        is_certain: if round.by_counters { has_own_failures } else { is_certain },
+        has_failures: has_failures || tracked.has_seen_failure(health),
+    }
+}
