@@ -105,7 +105,7 @@ impl Engine {
         let Some(open) = &self.delivery.outcomes else { return Vec::new() };
         let mut all = Vec::with_capacity(open.all.len());
         for (key, firing) in &open.all {
-            if let Some(stored) = self.alerts.get_by_id(key.0) {
+            if let Some(stored) = self.alerts.get_by_id(key.alert()) {
                 all.push((*key, firing.clone(), stored.alert.labels.clone()));
             }
         }

@@ -17,7 +17,7 @@ impl Engine {
     /// gone by the time that its outcome is final.
     pub(in crate::engine) fn note_candidate(
         &mut self,
-        key @ (id, starts_at): FiringKey,
+        key: FiringKey,
         facts: &FiringFacts,
         ended_at: Timestamp,
         pushed_at: Timestamp,
@@ -25,13 +25,15 @@ impl Engine {
         if !facts.may_page() || !self.old_rules().allow_pages_missed() {
             return;
         }
-        let delivery = &self.delivery;
+
+        let (id, delivery) = (key.alert(), &self.delivery);
         let (Some(plan), Some(stored)) = (&delivery.plan, self.alerts.get_by_id(id)) else {
             return;
         };
 
         // A rule's alert that has timed out may have ended right after its last push.
-        let fired_for = if stored.is_event() { ended_at } else { pushed_at }.since(starts_at);
+        let fired_for =
+            if stored.is_event() { ended_at } else { pushed_at }.since(key.pushed_start());
         let needs_no_page = |at: &PagerFacts| match at.evidence {
             PageEvidence::Logged => true,
             PageEvidence::Lost(_) => fired_for < at.group_wait,
@@ -54,7 +56,7 @@ impl Engine {
     pub(in crate::engine) fn queue_if_missed(
         &mut self,
         now: Timestamp,
-        key @ (id, starts_at): FiringKey,
+        key: FiringKey,
         facts: &FiringFacts,
         ended_at: Timestamp,
     ) {
@@ -62,7 +64,8 @@ impl Engine {
         if !self.missed.candidates.remove(&key) || self.is_replaying() {
             return;
         }
-        let delivery = &self.delivery;
+
+        let (id, delivery) = (key.alert(), &self.delivery);
         let (Some(plan), Some(stored)) = (&delivery.plan, self.alerts.get_by_id(id)) else {
             return;
         };
@@ -87,7 +90,7 @@ impl Engine {
             _ => stored.alert.summary(),
         };
         let is_certain = judgment.outcome() == PageOutcome::Missed;
-        let miss = Miss { labels, summary, starts_at, ended_at, is_certain };
+        let miss = Miss { labels, summary, starts_at: key.pushed_start(), ended_at, is_certain };
 
         let mut receivers = BTreeSet::new();
         for route in plan.routes.matching(labels) {

@@ -81,8 +81,8 @@ impl Engine {
         accepted_at: Option<Timestamp>,
     ) {
         let Some(open) = &mut self.delivery.outcomes else { return };
-        let key = (id, alert.starts_at.max(Timestamp::ZERO));
-        let resumed = open.all.extract_if(key..=(id, Timestamp::MAX), |_, _| true).last();
+        let key = FiringKey::new(id, alert.starts_at.max(Timestamp::ZERO));
+        let resumed = open.all.extract_if(key.onward(), |_, _| true).last();
         let (span, mut facts) = match resumed {
             Some((old_key, old)) => {
                 self.missed.candidates.remove(&old_key);
@@ -154,7 +154,7 @@ impl Engine {
                 // It may have ended or resumed during the round.
                 if old.span.ended_at.is_none() {
                     facts.phase = FiringPhase::Firing;
-                    facts.backup = self.backup_while_firing(now, key.0, &facts);
+                    facts.backup = self.backup_while_firing(now, key.alert(), &facts);
                 } else if read.phase == FiringPhase::Firing {
                     facts.phase = FiringPhase::Ended;
                 } else if old.facts.phase == FiringPhase::Ended && facts.phase == FiringPhase::Read
@@ -181,7 +181,8 @@ impl Engine {
         } else {
             touched.into_iter().flat_map(|id| open.of(id)).map(|(key, _)| *key).collect()
         };
-        for key @ (id, _) in keys {
+        for key in keys {
+            let id = key.alert();
             let (Some(old), Some(stored)) = (self.open(key), self.alerts.get_by_id(id)) else {
                 continue;
             };
@@ -224,7 +225,7 @@ impl Engine {
         }
 
         let outcome = facts.judge().outcome();
-        let stored = self.alerts.get_by_id(key.0);
+        let stored = self.alerts.get_by_id(key.alert());
         let is_counted = stored.is_none_or(|it| it.origin != Origin::Backup);
         if let (PageOutcome::Missed, Some(stored)) = (outcome, stored) {
             let name = stored.alert.name().into();
@@ -254,19 +255,14 @@ impl Engine {
         }
     }
 
-    fn report_facts(
-        &mut self,
-        now: Timestamp,
-        (id, starts_at): FiringKey,
-        facts: Arc<FiringFacts>,
-    ) {
+    fn report_facts(&mut self, now: Timestamp, key: FiringKey, facts: Arc<FiringFacts>) {
         self.revision += 1;
-        if let Some(stored) = self.alerts.get_by_id(id) {
+        if let Some(stored) = self.alerts.get_by_id(key.alert()) {
             let alert = hash_labels(&stored.alert.labels);
             self.delivery.outbox.reports.record_facts(RecordedFacts {
                 at: now,
                 alert,
-                starts_at,
+                starts_at: key.pushed_start(),
                 facts,
             });
         }

@@ -46,7 +46,7 @@ impl Engine {
 
     /// Corrects the first read after a firing's end, to which a lockout looks like an outage.
     pub(super) fn apply_lockout(&self, key: FiringKey, span: Span, facts: &mut FiringFacts) {
-        let lost = self.lockout(key.0, key.1, facts).lost_evidence();
+        let lost = self.lockout(key.alert(), key.pushed_start(), facts).lost_evidence();
         for at in &mut facts.pagers {
             *at = after_lockout(at, span, lost);
         }

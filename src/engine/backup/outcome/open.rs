@@ -4,14 +4,37 @@
 //! format.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::model::{AlertId, AtBackup, FiringFacts, PageOutcome, Timestamp};
 
-/// An alert, and its `startsAt` when it began to fire.
-pub(in crate::engine) type FiringKey = (AlertId, Timestamp);
+/// Identifies a firing by its alert, and that alert's `startsAt` when it began to fire.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(in crate::engine) struct FiringKey(AlertId, Timestamp);
+
+impl FiringKey {
+    pub(in crate::engine) const fn new(alert: AlertId, starts_at: Timestamp) -> Self {
+        Self(alert, starts_at)
+    }
+
+    pub(in crate::engine) const fn alert(self) -> AlertId {
+        self.0
+    }
+
+    /// What peers and the history know the firing by. It can be in the future, so take times from
+    /// the [`Span`].
+    pub(in crate::engine) const fn pushed_start(self) -> Timestamp {
+        self.1
+    }
+
+    /// This firing and the alert's later ones.
+    pub(super) const fn onward(self) -> RangeInclusive<Self> {
+        self..=Self(self.0, Timestamp::MAX)
+    }
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::engine) struct Span {
@@ -62,7 +85,7 @@ impl OpenFirings {
         &self,
         id: AlertId,
     ) -> impl DoubleEndedIterator<Item = (&FiringKey, &OpenFiring)> {
-        self.all.range((id, Timestamp::ZERO)..=(id, Timestamp::MAX))
+        self.all.range(FiringKey(id, Timestamp::ZERO).onward())
     }
 
     /// The facts of the alert's latest firing.
@@ -72,7 +95,7 @@ impl OpenFirings {
 
     /// Returns true if a later firing of the alert has paged this receiver of the backup.
     pub(in crate::engine) fn has_paged_since(&self, key: FiringKey, receiver: &Arc<str>) -> bool {
-        let mut later = self.of(key.0).filter(|(other, _)| **other > key);
+        let mut later = self.of(key.alert()).filter(|(other, _)| **other > key);
         later.any(
             |(_, it)| matches!(&it.facts.backup, AtBackup::Paged(to, _) if to.contains(receiver)),
         )

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::values::{self, at};
 use crate::engine::backup::missed::batch::{Batch, Miss};
 use crate::engine::backup::missed::queue::Queue;
-use crate::engine::backup::outcome::open::{FactChanges, Span, StoredFirings};
+use crate::engine::backup::outcome::open::{FactChanges, FiringKey, Span, StoredFirings};
 use crate::engine::persist::codec::Writer;
 use crate::engine::tests::sim::secs;
 use crate::model::{
@@ -22,8 +22,8 @@ fn facts() -> FiringFacts {
 
 pub(super) fn changes() -> FactChanges {
     FactChanges {
-        changed: vec![(facts(), vec![(AlertId(1), at(2))])],
-        closed: vec![(AlertId(3), at(4))],
+        changed: vec![(facts(), vec![FiringKey::new(AlertId(1), at(2))])],
+        closed: vec![FiringKey::new(AlertId(3), at(4))],
     }
 }
 
@@ -46,7 +46,8 @@ fn sample(name: &str, value: impl Serialize) -> (String, Vec<u8>) {
 
 pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
     let span = Span { began_at: at(1), accepted_at: Some(at(2)), ended_at: Some(at(3)) };
-    let stored: StoredFirings = vec![(Arc::new(facts()), vec![((AlertId(4), at(5)), span)])];
+    let stored: StoredFirings =
+        vec![(Arc::new(facts()), vec![(FiringKey::new(AlertId(4), at(5)), span)])];
     let (text, mute) = (|| Arc::<str>::from("a"), || UpstreamMute::Time("b".into()));
     let forced = || BackupCause::Forced;
     vec![

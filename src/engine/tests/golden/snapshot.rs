@@ -11,6 +11,7 @@ use serde_json::json;
 use super::values::{self, alert, at, destination, secs};
 use crate::engine::Loss;
 use crate::engine::backup::fallback::coverage::FallbackState;
+use crate::engine::backup::outcome::open::FiringKey;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::escalation::clocks::Clocks;
 use crate::engine::dispatch::firing::GroupFiring;
@@ -131,7 +132,7 @@ pub(super) fn engine() -> Engine {
         let lost = json!({"at": at(68), "loss": loss, "label_sets": [7]});
         engine.ledger.lost_events.insert(name.to_owned(), serde_json::from_value(lost).unwrap());
     }
-    engine.missed.candidates.insert((alerts[2].id, at(58)));
+    engine.missed.candidates.insert(FiringKey::new(alerts[2].id, at(58)));
     engine.missed.queues = super::records::missed_queues();
     engine
 }

@@ -62,12 +62,12 @@ impl FactReader {
         let mut changed = BTreeMap::<_, Vec<_>>::new();
         let mut closed = Vec::new();
         let open = std::mem::take(&mut self.open);
-        for of_alert in open.chunk_by(|(one, ..), (next, ..)| one.0 == next.0) {
+        for of_alert in open.chunk_by(|(one, ..), (next, ..)| one.alert() == next.alert()) {
             let mut earlier = None;
             let mut may_close = true;
             for (index, (key, old, labels)) in of_alert.iter().enumerate() {
                 let next_at = of_alert.get(index + 1).map(|(_, next, _)| next.span.began_at);
-                let facts = round.facts(key.0, old, labels, earlier.as_ref(), next_at);
+                let facts = round.facts(key.alert(), old, labels, earlier.as_ref(), next_at);
 
                 // They close in order, or an earlier one would be taken for the latest.
                 may_close &= is_final(&facts, old, clock.began_at);
