@@ -45,6 +45,7 @@ pub use super::outcome::facts::{
     PageRoute, PageStage, PagerFacts,
 };
 pub use super::outcome::judge::{PageOutcome, PageReason};
+pub use super::outcome::loss::PageLoss;
 pub use super::outcome::pages_missed::PagesMissed;
 pub use super::outcome::released::{Got, Progress};
 pub use super::outcome::words::{WordedOutcome, utc};

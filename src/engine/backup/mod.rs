@@ -8,8 +8,9 @@
 //! 4. `fallback` *strands* it, as it does an alert that no Alertmanager accepts. The pipeline then
 //!    lets the alert through to the backup.
 //!
-//! `outcome` records what they decide about each firing, for the views. If it has ended as Missed,
-//! `missed` tells the backup.
+//! `outcome` records what they decide about each firing. If those facts show that an ended firing has
+//! lost its page, `missed` wakes the backup with `PagesMissed`.
+//!
 //! `src/daemon/backup` does the reading for these decisions, and reports the result.
 
 pub(super) mod confirm;

@@ -8,7 +8,7 @@ use super::search::{Search, SearchEntry};
 use crate::history::format::facts::LastFacts;
 use crate::history::format::schema::timestamp;
 use crate::history::records::NotificationOutcome;
-use crate::model::{FiringFacts, HashedMap, IntegrationId, PageOutcome};
+use crate::model::{FiringFacts, HashedMap, IntegrationId, PageLoss, PageOutcome};
 
 /// How long before the period a firing's page is looked for.
 const PAGE_LOOKBACK_MILLIS: i64 = 24 * 3_600_000;
@@ -20,12 +20,13 @@ pub(super) fn entries(
     since: i64,
     alerts: Option<&HashedMap<()>>,
 ) -> rusqlite::Result<Vec<SearchEntry>> {
+    let is_page = |facts: &FiringFacts| facts.judge().outcome() == PageOutcome::ProbablyPaged;
     let outcome = |facts: &FiringFacts| {
         let is_for = |name: &String| pagers(facts).any(|id| *id.receiver == **name);
-        match facts.judge().outcome() {
+        match facts.loss() {
             _ if !search.receiver.as_ref().is_none_or(is_for) => None,
-            PageOutcome::Missed => Some(NotificationOutcome::Missed),
-            PageOutcome::ProbablyPaged if !search.only_failures => {
+            Some(PageLoss::Certain) => Some(NotificationOutcome::Missed),
+            _ if is_page(facts) && !search.only_failures => {
                 Some(NotificationOutcome::ProbablyPaged)
             }
             _ => None,
@@ -35,7 +36,6 @@ pub(super) fn entries(
     let mut found = LastFacts::find(connection, since, is_alert, |facts| outcome(facts).is_some())?;
 
     // Later facts, such as the firing's end, do not move its page.
-    let is_page = |facts: &FiringFacts| facts.judge().outcome() == PageOutcome::ProbablyPaged;
     found.date_by_first(connection, since.saturating_sub(PAGE_LOOKBACK_MILLIS), is_page)?;
 
     let mut shared = BTreeMap::<_, Vec<u64>>::new();

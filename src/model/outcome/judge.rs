@@ -140,11 +140,19 @@ impl Judgment<'_> {
 impl FiringFacts {
     #[must_use]
     pub fn judge(&self) -> Judgment<'_> {
-        let judgment =
-            |reason, pager| Judgment { reason: self.with_backup(reason), pager, facts: self };
-        let at_pagers = self.pagers.iter().map(|at| judgment(self.at_pager(at), Some(at)));
-        let first = at_pagers.min_by_key(|it| (it.outcome(), it.tone()));
-        first.unwrap_or_else(|| judgment(self.by_route(), None))
+        let first = self.judgments().min_by_key(|it| (it.outcome(), it.tone()));
+        first.unwrap_or_else(|| self.judgment(None))
+    }
+
+    /// One for each pager, or one for the route if it leads to none.
+    pub(super) fn judgments(&self) -> impl Iterator<Item = Judgment<'_>> {
+        let of_route = self.pagers.is_empty().then(|| self.judgment(None));
+        self.pagers.iter().map(|at| self.judgment(Some(at))).chain(of_route)
+    }
+
+    fn judgment<'a>(&'a self, pager: Option<&'a PagerFacts>) -> Judgment<'a> {
+        let reason = pager.map_or_else(|| self.by_route(), |at| self.at_pager(at));
+        Judgment { reason: self.with_backup(reason), pager, facts: self }
     }
 
     /// The part that concerns a receiver, or everything without a name. `None` unless the receiver

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::facts::{FiringFacts, Hold, PageEvidence, PageStage};
 use super::judge::{Judgment, PageOutcome, PageReason};
+use super::loss::PageLoss;
 use crate::model::confirmation::{Confirmation, ConfirmationState as State};
 use crate::model::log_entry::IntegrationId;
 
@@ -65,10 +66,8 @@ impl Judgment<'_> {
 impl FiringFacts {
     /// The pagers at which the report's `problems` list a Missed firing.
     pub fn missed_at(&self) -> impl Iterator<Item = &IntegrationId> {
-        let is_missed = self.judge().outcome() == PageOutcome::Missed;
-        (self.pagers.iter())
-            .filter(move |at| is_missed && self.at_pager(at).outcome() == PageOutcome::Missed)
-            .filter_map(|at| at.pager.integration())
+        let certain = self.losses().filter(|(loss, _)| *loss == PageLoss::Certain);
+        certain.filter_map(|(_, judgment)| judgment.pager?.pager.integration())
     }
 
     /// The `kind` in the report's `unnotified`, which leaves out the firings that became overdue.
@@ -94,9 +93,8 @@ impl FiringFacts {
                 && at.obstacle.is_none()
         });
         match self.judge().outcome() {
-            PageOutcome::Missed => true,
             PageOutcome::BackupPaged => self.pagers.is_empty() || !is_paged,
-            _ => false,
+            _ => self.loss() == Some(PageLoss::Certain),
         }
     }
 }

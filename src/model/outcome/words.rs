@@ -130,7 +130,9 @@ impl Judgment<'_> {
         words
     }
 
-    fn sentences(&self) -> String {
+    /// The reason alone.
+    #[must_use]
+    pub fn sentences(&self) -> String {
         let (to, kind) = match self.pager.map(|at| &at.pager) {
             Some(pager @ ConfirmationSubject::Integration(id)) => (pager.to_string(), &*id.kind),
             _ => ("a pager".to_owned(), "pager"),

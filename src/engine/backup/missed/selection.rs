@@ -1,4 +1,5 @@
-//! Selects the missed firings that the backup would have got if they had kept firing.
+//! Whom to wake for a lost page: the backup's receivers that would have got the firing if it had kept
+//! firing. [`FiringFacts::losses`] decides whether a page was lost.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,10 +8,7 @@ use super::batch::{Batch, Miss};
 use crate::engine::backup::outcome::open::FiringKey;
 use crate::engine::backup::pagers::mutes::muting_interval;
 use crate::engine::engine::Engine;
-use crate::model::{
-    ConfirmationSubject, FiringFacts, PageEvidence, PageOutcome, PageReason, PageStage, PagerFacts,
-    Timestamp,
-};
+use crate::model::{FiringFacts, PageEvidence, PageLoss, PageReason, PagerFacts, Timestamp};
 
 impl Engine {
     /// Called as a firing ends, because its last push, its acknowledgement and its inhibitor may be
@@ -77,19 +75,14 @@ impl Engine {
             return;
         }
 
-        let mut due = facts.clone();
-        due.pagers.retain(|at| !matches!(at.stage, PageStage::Muted(_) | PageStage::Rerouted));
-        if !needed_backup(&due) {
-            return;
-        }
-
-        let judgment = due.judge();
+        let wanted = facts.losses().filter(|(_, judgment)| judgment.is_wanted());
+        let Some((loss, judgment)) = wanted.min_by_key(|(loss, _)| *loss) else { return };
         let summary: &str = match judgment.reason {
             // Nothing else on the page points to the routes.
-            PageReason::NoRoute(_) => &judgment.words(),
+            PageReason::NoRoute(_) => &judgment.sentences(),
             _ => stored.alert.summary(),
         };
-        let is_certain = judgment.outcome() == PageOutcome::Missed;
+        let is_certain = loss == PageLoss::Certain;
         let miss = Miss { labels, summary, starts_at: key.pushed_start(), ended_at, is_certain };
 
         let mut receivers = BTreeSet::new();
@@ -107,19 +100,5 @@ impl Engine {
             queue.add(Batch::new(&miss, route), ended_at + facts.retry_time(), now);
             self.missed.is_unrecorded = true;
         }
-    }
-}
-
-/// `due` has only the pagers that were still due to get the firing when it ended.
-fn needed_backup(due: &FiringFacts) -> bool {
-    match due.judge().outcome() {
-        PageOutcome::Missed => !due.pagers.is_empty(),
-        // The fault that lost the evidence can have lost the page too.
-        PageOutcome::Unknown => due.pagers.iter().any(|at| {
-            let was_due =
-                at.pager != ConfirmationSubject::Alert && at.stage != PageStage::GroupWait;
-            was_due && at.has_log && at.obstacle.is_some()
-        }),
-        _ => false,
     }
 }

@@ -13,8 +13,8 @@ use crate::engine::dispatch::member::GroupMember;
 use crate::engine::engine::Engine;
 use crate::engine::store::alerts::Origin;
 use crate::model::{
-    Alert, AlertId, AtBackup, FiringFacts, FiringPhase, Hold, PageEvidence, PageOutcome,
-    PageReason, PageRoute, PageStage, Timestamp, UpstreamMute,
+    Alert, AlertId, AtBackup, FiringFacts, FiringPhase, Hold, PageEvidence, PageLoss, PageReason,
+    PageRoute, PageStage, Timestamp, UpstreamMute,
 };
 
 type Member<'a> = (&'a AggregationGroup, &'a GroupMember);
@@ -245,9 +245,10 @@ impl Engine {
 }
 
 fn is_lapse(facts: &FiringFacts) -> bool {
-    let judgment = facts.judge();
-    if !matches!(judgment.reason, PageReason::Failing { .. }) || facts.route != PageRoute::Pagers {
-        return judgment.outcome() == PageOutcome::Missed;
+    if !matches!(facts.judge().reason, PageReason::Failing { .. })
+        || facts.route != PageRoute::Pagers
+    {
+        return facts.loss() == Some(PageLoss::Certain);
     }
     facts.pagers.iter().any(|at| match at.stage {
         // A request that has succeeded since may have been the page.
