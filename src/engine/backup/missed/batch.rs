@@ -4,6 +4,7 @@
 //! format.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
@@ -15,8 +16,9 @@ const MAX_NAMES: usize = 10;
 pub(in crate::engine) struct Miss<'a> {
     pub(in crate::engine) labels: &'a LabelSet,
     pub(in crate::engine) summary: &'a str,
+    /// As it was pushed, so that peers agree on it.
     pub(in crate::engine) starts_at: Timestamp,
-    pub(in crate::engine) ended_at: Timestamp,
+    pub(in crate::engine) fired: Range<Timestamp>,
     /// False if the evidence was lost.
     pub(in crate::engine) is_certain: bool,
 }
@@ -57,7 +59,7 @@ impl Batch {
             count: 1,
             labels: short_line(&describe_labels(miss.labels)),
             summary: short_line(miss.summary.trim()),
-            fired: Some((miss.starts_at.min(miss.ended_at), miss.ended_at)),
+            fired: Some((miss.fired.start.min(miss.fired.end), miss.fired.end)),
         };
         Self {
             hash: alert_hash(&firing.build()),
@@ -167,7 +169,7 @@ mod tests {
                 labels,
                 summary,
                 starts_at: at(minutes.0),
-                ended_at: at(minutes.1),
+                fired: at(minutes.0)..at(minutes.1),
                 is_certain,
             },
             0,

@@ -2,6 +2,7 @@
 //! firing. [`FiringFacts::losses`] decides whether a page was lost.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::batch::{Batch, Miss};
@@ -17,7 +18,7 @@ impl Engine {
         &mut self,
         key: FiringKey,
         facts: &FiringFacts,
-        ended_at: Timestamp,
+        fired: Range<Timestamp>,
         pushed_at: Timestamp,
     ) {
         if !facts.may_page() || !self.old_rules().allow_pages_missed() {
@@ -30,8 +31,7 @@ impl Engine {
         };
 
         // A rule's alert that has timed out may have ended right after its last push.
-        let fired_for =
-            if stored.is_event() { ended_at } else { pushed_at }.since(key.pushed_start());
+        let fired_for = if stored.is_event() { fired.end } else { pushed_at }.since(fired.start);
         let needs_no_page = |at: &PagerFacts| match at.evidence {
             PageEvidence::Logged => true,
             PageEvidence::Lost(_) => fired_for < at.group_wait,
@@ -42,9 +42,9 @@ impl Engine {
         }
 
         let labels = &stored.alert.labels;
-        let is_held = delivery.silences.known_mute(id, ended_at).is_some()
-            || delivery.inhibitor.muted_by(plan, labels, ended_at, &mut Vec::new()).is_some()
-            || self.is_acknowledged(ended_at, id);
+        let is_held = delivery.silences.known_mute(id, fired.end).is_some()
+            || delivery.inhibitor.muted_by(plan, labels, fired.end, &mut Vec::new()).is_some()
+            || self.is_acknowledged(fired.end, id);
         if !is_held {
             self.missed.candidates.insert(key);
         }
@@ -56,7 +56,7 @@ impl Engine {
         now: Timestamp,
         key: FiringKey,
         facts: &FiringFacts,
-        ended_at: Timestamp,
+        fired: Range<Timestamp>,
     ) {
         // A replay lacks some of the evidence, so it takes the queues from the journal.
         if !self.missed.candidates.remove(&key) || self.is_replaying() {
@@ -70,7 +70,7 @@ impl Engine {
         let labels = &stored.alert.labels;
         // A silence may have been copied or compared only after the end.
         if plan.fallback.as_ref().is_none_or(|policy| policy.is_dropped_everywhere(labels))
-            || delivery.silences.known_mute(id, ended_at).is_some()
+            || delivery.silences.known_mute(id, fired.end).is_some()
         {
             return;
         }
@@ -83,7 +83,13 @@ impl Engine {
             _ => stored.alert.summary(),
         };
         let is_certain = loss == PageLoss::Certain;
-        let miss = Miss { labels, summary, starts_at: key.pushed_start(), ended_at, is_certain };
+        let miss = Miss {
+            labels,
+            summary,
+            starts_at: key.pushed_start(),
+            fired: fired.clone(),
+            is_certain,
+        };
 
         let mut receivers = BTreeSet::new();
         for route in plan.routes.matching(labels) {
@@ -91,13 +97,13 @@ impl Engine {
             // After a newer page, the end of this firing would read as that page's resolve.
             let is_outdated =
                 delivery.outcomes.as_ref().is_some_and(|it| it.has_paged_since(key, &to.receiver));
-            let is_muted = muting_interval(plan, route, ended_at).is_some();
+            let is_muted = muting_interval(plan, route, fired.end).is_some();
             if is_outdated || is_muted || !receivers.insert(&to.receiver) {
                 continue;
             }
 
             let queue = self.missed.queues.entry(Arc::clone(&to.receiver)).or_default();
-            queue.add(Batch::new(&miss, route), ended_at + facts.retry_time(), now);
+            queue.add(Batch::new(&miss, route), fired.end + facts.retry_time(), now);
             self.missed.is_unrecorded = true;
         }
     }

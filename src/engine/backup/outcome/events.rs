@@ -119,14 +119,15 @@ impl Engine {
         let Some(firing) = open.all.get_mut(&key).filter(|it| it.span.ended_at.is_none()) else {
             return;
         };
-        firing.span.ended_at = Some(at.min(now));
+        let fired = firing.span.began_at..at.min(now);
+        firing.span.ended_at = Some(fired.end);
         let mut facts =
             FiringFacts { phase: FiringPhase::Ended, ..FiringFacts::clone(&firing.facts) };
         if matches!(facts.backup, AtBackup::Idle | AtBackup::Expected(_)) {
             facts.backup = self.backup_while_firing(now, id, &facts);
         }
         facts.backup = self.backup_after_end(id, at, &facts.backup);
-        self.note_candidate(key, &facts, at.min(now), pushed_at);
+        self.note_candidate(key, &facts, fired, pushed_at);
         self.set_facts(now, key, facts);
     }
 
@@ -159,7 +160,7 @@ impl Engine {
                     facts.phase = FiringPhase::Ended;
                 } else if old.facts.phase == FiringPhase::Ended && facts.phase == FiringPhase::Read
                 {
-                    self.apply_lockout(key, old.span, &mut facts);
+                    self.apply_lockout(key.alert(), old.span, &mut facts);
                 }
                 self.set_facts(now, key, facts);
             }
@@ -231,7 +232,7 @@ impl Engine {
             let name = stored.alert.name().into();
             self.delivery.outbox.push(Action::LogMissed(name, Arc::new(facts.clone())));
         }
-        self.queue_if_missed(now, key, &facts, span.ended_at.unwrap_or(now));
+        self.queue_if_missed(now, key, &facts, span.began_at..span.ended_at.unwrap_or(now));
 
         self.set_facts(now, key, facts);
         if let Some(open) = &mut self.delivery.outcomes {

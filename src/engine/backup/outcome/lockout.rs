@@ -1,6 +1,6 @@
 //! Whether Prometheus has delivered a firing to an Alertmanager that tocsin cannot reach.
 
-use super::open::{FiringKey, Span};
+use super::open::Span;
 use crate::engine::engine::Engine;
 use crate::engine::store::direct_path::DirectPath;
 use crate::model::{
@@ -45,8 +45,8 @@ impl Engine {
     }
 
     /// Corrects the first read after a firing's end, to which a lockout looks like an outage.
-    pub(super) fn apply_lockout(&self, key: FiringKey, span: Span, facts: &mut FiringFacts) {
-        let lost = self.lockout(key.alert(), key.pushed_start(), facts).lost_evidence();
+    pub(super) fn apply_lockout(&self, id: AlertId, span: Span, facts: &mut FiringFacts) {
+        let lost = self.lockout(id, span.began_at, facts).lost_evidence();
         for at in &mut facts.pagers {
             *at = after_lockout(at, span, lost);
         }

@@ -30,7 +30,8 @@ pub(super) fn changes() -> FactChanges {
 /// It has the fields that are left out while they are empty.
 fn full_queue() -> Queue {
     let labels = &LabelSet::from_iter([("alertname", "Disk"), ("instance", "a")]);
-    let miss = Miss { labels, summary: "b", starts_at: at(1), ended_at: at(2), is_certain: false };
+    let miss =
+        Miss { labels, summary: "b", starts_at: at(1), fired: at(1)..at(2), is_certain: false };
     let mut queue = Queue::default();
     queue.add(Batch::new(&miss, 3), at(4), at(5));
     queue.open.push((at(6), AlertId(7)));

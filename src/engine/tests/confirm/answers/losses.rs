@@ -4,9 +4,9 @@ use super::run::reload;
 use super::told::{batches, names};
 use crate::engine::tests::confirm::failing_pagers::{Setup, config, site};
 use crate::engine::tests::confirm::must_page::route;
-use crate::engine::tests::sim::Answer;
-use crate::engine::tests::world::{MINUTE, NOTHING, World};
-use crate::model::PageOutcome;
+use crate::engine::tests::sim::{Answer, secs};
+use crate::engine::tests::world::{MINUTE, NOTHING, World, alert};
+use crate::model::{PageOutcome, utc};
 
 /// One Alertmanager with a log, at 0:05. Chat has the pager's type.
 fn lone() -> World {
@@ -48,6 +48,28 @@ fn a_page_that_a_crash_or_a_restart_loses_may_have_been_missed() {
         let counts = world.sidecar.engine.delivery().outcome_counts();
         assert!(counts.contains(&(PageOutcome::Unknown, 1)), "{counts:?}");
     }
+}
+
+#[test]
+fn an_event_with_only_an_end_is_told_with_its_arrival() {
+    let mut world = lone();
+    // The intake takes a missing start from the end.
+    let push_with_end = |world: &mut World, end| {
+        world.push(vec![alert("a", "", (end, end), world.now())]);
+    };
+    let arrived_at = world.now();
+    push_with_end(&mut world, arrived_at + secs(120 * MINUTE));
+    world.wait(15);
+    world.kill_alertmanagers();
+    world.wait(45);
+    world.restart_alertmanagers();
+    world.wait(20);
+    push_with_end(&mut world, arrived_at + secs(75));
+    world.wait(9 * MINUTE);
+
+    let told = Vec::from_iter(batches(&world).filter_map(|it| it.annotations.get("description")));
+    let fired = format!("fired {} to ", utc(arrived_at, "%b %-d %H:%M"));
+    assert!(told.len() == 1 && told[0].contains(&fired), "{told:?}");
 }
 
 #[test]
