@@ -28,7 +28,7 @@ pub enum Action {
     /// Push an alert that tocsin itself raises. The caller labels it like any pushed alert and
     /// passes it through `Engine::raised`.
     Raise(Box<Alert>),
-    /// Log that the final outcome of a firing of the alert with this name is Missed.
+    /// Log that a firing of the alert with this name has lost its page, or may have.
     LogMissed(SmolStr, Arc<FiringFacts>),
     /// Log a message for the operator.
     Notice(Notice),

@@ -52,13 +52,14 @@ pub enum NotificationOutcome {
     UpstreamNoFailureSeen,
     /// This and the rest are never stored. A search derives them from the firings.
     Missed,
+    PossiblyMissed,
     ProbablyPaged,
     NotForwarded,
 }
 
 impl NotificationOutcome {
     /// In the order of the discriminants.
-    pub(super) const ALL: [Self; 24] = [
+    pub(super) const ALL: [Self; 25] = [
         Self::Pending,
         Self::Notified,
         Self::Resolved,
@@ -81,6 +82,7 @@ impl NotificationOutcome {
         Self::UpstreamMisrouted,
         Self::UpstreamNoFailureSeen,
         Self::Missed,
+        Self::PossiblyMissed,
         Self::ProbablyPaged,
         Self::NotForwarded,
     ];
@@ -110,6 +112,7 @@ impl NotificationOutcome {
             Self::UpstreamMisrouted => "alertmanager_misrouted",
             Self::UpstreamNoFailureSeen => "alertmanager_no_failure_seen",
             Self::Missed => "missed",
+            Self::PossiblyMissed => "possibly_missed",
             Self::ProbablyPaged => "probably_paged",
             Self::NotForwarded => "not_forwarded",
         }

@@ -36,6 +36,7 @@ import { clock, duration, toMs } from './time.js';
 /** @type {Record<string, string>} */
 export const OUTCOMES = {
   missed: 'Missed',
+  possibly_missed: 'Possibly missed',
   probably_paged: 'Probably paged',
   not_forwarded: 'Not forwarded',
   notified: 'Notified',
@@ -135,7 +136,7 @@ function entryRow(entry, params, sorted) {
     <li class=${outcome}>
       <a data-row href=${linkTo('history', params, { alert, time })} aria-current=${isCurrent ? 'true' : null}>
         <time datetime=${at}>${clock(at)}</time>
-        ${icon(outcome.replace('alertmanager_', '').replace(/missed|not_forwarded|overdue|excluded|misrouted/, 'failed').replace('probably_paged', 'resolved'))}
+        ${icon(outcome.replace('alertmanager_', '').replace(/(possibly_)?missed|not_forwarded|overdue|excluded|misrouted/, 'failed').replace('probably_paged', 'resolved'))}
         <span class="what">
           <span class=${isMixed ? 'mixed' : null}>${alertNames(entry)}${!isMixed && labels}</span>
           <span class="faint">${isMixed && labels}<bdi>${leadingSummary(entry)}</bdi></span>

@@ -276,9 +276,6 @@ fn render(response: &Value, only_failed: bool, screen: Screen) -> String {
     let counts: Vec<String> = counts.collect();
     let counts = match text(&response["notifies"]) {
         _ if !counts.is_empty() => counts.join(", "),
-        _ if only_failed && response["confirms"] == true => {
-            "No missed page or failed notification is recorded. `tocsin report` lists the pages that may have been missed, as Unknown".to_owned()
-        }
         _ if only_failed => "No missed page or failed notification is recorded".to_owned(),
         _ if response["confirms"] == true => {
             "No notifications from tocsin, and none in the Alertmanagers' logs".to_owned()

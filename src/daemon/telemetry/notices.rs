@@ -6,7 +6,7 @@ use smol_str::SmolStr;
 
 use crate::engine::{Engine, Notice};
 use crate::model::{
-    FiringFacts, MatcherMistake, Notification, NotificationReason, Silence, Timestamp,
+    FiringFacts, MatcherMistake, Notification, NotificationReason, PageLoss, Silence, Timestamp,
     truncate_for_display,
 };
 
@@ -109,14 +109,17 @@ pub(crate) fn log_fallback_page(page: &Notification) {
 
 /// Logs the firings that one event has shown to be missed. A storm gets one line.
 pub(crate) fn log_missed(missed: &[(SmolStr, Arc<FiringFacts>)]) {
-    let Some((alert, facts)) = missed.first() else { return };
-    tracing::warn!(
-        component = "confirmation",
-        alert = &*truncate_for_display(alert),
-        num_alerts = missed.len(),
-        reason = facts.judge().words(),
-        "A page was missed. See `tocsin report`"
-    );
+    for (loss, was) in [(PageLoss::Certain, "was"), (PageLoss::Possible, "may have been")] {
+        let lost = Vec::from_iter(missed.iter().filter(|(_, facts)| facts.loss() == Some(loss)));
+        let Some((alert, facts)) = lost.first() else { continue };
+        tracing::warn!(
+            component = "confirmation",
+            alert = &*truncate_for_display(alert),
+            num_alerts = lost.len(),
+            reason = facts.judge().words(),
+            "A page {was} missed. See `tocsin report`"
+        );
+    }
 }
 
 /// Logs the firings that no Alertmanager of an entry has accepted. Returns true if there were any.

@@ -26,6 +26,7 @@ pub(super) fn entries(
         match facts.loss() {
             _ if !search.receiver.as_ref().is_none_or(is_for) => None,
             Some(PageLoss::Certain) => Some(NotificationOutcome::Missed),
+            Some(PageLoss::Possible) => Some(NotificationOutcome::PossiblyMissed),
             _ if is_page(facts) && !search.only_failures => {
                 Some(NotificationOutcome::ProbablyPaged)
             }

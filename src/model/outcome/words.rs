@@ -9,6 +9,7 @@ use super::facts::{
     PageRoute, PageStage, PagerFacts,
 };
 use super::judge::{Judgment, PageOutcome, PageReason, Tone};
+use super::loss::PageLoss;
 use crate::model::confirmation::{ConfirmationSubject, UpstreamMute};
 use crate::model::duration::format_duration;
 use crate::model::time::Timestamp;
@@ -126,6 +127,9 @@ impl Judgment<'_> {
         if matches!(self.facts.backup, AtBackup::Failed(_)) && self.outcome() != PageOutcome::Missed
         {
             words.push_str(" The backup's page has failed.");
+        }
+        if self.facts.loss() == Some(PageLoss::Possible) {
+            words.push_str(" The page may have been missed.");
         }
         words
     }

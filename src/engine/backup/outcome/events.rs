@@ -13,7 +13,7 @@ use crate::engine::report::RecordedFacts;
 use crate::engine::store::alerts::Origin;
 use crate::model::{
     Alert, AlertId, AtBackup, Change, ChangeOutcome, FiringFacts, FiringPhase, LostEvidence,
-    PageLoss, PageOutcome, PageStage, PagerFacts, Timestamp, hash_labels,
+    PageOutcome, PageStage, PagerFacts, Timestamp, hash_labels,
 };
 
 /// Beyond this, a flapping alert's oldest firing is closed early.
@@ -228,7 +228,9 @@ impl Engine {
         let outcome = facts.judge().outcome();
         let stored = self.alerts.get_by_id(key.alert());
         let is_counted = stored.is_none_or(|it| it.origin != Origin::Backup);
-        if let (Some(PageLoss::Certain), Some(stored)) = (facts.loss(), stored) {
+        if let Some(stored) = stored
+            && facts.loss().is_some()
+        {
             let name = stored.alert.name().into();
             self.delivery.outbox.push(Action::LogMissed(name, Arc::new(facts.clone())));
         }

@@ -57,7 +57,7 @@ impl Totals {
 }
 
 pub(crate) struct AnswerChecker {
-    views: Views,
+    pub(super) views: Views,
     names: &'static [&'static str],
     pub(super) firings: Vec<Firing>,
     pub(super) has_log: bool,
@@ -253,7 +253,7 @@ impl AnswerChecker {
         }
     }
 
-    /// Returns the exemption that a wrong outcome needs. docs/reference/rare-cases.md lists them.
+    /// Returns the exemption that a wrong outcome needs. docs/reference/outcomes.md lists them.
     fn check_truth(
         &self,
         world: &World,

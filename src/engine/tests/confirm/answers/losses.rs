@@ -5,7 +5,7 @@ use super::told::{batches, names};
 use crate::engine::tests::confirm::failing_pagers::{Setup, config, site};
 use crate::engine::tests::confirm::must_page::route;
 use crate::engine::tests::sim::{Answer, secs};
-use crate::engine::tests::world::{MINUTE, NOTHING, World, alert};
+use crate::engine::tests::world::{MINUTE, NOTHING, Views, World, alert};
 use crate::model::{PageOutcome, utc};
 
 /// One Alertmanager with a log, at 0:05. Chat has the pager's type.
@@ -48,6 +48,25 @@ fn a_page_that_a_crash_or_a_restart_loses_may_have_been_missed() {
         let counts = world.sidecar.engine.delivery().outcome_counts();
         assert!(counts.contains(&(PageOutcome::Unknown, 1)), "{counts:?}");
     }
+}
+
+#[test]
+fn every_view_shows_a_page_that_may_have_been_missed() {
+    let mut world = lone();
+    let mut views = Views::attach(&mut world);
+    world.fire("a");
+    world.wait(10);
+    world.kill_alertmanagers();
+    assert_eq!(told_after(&mut world, 35, "a"), ["a"]);
+
+    let history = views.get(&mut world, "history", "failures=true");
+    let explained = views.explain(&mut world, "a", None);
+    let report = views.report(&mut world);
+    for shown in [&history["events"], &explained["verdict"]["text"], &report["shouldHavePaged"]] {
+        assert!(shown.to_string().contains("The page may have been missed."), "{shown}");
+    }
+    assert_eq!(explained["verdict"]["pageOutcome"], "unknown");
+    assert_eq!(world.sidecar.logged_misses, 1);
 }
 
 #[test]

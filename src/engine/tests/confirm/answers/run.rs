@@ -2,8 +2,8 @@
 
 use super::checker::{AnswerChecker, Totals};
 use super::firing::GROUP_WAIT;
-use super::told::ToldChecker;
-use super::verdict::Objection;
+use super::told::{ToldChecker, batches, names};
+use super::verdict::{Objection, Violation};
 use crate::engine::Event;
 use crate::engine::tests::sim::{START, secs};
 use crate::engine::tests::world::{Alertmanager, MINUTE, STEP, World};
@@ -67,6 +67,27 @@ impl Run {
     pub(super) fn check_told(&self, totals: &mut Totals) -> Vec<Objection> {
         let Self { world, answers, reference } = self;
         ToldChecker { answers, world, reference }.check(totals)
+    }
+
+    /// `history --failed` must list every firing that a `PagesMissed` has named.
+    pub(super) fn check_history(&mut self) -> Result<(), Objection> {
+        let query = "failures=true&outcome=missed,possibly_missed&limit=1000";
+        let history = self.answers.views.get(&mut self.world, "history", query);
+        let mut listed = Vec::new();
+        for row in history["events"].as_array().unwrap() {
+            for it in row["names"].as_array().unwrap() {
+                let count = it["count"].as_u64().unwrap() as usize;
+                listed.extend(vec![it["name"].as_str().unwrap(); count]);
+            }
+        }
+
+        for name in batches(&self.world).flat_map(names) {
+            let Some(index) = listed.iter().position(|it| *it == name) else {
+                return Err(Violation::NamedButNotInHistory.with(name));
+            };
+            listed.swap_remove(index);
+        }
+        Ok(())
     }
 }
 

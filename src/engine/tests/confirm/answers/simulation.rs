@@ -112,6 +112,7 @@ fn run(seed: u64, faults: Faults, totals: &mut Totals) -> Played {
     }
 
     run.drain();
+    run.check_history()?;
     let mut objections = run.check_told(totals);
     run.answers.finish(&mut run.world, totals)?;
     run.world.sidecar.advance(secs(70 * MINUTE));
@@ -138,6 +139,7 @@ fn run_with_reloads(seed: u64, has_faults: bool, totals: &mut Totals) -> Played 
     }
 
     run.drain();
+    run.check_history()?;
     Ok(run.check_told(totals))
 }
 

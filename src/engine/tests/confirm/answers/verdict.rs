@@ -25,6 +25,7 @@ pub(super) enum Violation {
     UntoldBetweenFlushes,
     NamedWithoutFault,
     NamedWithoutFiring,
+    NamedButNotInHistory,
     RepeatedPagesMissed,
     UnresolvedPagesMissed,
 }
