@@ -1,14 +1,21 @@
-//! The deterministic core: alert store, forwarding ledger and the built-in Alertmanager.
+//! The deterministic core.
+//!
+//! A pushed alert enters through `intake` and is kept in `store`. Three parts then act on it:
+//!
+//! - `forwarding` tracks what is pending for each Alertmanager.
+//! - `backup` decides that Alertmanager should have paged and did not.
+//! - The built-in Alertmanager notifies receivers, including the backup. `routing` finds the alert's
+//!   routes, `dispatch` groups it, and `mute` has the silences and inhibitions. A group that is due
+//!   flushes through `dispatch::pipeline`, which queues an [`Action`] for the caller.
 //!
 //! Every decision is a function of state, event and time. [`Engine::handle`] applies an event, and
 //! [`Engine::poll`] fires the timers that are due. The engine has no clock, I/O, locks or
 //! randomness, and hash order never affects its results. Replaying the journal therefore reproduces
-//! the state.
+//! the state of [`Engine`].
 //!
-//! A pushed alert enters through `intake` and is kept in `store`, whose ledger tracks it for each
-//! Alertmanager. With an `alertmanager.yml`, `routing` finds its routes and `dispatch` adds it to
-//! their aggregation groups. A group that is due flushes through `dispatch::pipeline`, which asks
-//! the caller to send notifications by queueing an [`Action`].
+//! The backup's [`Confirmer`] is never replayed. It runs outside `Engine`, and holds what has been
+//! read from the Alertmanagers: their logs and counters, and each alert's deadline. Only its
+//! conclusions enter `Engine` as events. After a restart, it starts from those and reads again.
 
 mod accept;
 mod action;
