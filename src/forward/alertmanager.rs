@@ -335,16 +335,15 @@ impl Alertmanager {
         now: Timestamp,
         instant: Instant,
     ) -> Option<RejectedAlert> {
-        let sequence = batch.newest;
         let has_suspects = self.carries_suspects || self.bisector.waiting().next().is_some();
         if verdict != PostVerdict::Delivered && !has_suspects {
             self.suspects_since = self.queue.taken_since();
         }
 
-        let (reason, rejected) = match verdict {
+        match verdict {
             PostVerdict::Delivered | PostVerdict::Looped => {
                 self.mark_accepted(&batch.ids, now, instant);
-                return None;
+                None
             }
             PostVerdict::Rejected { error, permanent } => {
                 self.health.mark_healthy(now);
@@ -354,31 +353,29 @@ impl Alertmanager {
                 } else {
                     self.health.mark_blocked(&error, self.len(), now, instant);
                 }
-                (error.message, rejected)
+
+                let (id, is_repeat) = rejected?;
+                Some(RejectedAlert { id, sequence: batch.newest, reason: error.message, is_repeat })
             }
             PostVerdict::Failed { error, blames_server, retry_after } => {
-                let rejected = if blames_server {
+                if blames_server {
                     self.put_back(batch.ids, now, instant);
-                    None
                 } else if (self.health.failures() + 1).is_multiple_of(BISECT_RESET_FAILURES) {
                     let mut waiting = batch.ids;
                     waiting.extend(self.bisector.reset());
                     self.queue.put_back(&waiting, now);
-                    None
                 } else {
+                    // The failures of a distrusted Alertmanager reject no alert.
                     self.bisector.distrust(instant);
-                    self.bisector.record_failure(batch.ids, false, instant)
-                };
+                    self.bisector.record_failure(batch.ids, false, instant);
+                }
 
                 let until = instant + self.health.next_backoff(retry_after, jitter);
                 self.health.mark_failed(now, until);
                 self.health.log_outage(&error.message, self.len(), instant);
-                (error.message, rejected)
+                None
             }
-        };
-
-        let (id, is_repeat) = rejected?;
-        Some(RejectedAlert { id, sequence, reason, is_repeat })
+        }
     }
 
     fn mark_accepted(&mut self, ids: &[AlertId], now: Timestamp, instant: Instant) {
