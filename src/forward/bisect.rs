@@ -3,11 +3,11 @@
 //! The alerts of a failed batch are *suspects*. They get requests of their own, which alternate
 //! with the queue, so they never block other alerts. Each failure splits the batch in half.
 //!
-//! An alert that fails alone is rejected immediately if the status blames it. Otherwise it is
-//! rejected after [`MAX_ATTEMPTS`], and only if other alerts were accepted meanwhile. If an
-//! Alertmanager fails an empty request too, or accepts an alert that failed alone before, its
-//! failures do not count for [`DISTRUST_PERIOD`]. A rejected alert is retried, alone, each time the
-//! rule engine resends it.
+//! An alert that fails alone is rejected immediately if the status blames it, which
+//! `Manager::verify_rejection` has checked. Otherwise it is rejected after [`MAX_ATTEMPTS`], and only
+//! if other alerts were accepted meanwhile. If an Alertmanager fails an empty request too, or accepts
+//! an alert that failed alone before, its failures do not count for [`DISTRUST_PERIOD`]. A rejected
+//! alert is retried, alone, each time the rule engine resends it.
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::time::Duration;

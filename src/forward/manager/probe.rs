@@ -1,14 +1,11 @@
 //! Probes of idle Alertmanagers, and a report of how each request ended.
 
-use std::sync::Arc;
 use std::time::Duration;
-
-use bytes::Bytes;
 
 use super::Manager;
 use super::state::{Recipient, SendResult, TaskResult};
 use crate::forward::post::PostVerdict;
-use crate::model::{Accepted, Destination, Timestamp};
+use crate::model::{Accepted, Destination};
 
 /// Without a fallback: the probe interval, and how old a target's status may be when a request is sent.
 const PROBE_INTERVAL: Duration = Duration::from_secs(30);
@@ -48,9 +45,7 @@ impl Manager {
     }
 
     pub(super) async fn probe(self, to: Recipient) -> TaskResult {
-        let (path, timeout) = (Arc::clone(&self.0.options.id), to.entry.config.timeout);
-        let mut sent =
-            self.post(&to, Bytes::from_static(b"[]"), path, timeout, Timestamp::MAX).await;
+        let mut sent = self.post_empty(&to, &self.0.options.id, to.entry.config.timeout).await;
         // No alert is to blame for the failure of an empty list.
         if let SendResult::Responded { verdict, .. } = &mut sent {
             match verdict {

@@ -16,6 +16,9 @@ use crate::model::{
 
 /// Timeout of the empty request that diagnoses a failure.
 const EMPTY_POST_TIMEOUT: Duration = Duration::from_secs(2);
+/// How often a rejected alert is retried after an accepted empty list. A load balancer that
+/// alternates between a broken and a working proxy sends the first retry to the broken one.
+const REJECTION_RETRIES: usize = 2;
 
 impl Manager {
     /// Sends the latest states of these alerts to one Alertmanager, and reports the outcomes to the
@@ -45,11 +48,13 @@ impl Manager {
             None => Arc::clone(own),
         };
 
-        let body = self.body(&to, &states);
         self.require_recent_status(&to, &states);
-        let timeout = to.entry.config.timeout;
-        let sent = self.post(&to, body, Arc::clone(&path), timeout, first_timeout(&states)).await;
-        let sent = self.diagnose_failure(&to, sent, path).await;
+        let sent = self.post_alerts(&to, &states, &path).await;
+        let sent = if sent.is_rejected() {
+            self.verify_rejection(&to, sent, &states, &path).await
+        } else {
+            self.diagnose_failure(&to, sent, &path).await
+        };
 
         if let SendResult::Responded { verdict, tocsin, .. } = &sent {
             let outcome = match verdict {
@@ -114,13 +119,32 @@ impl Manager {
         json_cache.body(states, to.entry.relabels())
     }
 
+    async fn post_alerts(
+        &self,
+        to: &Recipient,
+        states: &[Accepted],
+        path: &Arc<str>,
+    ) -> SendResult {
+        let (body, timeout) = (self.body(to, states), to.entry.config.timeout);
+        self.post(to, body, Arc::clone(path), timeout, first_timeout(states)).await
+    }
+
+    pub(super) async fn post_empty(
+        &self,
+        to: &Recipient,
+        path: &Arc<str>,
+        timeout: Duration,
+    ) -> SendResult {
+        self.post(to, Bytes::from_static(b"[]"), Arc::clone(path), timeout, Timestamp::MAX).await
+    }
+
     /// Posts `body`. A handshake precedes each new connection and follows each failure, because a
     /// restarted Alertmanager must get the firing alerts first. It is also repeated periodically,
     /// because a connection to a proxy outlives the Alertmanager behind it.
     ///
     /// The handshake can take seconds, or hours if the machine sleeps. Nothing is sent from `until`
     /// on, when a firing alert in the body would read as resolved.
-    pub(super) async fn post(
+    async fn post(
         &self,
         to: &Recipient,
         body: Bytes,
@@ -174,13 +198,53 @@ impl Manager {
         }
     }
 
+    /// Checks a status that blames the alerts, because a proxy may respond with it to everything, as
+    /// nginx does for an expired client certificate. The rejection stands if an empty list is
+    /// accepted. A single alert, which would be dropped, must then also be rejected again.
+    async fn verify_rejection(
+        &self,
+        to: &Recipient,
+        mut sent: SendResult,
+        states: &[Accepted],
+        path: &Arc<str>,
+    ) -> SendResult {
+        // With a shorter timeout, an invalid alert would stay pending at a slow Alertmanager.
+        let probed = self.post_empty(to, path, to.entry.config.timeout).await;
+        match probed {
+            SendResult::Responded {
+                verdict: PostVerdict::Delivered | PostVerdict::Looped, ..
+            } => {}
+            SendResult::Responded {
+                verdict: PostVerdict::Rejected { error, .. },
+                tocsin,
+                took,
+            } => {
+                // Bisecting continues, because a target may reject empty lists but accept alerts.
+                let verdict =
+                    PostVerdict::Failed { error, blames_server: false, retry_after: None };
+                return SendResult::Responded { verdict, tocsin, took };
+            }
+            failed => return failed,
+        }
+
+        if states.len() == 1 {
+            for _ in 0..REJECTION_RETRIES {
+                sent = self.post_alerts(to, states, path).await;
+                if !sent.is_rejected() {
+                    break;
+                }
+            }
+        }
+        sent
+    }
+
     /// Determines whether the Alertmanager or the batch caused an ambiguous failure. If the
     /// Alertmanager accepts an empty list, the batch is to blame.
     async fn diagnose_failure(
         &self,
         to: &Recipient,
         sent: SendResult,
-        path: Arc<str>,
+        path: &Arc<str>,
     ) -> SendResult {
         let SendResult::Responded {
             verdict: PostVerdict::Failed { error, blames_server: false, .. },
@@ -192,7 +256,7 @@ impl Manager {
         };
 
         let timeout = to.entry.config.timeout.min(EMPTY_POST_TIMEOUT);
-        let probed = self.post(to, Bytes::from_static(b"[]"), path, timeout, Timestamp::MAX).await;
+        let probed = self.post_empty(to, path, timeout).await;
         self.report_attempt(&to.destination, &probed).await;
 
         let verdict = match probed {

@@ -154,6 +154,12 @@ pub(super) enum SendResult {
     },
 }
 
+impl SendResult {
+    pub(super) fn is_rejected(&self) -> bool {
+        matches!(self, Self::Responded { verdict: PostVerdict::Rejected { .. }, .. })
+    }
+}
+
 impl State {
     pub(super) fn new(seed: u64, known: watch::Sender<KnownTargets>) -> Self {
         Self {

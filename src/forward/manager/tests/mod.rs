@@ -40,6 +40,8 @@ enum Behavior {
     Up,
     Down,
     Status(u16),
+    /// Responds to the next posts with these statuses, and is then up.
+    Statuses(Vec<u16>),
     /// A proxy that responds with 200 and a login page.
     LoginPage,
     Hangs,
@@ -49,6 +51,8 @@ enum Behavior {
     /// The request's task panics after this time.
     Panics(Duration),
     Rejects(&'static str),
+    /// Also takes 5s for each post.
+    RejectsSlowly(&'static str),
     /// Fails requests that contain an alert whose name has this prefix. Status 0 drops the
     /// connection.
     FailsOn(&'static str, u16),
@@ -56,6 +60,7 @@ enum Behavior {
     HangsOn(&'static str),
     /// Responds to such requests with 503 and `Retry-After`.
     Defers(&'static str),
+    /// Rejects empty lists, and the alert `invalid`.
     RejectsProbes,
     RetryAfter(Duration),
     Tocsin(&'static str),
@@ -104,6 +109,15 @@ impl Network {
             .iter()
             .find(|(host, _)| url.contains(*host))
             .map_or(Behavior::Up, |(_, behavior)| behavior.clone())
+    }
+
+    /// See [`Behavior::Statuses`].
+    fn take_status(&self, url: &str) -> u16 {
+        let mut behaviors = self.behaviors.lock().expect("lock is not poisoned");
+        match behaviors.iter_mut().find(|(host, _)| url.contains(*host)) {
+            Some((_, Behavior::Statuses(codes))) if !codes.is_empty() => codes.remove(0),
+            _ => 200,
+        }
     }
 
     /// The names of the alerts that `host` accepted, in order.
@@ -163,6 +177,11 @@ async fn respond_by_content(
         Behavior::Rejects(name) if has(name) => {
             Ok(PostResponse { body: format!("\"bad {name}\"\n"), ..status(400) })
         }
+        Behavior::RejectsSlowly(name) => {
+            let pause = tokio::time::sleep(Duration::from_secs(5));
+            tokio::time::timeout(timeout, pause).await.map_err(|_elapsed| failed("timed out"))?;
+            Ok(status(if has(name) { 400 } else { 200 }))
+        }
         Behavior::FailsOn(name, 0) if has(name) => Err(failed("connection lost")),
         Behavior::FailsOn(name, code) if has(name) => Ok(status(code)),
         Behavior::HangsOn(name) if has(name) => {
@@ -172,7 +191,7 @@ async fn respond_by_content(
         Behavior::Defers(name) if has(name) => {
             Ok(PostResponse { retry_after: Some(Duration::from_secs(1)), ..status(503) })
         }
-        Behavior::RejectsProbes if alerts.is_empty() => Ok(status(400)),
+        Behavior::RejectsProbes if alerts.is_empty() || has("invalid") => Ok(status(400)),
         _ => Ok(status(200)),
     }
 }
@@ -201,6 +220,7 @@ impl Post for Client {
                     return Err(failed("connection refused"));
                 }
                 Behavior::Status(code) => return Ok(status(code)),
+                Behavior::Statuses(_) => response = status(network.take_status(&request.url)),
                 Behavior::LoginPage => {
                     return Ok(PostResponse { is_web_page: true, ..status(200) });
                 }

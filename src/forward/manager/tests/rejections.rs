@@ -224,3 +224,68 @@ async fn an_alertmanager_stops_failing_when_its_only_blocked_alert_times_out() {
         assert_eq!(rig.metric("tocsin_alertmanager_failing", "am"), Some(failing));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_proxy_that_rejects_everything_is_one_outage_and_costs_no_alert() {
+    for code in [400, 413, 422] {
+        let rig = Rig::with(&["am"], |_| {}).await;
+        rig.network.set("am", Behavior::Status(code));
+        rig.push([rig.firing(numbered(0..3)), rig.resolved(numbered(3..5))].concat());
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        rig.network.set("am", Behavior::Up);
+        tokio::time::sleep(Duration::from_secs(30)).await;
+
+        let mut names = rig.network.names("am");
+        names.sort();
+        assert_eq!(names, numbered(0..5), "{code}");
+        let outages = rig.store.outages.lock().unwrap();
+        assert_eq!(outages.iter().filter(|(has_started, _)| *has_started).count(), 1, "{code}");
+    }
+}
+
+/// In each case, the second request is the empty list.
+#[tokio::test(start_paused = true)]
+async fn an_accepted_empty_list_does_not_prove_an_alert_invalid() {
+    for codes in [
+        vec![400, 200],
+        vec![400, 200, 400],
+        vec![400, 200, 400, 502],
+        vec![500, 200, 500, 500, 500],
+    ] {
+        let rig = Rig::with(&["am"], |_| {}).await;
+        rig.network.set("am", Behavior::Statuses(codes.clone()));
+        rig.push(rig.firing(numbered(0..1)));
+        tokio::time::sleep(Duration::from_secs(30)).await;
+        assert_eq!(rig.network.names("am"), numbered(0..1), "{codes:?}");
+        assert_eq!(rig.rejected(), [], "{codes:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_invalid_alert_is_dropped_even_if_it_is_the_only_one() {
+    for behavior in [
+        Behavior::Rejects("alert"),
+        Behavior::RejectsSlowly("alert"),
+        Behavior::FailsOn("alert", 413),
+        Behavior::FailsOn("alert", 422),
+    ] {
+        let rig = Rig::with(&["am"], |_| {}).await;
+        rig.network.set("am", behavior.clone());
+        rig.push(rig.firing(numbered(0..1)));
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        assert_eq!((rig.rejected().len(), rig.network.attempts("am")), (1, 3), "{behavior:?}");
+        assert_eq!(rig.metric("tocsin_alertmanager_failing", "am"), Some(0.0), "{behavior:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_invalid_alert_blocks_no_other_at_a_target_that_rejects_empty_lists() {
+    let rig = Rig::with(&["am"], |_| {}).await;
+    rig.network.set("am", Behavior::RejectsProbes);
+    for round in 0..3 {
+        rig.push(rig.firing(["invalid".to_owned()]));
+        rig.push(rig.firing(numbered(round * 50..(round + 1) * 50)));
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        assert_eq!(rig.network.names("am").len(), (round + 1) * 50);
+    }
+}
