@@ -139,11 +139,6 @@ impl Alertmanager {
         self.health.is_failing()
     }
 
-    /// Whether the last request failed, and its connection may still be open.
-    pub(super) fn is_failing_while_connected(&self) -> bool {
-        self.is_failing() && self.restart.handshake() == Handshake::Done
-    }
-
     /// When the next timer expires: backoff, suspect retry, hold check or probe.
     pub(super) fn next_timeout(&self, now: Instant, probe_interval: Duration) -> Option<Instant> {
         if let Some(until) = self.health.backoff(now) {

@@ -262,7 +262,6 @@ impl Manager {
                     continue;
                 }
 
-                let is_failing = alertmanager.is_failing_while_connected();
                 let Some(step) = alertmanager.next_step(max, probe_interval, now) else { continue };
                 let to = Recipient {
                     destination: alertmanager.destination.clone(),
@@ -270,7 +269,7 @@ impl Manager {
                     started_at: alertmanager.restart().started_at(),
                     observed: alertmanager.observed.clone(),
                     healthy_since: alertmanager.health.healthy_since,
-                    is_failing,
+                    is_failing: alertmanager.is_failing(),
                 };
 
                 let store = Arc::clone(&self.0.store);

@@ -107,10 +107,6 @@ impl Restart {
         self.started_at
     }
 
-    pub(super) fn handshake(&self) -> Handshake {
-        self.handshake
-    }
-
     pub(super) fn is_resend_due(&self) -> bool {
         matches!(self.resend, Resend::Due(_))
     }

@@ -82,7 +82,7 @@ impl Manager {
         let now = (self.0.options.clock)();
         let is_repeat = |state: &Accepted| state.is_late_event && state.change.is_none();
         let is_late = |state: &Accepted| {
-            (state.alert.updated_at < to.healthy_since || is_repeat(state))
+            (to.is_failing || state.alert.updated_at < to.healthy_since || is_repeat(state))
                 && state.alert.is_resolved_at(now)
         };
         if !states.iter().any(is_late) {

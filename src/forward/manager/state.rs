@@ -45,8 +45,7 @@ pub(super) struct Recipient {
     pub(super) observed: Observed,
     /// When its last outage ended.
     pub(super) healthy_since: Timestamp,
-    /// Whether the last request failed on an open connection. A connection to a proxy survives a
-    /// restart of the Alertmanager behind it.
+    /// Whether the last request failed.
     pub(super) is_failing: bool,
 }
 

@@ -211,6 +211,21 @@ async fn a_resolve_from_the_last_backoff_before_a_restart_does_not_end_a_newer_f
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_resolve_from_the_last_backoff_of_an_outage_does_not_end_a_newer_firing() {
+    for outage in [Behavior::Down, Behavior::Status(429)] {
+        let rig = idle().await;
+        rig.network.set("am", outage.clone());
+        rig.push(rig.firing(numbered(0..1)));
+        rig.settle().await;
+        rig.push(rig.resolved(["again", "ended"].map(str::to_owned)));
+        rig.settle().await;
+
+        rig.network.firing.lock().unwrap().insert("again".to_owned(), (rig.clock)());
+        assert_eq!(after_repair(&rig).await, ["alert0000", "ended"], "{outage:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_alert_that_times_out_while_a_late_resolve_is_checked_is_left_out() {
     let rig = idle().await;
     rig.network.set("am", Behavior::Down);
