@@ -157,3 +157,31 @@ async fn only_the_resolves_of_events_from_before_a_restart_wait_for_other_sender
         assert_eq!(rig.network.names("am").split_off(7), ["repeated", "pending"]);
     }
 }
+
+/// That replica has run too long for a hold, so the resolve could close another sender's incident.
+#[tokio::test(start_paused = true)]
+async fn a_resolve_is_not_repeated_to_an_older_replica_behind_the_same_address() {
+    let rig = Rig::with(&["am"], |_| {}).await;
+    for minutes in [60, 0] {
+        rig.push(vec![valid_for(&rig, "job", minutes)]);
+        wait(1).await;
+    }
+
+    rig.network.started.lock().unwrap().insert("am".to_owned(), -3600);
+    wait(5).await;
+    assert_eq!(rig.network.names("am"), ["job", "job"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_event_is_resent_after_a_restart_that_another_task_saw_first() {
+    let rig = Rig::with(&["am"], |_| {}).await;
+    rig.push(vec![without_end(&rig, "once")]);
+    rig.settle().await;
+
+    rig.network.restart("am");
+    let to = Destination { set: [1; 16], url: "http://am:9093/api/v2/alerts".into() };
+    let api = Api::V2 { started_at: Timestamp::from_unix(1, 0) };
+    rig.manager.note_status(to, StatusResponse { api, ..StatusResponse::default() });
+    wait(1).await;
+    assert_eq!(rig.network.names("am"), ["once", "once"]);
+}

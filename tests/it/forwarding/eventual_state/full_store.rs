@@ -1,11 +1,11 @@
 //! Resolved alerts do not keep firing alerts out of a full store.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{
     fires, mock_alertmanager, notifying, push, resolved, routes_yml, sent, wait_for_notifications,
 };
-use crate::harness::{Reply, Sink, TocsinBuilder, eventually, free_addr};
+use crate::harness::{BACKUP_TIMERS, Reply, Sink, TocsinBuilder, backup, eventually, free_addr};
 
 const CAPACITY: usize = 1000;
 
@@ -71,4 +71,26 @@ async fn resolves_pending_for_a_failing_receiver_do_not_block_new_alerts() {
     push(&tocsin, &[fires("critical", "Critical", 3600.0)]).await;
     assert_eq!(wait_for_notifications(&hook, 1).await, ["Critical firing"]);
     tocsin.assert_balance().await;
+}
+
+#[tokio::test]
+async fn events_that_wait_for_a_dead_alertmanager_do_not_lock_out_the_backup() {
+    let hook = Sink::start().await;
+    let fallback = format!("global: {{resolve_timeout: 1s}}\n{}", backup(&hook, BACKUP_TIMERS));
+    let tocsin = TocsinBuilder::forwarding_to(&[free_addr().to_string()])
+        .file("fallback.yml", fallback)
+        .flag("--config.file=fallback.yml")
+        .flag("--delivery.local=fallback")
+        .flag("--delivery.fallback-after=1s")
+        .flag("--alerts.max=3")
+        .start()
+        .await;
+    push(&tocsin, &["a", "b", "c"].map(|name| json!({ "labels": { "alertname": name } }))).await;
+
+    let critical = json!([fires_long("shop", "Critical")]);
+    eventually("an event is evicted after its timeout", || async {
+        (tocsin.push(&critical).await == Ok(200)).then_some(())
+    })
+    .await;
+    hook.wait_for_body(|body| body["commonLabels"]["alertname"] == "Critical").await;
 }
