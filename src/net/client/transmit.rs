@@ -95,8 +95,10 @@ async fn prepare(
         return Err(SendError::Request(format!("unsupported protocol scheme {:?}", url.scheme())));
     }
     let route = transport.route(url).await?;
+    // SigV4 sets `Host` to sign it. Over HTTP/2, it would duplicate the URL's host.
+    headers.remove(header::HOST);
     if let Some(host) = route.host {
-        headers.entry(header::HOST).or_insert(host);
+        headers.insert(header::HOST, host);
     }
     let request = route.client.client.request(method.clone(), route.url).build();
     let mut request = request.map_err(SendError::from_reqwest)?;

@@ -112,14 +112,18 @@ impl Transport {
                 SendError::Request("server_name is not a valid host name".to_owned())
             })?,
         };
-        let is_renamed = routed.host_str() != url.host_str()
-            || url.host_str().is_some_and(|host| host.ends_with(NUMERIC_HOST_SUFFIX));
-        if !is_renamed {
+        if !self.is_renamed(url) {
             return Ok(Route { client, url: routed, host: None });
         }
         let host = HeaderValue::from_str(&authority(url))
             .map_err(|error| SendError::Request(error.to_string()))?;
         Ok(Route { client, url: routed, host: Some(host) })
+    }
+
+    /// Whether reqwest gets a URL without the real host, which the `Host` header must then carry.
+    fn is_renamed(&self, url: &Url) -> bool {
+        self.sni_override(url).is_some()
+            || url.host_str().is_some_and(|host| host.ends_with(NUMERIC_HOST_SUFFIX))
     }
 
     fn checkout(&self, url: &Url) -> reqwest::Result<Arc<PooledClient>> {
@@ -137,20 +141,22 @@ impl Transport {
         let new = || Server { pool: Pool::default(), resolver: self.resolver(url), used_at: now };
         let Server { pool, resolver, used_at } = servers.entry(origin).or_insert_with(new);
         *used_at = now;
+
+        // HTTP/2 would send the URL's host beside the `Host` header, and nginx rejects that.
+        let http2 = self.options.http2 && !self.is_renamed(url);
         // With HTTP/1.1, a client opens a connection for each concurrent request by itself. The
         // forwarder sends few, and must find the connection that it has checked.
-        let may_multiplex =
-            self.options.http2 && url.scheme() == "https" && !self.options.guards_connections;
+        let may_multiplex = http2 && url.scheme() == "https" && !self.options.guards_connections;
         pool.checkout(if may_multiplex { MAX_STREAMS } else { usize::MAX }, || {
-            let builder = builder(rustls.clone(), &self.options);
+            let builder =
+                builder(rustls.clone(), &ConnectOptions { http2, ..self.options.clone() });
             self.routed(builder, url).dns_resolver(Arc::clone(resolver)).build()
         })
     }
 
     /// A builder for HTTP/1.1 connections like those of [`Self::route`].
     pub(super) fn http1_builder(&self, url: &Url) -> reqwest::ClientBuilder {
-        let mut rustls = self.current.lock().unwrap_or_else(PoisonError::into_inner).rustls.clone();
-        rustls.alpn_protocols = vec![b"http/1.1".to_vec()];
+        let rustls = self.current.lock().unwrap_or_else(PoisonError::into_inner).rustls.clone();
         let builder = builder(rustls, &ConnectOptions { http2: false, ..self.options.clone() });
         self.routed(builder, url).dns_resolver(self.resolver(url))
     }
@@ -235,7 +241,11 @@ impl Current {
     }
 }
 
-fn builder(rustls: rustls::ClientConfig, options: &ConnectOptions) -> reqwest::ClientBuilder {
+fn builder(mut rustls: rustls::ClientConfig, options: &ConnectOptions) -> reqwest::ClientBuilder {
+    if !options.http2 {
+        rustls.alpn_protocols.retain(|protocol| protocol != b"h2");
+    }
+
     let mut builder = reqwest::Client::builder()
         // Ignore proxy environment variables. Configured proxies are added afterwards.
         .no_proxy()

@@ -6,7 +6,7 @@ use crate::config::{
 };
 use crate::net::testing::{Authority, CertifiedKey, Server, ok, self_signed, server_tls};
 use crate::net::web::TlsServer;
-use crate::net::{ClientOptions, HttpClient, NetError, SendError};
+use crate::net::{ClientOptions, HttpClient, NetError, Request, SendError};
 
 async fn server(pair: &CertifiedKey) -> Server {
     Server::start_tls(TlsServer::new(&server_tls(pair), true).unwrap(), |_| ok("secure")).await
@@ -90,12 +90,27 @@ async fn server_name_is_verified_and_sent() {
             let url = url(&server, host);
             assert_eq!(get(&client, &url).await.unwrap().body, "secure");
             let seen = server.requests().pop().unwrap();
+            assert_eq!(seen.uri.host(), None, "nginx rejects a second host");
             assert_eq!(
                 seen.header("host"),
                 Some(format!("{host}:{}", server.address.port()).as_str())
             );
         }
     }
+}
+
+#[tokio::test]
+async fn a_signed_host_header_is_not_sent_twice_over_http2() {
+    let ca = Authority::new("ours");
+    let server = server(&ca.issue(&["localhost"])).await;
+    let url = url(&server, "localhost");
+    let mut request = Request::new(::http::Method::GET, url.clone(), TIMEOUT);
+    request.headers.insert("host", url.authority().parse().unwrap());
+    client(&trusting(&ca)).send(request).await.unwrap();
+
+    let seen = server.requests().remove(0);
+    assert_eq!(seen.uri.authority().unwrap(), url.authority());
+    assert_eq!(seen.header("host"), None);
 }
 
 #[tokio::test]
