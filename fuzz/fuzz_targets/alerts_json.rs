@@ -11,9 +11,9 @@ use tocsin::model::{Alert, MatcherMode, Timestamp, decode_alerts, push_alerts};
 fuzz_target!(|body: &[u8]| {
     let posted = match decode_alerts(body) {
         Ok(posted) => posted,
-        Err(error) => {
-            assert!(matches!(error.status, 400 | 422), "{error}");
-            return;
+        Err(push) => {
+            assert!(matches!(push.error.status, 400 | 422), "{}", push.error);
+            push.decoded
         }
     };
     let now = Timestamp::from_unix(1_766_000_000, 0);

@@ -207,6 +207,16 @@ struct Batch {
     first_unlabeled: Option<usize>,
 }
 
+impl Batch {
+    /// Reports the undecodable rest of the body like an invalid alert.
+    fn reject_rest(&mut self, error: &RequestError) {
+        let message = format!("{error}; only the alerts before that were read");
+        self.invalid.push((LabelSet::default(), message));
+        // The response for missing labels would hide this error.
+        self.first_unlabeled = None;
+    }
+}
+
 /// Decodes, validates and relabels a body.
 fn accept(
     api: PushApi,
@@ -217,7 +227,12 @@ fn accept(
     metrics: &ApiMetrics,
     drops: &RelabelDrops,
 ) -> Result<Batch, RequestError> {
-    let posted = decode_alerts(body)?;
+    let (posted, undecodable_rest) = match decode_alerts(body) {
+        Ok(posted) => (posted, None),
+        Err(push) if push.decoded.is_empty() => return Err(push.error),
+        Err(push) => (push.decoded, Some(push.error)),
+    };
+
     let first_unlabeled = posted.iter().position(|alert| !alert.has_labels_field);
     let alerts = Vec::with_capacity(posted.len());
     let mut batch =
@@ -258,5 +273,9 @@ fn accept(
         }
     }
     metrics.count_received(api.name(), firing, resolved, batch.invalid.len() as u64);
+
+    if let Some(error) = undecodable_rest {
+        batch.reject_rest(&error);
+    }
     Ok(batch)
 }

@@ -12,18 +12,61 @@ use super::fast_path;
 use super::generator_url::is_forwardable_url;
 use super::object::{Fields, Name, read_object, set_unless_null, skip};
 use super::posted::{MAX_ALERTS, PostedAlert};
-use super::request::{Pairs, RequestError, Text, decode};
+use super::request::{Pairs, RequestError, Text, decode_with};
 use crate::model::{LabelSet, Timestamp};
 
-/// Decodes a push. As in Alertmanager, one malformed alert rejects the whole request.
-pub fn decode_alerts(body: &[u8]) -> Result<Vec<PostedAlert>, RequestError> {
+/// A push that cannot be decoded to its end.
+#[derive(Debug, PartialEq)]
+pub struct UndecodablePush {
+    pub error: RequestError,
+    /// The bare objects before the error, which are still to be accepted.
+    pub decoded: Vec<PostedAlert>,
+}
+
+impl From<RequestError> for UndecodablePush {
+    fn from(error: RequestError) -> Self {
+        Self { error, decoded: Vec::new() }
+    }
+}
+
+/// Decodes a push: an array of alerts, or bare objects as `jq -c` prints them. As in Alertmanager,
+/// one malformed alert rejects a whole array.
+pub fn decode_alerts(body: &[u8]) -> Result<Vec<PostedAlert>, UndecodablePush> {
     fast_path::decode(body).map_or_else(|| decode_general(body), Ok)
 }
 
 /// The general decoder, for any JSON that the fast path does not handle.
-fn decode_general(body: &[u8]) -> Result<Vec<PostedAlert>, RequestError> {
-    let Some(posted) = decode::<PostedAlerts>("alerts", body)? else { return Ok(Vec::new()) };
-    posted.error.map_or(Ok(posted.alerts), Err)
+fn decode_general(body: &[u8]) -> Result<Vec<PostedAlert>, UndecodablePush> {
+    decode_with("alerts", body, read_alerts)
+}
+
+fn read_alerts(text: &str) -> Result<Vec<PostedAlert>, UndecodablePush> {
+    let malformed = |error| RequestError::malformed("alerts", &error);
+    let mut deserializer = serde_json::Deserializer::from_str(text);
+    let first = Option::<PostedAlerts>::deserialize(&mut deserializer).map_err(malformed)?;
+    let mut posted = first.unwrap_or_default();
+    if let Some(error) = posted.error {
+        return Err(error.into());
+    }
+
+    // Like Alertmanager, ignore whatever follows an array.
+    if !text.trim_start().starts_with('{') {
+        return Ok(posted.alerts);
+    }
+
+    // A rest without `{`, such as a stray quote, holds no alert.
+    let mut objects = deserializer.into_iter::<AlertFields<'_>>();
+    while text.as_bytes()[objects.byte_offset()..].contains(&b'{')
+        && let Some(object) = objects.next()
+    {
+        match object {
+            Ok(fields) => posted.push(Some(fields))?,
+            Err(error) => {
+                return Err(UndecodablePush { error: malformed(error), decoded: posted.alerts });
+            }
+        }
+    }
+    Ok(posted.alerts)
 }
 
 /// The alerts up to the first malformed one. The rest are skipped without allocating.

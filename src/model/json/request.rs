@@ -39,6 +39,12 @@ impl RequestError {
         Self::invalid(602, format!("{name} in body is required"))
     }
 
+    /// The body is not the expected JSON.
+    pub(super) fn malformed(what: &str, error: &serde_json::Error) -> Self {
+        let message = format!("parsing {what} body from \"\" failed, because {error}");
+        Self { status: 400, code: 400, message }
+    }
+
     /// A field fails validation.
     pub(super) fn invalid(code: u16, message: String) -> Self {
         Self { status: 422, code, message }
@@ -46,26 +52,33 @@ impl RequestError {
 }
 
 /// Decodes a JSON body. `what` names it in errors, and `null` gives `None`. As in Go, trailing data
-/// is ignored and invalid Unicode becomes U+FFFD, so that no alert is lost over it. A byte-order
-/// mark and UTF-16 are accepted, because bodies often come from files.
+/// is ignored.
 pub(super) fn decode<T: DeserializeOwned>(
     what: &str,
     body: &[u8],
 ) -> Result<Option<T>, RequestError> {
+    decode_with(what, body, |text| {
+        Option::deserialize(&mut serde_json::Deserializer::from_str(text))
+            .map_err(|error| RequestError::malformed(what, &error))
+    })
+}
+
+/// Passes a body's text to `read`. As in Go, invalid Unicode becomes U+FFFD, so that no alert is
+/// lost over it. A byte-order mark and UTF-16 are accepted, because bodies often come from files.
+pub(super) fn decode_with<T, E: From<RequestError>>(
+    what: &str,
+    body: &[u8],
+    read: impl Fn(&str) -> Result<T, E>,
+) -> Result<T, E> {
     if body.trim_ascii().is_empty() {
-        return Err(RequestError::required(what));
+        return Err(RequestError::required(what).into());
     }
+
     // Validate UTF-8 once for the whole body. Doing it per string would be 10% of intake time.
     let (text, _invalid) = decode_text(body);
-    let read = |text: &str| Option::deserialize(&mut serde_json::Deserializer::from_str(text));
-    let value = read(&text).or_else(|error| match replace_lone_surrogates(&text) {
+    read(&text).or_else(|error| match replace_lone_surrogates(&text) {
         Some(text) => read(&text),
         None => Err(error),
-    });
-    value.map_err(|error| RequestError {
-        status: 400,
-        code: 400,
-        message: format!("parsing {what} body from \"\" failed, because {error}"),
     })
 }
 

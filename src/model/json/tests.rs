@@ -1,7 +1,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::posted::PostedAlert;
+use super::alerts::UndecodablePush;
+use super::posted::{MAX_ALERTS, PostedAlert};
 use super::*;
 use crate::model::{Alert, LabelSet, MatcherMode, Silence, Timestamp};
 
@@ -9,7 +10,9 @@ use crate::model::{Alert, LabelSet, MatcherMode, Silence, Timestamp};
 fn outcome(body: &str) -> String {
     match decode_alerts(body.as_bytes()) {
         Ok(alerts) => format!("accepted {}", alerts.len()),
-        Err(error) => format!("{} {} {}", error.status, error.code, error.message),
+        Err(UndecodablePush { error, .. }) => {
+            format!("{} {} {}", error.status, error.code, error.message)
+        }
     }
 }
 
@@ -155,9 +158,16 @@ fn malformed_bodies_get_alertmanager_error_codes() {
     let deep = format!("[{}", "{\"x\":".repeat(100_000));
     assert!(outcome(&deep).starts_with("400 "), "{}", outcome(&deep));
     assert_eq!(
-        String::from_utf8(decode_alerts(b"").unwrap_err().to_json()).unwrap(),
+        String::from_utf8(decode_alerts(b"").unwrap_err().error.to_json()).unwrap(),
         r#"{"code":602,"message":"alerts in body is required"}"#
     );
+}
+
+#[test]
+fn too_many_bare_objects_reject_the_whole_push() {
+    let body = format!(r#"{{"labels":{{}}}}{}"#, "{}".repeat(MAX_ALERTS));
+    let push = decode_alerts(body.as_bytes()).unwrap_err();
+    assert_eq!((push.error.status, push.decoded.len()), (413, 0));
 }
 
 #[test]

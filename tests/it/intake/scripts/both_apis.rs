@@ -51,6 +51,43 @@ async fn an_alert_without_labels_costs_no_other() {
 }
 
 #[tokio::test]
+async fn objects_after_the_first_are_read_or_reported() {
+    let tocsin = TocsinBuilder::forwarding_to(&[]).start().await;
+    let mut number = 0;
+    for path in &PATHS[..2] {
+        // Each `&` becomes another alert.
+        for (pattern, status, kept) in [
+            ("&\n&\n&\n", 200, 3),
+            ("\u{feff} &\r\n&&", 200, 3),
+            (r#"&{"labels":{"a":"\ud800"}}&"#, 200, 2),
+            ("&'", 200, 1),
+            ("&\"", 200, 1),
+            ("&}", 200, 1),
+            ("&\n&,", 200, 2),
+            ("[&]&", 200, 1),
+            ("&,&", 400, 1),
+            ("&[&]", 400, 1),
+            ("&{}{", 400, 1),
+            ("&\n&\n{\"labels\":1}\n&", 400, 2),
+        ] {
+            let mut body = pattern.to_owned();
+            while body.contains('&') {
+                number += 1;
+                body = body.replacen('&', &format!(r#"{{"labels":{{"n":"{number}"}}}}"#), 1);
+            }
+
+            let before = tocsin.firing("n").await.len();
+            assert_eq!(post(&tocsin, path, &[], &body).await.0, status, "{path} {body}");
+            assert_eq!(tocsin.firing("n").await.len() - before, kept, "{path} {body}");
+        }
+    }
+
+    assert_eq!(tocsin.metric("tocsin_pushes_rejected_total", &[]).await, Some(8.0));
+    let check = tocsin.json("/api/v1/check").await.to_string();
+    assert!(check.contains("at line 3"), "{check}");
+}
+
+#[tokio::test]
 async fn a_rejection_names_the_field_and_the_check_names_the_alert() {
     let tocsin = TocsinBuilder::forwarding_to(&[]).start().await;
     for path in &PATHS[..2] {
