@@ -308,3 +308,22 @@ tests:
       - expr: count_over_time(ALERTS{alertname="TocsinPagesMissed"}[48m])
         eval_time: 69m
         exp_samples: []
+
+  - name: one rejected push is reported for 15m
+    interval: 1m
+    input_series:
+      - series: 'tocsin_pushes_rejected_total{job="tocsin", instance="a", code="401"}'
+        values: 0x4 1x20
+      - series: 'tocsin_pushes_rejected_total{job="tocsin", instance="a", code="400"}'
+        values: 3x25
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: TocsinPushesRejected
+        exp_alerts:
+          - exp_labels: { job: tocsin, instance: a, code: "401", severity: warning }
+            exp_annotations:
+              summary: "tocsin a has rejected a push with status 401"
+              description: "The rejected alerts are lost unless their sender retries. `tocsin check` names the sender and the reason."
+              runbook: docs/runbooks.md#tocsinpushesrejected
+      - eval_time: 20m
+        alertname: TocsinPushesRejected

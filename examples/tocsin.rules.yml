@@ -216,6 +216,15 @@ groups:
           description: "{{ $value }} rules do not escalate as configured. /-/ready?verbose names them."
           runbook: docs/runbooks.md#tocsinescalationrulesbroken
 
+      - alert: TocsinPushesRejected
+        expr: increase(tocsin_pushes_rejected_total{job="tocsin"}[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "tocsin {{ $labels.instance }} has rejected a push with status {{ $labels.code }}"
+          description: "The rejected alerts are lost unless their sender retries. `tocsin check` names the sender and the reason."
+          runbook: docs/runbooks.md#tocsinpushesrejected
+
       - alert: TocsinAlertsRejected
         expr: sum by (job, instance) (increase(tocsin_changes_total{job="tocsin", outcome="rejected"}[15m])) > 0
         labels:

@@ -194,7 +194,8 @@ fn rejected_counters(instruments: Instruments<'_>) -> Result<IntCounterVec, prom
         "Pushes that were rejected in whole or in part, by status code.",
         &["code"],
     )?;
-    for code in ["400", "404", "410", "413", "415", "422", "503"] {
+    // `increase` misses the first rejection unless its series starts at zero.
+    for code in ["400", "401", "404", "408", "410", "413", "415", "422", "429", "503"] {
         rejected.with_label_values(&[code]);
     }
     Ok(rejected)

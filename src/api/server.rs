@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::header::{ACCEPT, ALLOW, CONNECTION, ORIGIN, USER_AGENT};
+use http::header::{ACCEPT, ALLOW, AUTHORIZATION, CONNECTION, ORIGIN, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode, Version};
 use hyper::body::{Body, Incoming};
 use hyper::service::service_fn;
@@ -476,12 +476,18 @@ async fn handle_guarded(
     let has_alerts = is_push(request.method(), request.uri().path())
         && request.body().size_hint().upper().is_none_or(|bytes| bytes > "[]".len() as u64);
     let agent = request.headers().get(USER_AGENT).cloned();
+    let has_credentials = request.headers().contains_key(AUTHORIZATION);
 
     let response = web.guard(request, peer, |request| api.handle(request)).await;
     let status = response.status();
     if has_alerts && matches!(status, StatusCode::UNAUTHORIZED | StatusCode::TOO_MANY_REQUESTS) {
         let client = describe_client(agent.as_ref(), Some(&peer));
         api.config.daemon.warn_of_rejected_push(&client, &format!("{status} (--web.config.file)"));
+
+        // wget sends its password only after a 401.
+        if has_credentials || status != StatusCode::UNAUTHORIZED {
+            api.config.metrics.rejected.with_label_values(&[status.as_str()]).inc();
+        }
     }
     response
 }

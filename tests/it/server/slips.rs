@@ -4,7 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 use reqwest::Method;
 use serde_json::json;
 
-use crate::harness::{Sink, TocsinBuilder, ago, eventually, firing, plain_client};
+use crate::harness::{Api, Sink, TocsinBuilder, ago, eventually, firing, plain_client};
 
 const NO_RECEIVER: &str = "route: {receiver: a}\nreceivers: [{name: a}]\n";
 
@@ -40,6 +40,29 @@ async fn a_push_to_a_wrong_path_is_told_the_right_one() {
             assert_eq!(other.send().await.expect("a response").status(), 404);
         }
         assert_eq!(tocsin.metric("tocsin_pushes_rejected_total", &["404"]).await, Some(3.0));
+    }
+}
+
+#[tokio::test]
+async fn a_401_counts_as_a_rejected_push_only_with_credentials() {
+    let hash = bcrypt::hash("new", 4).expect("a hash");
+    let mut tocsin = TocsinBuilder::forwarding_to(&[])
+        .file("web.yml", format!("basic_auth_users: {{sender: '{hash}'}}"))
+        .flag("--web.config.file=web.yml")
+        .build();
+    tocsin.spawn();
+    let address = tocsin.address();
+    let [anonymous, new, old] = ["", "sender:new@", "sender:old@"].map(|login| {
+        let client = plain_client().build().expect("a client");
+        Api::with_client(client, format!("http://{login}{address}"))
+    });
+    new.wait_for_metric("tocsin_pushes_rejected_total", 0.0).await;
+
+    for (sender, alerts, status, count) in
+        [(&anonymous, 1, 401, 0.0), (&new, 1, 200, 0.0), (&old, 0, 401, 0.0), (&old, 1, 401, 1.0)]
+    {
+        assert_eq!(sender.push(&firing(0..alerts)).await, Ok(status));
+        assert_eq!(new.metric("tocsin_pushes_rejected_total", &["401"]).await, Some(count));
     }
 }
 
