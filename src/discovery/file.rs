@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use ::notify::event::{EventKind, ModifyKind};
+use ::notify::event::EventKind;
 use ::notify::{RecommendedWatcher, RecursiveMode, Watcher as _};
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -221,9 +221,10 @@ impl Drop for FileDiscovery {
     }
 }
 
-/// Ignores access events, which our own reads cause, and metadata changes.
+/// Ignores access events, which our own reads cause. Metadata counts, because `chmod` can repair a
+/// file.
 fn is_change(kind: &EventKind) -> bool {
-    !matches!(kind, EventKind::Access(_) | EventKind::Modify(ModifyKind::Metadata(_)))
+    !matches!(kind, EventKind::Access(_))
 }
 
 fn directory(pattern: &Path) -> &Path {

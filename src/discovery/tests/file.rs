@@ -1,5 +1,6 @@
 use std::collections::BTreeMap;
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
@@ -110,6 +111,17 @@ async fn file_events_trigger_a_read_before_the_refresh_interval() {
     watched.follower.expect(&["new:9093"]).await;
     fs::rename(watched.path("t.json"), watched.path("t.bak")).unwrap();
     watched.follower.expect(&[]).await;
+}
+
+#[tokio::test]
+async fn chmod_triggers_a_read() {
+    let mut watched = WatchedDirectory::start(&["t.json"]);
+    // The provider has not run yet, so no event of this write is pending.
+    watched.put("t.json", OLD);
+    watched.follower.expect(&["old:9093"]).await;
+
+    fs::set_permissions(watched.path("t.json"), fs::Permissions::from_mode(0o640)).unwrap();
+    watched.follower.next_update().await;
 }
 
 /// In a ConfigMap volume the file is a symlink through `..data`, which is swapped atomically.
