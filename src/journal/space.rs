@@ -29,10 +29,11 @@ pub struct Usage {
     pub old: u64,
     /// The previous snapshot and its log, which recovery needs if the last snapshot is damaged.
     backup: u64,
-    /// The last snapshot, and the log since then.
-    snapshot: u64,
+    /// The last snapshot.
+    pub(crate) snapshot: u64,
+    /// The log since then.
     log: u64,
-    pub(super) margin: u64,
+    pub(crate) margin: u64,
     /// All of the journal's files.
     total: u64,
 }

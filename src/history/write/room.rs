@@ -24,7 +24,7 @@ const AMPLE_GROWTH_BYTES: u64 = 2 * MAX_HEADROOM_BYTES;
 
 /// The history's share of the volume, in bytes.
 pub(super) struct Room {
-    /// The size to which the file shrinks.
+    /// The size to which the file shrinks if space is low.
     limit: u64,
     /// How much the next transaction may add.
     growth: u64,
@@ -44,7 +44,14 @@ impl Room {
         // A new page takes space twice: in the write-ahead log, and then in the file.
         let pages = pragma(connection, "page_count")? * pragma(connection, "page_size")?;
         let growth = usage.free.saturating_sub(usage.reserve() + pages.saturating_sub(file)) / 2;
-        Ok(Self { limit: share.saturating_sub(headroom), growth, is_low: growth < headroom / 4 })
+
+        // The reserve is a precaution, and another program may fill the volume only briefly. So
+        // recording pauses if the reserve would cost all, or nearly all, of the history.
+        let mut limit = share.saturating_sub(headroom);
+        if limit < usage.margin {
+            limit = limit_for_snapshot(&usage, file + log).unwrap_or(u64::MAX);
+        }
+        Ok(Self { limit, growth, is_low: growth < headroom / 4 })
     }
 
     /// Removes the oldest rows if space is low. Returns true if it removed any.
@@ -81,6 +88,16 @@ impl Room {
         )?;
         Ok((self.growth >= AMPLE_GROWTH_BYTES).then(|| Instant::now() + CHECK_INTERVAL))
     }
+}
+
+/// The size to which a history of `bytes` must shrink for the journal's next snapshot to fit. `None`
+/// if it fits already, or if shrinking would not help.
+fn limit_for_snapshot(usage: &Usage, bytes: u64) -> Option<u64> {
+    // The state may have grown since the last snapshot.
+    let needed = usage.reserve().min(2 * (usage.snapshot + MIN_HEADROOM_BYTES));
+    let missing = needed.checked_sub(usage.usable())?;
+    let helps = bytes > MIN_HEADROOM_BYTES && usage.usable() + bytes > usage.snapshot;
+    helps.then(|| bytes.saturating_sub(missing))
 }
 
 /// Whether only deleting the file can free space: SQLite needs some even to remove rows.

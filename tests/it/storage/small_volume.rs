@@ -102,6 +102,13 @@ impl Instance {
         while file.write_all(&[0; 4096]).is_ok() {}
     }
 
+    /// Takes all free space but `bytes`, in one step.
+    async fn leave_free(&self, bytes: usize) {
+        let data = self.file("");
+        let free = "$(stat -f -c '%a * %S' .)";
+        shell(&format!("cd {}; fallocate -l $(({free} - {bytes})) other", data.display())).await;
+    }
+
     async fn unmount(mut self) {
         self.tocsin.kill().await;
         println!("{}", self.tocsin.log());
@@ -199,6 +206,52 @@ async fn recovers_from_a_full_volume(is_running: bool) {
 async fn the_history_makes_room_on_a_full_volume() {
     in_own_network(module_path!(), "the_history_makes_room_on_a_full_volume", async {
         tokio::join!(recovers_from_a_full_volume(true), recovers_from_a_full_volume(false));
+    })
+    .await;
+}
+
+/// The journal's reserve is over 6 MB, but it needs far less.
+#[tokio::test]
+#[ignore = "needs root"]
+async fn a_nearly_full_volume_only_pauses_the_history() {
+    in_own_network(module_path!(), "a_nearly_full_volume_only_pauses_the_history", async {
+        let mut instance = Instance::start(48 * MEGABYTE).await;
+        instance.assert_recording().await;
+        instance.load(MEGABYTE).await;
+
+        instance.leave_free(3 * MEGABYTE).await;
+        instance.silence("full").await;
+        instance.tocsin.wait_for_log(&["reserved for the journal"]).await;
+        std::fs::remove_file(instance.file("other")).expect("a removal");
+        instance.tocsin.wait_for_log(&["Writing the history has resumed"]).await;
+
+        let history = instance.tocsin.printed(&["history", "alertname=Page"]).await;
+        let log = instance.tocsin.log();
+        assert!(history.contains("team") && !log.contains("removing"), "{history}{log}");
+        instance.assert_silences_survive_a_kill(1).await;
+        instance.unmount().await;
+    })
+    .await;
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn the_history_makes_room_for_a_snapshot() {
+    in_own_network(module_path!(), "the_history_makes_room_for_a_snapshot", async {
+        let mut instance = Instance::start(48 * MEGABYTE).await;
+        instance.load(3 * MEGABYTE).await;
+        instance.assert_recording().await;
+        assert_eq!(instance.tocsin.stop().await, Some(0));
+
+        // Without old journal files, only the history can make room.
+        shell(&format!("rm {}/*.log", instance.file("journal").display())).await;
+        instance.leave_free(MEGABYTE * 3 / 4).await;
+        instance.tocsin.start().await;
+        instance.tocsin.wait_for_log(&["removing the oldest history"]).await;
+
+        let history = instance.tocsin.printed(&["history", "alertname=Page"]).await;
+        assert!(history.contains("team"), "{history}{}", instance.tocsin.log());
+        instance.unmount().await;
     })
     .await;
 }
