@@ -68,8 +68,8 @@ const IGNORED: &str = "Accepted for Alertmanager compatibility";
 pub struct Options {
     /// Configuration file: a prometheus.yml (forward to the Alertmanagers in its `alerting`
     /// section), an alertmanager.yml (its receivers are the backup, or get every alert if tocsin
-    /// does not forward) or a tocsin.yml (escalations and heartbeats). Pass the flag once for each
-    /// file.
+    /// does not forward) or a tocsin.yml (expected alerts, receiver tests and escalations). Pass the
+    /// flag once for each file.
     #[arg(long = "config.file", help_heading = CONFIGURATION, value_name = "FILE",
         default_value = "prometheus.yml",
         default_value_if("prometheus_url", ArgPredicate::IsPresent, None))]
@@ -332,7 +332,8 @@ pub struct Options {
     /// How long tocsin waits before it pages the backup for an alert that no Alertmanager accepts.
     /// It is also the extra time that Alertmanager gets, after its group timers, to deliver a page.
     /// If the pager is known to be failing, that extra time is shorter: 45s with the default, and
-    /// in proportion with other values.
+    /// in proportion with other values. With or without a backup, `tocsin check` reports an
+    /// Alertmanager for which an alert has waited this long.
     #[arg(long = "delivery.fallback-after", help_heading = DELIVERY, value_name = "DURATION",
         default_value = "2m", value_parser = parse_positive)]
     pub fallback_after: Duration,

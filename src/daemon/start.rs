@@ -63,7 +63,7 @@ pub struct Daemon {
     handle: Arc<Handle>,
     maintenance: Maintenance,
     forwarding: JoinHandle<()>,
-    saving_heartbeats: JoinHandle<()>,
+    saving_expected_alerts: JoinHandle<()>,
     tests: ReceiverTests,
     discovering: CancellationToken,
     /// Tasks that are aborted at shutdown.
@@ -97,7 +97,7 @@ impl Daemon {
             parts.engine,
             parts.state_files,
             runner,
-            parts.heartbeat_states,
+            parts.expected_alert_states,
             options.log_silences,
             parts.commands,
         );
@@ -151,7 +151,7 @@ impl Daemon {
             handle,
             maintenance,
             forwarding,
-            saving_heartbeats: parts.saving_heartbeats,
+            saving_expected_alerts: parts.saving_expected_alerts,
             tests,
             discovering,
             background,
@@ -203,7 +203,7 @@ impl Daemon {
                 tracing::error!(component = "journal", "Timed out closing the journal")
             }
         }
-        drop(tokio::time::timeout(STATE_FILE_TIMEOUT, self.saving_heartbeats).await);
+        drop(tokio::time::timeout(STATE_FILE_TIMEOUT, self.saving_expected_alerts).await);
         if let Some(history) = self.handle.history.clone() {
             // `stop` returns within a few seconds, even if the disk hangs.
             drop(tokio::task::spawn_blocking(move || history.stop()).await);
@@ -221,8 +221,8 @@ struct Components {
     commands: Mailbox,
     state_files: SharedState,
     merged: Vec<SetAside>,
-    heartbeat_states: watch::Sender<States>,
-    saving_heartbeats: JoinHandle<()>,
+    expected_alert_states: watch::Sender<States>,
+    saving_expected_alerts: JoinHandle<()>,
     confirm: Option<ConfirmTask>,
     prometheus: Option<(PrometheusTask, Arc<DeliverySwitch>)>,
     check: CheckTask,
@@ -264,10 +264,11 @@ async fn assemble(
     let comes_last = wiring.delivery.borrow().comes_last();
     let cluster = ClusterPeer::start(options, comes_last, registry).await?;
     let history = start_history(options, &wiring.delivery.borrow(), history_is_behind);
-    let (heartbeat_states, heartbeats) =
+    let (expected_alert_states, expected_alerts) =
         watch::channel(state_file::load(&options.storage_path).await);
     let storage = options.storage_path.as_path().into();
-    let saving_heartbeats = tokio::spawn(state_file::save_changes(storage, heartbeats.clone()));
+    let saving_expected_alerts =
+        tokio::spawn(state_file::save_changes(storage, expected_alerts.clone()));
     let handle = Arc::new(Handle {
         id: wiring.id,
         rules: wiring.rules,
@@ -288,7 +289,7 @@ async fn assemble(
         engine,
         live: LiveCache::new(),
         unreadable: UnreadableFiles::watch(&options.storage_path)?,
-        heartbeats,
+        expected_alerts,
         journal,
         history,
         events: options
@@ -306,8 +307,8 @@ async fn assemble(
         commands,
         state_files,
         merged,
-        heartbeat_states,
-        saving_heartbeats,
+        expected_alert_states,
+        saving_expected_alerts,
         confirm,
         prometheus: prometheus.map(|task| (task, wiring.delivery_switch)),
         check,
@@ -345,7 +346,7 @@ fn start_engine(
     mut engine: Engine,
     files: SharedState,
     runner: Runner,
-    heartbeat_states: watch::Sender<States>,
+    expected_alert_states: watch::Sender<States>,
     log_silences: bool,
     commands: Mailbox,
 ) -> Option<AbortOnDropHandle<()>> {
@@ -354,7 +355,7 @@ fn start_engine(
     let began = Instant::now();
     engine.set_budget(WorkBudget::timed(move || began.elapsed()));
     let (cluster, position_task) = handle.cluster.as_ref().map(ClusterPeer::watch_position).unzip();
-    let heartbeats = Monitor::new(heartbeat_states.borrow().clone());
+    let expected_alerts = Monitor::new(expected_alert_states.borrow().clone());
     let deps = task::Dependencies {
         engine,
         journal: handle.journal.clone(),
@@ -366,8 +367,8 @@ fn start_engine(
         files,
         broadcaster: handle.cluster.as_ref().map(ClusterPeer::broadcaster),
         cluster: cluster.unwrap_or_else(|| watch::channel(Cluster::default()).1),
-        heartbeats,
-        heartbeat_states,
+        expected_alerts,
+        expected_alert_states,
         log_silences,
         history: handle.history.clone(),
         events: handle.events.clone(),

@@ -31,8 +31,8 @@ pub(super) struct Case {
     pub(super) silences: Vec<TestSilence>,
     pub(super) acknowledgements: Vec<TestSilence>,
     pub(super) failures: Vec<Outage>,
-    /// The names of the `expected_alerts` that apply, so that other cases need no heartbeats.
-    pub(super) heartbeats: Vec<String>,
+    /// The names of the `expected_alerts` that apply, so that other cases need not push them.
+    pub(super) expected_alerts: Vec<String>,
     /// Every expected notification; `None` if the case does not check notifications.
     pub(super) notifications: Option<Vec<Expected>>,
 }
@@ -112,7 +112,7 @@ impl Case {
             silences: fields.blocks("silences", TestSilence::decode),
             acknowledgements: fields.blocks("acknowledgements", TestSilence::decode),
             failures: fields.blocks("failures", Outage::decode),
-            heartbeats: fields.get_or_default("watch_expected_alerts"),
+            expected_alerts: fields.get_or_default("watch_expected_alerts"),
             notifications: is_expected.then_some(notifications),
         };
         let has_expectation =

@@ -151,17 +151,17 @@ fn check(case: &Case, coverage: &mut RouteCoverage) -> Vec<String> {
         .map(|outage| format!("{}: unknown receiver {:?}", outage.position, outage.receiver))
         .collect();
     let mut simulation = Simulation::new(&coverage.plan, case);
-    let mut heartbeats = Vec::new();
-    for name in &case.heartbeats {
+    let mut expected_alerts = Vec::new();
+    for name in &case.expected_alerts {
         match coverage.expected_alerts.iter().find(|entry| entry.name == *name) {
-            Some(entry) => heartbeats.push(entry.clone()),
+            Some(entry) => expected_alerts.push(entry.clone()),
             None => failures.push(format!(
                 "{}: the expected_alerts of tocsin_file have no entry {name:?}",
                 case.position
             )),
         }
     }
-    simulation.watch(&heartbeats);
+    simulation.watch(&expected_alerts);
     let mut alerts: Vec<&TestAlert> = case.alerts.iter().collect();
     alerts.sort_by_key(|alert| alert.from);
     for alert in alerts {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::cases::{Case, TestAlert, TestSilence};
 use crate::cli::dry_run::{DryRun, FOREVER};
 use crate::config::ExpectedAlertConfig;
-use crate::daemon::HeartbeatMonitor;
+use crate::daemon::ExpectedAlertMonitor;
 use crate::engine::VirtualRun as _;
 use crate::engine::{Event, LiveGroup, NotifyRequest, NotifyStatus, Plan, Report, RequestStatus};
 use crate::model::{ACKNOWLEDGEMENT, Alert, LabelSet, Silence, Timestamp};
@@ -40,7 +40,7 @@ pub(super) struct Simulation {
     pub(super) sent: Vec<SentNotification>,
     /// The indices of the routes that have notified, including derived ones.
     pub(super) notified_routes: BTreeSet<usize>,
-    heartbeats: HeartbeatMonitor,
+    expected_alerts: ExpectedAlertMonitor,
     /// How long a watched expected alert can take to be reported missing.
     pub(super) longest_within: Duration,
 }
@@ -59,22 +59,22 @@ impl Simulation {
             elapsed: None,
             sent: Vec::new(),
             notified_routes: BTreeSet::new(),
-            heartbeats: HeartbeatMonitor::default(),
+            expected_alerts: ExpectedAlertMonitor::default(),
             longest_within: Duration::ZERO,
         }
     }
 
     /// Starts waiting for these expected alerts.
     pub(super) fn watch(&mut self, entries: &[ExpectedAlertConfig]) {
-        self.heartbeats.configure(self.run.now, entries);
+        self.expected_alerts.configure(self.run.now, entries);
         self.longest_within = entries.iter().map(|entry| entry.within).max().unwrap_or_default();
     }
 
-    /// Advances the clock. A heartbeat that arrives exactly at `end` is in time.
+    /// Advances the clock. An expected alert that arrives exactly at `end` is in time.
     fn advance(&mut self, end: Timestamp) {
-        while let Some(at) = self.heartbeats.next_alert_at().filter(|at| *at < end) {
+        while let Some(at) = self.expected_alerts.next_alert_at().filter(|at| *at < end) {
             self.run.run_until(at);
-            let missing = self.heartbeats.poll(self.run.now);
+            let missing = self.expected_alerts.poll(self.run.now);
             self.raise(missing);
         }
         self.run.run_until(end);
@@ -157,7 +157,7 @@ impl Simulation {
         self.run.push([(&alert.labels, self.start + alert.from - alert.fired_for, ends_at)]);
         let stored = self.run.engine.alerts().get(&alert.labels);
         let pushed = stored.map_or(&[][..], |stored| std::slice::from_ref(&*stored.alert));
-        let resolved = self.heartbeats.receive(self.run.now, pushed);
+        let resolved = self.expected_alerts.receive(self.run.now, pushed);
         self.raise(resolved);
     }
 

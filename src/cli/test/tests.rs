@@ -194,7 +194,7 @@ escalations:
 }
 
 #[test]
-fn a_watched_heartbeat_is_reported_while_it_is_missing() {
+fn a_watched_expected_alert_is_reported_while_it_is_missing() {
     let directory = tempfile::tempdir().unwrap();
     let [config, tocsin] = ["a.yml", "t.yml"].map(|name| directory.path().join(name));
     let entries = "

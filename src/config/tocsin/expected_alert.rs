@@ -1,4 +1,4 @@
-//! `expected_alerts`: heartbeats whose absence raises an alert.
+//! `expected_alerts`: alerts that must keep arriving.
 
 use std::cell::RefCell;
 use std::collections::HashSet;

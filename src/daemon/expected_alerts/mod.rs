@@ -1,4 +1,4 @@
-//! `expected_alerts`: raises `ExpectedAlertMissing` when a heartbeat alert stops arriving.
+//! `expected_alerts`: raises `ExpectedAlertMissing` when an expected alert stops arriving.
 //!
 //! tocsin acts as the rule engine of that alert, so the engine treats it like any other.
 

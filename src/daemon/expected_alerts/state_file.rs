@@ -11,7 +11,11 @@ use crate::daemon::storage::json_file::JsonFile;
 const FILE_NAME: &str = "expected_alerts.json";
 
 fn file(storage: &Path) -> JsonFile {
-    JsonFile::new(storage.join(FILE_NAME), "heartbeat", "when the expected alerts last arrived")
+    JsonFile::new(
+        storage.join(FILE_NAME),
+        "expected_alerts",
+        "when the expected alerts last arrived",
+    )
 }
 
 /// Reads the file. If that fails, every entry counts as new.

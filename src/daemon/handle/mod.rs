@@ -48,7 +48,7 @@ pub struct Handle {
     pub(super) live: LiveCache,
     pub(super) journal: Journal,
     pub(super) unreadable: watch::Receiver<UnreadableFiles>,
-    pub(super) heartbeats: watch::Receiver<States>,
+    pub(super) expected_alerts: watch::Receiver<States>,
     pub(super) history: Option<History>,
     /// Alertmanager's event recorder, if its feature is enabled.
     pub(super) events: Option<Recorder>,

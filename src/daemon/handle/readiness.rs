@@ -39,7 +39,9 @@ impl Handle {
             ("rule engines".to_owned(), self.rule_engines_state()),
             ("history".to_owned(), self.history_state()),
         ];
-        details.extend(self.heartbeats_state().map(|state| ("expected alerts".to_owned(), state)));
+        details.extend(
+            self.expected_alerts_state().map(|state| ("expected alerts".to_owned(), state)),
+        );
         details.extend(self.discovery_errors().iter().map(|failure| {
             let line = format!("{}: {}", failure.source, failure.error);
             ("discovery".to_owned(), printable_line(&line))
@@ -189,8 +191,8 @@ impl Handle {
         lines.collect::<Vec<_>>().join("; ")
     }
 
-    fn heartbeats_state(&self) -> Option<String> {
-        let states = self.heartbeats.borrow();
+    fn expected_alerts_state(&self) -> Option<String> {
+        let states = self.expected_alerts.borrow();
         let lines = states.iter().map(|(name, state)| {
             let since = state.waiting_since().to_rfc3339_millis();
             match state.last_received {

@@ -25,7 +25,7 @@ impl Handle {
             let is_locked_out = !prometheus.observed.borrow().locked_out.is_empty();
             self.metrics.locked_out.set(i64::from(is_locked_out));
         }
-        self.metrics.set_heartbeats(&self.heartbeats.borrow());
+        self.metrics.set_expected_alerts(&self.expected_alerts.borrow());
         self.metrics.set_unreadable(&self.unreadable.borrow());
         self.metrics.journal.set(&self.journal.status(), &self.journal.stats());
         if let Some(history) = &self.history {

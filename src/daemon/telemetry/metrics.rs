@@ -28,7 +28,7 @@ pub(crate) struct DaemonMetrics {
     log_dropped: IntCounter,
     silent: IntGaugeVec,
     pub(crate) locked_out: IntGauge,
-    heartbeats: IntGaugeVec,
+    expected_alerts: IntGaugeVec,
     receivers_failing: IntGaugeVec,
     rejects_resolves: IntGaugeVec,
     last_delivered: IntGaugeVec,
@@ -92,7 +92,7 @@ impl DaemonMetrics {
                 "tocsin_locked_out",
                 "1 while tocsin cannot connect or log in to an Alertmanager that Prometheus delivers to.",
             )?,
-            heartbeats: instruments.gauges(
+            expected_alerts: instruments.gauges(
                 "tocsin_expected_alert_last_received_timestamp_seconds",
                 "Unix time of the last push that matched an entry of expected_alerts; 0 if none has.",
                 &["expected"],
@@ -134,10 +134,10 @@ impl DaemonMetrics {
         }
     }
 
-    pub(crate) fn set_heartbeats(&self, states: &States) {
-        self.heartbeats.reset();
+    pub(crate) fn set_expected_alerts(&self, states: &States) {
+        self.expected_alerts.reset();
         for (name, state) in states {
-            self.heartbeats.with_label_values(&[name]).set(state.last_received.unwrap_or(0));
+            self.expected_alerts.with_label_values(&[name]).set(state.last_received.unwrap_or(0));
         }
     }
 

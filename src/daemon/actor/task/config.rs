@@ -50,9 +50,9 @@ impl EngineTask {
             None => {}
         }
         let expected = prepared.tocsin.as_ref().map_or(&[][..], |file| &file.expected_alerts);
-        let resolved = self.deps.heartbeats.configure(now, expected);
-        self.publish_heartbeats();
-        self.raise_heartbeat_alerts(now, resolved);
+        let resolved = self.deps.expected_alerts.configure(now, expected);
+        self.publish_expected_alerts();
+        self.raise_missing_alerts(now, resolved);
         if prepared.is_shadow() {
             // A shadow gets no integrations, so it cannot send even if the engine asked it to.
             self.deps.runner.apply([], |_| false);

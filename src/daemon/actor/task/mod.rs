@@ -4,7 +4,7 @@
 mod actions;
 mod alerts;
 mod config;
-mod heartbeats;
+mod expected_alerts;
 mod receivers;
 mod silences;
 mod time;
@@ -65,9 +65,9 @@ pub(crate) struct Dependencies {
     pub(crate) broadcaster: Option<Broadcaster>,
     /// This peer's position and the settled flag. Constant without a cluster.
     pub(crate) cluster: watch::Receiver<Cluster>,
-    pub(crate) heartbeats: Monitor,
-    /// Publishes the state of `heartbeats` to its file and to readers.
-    pub(crate) heartbeat_states: watch::Sender<States>,
+    pub(crate) expected_alerts: Monitor,
+    /// Publishes the state of `expected_alerts` to its file and to readers.
+    pub(crate) expected_alert_states: watch::Sender<States>,
     /// `--log.silences`
     pub(crate) log_silences: bool,
     pub(crate) history: Option<History>,
@@ -141,7 +141,7 @@ impl EngineTask {
         // Moving a timer is cheaper than replacing it, which takes a lock and may wake a thread.
         let mut timer = pin!(tokio::time::sleep_until(Instant::now()));
         loop {
-            self.poll_heartbeats();
+            self.poll_expected_alerts();
             self.run_actions();
             if self.is_snapshot_due() {
                 self.snapshot();
@@ -225,7 +225,7 @@ impl EngineTask {
         self.snapshot_at = now;
         let stopped_at = self.deps.engine.ran_until();
         self.handle_at(now, Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
-        self.deps.heartbeats.resume(now);
+        self.deps.expected_alerts.resume(now);
         self.apply(now);
         if let Some(events) = &self.deps.events {
             events.started(now, env!("CARGO_PKG_VERSION"));
@@ -248,9 +248,9 @@ impl EngineTask {
                 let result = if self.clock.is_stale() {
                     PushResult { position: None, rejected: 0, is_stale: true }
                 } else {
-                    let resolved = self.deps.heartbeats.receive(now, &alerts);
+                    let resolved = self.deps.expected_alerts.receive(now, &alerts);
                     let result = self.push(now, alerts, path, &push);
-                    self.raise_heartbeat_alerts(now, resolved);
+                    self.raise_missing_alerts(now, resolved);
                     result
                 };
                 let _gone = reply.send(result);

@@ -36,7 +36,7 @@ impl EngineTask {
                     "The clock was set back; group timers were adjusted to keep their intervals"
                 ),
             }
-            deps.heartbeats.resume(now);
+            deps.expected_alerts.resume(now);
             record(&deps.journal, deps.engine.handle(now, Event::Delivery(step)));
         });
         // The clock may have been set back.

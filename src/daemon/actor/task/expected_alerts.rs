@@ -4,23 +4,23 @@ use super::EngineTask;
 use crate::model::{Alert, Timestamp};
 
 impl EngineTask {
-    pub(super) fn poll_heartbeats(&mut self) {
+    pub(super) fn poll_expected_alerts(&mut self) {
         let now = self.clock.last();
-        let alerts = self.deps.heartbeats.poll(now);
-        self.raise_heartbeat_alerts(now, alerts);
+        let alerts = self.deps.expected_alerts.poll(now);
+        self.raise_missing_alerts(now, alerts);
     }
 
     /// Pushes the monitor's alerts. Its state changes only when it returns some, or at a reload.
-    pub(super) fn raise_heartbeat_alerts(&mut self, now: Timestamp, alerts: Vec<Alert>) {
+    pub(super) fn raise_missing_alerts(&mut self, now: Timestamp, alerts: Vec<Alert>) {
         if !alerts.is_empty() {
-            self.publish_heartbeats();
+            self.publish_expected_alerts();
         }
         alerts.into_iter().for_each(|alert| self.raise_alert(now, alert));
     }
 
-    pub(super) fn publish_heartbeats(&self) {
-        let states = self.deps.heartbeats.states();
-        self.deps.heartbeat_states.send_if_modified(|known| {
+    pub(super) fn publish_expected_alerts(&self) {
+        let states = self.deps.expected_alerts.states();
+        self.deps.expected_alert_states.send_if_modified(|known| {
             let has_changed = known != states;
             if has_changed {
                 known.clone_from(states);
