@@ -37,21 +37,8 @@ fn directory_with(files: &[(&str, &str)]) -> TempDir {
 }
 
 #[tokio::test]
-async fn the_help_shows_every_flag_and_command() {
-    let here = Path::new(".");
-    let mut help_texts = Vec::new();
-    for arguments in [
-        &["--help"][..],
-        &["check-config", "--help"],
-        &["queues", "--help"],
-        &["notify", "test", "--help"],
-    ] {
-        let (code, stdout_text, errors) = run(here, arguments).await;
-        assert_eq!((code, errors.as_str()), (Some(0), ""));
-        help_texts.push(format!("$ tocsin {}\n{stdout_text}\n", arguments.join(" ")));
-    }
-    insta::assert_snapshot!("help", help_texts.concat());
-    let (code, version, _) = run(here, &["--version"]).await;
+async fn the_version_is_the_crates() {
+    let (code, version, _) = run(Path::new("."), &["--version"]).await;
     assert_eq!((code, version), (Some(0), format!("tocsin {}\n", env!("CARGO_PKG_VERSION"))));
 }
 

@@ -2,6 +2,7 @@
 //! no rebuild.
 
 mod api;
+mod flags;
 pub(crate) mod markdown;
 mod metrics;
 mod pages;
