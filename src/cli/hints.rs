@@ -10,6 +10,9 @@ use super::terminal;
 use crate::config::nearest;
 use crate::model::{Matchers, printable_line};
 
+pub(super) const NEEDS_RECEIVERS: &str = "this needs receivers, but tocsin only forwards alerts: \
+    ask an Alertmanager, with --alertmanager.url";
+
 const LIST: &[&str] = &["query", "list", "ls", "show", "get"];
 const ADD: &[&str] = &["add", "create", "new", "send", "push", "fire"];
 const EXPIRE: &[&str] = &["expire", "resolve", "delete", "remove", "rm", "clear", "close"];
@@ -30,6 +33,11 @@ const SYNONYMS: &[(&str, &[&str])] = &[
     ("history export", &["export"]),
     ("history", LIST),
 ];
+
+/// Returns true if this configuration, from `GET /api/v2/status`, is an empty YAML document.
+pub(super) fn lacks_receivers(config: &str) -> bool {
+    config.lines().all(|line| line.starts_with('#'))
+}
 
 /// Returns a hint if the first of the `arguments` of `command` looks like a subcommand.
 fn subcommand_hint(command: &str, arguments: &[String]) -> Option<String> {

@@ -254,7 +254,33 @@ fn parse(arguments: Vec<OsString>) -> Result<CommandLine, clap::Error> {
         None => name_stray_word(&mut command, error),
     })?;
     reject_ignored_flags(&mut command, &matches)?;
-    CommandLine::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))
+
+    let given_flags = given_flags(&command, &matches);
+    let mut command_line = CommandLine::from_arg_matches_mut(&mut matches)
+        .map_err(|error| error.format(&mut command))?;
+    command_line.options.given_flags = given_flags;
+    Ok(command_line)
+}
+
+/// See [`Options::given_flags`]. A flag that is empty or false asks for nothing, and is left out.
+fn given_flags(command: &clap::Command, matches: &ArgMatches) -> Vec<String> {
+    let mut flags = Vec::new();
+    for argument in command.get_arguments() {
+        let id = argument.get_id().as_str();
+        if matches.value_source(id) != Some(ValueSource::CommandLine) {
+            continue;
+        }
+
+        let name = argument.get_long().unwrap_or_default();
+        let mut values = matches.get_raw(id).into_iter().flatten();
+        let Some(value) = values.find(|it| !it.is_empty() && *it != "false") else { continue };
+        if name == "enable-feature" {
+            flags.extend(value.to_string_lossy().split(',').map(|it| format!("{name}={it}")));
+        } else {
+            flags.push(name.to_owned());
+        }
+    }
+    flags
 }
 
 /// After a flag, clap calls any word a subcommand, such as the `#` of a comment inside `ARGS`.

@@ -24,6 +24,8 @@ pub(super) struct Unack {
 
 #[derive(Deserialize)]
 struct Selected {
+    #[serde(default)]
+    notifies: String,
     count: usize,
     acknowledgements: Vec<Acknowledgement>,
 }
@@ -44,6 +46,9 @@ impl Unack {
         let body = self.connection.get_ok("/api/v1/acknowledgements", &filter)?;
         let selected: Selected = serde_json::from_value(body)?;
         let wanted = self.matchers.join(" ");
+        if selected.notifies == "alertmanagers" {
+            bail!("acknowledgements need receivers, but tocsin only forwards alerts");
+        }
         if selected.count == 0 {
             bail!("no firing alert matches {wanted}");
         }

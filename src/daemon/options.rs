@@ -107,6 +107,10 @@ pub struct Options {
     #[arg(skip)]
     pub skips_service_account: bool,
 
+    /// The names of the flags on the command line, and `enable-feature=NAME` for each feature.
+    #[arg(skip)]
+    pub given_flags: Vec<String>,
+
     /// Comma-separated Alertmanager features. classic-mode and utf8-strict-mode select the syntax
     /// of matchers and label names. receiver-name-in-metrics adds a receiver label to notification
     /// metrics. event-recorder enables the event_recorder section. Alertmanager's other features

@@ -5,8 +5,8 @@ use std::process::ExitCode;
 use clap::Args;
 
 use crate::cli::amtool::{Amtool, Output, Table, json_line};
-use crate::cli::hints;
 use crate::cli::selector::{filters, selector_in};
+use crate::cli::{hints, terminal};
 use crate::client::{AlertQuery, ApiLabelSet, GettableAlert};
 use crate::model::printable;
 
@@ -55,6 +55,14 @@ impl Query {
                 let what = if has_state_flag { "alert in these states" } else { "active alert" };
                 hints::note_no_match(what, &matchers, &[("receiver", &query.receiver)]);
                 hints::note_subcommand("alert", &self.matchers);
+            }
+
+            if (query.silenced || query.inhibited || !query.receiver.is_empty())
+                && alerts.is_empty()
+                && let Ok(status) = client.status().await
+                && hints::lacks_receivers(&status.config.original)
+            {
+                terminal::note(&format!("Note: {}.", hints::NEEDS_RECEIVERS));
             }
             print!("{}", printable(&render(alerts, amtool)?));
             Ok(ExitCode::SUCCESS)

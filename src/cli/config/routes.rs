@@ -3,9 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use anyhow::bail;
 use clap::Args;
 
 use crate::cli::amtool::Amtool;
+use crate::cli::hints;
 use crate::config::AlertmanagerFile;
 use crate::engine::{Options, PlanDefinition, Route, RouteTree};
 
@@ -37,6 +39,10 @@ impl Source {
         }
         self.amtool.run(async |client| {
             let original = client.status().await?.config.original;
+            if hints::lacks_receivers(&original) {
+                bail!(hints::NEEDS_RECEIVERS);
+            }
+
             let name = Path::new("the server's configuration");
             command(&tree(&AlertmanagerFile::parse(name, &original, mode)?)?)
         })

@@ -88,8 +88,10 @@ impl TocsinFile {
         let Some(alertmanager) = alertmanager else {
             for key in ["extra_receivers", "escalations", "receiver_tests"] {
                 if !fields.items(key).is_empty() {
-                    let message =
-                        format!("{key} need an alertmanager.yml; pass one together with this file");
+                    let message = format!(
+                        "{key} need an alertmanager.yml with receivers; pass one together with \
+                         this file. A forwarder can use only expected_alerts, so remove {key} there"
+                    );
                     fields.error_at_keys(&[key], &message);
                 }
             }

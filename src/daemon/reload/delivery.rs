@@ -108,7 +108,7 @@ pub(crate) fn subscribe(
             }
         };
         let templates = prepared.context.as_ref().map(|context| &context.templates);
-        let warnings = warnings::collect(config, templates, &prepared.integrations);
+        let warnings = warnings::collect(&options, config, templates, &prepared.integrations);
         let prepared = Arc::new(PreparedDelivery {
             config: Arc::clone(config),
             tocsin: config.tocsin.clone(),
@@ -121,15 +121,7 @@ pub(crate) fn subscribe(
         let config = Arc::clone(config);
         let forwards = config.forwards();
         let is_fallback = prepared.plan.as_ref().is_some_and(|plan| plan.options().is_fallback());
-        let is_trigger_ignored = !is_fallback && !options.fallback_on.is_empty();
         Ok(Box::new(move || {
-            if is_trigger_ignored {
-                tracing::warn!(
-                    component = "delivery",
-                    "--delivery.fallback-on has no effect: it needs --delivery.local=fallback, a \
-                     prometheus.yml with Alertmanagers and an alertmanager.yml"
-                );
-            }
             if let Some(plan) = &prepared.plan {
                 log_delivery_mode(plan.options(), forwards);
                 if is_fallback && !plan.definition().escalations.is_empty() {

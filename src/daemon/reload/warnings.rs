@@ -6,19 +6,21 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::reloader::NO_DELIVERY_WARNING;
-use super::{referenced_files, target_rules};
+use super::{flag_needs, referenced_files, target_rules};
 use crate::config::alertmanager::Integration as Settings;
 use crate::config::{AlertmanagerFile, Config, Position, Warning, WarningCode, glob};
+use crate::daemon::Options;
 use crate::notify::{Integration, check_email_addresses};
 use crate::template::{self, Template, TemplateSet, WarningKind};
 
 /// `templates` and `integrations` are those that were built from `config`.
 pub(super) fn collect(
+    options: &Options,
     config: &Config,
     templates: Option<&TemplateSet>,
     integrations: &[Arc<Integration>],
 ) -> Vec<Warning> {
-    let mut warnings = Vec::new();
+    let mut warnings = flag_needs::check(options, config);
     for remarks in config.remarks() {
         warnings.extend(remarks.warnings.iter().cloned());
         warnings.extend(remarks.files.iter().flat_map(referenced_files::check));

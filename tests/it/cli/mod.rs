@@ -4,6 +4,7 @@ mod amtool;
 mod command_line;
 mod compare;
 mod explain_senders;
+mod forwarder;
 mod history;
 pub(crate) mod notify_test;
 mod replay;

@@ -1,0 +1,71 @@
+//! Warns of flags that need something that the configuration lacks. They are no error, because
+//! earlier releases started with them.
+
+use crate::config::{Config, Warning, WarningCode};
+use crate::daemon::{DeliveryMode, Options};
+
+#[derive(Debug, Clone, Copy)]
+enum Need {
+    Receivers,
+    Backup,
+    Confirmation,
+    /// Confirmation reads the Alertmanagers' cluster ports.
+    ReceiversOrConfirmation,
+}
+
+/// The first prefix that matches a flag applies.
+const NEEDS: &[(&str, Need)] = &[
+    ("cluster.label", Need::ReceiversOrConfirmation),
+    ("cluster.tcp-timeout", Need::ReceiversOrConfirmation),
+    ("cluster.tls-config", Need::ReceiversOrConfirmation),
+    ("cluster.", Need::Receivers),
+    ("data.", Need::Receivers),
+    ("delivery.confirm-interval", Need::Confirmation),
+    ("delivery.fallback-name", Need::Backup),
+    ("delivery.fallback-on", Need::Backup),
+    ("delivery.local", Need::Receivers),
+    ("dispatch.max-aggregation-groups", Need::Receivers),
+    ("dispatch.start-delay", Need::Receivers),
+    ("enable-feature=event-recorder", Need::Receivers),
+    ("enable-feature=receiver-name-in-metrics", Need::Receivers),
+    ("log.silences", Need::Receivers),
+    ("notify.", Need::Receivers),
+    ("silences.", Need::Receivers),
+    ("web.user-from", Need::Receivers),
+];
+
+impl Need {
+    fn is_met(self, options: &Options, config: &Config) -> bool {
+        let has_receivers = config.alertmanager.is_some();
+        match self {
+            Self::Receivers => has_receivers,
+            Self::Backup => {
+                has_receivers && config.forwards() && options.local == DeliveryMode::Fallback
+            }
+            Self::Confirmation => options.confirm,
+            Self::ReceiversOrConfirmation => has_receivers || options.confirm,
+        }
+    }
+
+    fn describe(self) -> &'static str {
+        match self {
+            Self::Receivers => "receivers, from an alertmanager.yml in --config.file",
+            Self::Backup => "receivers, Alertmanagers and --delivery.local=fallback",
+            Self::Confirmation => "--delivery.pagers or --delivery.confirm",
+            Self::ReceiversOrConfirmation => "receivers or --delivery.confirm",
+        }
+    }
+}
+
+pub(super) fn check(options: &Options, config: &Config) -> Vec<Warning> {
+    let mut warnings = Vec::new();
+    for flag in &options.given_flags {
+        if let Some((_, need)) = NEEDS.iter().find(|(prefix, _)| flag.starts_with(prefix))
+            && !need.is_met(options, config)
+        {
+            let message = format!("--{flag} needs {}; otherwise remove it", need.describe());
+            warnings.push(Warning { code: WarningCode::NoEffect, position: None, message });
+        }
+    }
+    warnings
+}
