@@ -73,7 +73,7 @@ function content({ alert, verdict, events, next, routes = [], alertmanagerRoutes
     ${acknowledgementList(acknowledgements)}
     ${escalation && escalationNotice(escalation)}
     <div class="buttons">
-      ${canSilence && alert.state === 'firing' && html`${silenceLink}${canAcknowledge && !time && acknowledgeButton}`}
+      ${canSilence && (alert.state === 'firing' || verdict.label === 'WAITING') && html`${silenceLink}${canAcknowledge && !time && acknowledgeButton}`}
       ${links.map(([name, value]) => safeLink(value, linkName(name)))}${safeLink(generatorURL, 'Graph')}
     </div>
     ${description && html`<p class="description" dir="auto">${linkify(description)}</p>`}

@@ -46,6 +46,9 @@ pub(crate) async fn list(
                 found.retain(|index| {
                     wanted.contains(&table.live.alerts[*index].alert.fingerprint())
                 });
+            } else {
+                // tocsin sends no more notifications for these.
+                found.retain(|index| !table.live.alerts[*index].has_timed_out);
             }
             if let Some(states) = &states {
                 found.retain(|index| states.contains(&table.entries[*index].state));

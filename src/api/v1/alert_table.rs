@@ -44,7 +44,7 @@ impl AlertTableCache {
     ) -> Arc<AlertTable> {
         let mut newest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let is_current = |table: &AlertTable| {
-            Arc::ptr_eq(&table.live, &live)
+            Arc::ptr_eq(&table.source, &live)
                 && table.upstream.as_ref().map(Arc::as_ptr) == upstream.as_ref().map(Arc::as_ptr)
                 && table.confirmation.as_ref().map(Arc::as_ptr)
                     == confirmation.as_ref().map(Arc::as_ptr)
@@ -162,6 +162,8 @@ impl Row {
 
 #[derive(Debug)]
 pub(super) struct AlertTable {
+    source: Arc<StatusView>,
+    /// `source` with its kept events.
     pub(super) live: Arc<StatusView>,
     /// Set if tocsin only forwards alerts.
     pub(super) upstream: Option<Arc<UpstreamSilences>>,
@@ -180,11 +182,12 @@ pub(super) struct AlertTable {
 impl AlertTable {
     /// Builds the table, reusing from `before` what depends only on an alert's labels.
     pub(super) fn new(
-        live: Arc<StatusView>,
+        source: Arc<StatusView>,
         upstream: Option<Arc<UpstreamSilences>>,
         confirmation: Option<Arc<ConfirmationSummary>>,
         before: Option<&Self>,
     ) -> Self {
+        let live = source.with_kept_events();
         let muted = muted(&live);
         let known = indexes_in(before.map_or(&[], |before| &before.live.alerts), &live.alerts);
         let memberships = memberships(&live);
@@ -240,6 +243,7 @@ impl AlertTable {
             muted,
             memberships,
             responses: ResponseCache::default(),
+            source,
             live,
             upstream,
             confirmation,

@@ -311,6 +311,9 @@ fn add_receiver(
 fn add_alertmanagers(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert) {
     if table.live.alertmanagers.is_empty() && who_notifies(&table.live) != "shadow" {
         count(summaries, LineState::Failed, DISCOVERY_NAME);
+        if alert.has_timed_out {
+            count(summaries, LineState::Pending, ALERTMANAGER);
+        }
     }
     let is_dropped =
         table.live.at_alertmanagers(alert).all(|(_, at)| matches!(at, ForwardStatus::NotSent));

@@ -13,8 +13,10 @@ use super::notify_status::{LiveGroup, LiveMember, NotifyStatus};
 use crate::engine::backup::fallback::spared::Spared;
 use crate::engine::dispatch::firing::acknowledges;
 use crate::engine::engine::Engine;
+use crate::engine::forwarding::ledger::kept_event_state::Kept;
 use crate::engine::mute::inhibit::Target;
 use crate::engine::mute::silence_table::StoredSilence;
+use crate::engine::store::alerts::{AlertSlot, StoredAlert};
 use crate::engine::store::disagreements::Disagreement;
 use crate::model::{Alert, AlertId, Change, PagesMissed, Silence, Timestamp, hash_labels};
 
@@ -33,6 +35,8 @@ pub struct StatusView {
     /// The alerts that have timed out and are still retried, each with a push URL. That is empty for
     /// an entry without Alertmanagers.
     pub late_events: Vec<(Arc<Alert>, Arc<str>)>,
+    /// The events that have timed out in tocsin, but still wait for an Alertmanager or fire there.
+    kept_events: Vec<LiveAlert>,
     /// The push URLs of the restarted Alertmanagers whose resolves are held back.
     pub holding_resolves: Vec<Arc<str>>,
     pub disagreements: Vec<Disagreement>,
@@ -90,36 +94,34 @@ impl Engine {
         let known = destinations.iter().filter(|state| !state.destination.url.is_empty()).take(64);
         let mut alerts: Vec<LiveAlert> = Vec::with_capacity(self.alerts.len());
         let mut timed_out = Vec::new();
+        let mut kept_events = Vec::new();
         for (slot, stored) in self.alerts.slots() {
-            if !grace.is_firing(&stored.alert, now) {
+            let has_ended = !grace.is_firing(&stored.alert, now);
+            if has_ended {
                 if stored.phase == Change::Firing && grace.end_of(&stored.alert) > self.swept_at {
                     timed_out.push(grace.shown(&stored.alert));
                 }
-                continue;
+                if !self.is_kept_firing(slot, now) {
+                    continue;
+                }
             }
-            let mut accepted = 0;
-            let mut pending = 0;
+
+            let mut alert = self.live_alert(stored, now);
             for (bit, state) in known.clone().enumerate() {
-                accepted |= u64::from(state.has_accepted(slot)) << bit;
-                pending |= u64::from(state.is_pending(slot)) << bit;
+                alert.accepted |= u64::from(state.has_accepted(slot)) << bit;
+                alert.pending |= u64::from(state.is_pending(slot)) << bit;
             }
-            alerts.push(LiveAlert {
-                id: stored.id,
-                alert: grace.shown(&stored.alert),
-                starts_at: stored.origin.start_of(&stored.alert),
-                restored_until: stored
-                    .alert
-                    .is_resolved_at(now)
-                    .then(|| grace.end_of(&stored.alert)),
-                is_restored: grace.is_restored(&stored.alert, now),
-                is_in_grace: stored.valid_until() <= now && stored.alert.ends_at > now,
-                is_covered: self.delivery.is_covered(stored.id),
-                facts: self.delivery.outcomes.as_ref().and_then(|it| it.latest(stored.id)).cloned(),
-                began_at: Timestamp::ZERO,
-                accepted,
-                pending,
-                matching: self.delivery.silences.matches.matching(stored.id),
-            });
+            if has_ended {
+                // The backup is done with it, so only its forwarding is left to show.
+                kept_events.push(LiveAlert {
+                    has_timed_out: true,
+                    is_covered: true,
+                    facts: None,
+                    ..alert
+                });
+            } else {
+                alerts.push(alert);
+            }
         }
         alerts.sort_unstable_by_key(|alert| alert.id);
 
@@ -138,6 +140,7 @@ impl Engine {
             timed_out,
             held: self.delivery.held_alerts(now),
             late_events: self.ledger.late_events(&self.alerts, now),
+            kept_events,
             holding_resolves: self.ledger.holding_resolves(),
             disagreements: self.disagreements.recent(now),
             groups,
@@ -149,9 +152,55 @@ impl Engine {
             alertmanagers,
         }
     }
+
+    /// The alert's status, apart from its groups and its forwarding.
+    fn live_alert(&self, stored: &StoredAlert, now: Timestamp) -> LiveAlert {
+        let grace = self.delivery.grace;
+        LiveAlert {
+            id: stored.id,
+            alert: grace.shown(&stored.alert),
+            starts_at: stored.origin.start_of(&stored.alert),
+            restored_until: stored.alert.is_resolved_at(now).then(|| grace.end_of(&stored.alert)),
+            is_restored: grace.is_restored(&stored.alert, now),
+            is_in_grace: stored.valid_until() <= now && stored.alert.ends_at > now,
+            has_timed_out: false,
+            is_covered: self.delivery.is_covered(stored.id),
+            facts: self.delivery.outcomes.as_ref().and_then(|it| it.latest(stored.id)).cloned(),
+            began_at: Timestamp::ZERO,
+            accepted: 0,
+            pending: 0,
+            matching: self.delivery.silences.matches.matching(stored.id),
+        }
+    }
+
+    /// Returns true if a kept event fires at an Alertmanager, or waits for an entry that lacks it.
+    fn is_kept_firing(&self, slot: AlertSlot, now: Timestamp) -> bool {
+        let all = self.ledger.destinations();
+        all.iter().any(|state| match state.kept_events.get(&slot) {
+            Some(Kept::AcceptedUntil(timeout)) => *timeout > now,
+            Some(Kept::Unsent) => {
+                let mut entry = all.iter().filter(|it| it.destination.set == state.destination.set);
+                state.is_pending(slot) && !entry.any(|it| it.has_accepted(slot))
+            }
+            None => false,
+        })
+    }
 }
 
 impl StatusView {
+    /// The view that the web UI lists, whose [`Self::alerts`] include the kept events.
+    #[must_use]
+    pub fn with_kept_events(self: &Arc<Self>) -> Arc<Self> {
+        if self.kept_events.is_empty() {
+            return Arc::clone(self);
+        }
+
+        let mut view = Self::clone(self);
+        view.alerts.append(&mut view.kept_events);
+        view.alerts.sort_by_key(|alert| alert.id);
+        Arc::new(view)
+    }
+
     /// The alert's index in [`Self::alerts`].
     #[must_use]
     pub fn index(&self, id: AlertId) -> Option<usize> {

@@ -18,6 +18,8 @@ pub struct LiveAlert {
     pub is_restored: bool,
     /// Whether the alert is firing only through `--alerts.timeout-grace`.
     pub is_in_grace: bool,
+    /// Whether this is a kept event, which no longer fires in tocsin.
+    pub has_timed_out: bool,
     /// Whether tocsin is a fallback and leaves this alert to the Alertmanagers.
     pub is_covered: bool,
     /// `None` unless tocsin is a sidecar that confirms delivery.

@@ -8,13 +8,14 @@ use smol_str::SmolStr;
 use super::instance::{
     Instance, Reply, assert_verdict, at, destination, labels, question, rendered, timeline,
 };
+use crate::api::v1::testing;
 use crate::daemon::UpstreamStatus;
-use crate::engine::{DeliveryEvent, EntryDefinition, Event, Options};
+use crate::engine::{DeliveryEvent, EntryDefinition, Event, Options, Pagers};
 use crate::explain::Question;
 use crate::explain::evidence::Mode;
 use crate::history::Search;
 use crate::model::{
-    Accepted, Alert, AlertStatus, ChangeOutcome, ForwardOutcome, LabelSet, MatchType,
+    Accepted, Alert, AlertStatus, ChangeOutcome, Destination, ForwardOutcome, LabelSet, MatchType,
     NameValidation, Silence, SilenceMatcher, Suppression, Timestamp,
 };
 
@@ -85,20 +86,60 @@ fn an_event_waits_until_its_end_and_then_stays_lost() {
     }
 }
 
+/// Pushes an alert without `endsAt`.
+fn push_event(tocsin: &mut Instance) -> Accepted {
+    let alert = Alert {
+        labels: labels("Export"),
+        annotations: LabelSet::default(),
+        starts_at: at(0),
+        ends_at: at(300),
+        updated_at: at(0),
+        generator_url: "".into(),
+        timeout: true,
+    };
+    tocsin.handle(Event::Alerts { alerts: vec![alert], path: None }).remove(0)
+}
+
+/// The state of each line in the web UI's first row.
+fn listed(tocsin: &Instance) -> Vec<String> {
+    let sources = tocsin.sources();
+    let list = testing::get(("groups", ""), &sources.live, &sources.history.unwrap(), Pagers::All);
+    let lines = list["groups"][0]["notifications"].as_array().into_iter().flatten();
+    lines.map(|line| line["state"].as_str().unwrap().to_owned()).collect()
+}
+
+#[test]
+fn an_event_is_listed_until_it_times_out_at_an_alertmanager() {
+    // Hosts of the same length are replicas in one entry.
+    let mut tocsin = sidecar(&["back", "down"]);
+    let state = push_event(&mut tocsin);
+    tocsin.run_until(at(3600));
+    assert_eq!(listed(&tocsin), ["pending", "pending"]);
+
+    report(&mut tocsin, "back", &state, ChangeOutcome::Delivered);
+    tocsin.run_until(at(3890));
+    assert!(listed(&tocsin).contains(&"sent".to_owned()));
+    tocsin.run_until(at(3910));
+    assert_eq!(listed(&tocsin), [""; 0]);
+}
+
+#[test]
+fn an_event_that_waits_for_discovery_is_listed_until_it_resolves() {
+    let mut tocsin = sidecar(&[]);
+    tocsin.handle(Event::Destinations(vec![Destination { set: [0; 16], url: "".into() }]));
+    push_event(&mut tocsin);
+    tocsin.run_until(at(3600));
+    assert_eq!(listed(&tocsin), ["failed", "pending"]);
+
+    tocsin.resolve("Export", 0);
+    assert_eq!(listed(&tocsin), [""; 0]);
+}
+
 #[test]
 fn an_event_is_pending_past_its_timeout() {
     for is_restarted in [false, true] {
         let mut tocsin = sidecar(&["down"]);
-        let alert = Alert {
-            labels: labels("Export"),
-            annotations: LabelSet::default(),
-            starts_at: at(0),
-            ends_at: at(300),
-            updated_at: at(0),
-            generator_url: "".into(),
-            timeout: true,
-        };
-        let state = tocsin.handle(Event::Alerts { alerts: vec![alert], path: None }).remove(0);
+        let state = push_event(&mut tocsin);
         if is_restarted {
             tocsin.restart(Duration::from_secs(10));
         }
