@@ -522,8 +522,7 @@ const tests = {
     await page.getByText('1 alert silenced').waitFor();
     await page.getByRole('link', { name: 'https://tickets.example.com/7' }).waitFor();
     await picture('sidecar-silences');
-    assert.equal(await page.getByRole('link', { name: 'History' }).count(), 0);
-    await page.goto(`${sidecar.url}#/history`);
+    await page.getByRole('link', { name: 'History' }).click();
     await page.getByText('tocsin sends no notifications').waitFor();
 
     await page.goto(sidecar.url);

@@ -44,7 +44,7 @@ const TABS = [
   { view: 'report', name: 'Report', key: 'w', picture: 'report' },
   { view: 'delivery', name: 'Delivery', key: 'd', picture: 'delivery' },
   { view: 'routes', name: 'Routes', key: 'r', picture: 'routes' },
-].filter(({ view }) => view in VIEWS && (view !== 'history' || seesNotifications));
+].filter(({ view }) => view in VIEWS);
 const SHORTCUTS = {
   '/': 'Search',
   'j k': 'Next, previous row',

@@ -22,6 +22,7 @@ import { clock, duration, toMs } from './time.js';
  * @property {string} outcome
  * @property {string[]} receivers
  * @property {string[]} integrations
+ * @property {string} why
  * @property {string} reason
  * @property {number} attempts
  * @property {string} [lastError]
@@ -103,6 +104,11 @@ export function entryRows(entries, params) {
 }
 
 /** @param {Entry} entry */
+function isWaiting({ outcome, why }) {
+  return outcome === 'not_forwarded' && why === 'waiting';
+}
+
+/** @param {Entry} entry */
 function leadingAlert(entry) {
   return entry.names[0] ?? entry;
 }
@@ -125,9 +131,10 @@ function entryLabels(entry, sorted) {
  * @param {ReturnType<typeof differingFirst>} sorted
  */
 function entryRow(entry, params, sorted) {
-  const { at, outcome } = entry;
+  const { at } = entry;
+  const outcome = isWaiting(entry) ? 'pending' : entry.outcome;
   // At the time of the flush, the outcome was still open.
-  const time = entry.answeredAt;
+  const time = isWaiting(entry) ? null : entry.answeredAt;
   const alert = leadingAlert(entry).fingerprint;
   const isCurrent = params.get('alert') === alert && params.get('time') === time;
   const labels = html`<span class="labels">${plainLabels(entryLabels(entry, sorted))}</span>`;
@@ -159,7 +166,7 @@ function result(entry) {
     times && `${number(times)} times since ${clock(firstAt)}`,
   ];
   return html`
-    <span title=${targets(entry).join(', ')}>${OUTCOMES[outcome] ?? outcome}${entry.receivers.length > 0 && ': '}<b>${nameList(targets(entry), 3)}</b></span>
+    <span title=${targets(entry).join(', ')}>${isWaiting(entry) ? 'Waiting' : (OUTCOMES[outcome] ?? outcome)}${entry.receivers.length > 0 && ': '}<b>${nameList(targets(entry), 3)}</b></span>
     <small>${details.filter(Boolean).join(' · ')}</small>
     <small class="error">${problem(entry)}</small>
   `;

@@ -65,18 +65,16 @@ pub(super) fn find(
     let text =
         |name| query.last(name).map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned);
     let hours = number::<u32>(query, "hours")?.unwrap_or(0).min(MAX_HOURS);
-    let only_failures = query.boolean("failures", false);
     // With outcomes or local delivery, other entries show what became of these firings.
     let only_forwards = live.delivery.is_none() && !live.has_outcomes;
-    let lists_unforwarded = only_failures && only_forwards;
     let search = Search {
         labels: filter(query, mode)?,
         text: text("text").unwrap_or_default(),
         receiver: text("receiver"),
         outcome: text("outcome"),
-        only_failures,
-        unforwarded_at: lists_unforwarded.then(clock::now),
-        pending: if lists_unforwarded { live.pending_hashes() } else { HashSet::new() },
+        only_failures: query.boolean("failures", false),
+        unforwarded_at: only_forwards.then(clock::now),
+        pending: if only_forwards { live.pending_hashes() } else { HashSet::new() },
         since: time(query, "since")?,
         until: time(query, "at")?,
         limit: number(query, "limit")?,

@@ -7,7 +7,7 @@ use std::process::Stdio;
 use serde_json::{Value, json};
 use tokio::process::Command;
 
-use crate::harness::{Sink, Tocsin, TocsinBuilder, binary};
+use crate::harness::{Reply, Sink, Tocsin, TocsinBuilder, binary, eventually};
 
 /// These need no receivers.
 const WORKING_FLAGS: &str = "
@@ -199,4 +199,18 @@ async fn every_command_works_or_says_what_it_needs() {
         let (code, text) = run(&tocsin, command).await;
         assert!(code == Some(*expected_code) && text.contains(part), "{command}: {code:?} {text}");
     }
+}
+
+#[tokio::test]
+async fn plain_history_has_the_rows_of_failed() {
+    let alertmanager = Sink::start().await;
+    alertmanager.set_reply(Reply::Status(503));
+    let tocsin = forwarder(&alertmanager).start().await;
+    run(&tocsin, "alert add Export").await;
+
+    let failed = eventually("the waiting event", || async {
+        Some(tocsin.printed(&["history", "--failed"]).await).filter(|it| it.contains("waiting"))
+    })
+    .await;
+    assert_eq!(tocsin.printed(&["history"]).await, failed);
 }
