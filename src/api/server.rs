@@ -252,7 +252,7 @@ impl Api {
             Route::Check => v1::check::get(daemon, query).await,
             Route::CheckRules => v1::check::rules(daemon, query, headers).await,
             Route::Drill => v1::check::drill(daemon, query).await,
-            Route::Queues => operations::queues(daemon, intake.drops()).await,
+            Route::Queues => operations::queues(daemon, intake.drops(), query).await,
             Route::RetryRejected => operations::retry_rejected(daemon, query, mode).await,
             Route::History => v1::history::list(daemon, query, headers, mode).await,
             Route::HistoryCopy => v1::history_copy::stream(daemon),

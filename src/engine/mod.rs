@@ -86,6 +86,7 @@ pub use view::escalation::NextEscalation;
 pub use view::live::{ForwardStatus, MuteReason, StatusView, muted_in_all};
 pub use view::live_alert::LiveAlert;
 pub use view::notify_status::{LiveGroup, LiveMember, NotifyStatus};
+pub use view::pending::PendingChange;
 pub use view::version::StateVersion;
 pub use virtual_run::{Scheduled, VirtualRun};
 #[cfg(test)]

@@ -9,6 +9,7 @@ import { mkdirSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { launch } from './browser.mjs';
 import { testFeatures } from './features.mjs';
+import { testForwarder } from './forwarder.mjs';
 import { testHtml } from './html.mjs';
 import { alertmanagerYml, alerts, silences } from './night.mjs';
 import { testPaging } from './paging.mjs';
@@ -75,6 +76,7 @@ if (isWanted('html') || isWanted('pictures')) {
 }
 if (isWanted('stories')) await tellStories(browser, startNight, receivers, flags.save, report);
 if (isWanted('features')) await testFeatures(browser, flags.save, report);
+if (isWanted('features')) await testForwarder(browser, receivers, report);
 if (isWanted('paging')) await testPaging(browser, receivers, flags.save, report);
 if (isWanted('rules')) await testRules(browser, receivers, flags.save, report);
 for (const tocsin of running) await tocsin.remove();

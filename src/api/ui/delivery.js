@@ -4,6 +4,7 @@ import { html } from './html.js';
 import { currentPath, findingLine, pathPicture } from './check.js';
 import { icon } from './icons.js';
 import { distance, number, plural, waitingFor } from './parts.js';
+import { pendingList } from './pending.js';
 import { ruleSection, rulesUrl } from './rules.js';
 import { hasHistory } from './settings.js';
 import { clock } from './time.js';
@@ -23,7 +24,7 @@ const COMPLETE =
 
 export const delivery = {
   title: () => 'Delivery',
-  requests: ({ params }) => ({ queues: 'api/v1/queues', rules: rulesUrl(params) }),
+  requests: ({ params }) => ({ queues: `api/v1/queues${params.get('part') === 'tocsin' ? '?pending=true' : ''}`, rules: rulesUrl(params) }),
 
   show: (feed, { params }) => {
     const answer = feed.get('queues');
@@ -53,6 +54,7 @@ function partDetails({ id, name, findings }, queues, { pagers }) {
   return html`
     <section class="part-details" aria-label="Details">
       <h2 class="section">${name}</h2>
+      ${id === 'tocsin' && pendingList(queues)}
       ${!isWorstInTable && list}
       ${hasReceivers && receiverTable(queues, findings)}
       ${id === 'tocsin' && [serverFacts(queues), dropList(queues.relabelDrops)]}

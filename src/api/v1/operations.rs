@@ -4,15 +4,18 @@ use std::collections::HashSet;
 
 use http::StatusCode;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::error::shutting_down;
 use super::params::filter;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::{self, Response};
 use crate::daemon::{Handle, Queues};
+use crate::engine::PendingChange;
 use crate::explain::{RelabelDrop, RelabelDrops};
-use crate::model::MatcherMode;
+use crate::model::{Change, MatcherMode};
+
+const MAX_PENDING_CHANGES: usize = 100;
 
 /// `GET /` for clients other than browsers: a short usage hint.
 pub(crate) fn root() -> Response {
@@ -88,10 +91,28 @@ pub(crate) struct QueuesData {
 }
 
 /// `GET /api/v1/queues`.
-pub(crate) async fn queues(daemon: &Handle, drops: &RelabelDrops) -> Response {
+pub(crate) async fn queues(daemon: &Handle, drops: &RelabelDrops, query: Option<&str>) -> Response {
     let data = QueuesData { queues: daemon.queues().await, relabel_drops: drops.list() };
-    let body = json!({ "status": "success", "data": data });
+    let mut body = json!({ "status": "success", "data": data });
+
+    // This scans the store, which a health check should not pay for.
+    if Query::new(query).boolean("pending", false) {
+        let changes = daemon.pending_changes(MAX_PENDING_CHANGES + 1).await;
+        let listed = changes.iter().take(MAX_PENDING_CHANGES);
+        body["data"]["pendingChanges"] = listed.map(pending_json).collect();
+        body["data"]["hasMorePending"] = json!(changes.len() > MAX_PENDING_CHANGES);
+    }
     response::json(StatusCode::OK, format!("{body}\n"))
+}
+
+fn pending_json(PendingChange { alert, change, alertmanagers }: &PendingChange) -> Value {
+    json!({
+        "fingerprint": alert.fingerprint(),
+        "labels": alert.labels.shortened(),
+        "resolved": *change == Change::Resolved,
+        "pushedAt": alert.updated_at.to_rfc3339_millis(),
+        "alertmanagers": alertmanagers,
+    })
 }
 
 /// `POST /api/v1/rejected/retry`: resends the latest state of the rejected alerts that match

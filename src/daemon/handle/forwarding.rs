@@ -8,7 +8,7 @@ use super::Handle;
 use crate::daemon::backup::alertmanagers::UpstreamStatus;
 use crate::daemon::telemetry::queues::{ClusterMembers, JournalView, Queues};
 use crate::discovery::Failure;
-use crate::engine::DeliveryRole;
+use crate::engine::{DeliveryRole, PendingChange};
 use crate::model::{LabelSet, Silence};
 
 /// How many dropped targets are listed. A Kubernetes cluster can have thousands.
@@ -130,6 +130,11 @@ impl Handle {
                 members: cluster.members.iter().map(|(name, _)| name.to_string()).collect(),
             }),
         }
+    }
+
+    /// Up to `limit` of the changes that wait for an Alertmanager.
+    pub(crate) async fn pending_changes(&self, limit: usize) -> Vec<PendingChange> {
+        self.engine.read(move |state| state.engine.pending_changes(limit)).await.unwrap_or_default()
     }
 
     /// The labels of the alerts that an Alertmanager has permanently rejected.

@@ -6,5 +6,6 @@ pub(super) mod escalation;
 pub(super) mod live;
 pub(super) mod live_alert;
 pub(super) mod notify_status;
+pub(super) mod pending;
 pub(super) mod undelivered;
 pub(super) mod version;

@@ -1,0 +1,41 @@
+//! The changes that wait for an Alertmanager.
+
+use std::sync::Arc;
+
+use crate::engine::engine::Engine;
+use crate::model::{Alert, Change};
+
+#[derive(Debug, Clone)]
+pub struct PendingChange {
+    pub alert: Arc<Alert>,
+    pub change: Change,
+    /// The push URLs that it waits for. An entry that has discovered no Alertmanager adds none.
+    pub alertmanagers: Vec<Arc<str>>,
+}
+
+impl Engine {
+    /// Up to `limit` pending changes, with firings before resolves.
+    #[must_use]
+    pub fn pending_changes(&self, limit: usize) -> Vec<PendingChange> {
+        let destinations = self.ledger.destinations().iter();
+        let behind = Vec::from_iter(destinations.filter(|state| state.balance.pending > 0));
+
+        let mut found = Vec::new();
+        for change in [Change::Firing, Change::Resolved] {
+            for (slot, stored) in self.alerts.slots() {
+                if found.len() == limit {
+                    return found;
+                }
+
+                let waiting = behind.iter().filter(|state| state.progress(slot).is_pending(change));
+                let mut urls = Vec::from_iter(waiting.map(|it| Arc::clone(&it.destination.url)));
+                if !urls.is_empty() {
+                    urls.retain(|url| !url.is_empty());
+                    let alert = Arc::clone(&stored.alert);
+                    found.push(PendingChange { alert, change, alertmanagers: urls });
+                }
+            }
+        }
+        found
+    }
+}
