@@ -88,6 +88,7 @@ fn outcome_name(worded: &WordedOutcome) -> String {
 fn headline(verdict: &Summary) -> Option<String> {
     match (&verdict.outcome, verdict.label.as_str()) {
         (Some(outcome), _) => Some(outcome_name(outcome)),
+        (None, _) if verdict.resolve_only => Some("NOTHING FIRED".to_owned()),
         (None, "") => None,
         // The JSON keeps the older name.
         (None, "FALLBACK") => Some("BACKUP PAGED".to_owned()),

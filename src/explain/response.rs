@@ -62,6 +62,8 @@ pub(crate) struct Summary {
     pub(crate) details: Vec<String>,
     pub(crate) notified: bool,
     pub(crate) known: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) resolve_only: bool,
     #[serde(flatten)]
     pub(crate) outcome: Option<WordedOutcome>,
 }

@@ -14,6 +14,7 @@ import { PAGE_OUTCOMES, routeList, verdictBox } from './verdict.js';
 
 const EVENTS_SHOWN = 30;
 const FIRINGS_SHOWN = 5;
+const NOTHING_FIRED = { kind: 'notified', label: 'NOTHING FIRED' };
 /** What is shown in a place of its own. */
 const KNOWN = ['summary', 'description', 'message'];
 
@@ -69,7 +70,7 @@ function content({ alert, verdict, events, next, routes = [], alertmanagerRoutes
   return html`
     <h2>${icon(labels.severity, labels.severity)}<span>${labels.alertname ?? 'Unnamed alert'}</span></h2>
     <p class="summary" dir="auto">${linkify(summary ?? '')}</p>
-    ${verdictBox(verdict, time)}
+    ${verdictBox(verdict.resolveOnly ? { ...verdict, ...NOTHING_FIRED } : verdict, time)}
     ${acknowledgementList(acknowledgements)}
     ${escalation && escalationNotice(escalation)}
     <div class="buttons">
@@ -78,7 +79,7 @@ function content({ alert, verdict, events, next, routes = [], alertmanagerRoutes
     </div>
     ${description && html`<p class="description" dir="auto">${linkify(description)}</p>`}
 
-    <h3>Timeline${firings[0] && html`<small> · ${firingLength(firings[0], time)}</small>`}</h3>
+    <h3>Timeline${firings[0] && !verdict.resolveOnly && html`<small> · ${firingLength(firings[0], time)}</small>`}</h3>
     ${notes.map(note => html`<p class="faint">${note}</p>`)}
     ${foldedList('timeline', timeline, EVENTS_SHOWN)}
     ${earlier.length > 0 && html`<h3>Earlier firings</h3>${foldedList('firings', earlier, FIRINGS_SHOWN)}`}

@@ -200,6 +200,11 @@ impl AlertEvidence {
         self.current.is_none() && self.past.lacks_start && self.firing().is_some_and(is_late)
     }
 
+    /// Returns true if the alert arrived resolved, and does not claim to have fired before that.
+    pub(crate) fn is_resolve_only(&self) -> bool {
+        self.is_first_seen_resolved() && self.firing().is_some_and(RecordedFiring::has_no_length)
+    }
+
     /// Returns true if the alert fired and ended while tocsin was down.
     pub(crate) fn fired_during_downtime(&self) -> bool {
         self.is_first_seen_resolved() && self.ended().is_some_and(|at| self.missing.was_down_at(at))

@@ -136,6 +136,15 @@ fn an_event_that_waits_for_discovery_is_listed_until_it_resolves() {
 }
 
 #[test]
+fn the_resolve_of_a_waiting_event_is_no_healthy_run() {
+    let mut tocsin = sidecar(&["down"]);
+    push_event(&mut tocsin);
+    tocsin.run_until(at(3600));
+    tocsin.push("Export", at(3540), at(3540));
+    assert!(tocsin.explain("Export")["verdict"]["resolveOnly"].is_null());
+}
+
+#[test]
 fn an_event_is_pending_past_its_timeout() {
     for is_restarted in [false, true] {
         let mut tocsin = sidecar(&["down"]);

@@ -63,3 +63,14 @@ fn a_resolve_alone_is_no_firing() {
         assert!(!explained.contains(claim), "{explained}");
     }
 }
+
+#[test]
+fn a_jobs_earlier_success_is_no_firing() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    push(&mut tocsin, 100, 40);
+    tocsin.run_until(at(3600));
+    tocsin.fire("Export");
+
+    let explained = tocsin.explain("Export");
+    assert_eq!(explained["firings"].as_array().unwrap().len(), 1, "{explained:#}");
+}

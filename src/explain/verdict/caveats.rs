@@ -22,6 +22,10 @@ const MAX_OUTAGES: usize = 3;
 
 /// Returns the caveats, the most important first.
 pub(super) fn caveats<'a>(evidence: &'a AlertEvidence, cause: &Cause<'a>) -> Vec<Caveat<'a>> {
+    if is_resolve_only(evidence, cause) {
+        return Vec::from_iter(forward_pending(evidence));
+    }
+
     let timed_out =
         evidence.ended().filter(|_| evidence.firing().is_some_and(|firing| firing.timed_out));
     // During downtime, the rule engine may well have resent it.
@@ -61,6 +65,7 @@ pub(super) fn caveats<'a>(evidence: &'a AlertEvidence, cause: &Cause<'a>) -> Vec
     }
     if matches!(cause, Cause::ResolvedFirst { .. } | Cause::NoEvidence)
         && evidence.is_first_seen_resolved()
+        && !evidence.is_resolve_only()
         && !evidence.fired_during_downtime()
         && let Some(firing) = evidence.firing()
         && let Some(end) = firing.resolved_at
@@ -79,6 +84,15 @@ pub(super) fn caveats<'a>(evidence: &'a AlertEvidence, cause: &Cause<'a>) -> Vec
     caveats.extend(outages(evidence, cause));
     caveats.extend(evidence.is_stranded().then_some(Caveat::Stranded));
     caveats
+}
+
+/// With a gap in the history, the firing may only be unrecorded. After a timeout, the resolve is that
+/// firing's real end, and may have withdrawn a waiting event.
+pub(super) fn is_resolve_only(evidence: &AlertEvidence, cause: &Cause<'_>) -> bool {
+    matches!(cause, Cause::ResolvedFirst { .. } | Cause::NoEvidence | Cause::NoIntegrations(_))
+        && evidence.is_resolve_only()
+        && evidence.missing.lost_events().is_none()
+        && evidence.past.firings.get(1).is_none_or(|previous| !previous.timed_out)
 }
 
 fn after_delivery<'a>(evidence: &'a AlertEvidence, delivery: &Delivery<'a>) -> Vec<Caveat<'a>> {
@@ -228,7 +242,8 @@ fn forward_pending(evidence: &AlertEvidence) -> Option<Caveat<'_>> {
         urls
     };
     let error = urls.iter().find_map(|url| alertmanagers.errors.get(*url)).map(String::as_str);
-    let is_resolve = evidence.current.is_none() && !evidence.accepted_by().is_empty();
+    let is_resolve = evidence.is_resolve_only()
+        || (evidence.current.is_none() && !evidence.accepted_by().is_empty());
     let is_held = |url: &&str| alertmanagers.holding_resolves.iter().any(|held| **held == **url);
     match &urls[..] {
         [] => None,

@@ -39,6 +39,7 @@ pub(super) fn decide(evidence: &AlertEvidence) -> Verdict<'_> {
         awaits_pager: confirmation::awaits_pager(evidence),
         progress: confirmation::progress(evidence),
         unconfirmed: confirmation::unconfirmed(evidence),
+        is_resolve_only: caveats::is_resolve_only(evidence, &cause),
         unforwarded: cause::unforwarded(evidence, &cause),
         cause,
         local,

@@ -33,6 +33,8 @@ pub(crate) struct Verdict<'a> {
     /// The part of the configuration that decided `local`, or else `cause`.
     pub(crate) rule: Option<(RuleKind, Rule)>,
     pub(crate) is_firing_now: bool,
+    /// True if a resolve arrived without a firing, as after a job's success.
+    pub(crate) is_resolve_only: bool,
     pub(crate) unforwarded: Option<Unforwarded>,
 }
 

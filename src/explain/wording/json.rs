@@ -97,6 +97,10 @@ fn summary(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Summ
             let judgment = facts.judge();
             outcome_text(verdict, judgment.worded(), sentences.beside_outcome(judgment.reason))
         }
+        None if verdict.is_resolve_only => Summary {
+            resolve_only: true,
+            ..verdict_text(verdict.kind(), Some(verdict), &sentences.resolve_only())
+        },
         None => verdict_text(verdict.kind(), Some(verdict), &sentences.parts()),
     };
     Summary { notified: verdict.is_notified(), known: verdict.doubt.is_none(), ..text }

@@ -33,6 +33,12 @@ pub(super) fn firings(evidence: &AlertEvidence) -> Vec<Firing> {
     let firings = all.chunk_by(|(_, later), (_, earlier)| later.resumes(earlier));
     let render = |parts: &[(usize, &RecordedFiring)]| {
         let ((position, newest), (_, oldest)) = (parts.first()?, parts.last()?);
+        // A job's earlier successes are no firings.
+        let [firing_received, resolve_received] = oldest.received_at;
+        if *position > 0 && oldest.has_no_length() && firing_received == resolve_received {
+            return None;
+        }
+
         let facts = evidence.past.facts.get(&newest.starts_at).filter(|_| *position > 0);
         let facts = facts.and_then(|facts| facts.at_receiver(evidence.receiver.as_deref()));
         let firing = Firing {

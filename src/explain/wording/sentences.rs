@@ -101,6 +101,20 @@ impl Sentences<'_> {
         parts
     }
 
+    /// The statements for a resolve without a firing.
+    pub(super) fn resolve_only(&self) -> Vec<String> {
+        let arrived = self.evidence.firing().map_or(self.evidence.at, |it| it.accepted_at);
+        let mut parts = vec![format!(
+            "A resolve arrived at {}, while the alert was not firing. A healthy job sends one \
+             after each run. Repeats of a recent resolve are not recorded.",
+            self.zone.date_time(arrived)
+        )];
+        parts.extend(self.verdict.caveats.iter().map(|caveat| self.caveat(caveat)));
+        parts.push(self.period());
+        parts.retain(|part| !part.is_empty());
+        parts
+    }
+
     /// What a firing's outcome leaves out: times, errors, authors and other receivers.
     pub(super) fn beside_outcome(&self, reason: PageReason<'_>) -> Vec<String> {
         let mut parts = Vec::new();

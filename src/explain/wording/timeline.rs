@@ -114,7 +114,7 @@ fn changes(evidence: &AlertEvidence) -> Vec<Event> {
             changes.push(event(firing.accepted_at, "accepted", "Accepted by tocsin", &detail));
         }
     }
-    if evidence.is_first_seen_resolved() && last.has_no_length() {
+    if evidence.is_resolve_only() {
         return changes;
     }
 

@@ -214,3 +214,15 @@ async fn plain_history_has_the_rows_of_failed() {
     .await;
     assert_eq!(tocsin.printed(&["history"]).await, failed);
 }
+
+#[tokio::test]
+async fn explain_says_that_a_healthy_job_has_not_fired() {
+    let alertmanager = Sink::start().await;
+    let tocsin = forwarder(&alertmanager).start().await;
+    run(&tocsin, "alert add Export --end=-1m").await;
+    alertmanager.wait_for(1).await;
+
+    let (code, text) = run(&tocsin, "explain Export --timeout=1m").await;
+    assert!(text.starts_with("NOTHING FIRED   A resolve arrived at "), "{text}");
+    assert!(code == Some(3) && !text.contains("clock"), "{text}");
+}
