@@ -23,12 +23,15 @@ pub(super) fn result(entry: &Value) -> String {
     result
 }
 
-/// The result in a list. It omits what the other columns say, and the long body of a successful
+/// The result in a list. It omits what the other columns say, and the body of a successful
 /// response. Some services return the whole message.
 pub(super) fn short_result(entry: &Value) -> String {
     let reason = text(&entry["reason"]);
     let is_delivered = matches!(text(&entry["outcome"]), "notified" | "resolved");
     match entry["durationMillis"].as_u64() {
+        Some(millis) if is_delivered && let Some((status, _body)) = reason.split_once(": ") => {
+            result_with(entry, &format!("{} in {millis} ms", clip(status, MAX_RESPONSE_CHARS)))
+        }
         Some(millis) if is_delivered && reason.chars().count() > MAX_RESPONSE_CHARS => {
             result_with(entry, &format!("accepted in {millis} ms"))
         }

@@ -262,7 +262,31 @@ fn table(response: &Value, screen: Screen) -> String {
     let time = format!("Time ({})", zone());
     let mut rows = vec![["ID", &time, "To", "Alerts", "Why", "Result"].map(String::from).to_vec()];
     rows.extend(events(response).map(|event| row(event).to_vec()));
-    screen.table(&rows).concat()
+    if screen.columns == Screen::PIPE.columns {
+        return screen.table(&rows).concat();
+    }
+
+    // A terminal gets each date once, on a line of its own.
+    let mut dates = Vec::new();
+    for row in &mut rows[1..] {
+        let cell = std::mem::take(&mut row[1]);
+        let (date, time) = cell.split_once(' ').unwrap_or(("", &cell));
+        dates.push(date.to_owned());
+        time.clone_into(&mut row[1]);
+    }
+
+    // The cells that move to a second line read as a sentence, and need no heading.
+    let lines = screen.table(&rows);
+    let mut text = format!("{}\n", lines[0].lines().next().unwrap_or_default());
+    let mut last_date = "";
+    for (date, line) in dates.iter().zip(&lines[1..]) {
+        if date != last_date {
+            text.extend([date, "\n"]);
+            last_date = date;
+        }
+        text.push_str(line);
+    }
+    text
 }
 
 fn render(response: &Value, only_failed: bool, screen: Screen) -> String {
@@ -376,14 +400,27 @@ mod tests {
     }
 
     #[test]
-    fn the_list_omits_the_long_body_of_a_success() {
+    fn the_list_omits_the_body_of_a_success() {
         let result = |outcome: &str, reason: &str| {
             row(&json!({ "outcome": outcome, "reason": reason, "durationMillis": 4 }))[5].clone()
         };
         let long = format!(r#"200 OK: {{"message":"Down in eu{}"}} in 4 ms"#, "x".repeat(150));
-        assert_eq!(result("notified", &long), "accepted in 4 ms");
-        assert_eq!(result("resolved", "200 OK: ok in 4 ms"), "200 OK: ok in 4 ms");
+        assert_eq!(result("notified", &long), "200 OK in 4 ms");
+        assert_eq!(result("notified", &"x".repeat(150)), "accepted in 4 ms");
+        assert_eq!(result("resolved", "200 OK: ok in 4 ms"), "200 OK in 4 ms");
         assert_eq!(result("failed", &long), format!("FAILED: {long}"));
+    }
+
+    #[test]
+    fn a_terminal_gets_each_date_once_and_one_line_of_headings() {
+        let events = ["10T12:00", "10T12:01", "12T12:00"].map(
+            |time| json!({ "at": format!("2026-01-{time}:00Z"), "reason": "long ".repeat(14) }),
+        );
+        let response = json!({ "events": events });
+        let narrow = table(&response, Screen { columns: 80 });
+        assert_eq!(narrow.matches("2026-01-").count(), 2, "{narrow}");
+        assert!(narrow.lines().nth(1).unwrap().starts_with("2026-01-"), "{narrow}");
+        assert_eq!(table(&response, Screen::PIPE).matches("2026-01-").count(), 3);
     }
 
     #[test]

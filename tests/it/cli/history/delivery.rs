@@ -133,8 +133,8 @@ async fn a_404_from_the_alertmanager_suggests_path_prefix() {
 async fn the_timeline_omits_a_long_response_and_a_terminal_gets_narrow_rows() {
     let service = MockServer::start(|_| ok("echo ".repeat(30))).await;
     let config = format!(
-        "route: {{receiver: team, group_wait: 0s}}\n\
-         receivers: [{{name: team, webhook_configs: [{{url: 'http://{}/'}}]}}]",
+        "route: {{receiver: database-team, group_wait: 0s}}\n\
+         receivers: [{{name: database-team, webhook_configs: [{{url: 'http://{}/'}}]}}]",
         service.address()
     );
     let tocsin = TocsinBuilder::new(&config).start().await;
@@ -148,9 +148,9 @@ async fn the_timeline_omits_a_long_response_and_a_terminal_gets_narrow_rows() {
     assert!(!text.contains("echo"), "{text}");
 
     let shown = on_terminal(&tocsin, "history").await;
-    assert!(shown.contains("\n    accepted in "), "{shown}");
+    assert!(shown.contains("\n    200 OK in "), "{shown}");
     let piped = tocsin.printed(&["history"]).await;
-    assert!(piped.contains("first notification  accepted in "), "{piped}");
+    assert!(piped.contains("first notification  200 OK in "), "{piped}");
 }
 
 /// What a command prints to a terminal of 100 columns.
