@@ -13,6 +13,7 @@ use super::connection::Connection;
 use super::selector::selector;
 use super::terminal::Screen;
 use super::time::{format_local, parse_time, zone};
+use crate::explain::is_internal_label;
 use crate::explain::response::{Answer, Explanation, NoAlert, Position, Summary};
 use crate::model::{LabelMap, WordedOutcome, printable, printable_line, truncate_for_display};
 
@@ -122,7 +123,9 @@ fn facts(response: &Explanation, at: Option<Timestamp>, verbose: bool) -> Vec<St
     let Explanation { alert, verdict, routes, .. } = response;
     let state = if verdict.timed_out { "timed out" } else { &alert.state };
     let stranded = if alert.stranded { ", needs the backup" } else { "" };
-    let mut facts = vec![("alert", format!("{} {state}{stranded}", labels(&alert.labels)))];
+    let mut shown = alert.labels.clone();
+    shown.retain(|name, _| !is_internal_label(name));
+    let mut facts = vec![("alert", format!("{} {state}{stranded}", labels(&shown)))];
     let about = ["summary", "description"].map(|name| alert.annotations.get(name));
     let about = about.into_iter().flatten().map(|text| truncate_for_display(text).into_owned());
     facts.extend(about.map(|text| ("about", text)));

@@ -16,7 +16,7 @@ pub(crate) use evidence::{
 };
 pub(crate) use mute::GroupMute;
 pub(crate) use relabel_drops::{RelabelDrop, RelabelDrops};
-pub(crate) use wording::{gap_notes, host, render, render_absence};
+pub(crate) use wording::{gap_notes, host, is_internal_label, render, render_absence};
 
 #[cfg(test)]
 mod tests;

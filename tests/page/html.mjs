@@ -13,6 +13,11 @@ const tests = {
     equal(box.firstChild.className, `a ${text}`);
   },
 
+  'internal labels are hidden': ({ parts, render, box, equal }) => {
+    render(parts.labelList({ team: 'db', tocsin_batch: '07' }, { view: 'alerts', params: new URLSearchParams() }), box);
+    equal(box.textContent.trim(), 'team=db');
+  },
+
   'marks of direction do not turn the line around': ({ html, render, box, equal }) => {
     const draw = text => render(html`<p>${text}</p>`, box);
     draw('a\u202eb');
@@ -210,13 +215,14 @@ export async function testHtml(browser, url, report) {
   const run = (how, extra = '') =>
     page.evaluate(`(async () => {
       const library = await import('${library}');
+      const parts = await import('${library.replace('html.js', 'parts.js')}');
       const box = document.createElement('div');
       document.body.append(box);
       const equal = (a, b) => {
         const [x, y] = [a, b].map(value => JSON.stringify(value));
         if (x !== y) throw new Error(x + ' is not ' + y);
       };
-      try { return await (${how})({ ...library, box, equal, ${extra} }); } finally { box.remove(); }
+      try { return await (${how})({ ...library, parts, box, equal, ${extra} }); } finally { box.remove(); }
     })()`);
   for (const [name, test] of Object.entries(tests)) await report(`html: ${name}`, () => run(test));
   await report('html: no error, no breach of the policy', () => {

@@ -16,6 +16,11 @@ export function age(since) {
   return toMs(since) > now() + 1000 ? html`in ${distance(since, 1)}` : distance(since);
 }
 
+/** Drops the labels by which tocsin routes `PagesMissed`. */
+export function withoutInternal(labels) {
+  return labels.filter(([name]) => !['tocsin_batch', 'tocsin_receiver', 'tocsin_route'].includes(name));
+}
+
 /** Labels that narrow the view when chosen; with Alt they are excluded. */
 export function labelList(labels, { view, params }) {
   const label = ([name, value]) => {
@@ -31,7 +36,7 @@ export function labelList(labels, { view, params }) {
       <a class="label" href=${link('=')} title=${hint} @click=${exclude}><i>${name}=</i><bdi>${value}</bdi></a>
     `;
   };
-  return html`<span class="labels">${Object.entries(labels).map(label)}</span>`;
+  return html`<span class="labels">${withoutInternal(Object.entries(labels)).map(label)}</span>`;
 }
 
 /** What is on its way now has no time to wait for. */

@@ -1,7 +1,7 @@
 // Chooses the labels that tell alerts apart, for rows that have room for only a few.
 
 import { html } from './html.js';
-import { number } from './parts.js';
+import { number, withoutInternal } from './parts.js';
 
 /**
  * @typedef {Record<string, string>} Labels
@@ -119,5 +119,7 @@ export function leadingSummary({ names, alertname, summary }) {
  * @param {[string, string][]} labels
  */
 export function plainLabels(labels) {
-  return labels.map(([name, value]) => html`<span class="label"><i>${name}=</i><bdi>${value}</bdi></span> `);
+  /** @type {[string, string][]} */
+  const shown = withoutInternal(labels);
+  return shown.map(([name, value]) => html`<span class="label"><i>${name}=</i><bdi>${value}</bdi></span> `);
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use crate::engine::LiveAlert;
+use crate::explain::is_internal_label;
 
 /// The labels that are most often filtered on, in display order.
 const COMMON_LABELS: [&str; 8] =
@@ -129,6 +130,7 @@ fn names(alerts: &[LiveAlert]) -> Vec<&str> {
     for (name, value) in sample().flat_map(|alert| &alert.alert.labels) {
         *found.entry(name).or_default().entry(value).or_default() += 1;
     }
+    found.retain(|name, _| !is_internal_label(name));
     let common = |name: &str| {
         COMMON_LABELS.iter().position(|common| *common == name).unwrap_or(COMMON_LABELS.len())
     };

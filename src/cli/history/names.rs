@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::entry::clip;
 use super::json::{list, text};
+use crate::explain::is_internal_label;
 
 /// The limits of the column. `tocsin history show` lists every alert.
 const MAX_NAMES: usize = 3;
@@ -27,7 +28,7 @@ pub(super) fn names(entry: &Value) -> String {
     {
         labels.insert("instance".to_owned(), instance.clone());
     }
-    let labels = labels.iter().filter(|(name, _)| *name != "alertname");
+    let labels = labels.iter().filter(|(name, _)| *name != "alertname" && !is_internal_label(name));
     let labels: Vec<String> = labels.map(|(name, value)| format!("{name}={value}")).collect();
     if labels.is_empty() {
         return parts.join(", ");
@@ -63,6 +64,15 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::model::PagesMissed;
+
+    #[test]
+    fn pages_missed_shows_no_internal_label() {
+        let labels = PagesMissed { receiver: "backup", route: 0 }.labels(7);
+        let alerts = json!([{ "name": "PagesMissed", "count": 1 }]);
+        let entry = json!({ "count": 1, "groupLabels": labels, "names": alerts });
+        assert_eq!(names(&entry), r#"PagesMissed ×1 {severity="critical"}"#);
+    }
 
     #[test]
     fn a_large_group_stays_short() {

@@ -14,4 +14,4 @@ mod waits;
 
 pub(crate) use absence::render_absence;
 pub(crate) use json::render;
-pub(crate) use text::{gap_notes, host};
+pub(crate) use text::{gap_notes, host, is_internal_label};

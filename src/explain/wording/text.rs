@@ -13,6 +13,11 @@ const MAX_NAMES: usize = 4;
 /// The length of a verdict's summary, which is read in ten seconds.
 const MAX_SUMMARY_WORDS: usize = 25;
 
+/// Returns true for the labels by which tocsin routes `PagesMissed`. They mean nothing to a reader.
+pub(crate) fn is_internal_label(name: &str) -> bool {
+    matches!(name, "tocsin_batch" | "tocsin_receiver" | "tocsin_route")
+}
+
 /// Returns the headline of a verdict.
 fn label(kind: Kind, verdict: Option<&Verdict<'_>>) -> &'static str {
     let cause = verdict.map(|verdict| &verdict.cause);
