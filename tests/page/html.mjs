@@ -18,6 +18,12 @@ const tests = {
     equal(box.textContent.trim(), 'team=db');
   },
 
+  'only the commands of tocsin are styled': ({ html, parts, render, box, equal }) => {
+    render(html`<p>${parts.withCode('400: run `reset --all` on db`1. See `tocsin check --drill`.')}</p>`, box);
+    equal([...box.querySelectorAll('code')].map(code => code.textContent), ['tocsin check --drill']);
+    equal(box.textContent, '400: run `reset --all` on db`1. See tocsin check --drill.');
+  },
+
   'marks of direction do not turn the line around': ({ html, render, box, equal }) => {
     const draw = text => render(html`<p>${text}</p>`, box);
     draw('a\u202eb');

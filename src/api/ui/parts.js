@@ -92,9 +92,20 @@ export function nameList(names, most) {
   return others > 0 ? `${names.slice(0, most).join(', ')} and ${others} more` : names.join(', ');
 }
 
-/** The server puts commands between backticks, as a terminal shows them. */
+const OWN_SNIPPETS = [
+  /tocsin (?:alert add|[a-z-]+)(?: --[a-z]+)*/,
+  /curl -d '[^'`]*TocsinProbe[^'`]*' [\w .:/[\]-]+\/api\/v2\/alerts/,
+  /amtool alert add[\w =.:/-]*/,
+  /for(?:: \w+)?/,
+  /expr: vector\(1\)/,
+  /alertname="TocsinProbe"/,
+  /- \{static_configs: \[\{targets: \['[^'`]+'\]\}\], timeout: 2s\}/,
+];
+const OWN_SNIPPET = new RegExp(`\`(${OWN_SNIPPETS.map(pattern => pattern.source).join('|')})\``);
+
+/** The server puts commands between backticks. Its sentences also quote names and responses, which must not pass for advice. */
 export function withCode(text) {
-  return text.split(/`([^`]+)`/).map((piece, index) => (index % 2 ? html`<code class="command">${piece}</code>` : piece));
+  return text.split(OWN_SNIPPET).map((piece, index) => (index % 2 ? html`<code class="command">${piece}</code>` : piece));
 }
 
 /** ` by ana`, or nothing for a silence without an author. */
