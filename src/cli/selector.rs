@@ -14,6 +14,16 @@ pub(super) fn selector(arguments: &[String]) -> anyhow::Result<Matchers> {
 
 /// Like [`selector`], for commands that have `--enable-feature`.
 pub(super) fn selector_in(mode: MatcherMode, arguments: &[String]) -> anyhow::Result<Matchers> {
+    let matchers = parse_arguments(mode, arguments)?;
+    warn_about_mistakes(&matchers);
+    Ok(matchers.into())
+}
+
+/// Like [`selector_in`], without the warnings, which do not apply to an alert's own labels.
+pub(super) fn parse_arguments(
+    mode: MatcherMode,
+    arguments: &[String],
+) -> anyhow::Result<Vec<Matcher>> {
     let mut matchers: Vec<Matcher> = Vec::new();
     for (index, text) in arguments.iter().enumerate() {
         let read = parse_selector(text.trim(), index == 0, mode);
@@ -31,8 +41,7 @@ pub(super) fn selector_in(mode: MatcherMode, arguments: &[String]) -> anyhow::Re
             )
         })?);
     }
-    warn_about_mistakes(&matchers);
-    Ok(matchers.into())
+    Ok(matchers)
 }
 
 /// The values of the API's `filter` parameter.

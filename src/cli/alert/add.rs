@@ -9,7 +9,7 @@ use http::StatusCode;
 use tokio::time::Instant;
 
 use crate::cli::amtool::{Amtool, annotations, equalities};
-use crate::cli::selector::selector_in;
+use crate::cli::selector::parse_arguments;
 use crate::cli::time::parse_api_time;
 use crate::client::{ApiError, ApiTime, ApiV2, PostableAlert, SendError, Timestamp};
 use crate::model::printable_line;
@@ -41,7 +41,7 @@ impl Add {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let mode = self.amtool.mode;
         let alert = PostableAlert {
-            labels: equalities(selector_in(mode, &self.labels)?.as_slice(), "labels")?,
+            labels: equalities(&parse_arguments(mode, &self.labels)?, "labels")?,
             annotations: annotations(&self.annotations, mode)?,
             ends_at: self.end,
             starts_at: self.start,

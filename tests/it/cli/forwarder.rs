@@ -226,3 +226,11 @@ async fn explain_says_that_a_healthy_job_has_not_fired() {
     assert!(text.starts_with("NOTHING FIRED   A resolve arrived at "), "{text}");
     assert!(code == Some(3) && !text.contains("clock"), "{text}");
 }
+
+#[tokio::test]
+async fn only_a_query_warns_of_a_pattern_in_a_label() {
+    let alertmanager = Sink::start().await;
+    let tocsin = forwarder(&alertmanager).start().await;
+    assert_eq!(run(&tocsin, "alert add Export files=orders*").await, (Some(0), String::new()));
+    assert!(run(&tocsin, "alert query files=orders*").await.1.contains("Warning: "));
+}
