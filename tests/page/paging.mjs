@@ -127,7 +127,7 @@ async function withoutFallback({ page, tocsin, part }) {
   assert.doesNotMatch(await page.locator('body').innerText(), /protected|fallback|backup/i);
   await page.goto(`${tocsin.url}#/report`);
   await page.locator('.totals').waitFor();
-  assert.deepEqual(await page.locator('.totals dt').allInnerTexts(), ['Not forwarded', 'Firings', 'Flaps']);
+  assert.deepEqual(await page.locator('.totals dt').allInnerTexts(), ['Not forwarded', 'Firings']);
 }
 
 async function withoutJournal({ page, tocsin, alertmanager, sentence, part }) {

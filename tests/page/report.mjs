@@ -65,6 +65,7 @@ export const reportTests = {
 
     await page.getByRole('link', { name: 'Report' }).click();
     assert.equal(await words(tile(page, 'Pages').locator('b')), '3');
+    assert.equal(await tile(page, 'Flaps').count(), 0);
     assert.match(await words(card(page, 'Pages by receiver').locator('tbody')), /^oncall 2 \S payments 1 \S$/);
     await card(page, 'Late or not delivered').getByText('payments/webhook[1]').waitFor();
     await page.getByRole('img', { name: /The busiest hour starts at/ }).waitFor();

@@ -343,7 +343,8 @@ function filterFor(labels) {
  */
 function tile({ field, name, hint, tone, format = number }, totals) {
   if (!(field in totals)) return null;
-  const { current } = totals[field];
+  const { current, previous } = totals[field];
+  if (!current && !previous && tone !== 'bad') return null;
   if (field === 'notForwarded' && current === null) return null;
   const p90 = field === 'medianSecondsToAcknowledge' && current !== null && totals.p90SecondsToAcknowledge;
   return html`
