@@ -393,7 +393,9 @@ pub struct Options {
     pub must_page: Vec<Matchers>,
 
     /// URL of an external dead man's switch. tocsin requests it every minute while `tocsin check`
-    /// passes, and also while the check fails only because a changed backup is untested.
+    /// passes, or fails only because a changed backup is untested. Without receivers,
+    /// --prometheus.url, --delivery.pagers and --delivery.must-page, `tocsin check --forwarding`
+    /// decides.
     #[arg(long = "heartbeat.url", help_heading = HEARTBEAT, value_name = "URL",
         value_parser = HeartbeatUrl)]
     pub heartbeat_url: Option<SecretUrl>,
