@@ -18,7 +18,6 @@ import { message } from './parts.js';
 import { attempt, draw, setPage, showToast, toast } from './screen.js';
 import { canAcknowledge, canSilence, forwardsOnly, hasHistory, seesNotifications } from './settings.js';
 import { silenceForm } from './silence_form.js';
-import { silences } from './silences.js';
 import { followStrips } from './strip.js';
 import { clock, duration, now, zone } from './time.js';
 
@@ -27,7 +26,7 @@ const ICON = new URL('icon.svg', import.meta.url).href;
 const VIEWS = {
   alerts,
   ack,
-  silences,
+  silences: onDemand(async () => (await import('./silences.js')).silences),
   ...(hasHistory && { history: onDemand(async () => (await import('./history.js')).history) }),
   ...(hasHistory && { report: onDemand(async () => (await import('./report.js')).report) }),
   delivery: onDemand(async () => (await import('./delivery.js')).delivery),

@@ -9,7 +9,6 @@ import { plural, waitingFor } from './parts.js';
 import { attempt, showToast } from './screen.js';
 import { forwardsOnly } from './settings.js';
 import { previewOf, previewRequests } from './silence_preview.js';
-import { linkToRenew, sayChanged } from './silences.js';
 import { clock, duration, now, toMs } from './time.js';
 import { timeField } from './time_field.js';
 import { continueInAlertmanager } from './upstream.js';
@@ -233,5 +232,20 @@ function save(event, feed) {
       await feed.refresh();
       showToast('Silence expired.');
     });
+  });
+}
+
+/** The form for a new silence like this one. */
+export function linkToRenew({ matchers, comment }) {
+  return `#/silences/new?${new URLSearchParams({ filter: printMatchers(fromApi(matchers)), comment })}`;
+}
+
+/** Says that a silence was changed, and offers to make it again what it was `before`. */
+export async function sayChanged(text, before, feed) {
+  await feed.refresh();
+  showToast(text, async () => {
+    await send('POST', 'api/v2/silences', before);
+    await feed.refresh();
+    showToast('Change undone.');
   });
 }

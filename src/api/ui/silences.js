@@ -9,6 +9,7 @@ import { fromApi, printMatcher, printMatchers } from './matchers.js';
 import { byAuthor, distance, message, number, plural, waitingFor } from './parts.js';
 import { attempt, showToast } from './screen.js';
 import { canSilence, forwardsOnly } from './settings.js';
+import { linkToRenew, sayChanged } from './silence_form.js';
 import { clock, now, toMs } from './time.js';
 import { openInAlertmanager, unreadableWarnings } from './upstream.js';
 
@@ -109,11 +110,6 @@ function buttons(silence, alerts, isAcknowledgement, feed) {
   `;
 }
 
-/** The form for a new silence like this one. */
-export function linkToRenew({ matchers, comment }) {
-  return `#/silences/new?${new URLSearchParams({ filter: printMatchers(fromApi(matchers)), comment })}`;
-}
-
 function silenced({ status, warning }, alerts, filter) {
   if (!alerts) return status.state === 'active' && !warning && html`<span class="faint">No matching alerts</span>`;
   return html`<a href="#/alerts?state=silenced&filter=${filter}">${plural(alerts, 'alert')} silenced</a>`;
@@ -130,16 +126,6 @@ function extend(silence, feed) {
   attempt(async () => {
     const { silenceID } = await send('POST', 'api/v2/silences', { ...silence, endsAt });
     await sayChanged(`Silenced until ${clock(endsAt, { seconds: false })}.`, { ...silence, id: silenceID }, feed);
-  });
-}
-
-/** Says that a silence was changed, and offers to make it again what it was `before`. */
-export async function sayChanged(text, before, feed) {
-  await feed.refresh();
-  showToast(text, async () => {
-    await send('POST', 'api/v2/silences', before);
-    await feed.refresh();
-    showToast('Change undone.');
   });
 }
 
