@@ -79,7 +79,7 @@ function content({ alert, verdict, events, next, routes = [], alertmanagerRoutes
     </div>
     ${description && html`<p class="description" dir="auto">${linkify(description)}</p>`}
 
-    <h3>Timeline${firings[0] && !verdict.resolveOnly && html`<small> · ${firingLength(firings[0], time)}</small>`}</h3>
+    <h3>Timeline${firings[0] && !verdict.resolveOnly && verdict.label !== 'WAITING' && html`<small> · ${firingLength(firings[0], time)}</small>`}</h3>
     ${notes.map(note => html`<p class="faint">${note}</p>`)}
     ${foldedList('timeline', timeline, EVENTS_SHOWN)}
     ${earlier.length > 0 && html`<h3>Earlier firings</h3>${foldedList('firings', earlier, FIRINGS_SHOWN)}`}

@@ -10,7 +10,7 @@ import { parseMatchers } from './matchers.js';
 import { age, labelList, number, plural } from './parts.js';
 import { differingFirst, differingLabel, ownLabels } from './row_labels.js';
 import { attempt, draw } from './screen.js';
-import { canAcknowledge, canSilence, hasHistory } from './settings.js';
+import { canAcknowledge, canSilence, hasHistory, seesNotifications } from './settings.js';
 import { rowStrip } from './strip.js';
 import { groupStatus, outcomeIcon } from './verdict.js';
 
@@ -38,7 +38,7 @@ export function alertList(groups, isWaiting, address, feed) {
     ${added > 0 && html`<button class="added" @click=${unfreeze}>Show ${plural(added, 'new group')}</button>`}
     <div class="group head ${hasOutcomes ? 'with-outcomes' : ''}" aria-hidden="true">
       <span class="what">Alert</span>${hasHistory && html`<span class="day">Last 24 hours</span>`}
-      <span class="age">Firing for</span><span class="notifications">${hasOutcomes ? 'Outcome' : 'Notified'}</span>
+      <span class="age">Firing for</span><span class="notifications">${hasOutcomes ? 'Outcome' : seesNotifications ? 'Notified' : 'Forwarding'}</span>
     </div>
     <ol class="list groups ${hasOutcomes ? 'with-outcomes' : ''}" @pointermove=${freeze} @pointerleave=${unfreeze}>
       ${rows.map(group => keyed(group.key, groupRow(group, address, feed, sorted, shownReasons)))}

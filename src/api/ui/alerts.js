@@ -141,7 +141,7 @@ function stateBar({ counts, facets, notifies }, { params }) {
       <label class="grouping">
         Group by
         <select .value=${params.get('group') ?? ''} @change=${regroup}>
-          <option value="">route</option>
+          <option value="">${notifies === 'alertmanagers' ? 'name' : 'route'}</option>
           ${[...names].filter(Boolean).map(option)}
         </select>
       </label>
