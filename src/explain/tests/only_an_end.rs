@@ -74,3 +74,22 @@ fn a_jobs_earlier_success_is_no_firing() {
     let explained = tocsin.explain("Export");
     assert_eq!(explained["firings"].as_array().unwrap().len(), 1, "{explained:#}");
 }
+
+#[test]
+fn a_jobs_later_successes_lengthen_no_firing() {
+    // A pending resolve would keep the alert stored, and make the next resolve a repeat.
+    let mut tocsin = Instance::with(None, Some(&[]));
+    push(&mut tocsin, 100, 40);
+    push(&mut tocsin, 3600, 3540);
+    let healthy = tocsin.explain("Export");
+    assert_eq!(healthy["verdict"]["resolveOnly"], true, "{healthy:#}");
+    assert_eq!(healthy["firings"][0]["from"], at(3540).to_rfc3339_millis());
+
+    tocsin.run_until(at(7200));
+    tocsin.fire("Export");
+    push(&mut tocsin, 10_800, 10_740);
+    push(&mut tocsin, 14_400, 14_340);
+    let repaired = tocsin.explain("Export");
+    let failure = repaired["firings"].as_array().unwrap().last().unwrap();
+    assert_eq!(failure["to"], at(10_740).to_rfc3339_millis(), "{repaired:#}");
+}

@@ -164,6 +164,32 @@ pub(crate) struct Span {
 }
 
 impl Span {
+    /// Applies a resolve or a timeout.
+    fn end(&mut self, change: &DecodedChange) {
+        let times = &mut self.times;
+        let end = timestamp(change.since);
+        let received_at = from_nanos(change.received_nanos);
+        let timed_out = change.kind == ChangeKind::TimedOut as u8;
+
+        // A job resolves its alert after every success, and nothing has fired in between.
+        let was_resolved = !times.timed_out && times.resolved_at.is_some_and(|at| at < end);
+        if was_resolved && !timed_out {
+            if self.lacks_start && times.has_no_length() {
+                times.starts_at = end;
+                times.resolved_at = Some(end);
+                times.accepted_at = timestamp(change.received_at);
+                times.received_at = [received_at; 2];
+            }
+            return;
+        }
+
+        times.resolved_at = Some(end);
+        times.timed_out = timed_out;
+        if times.received_at[1].is_zero() {
+            times.received_at[1] = received_at;
+        }
+    }
+
     fn continues(&self, known: &RecordedFiring) -> bool {
         let starts_at = self.times.pushed_start();
         if self.lacks_start {
@@ -194,12 +220,7 @@ pub(crate) fn firings(
             let known = last.get(&change.alert).map(|index| &mut firings[*index]);
             if !change.is_firing {
                 if let Some(known) = known {
-                    known.times.resolved_at = Some(timestamp(change.since));
-                    known.times.timed_out = change.kind == ChangeKind::TimedOut as u8;
-                    let received_at = &mut known.times.received_at[1];
-                    if received_at.is_zero() {
-                        *received_at = from_nanos(change.received_nanos);
-                    }
+                    known.end(&change);
                 }
                 continue;
             }
