@@ -127,7 +127,8 @@ fn facts(response: &Explanation, at: Option<Timestamp>, verbose: bool) -> Vec<St
     shown.retain(|name, _| !is_internal_label(name));
     let mut facts = vec![("alert", format!("{} {state}{stranded}", labels(&shown)))];
     let about = ["summary", "description"].map(|name| alert.annotations.get(name));
-    let about = about.into_iter().flatten().map(|text| truncate_for_display(text).into_owned());
+    let about = about.into_iter().flatten().filter(|text| !text.is_empty());
+    let about = about.map(|text| truncate_for_display(text).into_owned());
     facts.extend(about.map(|text| ("about", text)));
     facts.extend(at.map(|at| ("as of", format_local(&at.to_string()))));
     let rules = verdict.rules.as_deref().filter(|rules| rules.len() > 1);

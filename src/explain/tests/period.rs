@@ -103,7 +103,7 @@ fn an_unknown_alert_gets_hints() {
     tocsin.has_peers = true;
     for name in ["Disk", "Swap"] {
         let summary = tocsin.explain(name)["verdict"]["summary"].to_string();
-        assert!(summary.contains("Its rule may still be pending in Prometheus."), "{summary}");
+        assert!(summary.contains("Its job or rule may not have fired."), "{summary}");
     }
     let text =
         "`for` has elapsed. The last known push of any alert was 12s ago. A cluster peer may";

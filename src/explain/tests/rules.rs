@@ -48,7 +48,7 @@ fn each_state_of_the_rule_is_quoted() {
         (Vec::new(), "Prometheus has no alerting rule with that name."),
     ] {
         let text = text("Disk", &polled(rules));
-        assert!(text.contains(expected) && !text.contains("may still be pending"), "{text}");
+        assert!(text.contains(expected) && !text.contains("may not have fired"), "{text}");
     }
 }
 

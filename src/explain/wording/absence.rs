@@ -117,10 +117,9 @@ fn not_recorded(missing: &NotRecorded, rule: Option<&RuleEvidence>, zone: &Zone)
     if let Some(rule) = rule {
         parts.extend(rule_sentences(rule, zone));
     } else if gap.is_none() {
-        let be = if asked.is_some() { "have been" } else { "still be" };
-        parts.push(format!("Its rule may {be} pending in Prometheus."));
+        parts.push("Its job or rule may not have fired.".to_owned());
         if similar.is_empty() {
-            parts.push("An alert is pushed only once its rule's `for` has elapsed.".to_owned());
+            parts.push("A rule pushes its alert only once its `for` has elapsed.".to_owned());
         }
     }
     if !similar.is_empty() {

@@ -12,7 +12,7 @@ use crate::history::rules::Rules;
 use crate::model::{HashedMap, Timestamp};
 
 const WAITING: &str = "No Alertmanager has accepted it yet. tocsin is retrying.";
-const LOST: &str = "No Alertmanager accepted it from tocsin, which has stopped retrying.";
+const LOST: &str = "It resolved, expired or was rejected first, so tocsin has stopped retrying.";
 
 impl History {
     /// Firings share an entry if they arrived together. `None` if the period has too many to read.
