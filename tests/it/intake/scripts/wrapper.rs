@@ -118,6 +118,15 @@ async fn a_variable_reaches_the_job_and_a_secret_stays_out_of_the_alert() {
 }
 
 #[tokio::test]
+async fn a_label_that_looks_like_a_secret_is_sent_with_a_warning() {
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    let output = run(&tocsin, &["Renew", "TOKEN_TYPE=api", "--", "false"]).await;
+
+    assert!(String::from_utf8_lossy(&output.stderr).contains("TOKEN_TYPE is a label"));
+    assert_eq!(tocsin.firing("TOKEN_TYPE").await, ["api"]);
+}
+
+#[tokio::test]
 async fn a_success_resolves_only_its_own_hosts_failure() {
     let tocsin = TocsinBuilder::new(ROUTING).start().await;
     run(&tocsin, &["Export", "false"]).await;
