@@ -40,7 +40,10 @@ pub enum DrillError {
     Shadow,
     #[error("the server has no receiver {0:?} with integrations")]
     UnknownReceiver(String),
-    #[error("no route of the server leads to an integration; give it an alertmanager.yml with one")]
+    #[error(
+        "a drill needs receivers, such as a backup, but no route of the server leads to an \
+         integration; give it an alertmanager.yml with one"
+    )]
     NoReceiver,
     #[error("internal error ({0}); please report it")]
     Internal(String),
