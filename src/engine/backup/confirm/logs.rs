@@ -8,7 +8,7 @@ use super::deadline;
 use super::evidence::{Kind, Mention, is_outdated};
 use super::expectation::group_labels;
 use super::firing::ForwardedFiring;
-use super::first_in_group::LogActivity;
+use super::groups::LogActivity;
 use super::round::Round;
 use super::unreceived::UnreceivedLog;
 use crate::engine::backup::fallback::evidence::Ends;

@@ -13,7 +13,7 @@
 //! | Which state is an alert in: confirmed, waiting, muted, overdue or unknown? | `state` |
 //! | How long is the deadline, and when does it restart? | `deadline` |
 //! | Which deadline applies to an alert? | `firing` |
-//! | Which alert shows that a shared series fails at its pager? | `first_in_group` |
+//! | Which alert shows that a shared series fails at its pager? | `groups` |
 //! | When do the counters stand in for the log? | `source` |
 //! | When does a log entry confirm a firing, even an entry that is older than it? | `evidence` |
 //! | Which alerts are the Alertmanagers asked to list, even in a storm? | `listing` |
@@ -34,8 +34,8 @@ mod evidence;
 mod expectation;
 mod facts;
 mod firing;
-mod first_in_group;
 mod forwarded;
+mod groups;
 mod listing;
 mod liveness;
 mod logs;

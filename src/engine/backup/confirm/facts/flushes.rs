@@ -1,11 +1,9 @@
 //! Whether a firing lies between two flushes of its group, so that no fault can have cost its page.
-//!
-//! The log shows only a group's last notification. Its other flushes are whole intervals away, as
-//! long as the group lasts and Alertmanager neither reloads nor restarts.
 
 use std::ops::Range;
 
 use super::watch::EntryRead;
+use crate::engine::backup::confirm::groups::schedule::Schedule;
 use crate::engine::backup::failing::health::IntegrationHealth;
 use crate::model::{AlertId, PagerFacts, Timestamp};
 
@@ -28,31 +26,18 @@ pub(super) fn excused(
     }
 
     let group = read.entry.open_group(id, at.pager.integration()?)?;
-    let flushes_until = |time: Timestamp| {
-        let elapsed = i128::from(time.unix_millis() - group.notified_at.unix_millis());
-        elapsed.checked_div_euclid(at.group_interval.as_millis().cast_signed())
-    };
-    if flushes_until(fired.start) != flushes_until(fired.end) {
+    if group.flush_after(fired.start, at.group_interval) <= fired.end {
         return None;
     }
-
-    let since = group.notified_at.min(fired.start);
-    let sources = || read.round.sources.iter().map(|(_, source)| source);
-    let has_reloaded = sources().any(|it| it.counters.reload_seen_at > since);
-    let has_restarted = sources().flat_map(|it| &it.status).any(|it| it.started_at > since);
-    let has_lasted = flushes_until(group.firing_until) >= flushes_until(fired.start);
-    // Requests that hang delay each replica's flushes by a different time.
-    let may_be_late = health.may_have_retried(group.notified_at)
-        || group.notified_at < health.repaired_at + at.group_interval;
-    let is_on_schedule = has_lasted && !has_reloaded && !may_be_late;
+    let schedule = group.schedule(fired.start, at.group_interval, health, &read.round);
 
     // The flushes may have moved, but a retry has made up for the failure.
     let has_recovered = health.delivered_at > fired.start
         && health.gave_up_at < fired.start
         && health.succeeded_at >= health.request_failed_at;
     Some(Excused {
-        failed_requests: (is_on_schedule && !has_restarted) || has_recovered,
+        failed_requests: schedule == Schedule::Known || has_recovered,
         // Only an earlier notification shows the flushes as they would have been without the outage.
-        outage: is_on_schedule && group.notified_at <= fired.start,
+        outage: schedule != Schedule::Unknown && group.notified_at <= fired.start,
     })
 }

@@ -1,7 +1,9 @@
-//! Whether an alert is the first of its group, so that Alertmanager flushes it after `group_wait`.
+//! When Alertmanager flushes an alert's group.
 //!
-//! If such an alert stays undelivered, a failure of a shared series is its pager's own. Any other
-//! alert may only be waiting for `group_interval`.
+//! A group's first alert is flushed after `group_wait`. If it stays undelivered, a failure of a
+//! shared series is its pager's own. Any other alert waits for its group's `schedule`.
+
+pub(super) mod schedule;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -26,7 +28,7 @@ pub(super) struct OpenGroup {
     receiver: Arc<str>,
     pub(super) notified_at: Timestamp,
     /// Until when one of its alerts is known to fire.
-    pub(super) firing_until: Timestamp,
+    firing_until: Timestamp,
 }
 
 impl LogActivity {
