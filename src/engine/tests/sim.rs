@@ -138,6 +138,8 @@ pub(super) struct Sim {
     pub(super) answers: BTreeMap<String, Answer>,
     /// How long a request takes.
     pub(super) latency: Duration,
+    /// Replaces `latency` for these receivers.
+    pub(super) latencies: BTreeMap<&'static str, Duration>,
     /// The outcomes of requests in flight.
     responses: Scheduled,
     pub(super) snapshot: Option<Vec<u8>>,
@@ -174,6 +176,7 @@ impl Sim {
             notices: Vec::new(),
             answers: BTreeMap::new(),
             latency: Duration::ZERO,
+            latencies: BTreeMap::new(),
             responses: Scheduled::default(),
             snapshot: None,
             records: Vec::new(),
@@ -367,7 +370,9 @@ impl VirtualRun for Sim {
                 return;
             }
         };
-        self.responses.respond(self.now + self.latency, notification.delivery, outcome);
+        let latency = self.latencies.get(&*notification.integration.receiver);
+        let responds_at = self.now + latency.copied().unwrap_or(self.latency);
+        self.responses.respond(responds_at, notification.delivery, outcome);
         if matches!(answer, Answer::Ok | Answer::Lost) {
             sent.push(Sent { at: self.now, notification, is_confirmed: answer == Answer::Ok });
         } else if notification.attempt == 1 {

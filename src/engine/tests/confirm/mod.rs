@@ -10,6 +10,7 @@ mod must_page;
 mod outage_checker;
 mod outage_simulation;
 mod outages;
+mod pager_simulation;
 mod polled;
 mod reports;
 mod rules;

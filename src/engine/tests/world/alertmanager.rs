@@ -180,6 +180,24 @@ impl Alertmanager {
         self.sim.apply(definition.clone());
     }
 
+    /// Reloads the same configuration. Alertmanager builds its groups again, and flushes one with an
+    /// old alert at once.
+    pub(crate) fn reload_and_flush(&mut self, now: Timestamp) {
+        self.advance_to(now);
+        self.reload(&self.definition());
+
+        let dispatcher = &mut self.sim.engine.delivery.dispatcher;
+        for slot in dispatcher.slots() {
+            let Some(group) = dispatcher.group(slot).filter(|it| it.flush.is_none()) else {
+                continue;
+            };
+            let wait = group.options.group_wait;
+            let is_old = group.members.iter().any(|it| it.alert.starts_at + wait < now);
+            dispatcher.schedule(slot, Some(if is_old { now } else { now + wait }));
+        }
+        self.advance_to(now);
+    }
+
     /// Starts with its log and silences. Alertmanager does not store alerts.
     pub(crate) fn restart(&mut self, now: Timestamp) {
         self.restart_with(self.state(), now);
@@ -189,6 +207,7 @@ impl Alertmanager {
     pub(crate) fn restart_with(&mut self, state: Vec<DeliveryEvent>, now: Timestamp) {
         let mut sim = Sim::starting(self.definition(), self.sim.cluster, now);
         sim.answers = std::mem::take(&mut self.sim.answers);
+        sim.latencies = std::mem::take(&mut self.sim.latencies);
         sim.failed = std::mem::take(&mut self.sim.failed);
         sim.sent = std::mem::take(&mut self.sim.sent);
         state.into_iter().for_each(|event| drop(sim.handle(Event::Delivery(event))));

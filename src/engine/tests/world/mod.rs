@@ -221,6 +221,13 @@ impl World {
         }
     }
 
+    /// Sets how long a receiver takes to respond to every Alertmanager.
+    pub(super) fn set_latency(&mut self, receiver: &'static str, seconds: u64) {
+        for alertmanager in &mut self.alertmanagers {
+            alertmanager.sim.latencies.insert(receiver, secs(seconds));
+        }
+    }
+
     pub(super) fn reload(&mut self, definition: &PlanDefinition) {
         self.alertmanagers.iter_mut().for_each(|it| it.reload(definition));
     }

@@ -1,6 +1,5 @@
 //! Which short firings the backup is told of, beside crashes, restarts and failed requests.
 
-use super::run::reload;
 use super::told::{batches, names};
 use crate::engine::tests::confirm::failing_pagers::{Setup, config, site};
 use crate::engine::tests::confirm::must_page::route;
@@ -204,7 +203,7 @@ fn one_failed_request_is_not_told_for_a_firing_between_two_flushes() {
     ] {
         let mut world = with_paged_group();
         if is_reloaded {
-            reload(&mut world.alertmanagers[0], world.sidecar.now);
+            world.alertmanagers[0].reload_and_flush(world.sidecar.now);
         }
         world.fire("b");
         world.fire(name);
@@ -241,7 +240,7 @@ fn a_restart_is_told_only_for_a_firing_that_would_have_met_a_flush() {
 fn a_flush_that_a_reload_or_a_restart_has_moved_is_not_excused() {
     let mut reloaded = with_paged_group();
     reloaded.run(2);
-    reload(&mut reloaded.alertmanagers[0], reloaded.sidecar.now);
+    reloaded.alertmanagers[0].reload_and_flush(reloaded.sidecar.now);
     let mut restarted = with_paged_group();
     restarted.wait(30);
     restarted.restart_alertmanagers();
@@ -311,7 +310,7 @@ fn another_groups_delivery_does_not_make_up_for_a_failed_flush() {
         // The reload moves the flush to 7:00. One read shows both its failure and the delivery.
         let mut world = with_paged_group();
         world.run(2);
-        reload(&mut world.alertmanagers[0], world.sidecar.now);
+        world.alertmanagers[0].reload_and_flush(world.sidecar.now);
         world.run(6);
         world.read_phase = u64::MAX;
         world.answer("team", answer);

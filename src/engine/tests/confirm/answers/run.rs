@@ -1,13 +1,12 @@
 //! A world, the checker of its answers, and a reference Alertmanager with the same alerts.
 
 use super::checker::{AnswerChecker, Totals};
-use super::firing::GROUP_WAIT;
 use super::told::{ToldChecker, batches, names};
 use super::verdict::{Objection, Violation};
 use crate::engine::Event;
-use crate::engine::tests::sim::{START, secs};
+use crate::engine::tests::sim::START;
 use crate::engine::tests::world::{Alertmanager, MINUTE, STEP, World};
-use crate::model::{Alert, Timestamp};
+use crate::model::Alert;
 
 pub(super) struct Run {
     pub(super) world: World,
@@ -34,7 +33,7 @@ impl Run {
     pub(super) fn reload(&mut self) {
         let now = self.world.now();
         let running = self.world.alertmanagers.iter_mut().filter(|it| it.started_at.is_some());
-        running.chain([&mut self.reference]).for_each(|it| reload(it, now));
+        running.chain([&mut self.reference]).for_each(|it| it.reload_and_flush(now));
     }
 
     pub(super) fn step(&mut self) {
@@ -89,18 +88,4 @@ impl Run {
         }
         Ok(())
     }
-}
-
-/// Alertmanager builds its groups again, and flushes one with an old alert at once.
-pub(super) fn reload(alertmanager: &mut Alertmanager, now: Timestamp) {
-    alertmanager.advance_to(now);
-    alertmanager.reload(&alertmanager.definition());
-
-    let dispatcher = &mut alertmanager.sim.engine.delivery.dispatcher;
-    for slot in dispatcher.slots() {
-        let Some(group) = dispatcher.group(slot).filter(|it| it.flush.is_none()) else { continue };
-        let is_old = group.members.iter().any(|it| it.alert.starts_at + secs(GROUP_WAIT) < now);
-        dispatcher.schedule(slot, Some(if is_old { now } else { now + secs(GROUP_WAIT) }));
-    }
-    alertmanager.advance_to(now);
 }
