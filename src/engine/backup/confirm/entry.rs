@@ -371,15 +371,18 @@ fn routed<'a>(
         let with_plan = statuses.filter(|(_, status)| status.is_none_or(|it| it.plan == *plan));
         let senders: Vec<usize> = with_plan.map(|(index, _)| index).collect();
 
-        for (index, route) in plan.routes.iter().enumerate() {
+        for route in plan.routes.iter() {
+            let Some(receiver) = plan.receiver(&route.options.receiver) else { continue };
             let deadline = normal_deadline(&route.options, round.fallback_after);
-            for id in plan.integrations_of(index) {
+            for (id, sends_resolved) in &receiver.integrations {
                 let known = all.entry(id).or_insert_with(|| Routed {
                     is_pager: pagers.paging.is_pager(id),
+                    sends_resolved: true,
                     deadline,
                     logged_at: logs.deliveries.get(id).copied().unwrap_or_default(),
                     senders: BTreeSet::new(),
                 });
+                known.sends_resolved &= *sends_resolved;
                 known.senders.extend(&senders);
                 known.deadline = known.deadline.max(deadline);
             }

@@ -369,9 +369,11 @@ impl ForwardedFiring {
     pub(super) fn may_expose_pager(&self, tracked: &Tracked, stage: &Stage<'_>) -> bool {
         let Some(pager) = stage.health.of(tracked.expected.integration()) else { return false };
         let accepted_at = self.forwarded.accepted_at;
+        let is_suspect = pager.suspected_at() > Some(accepted_at)
+            || pager.may_have_stalled(accepted_at + tracked.expected.group_wait);
         !stage.round.by_counters
             && !pager.is_failing()
-            && pager.suspected_at() > Some(accepted_at)
+            && is_suspect
             && self.is_firing()
             && tracked.is_waiting()
             && !tracked.deadline.has_restarted(accepted_at, &stage.round)

@@ -78,6 +78,7 @@ impl<'a> Round<'a> {
         };
         Reads {
             now: self.began_at,
+            fallback_after: self.fallback_after,
             alertmanagers: self.sources.iter().map(|&(_, source)| sender(source)).collect(),
             by_counters: self.by_counters,
             has_any_log: self.has_any_log(),

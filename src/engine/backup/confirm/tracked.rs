@@ -133,9 +133,11 @@ impl Tracked {
             || (self.tally.has_success && !round.has_any_log())
     }
 
-    /// Returns true if the integration is failing, or a request has failed while the alert was waiting.
+    /// Returns true if failed requests make the integration failing, or one has failed while the alert
+    /// was waiting.
     pub(super) fn has_seen_failure(&self, health: &IntegrationHealth) -> bool {
-        health.is_failing() || health.request_failed_at > self.deadline.waiting_since
+        (health.is_failing() && !health.is_only_stalled())
+            || health.request_failed_at > self.deadline.waiting_since
     }
 
     pub(super) const fn is_overdue(&self) -> bool {

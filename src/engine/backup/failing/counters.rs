@@ -55,6 +55,8 @@ pub struct Series {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SeriesCounts {
+    /// `alertmanager_notifications_total`, which rises before a notification's first request.
+    pub notifications: u64,
     /// `alertmanager_notification_requests_total`
     pub requests: u64,
     /// `alertmanager_notification_requests_failed_total`
@@ -66,6 +68,13 @@ pub struct SeriesCounts {
 impl SeriesCounts {
     const fn successes(&self) -> u64 {
         self.requests.saturating_sub(self.failed_requests)
+    }
+
+    /// The notifications that have neither succeeded nor failed. That includes, permanently, each
+    /// resolve that `send_resolved: false` has skipped. So only a rise shows anything.
+    fn unfinished(&self) -> u64 {
+        let finished = self.given_up.values().copied().fold(self.successes(), u64::saturating_add);
+        self.notifications.saturating_sub(finished)
     }
 
     fn timeouts(&self) -> u64 {
@@ -87,6 +96,14 @@ pub(super) struct SeriesFailure {
     pub(super) reason: Option<SmolStr>,
 }
 
+/// A rise of the unfinished notifications that no success, reload or restart has followed.
+#[derive(Debug, Clone, Copy)]
+struct Backlog {
+    seen_at: Timestamp,
+    /// Their number before the rise.
+    baseline: u64,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct SeriesHistory {
     counts: SeriesCounts,
@@ -102,6 +119,7 @@ pub(super) struct SeriesHistory {
     retrying: VecDeque<Increase>,
     /// The latest failed request for which that time has passed.
     retried: Option<Increase>,
+    backlog: Option<Backlog>,
     /// Whether the failures up to the next read may be those of a removed integration.
     is_discarding: bool,
 }
@@ -110,6 +128,7 @@ impl SeriesHistory {
     fn count_from(&mut self, baseline: SeriesCounts) {
         self.max_successes = baseline.successes();
         self.counts = baseline;
+        self.backlog = None;
     }
 
     fn update(&mut self, new: SeriesCounts, when: Increase) {
@@ -120,7 +139,9 @@ impl SeriesHistory {
         if new.successes() > self.max_successes {
             self.max_successes = new.successes();
             self.succeeded_at = when.seen_at;
+            self.backlog = None;
         }
+        self.update_backlog(new.unfinished(), when.seen_at);
         if std::mem::take(&mut self.is_discarding) {
             (self.counts, self.given_up, self.retried) = (new, None, None);
             self.retrying.clear();
@@ -144,6 +165,15 @@ impl SeriesHistory {
         if let Some(reason) = reason {
             let reason = if reason.is_empty() { None } else { Some(reason) };
             self.given_up = Some(SeriesFailure { when, reason });
+        }
+    }
+
+    fn update_backlog(&mut self, unfinished: u64, now: Timestamp) {
+        self.backlog.take_if(|it| unfinished <= it.baseline);
+
+        let baseline = self.counts.unfinished();
+        if unfinished > baseline {
+            self.backlog.get_or_insert(Backlog { seen_at: now, baseline });
         }
     }
 
@@ -223,6 +253,9 @@ impl CounterHistory {
                 history.count_from(SeriesCounts::default());
             }
             history.update(counts, when);
+            if has_reloaded {
+                history.backlog = None;
+            }
             while history.retrying.front().is_some_and(|it| it.seen_at + fallback_after <= now) {
                 history.retried = history.retrying.pop_front();
             }
@@ -256,6 +289,12 @@ impl CounterHistory {
 
     pub(in crate::engine) fn was_read_at(&self, now: Timestamp) -> bool {
         self.last.is_some_and(|last| last.at == now)
+    }
+
+    /// Since when an integration's series has had an unfinished notification, and no success.
+    pub(super) fn unfinished_since(&self, id: &IntegrationId) -> Option<Timestamp> {
+        let (_, history) = self.of(id)?;
+        Some(history.backlog?.seen_at)
     }
 
     /// The read before an integration's last failure, unless a success or a restart has followed.

@@ -3,6 +3,9 @@
 //! A series has a failure once every Alertmanager that could send has counted one. A pager of that
 //! series is *suspect* until it delivers. It is *failing* unless a log could tell it from the other
 //! integrations of the series. In that case, the log must show that an alert is overdue at it.
+//!
+//! A notification that stays unfinished also makes the pagers of its series suspect. One hung request
+//! does not show that the next will fail, so that too takes an overdue alert.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,6 +21,7 @@ const RETRY_GAP: Duration = Duration::from_mins(2);
 #[derive(Debug)]
 pub(in crate::engine) struct Routed {
     pub(in crate::engine) is_pager: bool,
+    pub(in crate::engine) sends_resolved: bool,
     /// The longest normal deadline of its routes.
     pub(in crate::engine) deadline: Duration,
     /// Its last delivery in the logs.
@@ -37,6 +41,7 @@ pub(in crate::engine) struct Sender<'a> {
 #[derive(Debug)]
 pub(in crate::engine) struct Reads<'a> {
     pub(in crate::engine) now: Timestamp,
+    pub(in crate::engine) fallback_after: Duration,
     pub(in crate::engine) alertmanagers: Vec<Sender<'a>>,
     /// Whether the counters stand in for the log.
     pub(in crate::engine) by_counters: bool,
@@ -72,6 +77,23 @@ impl Reads<'_> {
         let failures = if required.is_empty() { optional } else { required };
         failures.into_iter().min_by_key(|failure| failure.when.seen_at)
     }
+
+    /// Returns true if every sender has had an unfinished notification since this time.
+    fn is_stalled(&self, id: &IntegrationId, routed: &Routed, since: Timestamp) -> bool {
+        !routed.senders.is_empty()
+            && self.senders(routed).all(|Sender { counters, .. }| {
+                counters.was_read_at(self.now)
+                    && counters.unfinished_since(id).is_some_and(|at| at <= since)
+            })
+    }
+}
+
+/// The routed integrations that one series counts.
+#[derive(Debug, Clone, Copy, Default)]
+struct SeriesMembers {
+    count: usize,
+    /// Whether any has `send_resolved: false`.
+    skips_resolves: bool,
 }
 
 #[derive(Debug, Default)]
@@ -85,8 +107,7 @@ pub(in crate::engine) struct IntegrationHealth {
     senders: BTreeSet<usize>,
     /// Whether another routed integration has the same series.
     pub(in crate::engine) is_sharing: bool,
-    /// How many routed integrations have it.
-    series_size: usize,
+    members: SeriesMembers,
     /// Whether the series has counted a failed request, even before tocsin's first read.
     pub(in crate::engine) has_failed_requests: bool,
     /// The last reads that showed a success of the series, a failed request, and a failure.
@@ -108,12 +129,20 @@ pub(in crate::engine) struct IntegrationHealth {
     pub(in crate::engine) repaired_at: Timestamp,
     /// The failure that makes the pager suspect.
     suspicion: Option<SeriesFailure>,
+    /// `--delivery.fallback-after` ago, if a notification of the pager's series has been unfinished
+    /// for that long. That makes it suspect too.
+    stalled_at: Option<Timestamp>,
     failing: Option<FailingPager>,
 }
 
 impl IntegrationHealth {
     pub(in crate::engine) const fn is_failing(&self) -> bool {
         self.failing.is_some()
+    }
+
+    /// Returns true if it is suspect only for an unfinished notification, which has not failed yet.
+    pub(in crate::engine) const fn is_only_stalled(&self) -> bool {
+        self.stalled_at.is_some() && self.suspicion.is_none()
     }
 
     /// Returns true if tocsin began to count so recently that the baseline may hide a failure.
@@ -134,6 +163,11 @@ impl IntegrationHealth {
     /// When the failure was seen that makes the pager suspect.
     pub(in crate::engine) fn suspected_at(&self) -> Option<Timestamp> {
         self.suspicion.as_ref().map(|failure| failure.when.seen_at)
+    }
+
+    /// Returns true if the notification of a flush at this time may be the one that stays unfinished.
+    pub(in crate::engine) fn may_have_stalled(&self, flushed_at: Timestamp) -> bool {
+        self.stalled_at >= Some(flushed_at)
     }
 
     fn update_series(&mut self, id: &IntegrationId, routed: &Routed, reads: &Reads<'_>) {
@@ -165,14 +199,14 @@ impl IntegrationHealth {
         }
     }
 
-    fn set_series_size(&mut self, size: usize) {
+    fn set_members(&mut self, members: SeriesMembers) {
         // The integration that has failed may be gone.
-        if (1..self.series_size).contains(&size) {
+        if (1..self.members.count).contains(&members.count) {
             self.open_failure = None;
             self.failing.take_if(|it| it.is_uncertain);
         }
-        self.series_size = size;
-        self.is_sharing = size > 1;
+        self.members = members;
+        self.is_sharing = members.count > 1;
     }
 
     fn update_pager(&mut self, id: &IntegrationId, routed: &Routed, reads: &Reads<'_>) {
@@ -186,28 +220,37 @@ impl IntegrationHealth {
             self.repaired_at = delivered_at;
         }
         self.failing.take_if(|it| it.is_uncertain && reads.has_any_log);
-        self.suspicion = None;
+
+        (self.suspicion, self.stalled_at) = (None, None);
         if routed.is_pager && reads.are_complete {
             let failure = reads.failure(id, routed, delivered_at);
             self.suspicion = failure.filter(|failure| delivered_at <= failure.when.after);
+
+            let since = reads.now - reads.fallback_after;
+            let can_tell = !reads.by_counters && !self.members.skips_resolves;
+            if can_tell && reads.is_stalled(id, routed, since) {
+                self.stalled_at = Some(since);
+            }
         }
-        if !(self.is_sharing && reads.has_any_log) {
+        if self.suspicion.is_some() && !(self.is_sharing && reads.has_any_log) {
             self.blame(id, self.is_sharing);
         }
     }
 
-    /// Takes the failure, if there is one, as the pager's own.
+    /// Makes a suspect pager a failing one.
     fn blame(&mut self, id: &IntegrationId, is_uncertain: bool) {
-        let Some(failure) = &self.suspicion else { return };
+        let Some(since) = self.suspected_at().or(self.stalled_at) else { return };
         let failing = self.failing.get_or_insert_with(|| FailingPager {
             pager: id.clone(),
-            since: failure.when.seen_at,
+            since,
             reason: None,
             delivered_at: self.delivered_at,
             is_uncertain,
         });
         failing.is_uncertain &= is_uncertain;
-        if failure.reason.is_some() {
+        if let Some(failure) = &self.suspicion
+            && failure.reason.is_some()
+        {
             failing.reason.clone_from(&failure.reason);
         }
     }
@@ -230,17 +273,19 @@ impl EntryHealth {
         reads: &Reads<'_>,
     ) {
         self.0.retain(|id, _| routed.contains_key(id));
-        let mut sizes: BTreeMap<Series, usize> = BTreeMap::new();
+        let mut by_series: BTreeMap<Series, SeriesMembers> = BTreeMap::new();
         for (&id, routed) in routed {
             let health = self.0.entry(id.clone()).or_default();
             health.update_series(id, routed, reads);
             if let Some(series) = &health.series {
-                *sizes.entry(series.clone()).or_default() += 1;
+                let members = by_series.entry(series.clone()).or_default();
+                members.count += 1;
+                members.skips_resolves |= !routed.sends_resolved;
             }
         }
         for ((id, health), routed) in self.0.iter_mut().zip(routed.values()) {
-            let size = health.series.as_ref().and_then(|series| sizes.get(series));
-            health.set_series_size(size.copied().unwrap_or_default());
+            let members = health.series.as_ref().and_then(|series| by_series.get(series));
+            health.set_members(members.copied().unwrap_or_default());
             health.is_pager = routed.is_pager;
             health.senders.clone_from(&routed.senders);
             health.update_pager(id, routed, reads);

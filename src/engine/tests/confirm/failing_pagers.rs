@@ -89,10 +89,13 @@ fn the_models_counters_move_as_alertmanagers_do() {
         for (minute, expected) in [(5, during_flush), (6, after_flush)] {
             world.run(minute);
             let series = world.alertmanagers[0].counters().series;
-            let SeriesCounts { requests, failed_requests, given_up } =
+            let SeriesCounts { notifications, requests, failed_requests, given_up } =
                 &series[&Series { kind: "webhook".into(), receiver: None }];
             let given_up: u64 = given_up.values().sum();
             assert_eq!((requests > failed_requests, *failed_requests > 0, given_up), expected);
+
+            let unfinished = notifications - (requests - failed_requests) - given_up;
+            assert_eq!(unfinished, u64::from(matches!(answer, Answer::Retry | Answer::Never)));
         }
     }
 }

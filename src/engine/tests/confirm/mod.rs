@@ -6,6 +6,7 @@ mod checker;
 mod counter_simulation;
 mod failing_pagers;
 mod firings;
+mod hanging_pagers;
 mod must_page;
 mod outage_checker;
 mod outage_simulation;

@@ -81,7 +81,8 @@ fn failures_before_the_acceptance_do_not_count() {
     world.fire_elsewhere("noise");
     world.run(1);
     world.fire("a");
-    world.run(5);
+    // The failure would page at 2:15. The hang counts only from 3:30.
+    world.run(3);
     assert_eq!(world.states("a"), ["waiting until 8:30"]);
 }
 

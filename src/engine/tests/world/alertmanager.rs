@@ -316,6 +316,7 @@ impl Alertmanager {
             let receiver = self.names_receivers.then(|| Arc::clone(&id.receiver));
             let sum = series.entry(Series { kind: (*id.kind).into(), receiver }).or_default();
             let Some(counts) = delivery.counts().integrations.get(id) else { continue };
+            sum.notifications += counts.notifications;
             sum.requests += counts.requests;
             sum.failed_requests += counts.requests_failed;
             for (reason, count) in &counts.failed {
@@ -323,6 +324,7 @@ impl Alertmanager {
             }
         }
         if let Some(sum) = series.get_mut(&Series { kind: "webhook".into(), receiver: None }) {
+            sum.notifications += self.interrupted;
             sum.requests += self.interrupted;
             sum.failed_requests += self.interrupted;
             *sum.given_up.entry("other".into()).or_default() += self.interrupted;

@@ -11,6 +11,8 @@ use crate::harness::{Release, Reply, Service, Site, eventually_within, free_addr
 const PAGER: Service = Service { name: "oncall", kind: "pagerduty" };
 /// The limit once the pager is known to fail.
 const FAILING: Duration = Duration::from_secs(90);
+/// The limit if Alertmanager gets 2m to finish its notification.
+const RETRIED: Duration = Duration::from_secs(210);
 
 async fn time_to_page(site: &Site, name: &str, since: Instant) -> Duration {
     let what = format!("{}: a page for {name}", site.name());
@@ -59,17 +61,17 @@ async fn run(reply: Option<Reply>, limit: Duration, clustering: Clustering) -> b
 #[tokio::test]
 #[ignore = "long"]
 async fn the_backup_is_paged_within_the_documented_times() {
-    let both = |reply: Option<Reply>, limit| {
+    let both = |reply: Option<Reply>, with_log, without_log| {
         Box::pin(async move {
-            let clustered = run(reply.clone(), limit, Clustering::On);
-            tokio::join!(clustered, run(reply, limit, Clustering::Off)) == (true, true)
+            let clustered = run(reply.clone(), with_log, Clustering::On);
+            tokio::join!(clustered, run(reply, without_log, Clustering::Off)) == (true, true)
         })
     };
     let on_time = tokio::join!(
-        both(Some(Reply::Status(400)), FAILING),
-        both(Some(Reply::Status(500)), Duration::from_secs(210)),
-        both(None, Duration::from_secs(210)),
-        both(Some(Reply::Never), Duration::from_secs(390)),
+        both(Some(Reply::Status(400)), FAILING, FAILING),
+        both(Some(Reply::Status(500)), RETRIED, RETRIED),
+        both(None, RETRIED, RETRIED),
+        both(Some(Reply::Never), RETRIED, Duration::from_secs(390)),
     );
     assert_eq!(on_time, (true, true, true, true));
 }

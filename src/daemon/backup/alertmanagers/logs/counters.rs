@@ -11,7 +11,9 @@ use crate::model::unquote;
 const REQUESTS: &str = "alertmanager_notification_requests_total";
 const FAILED_REQUESTS: &str = "alertmanager_notification_requests_failed_total";
 const GIVEN_UP: &str = "alertmanager_notifications_failed_total";
-const COUNTERS: [&str; 3] = [REQUESTS, FAILED_REQUESTS, GIVEN_UP];
+const REQUIRED: [&str; 3] = [REQUESTS, FAILED_REQUESTS, GIVEN_UP];
+/// Without it, a request that hangs shows only when it times out.
+const NOTIFICATIONS: &str = "alertmanager_notifications_total";
 const RELOAD_SUCCEEDED: &str = "alertmanager_config_last_reload_successful";
 const RELOADED_AT: &str = "alertmanager_config_last_reload_success_timestamp_seconds";
 /// The log is read afterwards, and must not wait long.
@@ -47,16 +49,19 @@ pub(crate) fn parse(text: &str) -> Option<Counters> {
             counters.reloaded_at = parse_sample(rest)?.1.to_bits();
         }
         counters.has_failed_reload |= name == RELOAD_SUCCEEDED && rest.trim() == "0";
-        if !COUNTERS.contains(&name) {
+        if REQUIRED.contains(&name) {
+            found.insert(name);
+        } else if name != NOTIFICATIONS {
             continue;
         }
-        found.insert(name);
+
         let (mut labels, value) = parse_sample(rest)?;
         let kind = labels.remove("integration")?.into();
         let receiver = labels.remove("receiver_name").map(Into::into);
         let reason = labels.remove("reason").unwrap_or_default();
         let counts = counters.series.entry(Series { kind, receiver }).or_default();
         let sum = match name {
+            NOTIFICATIONS => &mut counts.notifications,
             REQUESTS => &mut counts.requests,
             FAILED_REQUESTS => &mut counts.failed_requests,
             _ if reason.len() > MAX_REASON_BYTES => return None,
@@ -68,7 +73,7 @@ pub(crate) fn parse(text: &str) -> Option<Counters> {
             return None;
         }
     }
-    if found.len() == COUNTERS.len() { Some(counters) } else { None }
+    if found.len() == REQUIRED.len() { Some(counters) } else { None }
 }
 
 /// Parses the labels and the value that follow a metric's name.
@@ -111,13 +116,15 @@ alertmanager_notification_requests_failed_total{integration="slack",receiver_nam
 alertmanager_notification_requests_total{integration="slack",receiver_name="a\"} 7"} 1e+06
 alertmanager_notifications_failed_total{integration="slack",reason="other",receiver_name="a\"} 7"} 0
 alertmanager_notifications_failed_total{integration="slack",reason="clientError",receiver_name="a\"} 7"} 1
+alertmanager_notifications_total{integration="slack",receiver_name="a\"} 7"} 3
 "#;
 
     #[test]
     fn a_series_has_its_receiver_and_its_reasons() {
         let series = Series { kind: "slack".into(), receiver: Some("a\"} 7".into()) };
         let given_up = [("clientError".into(), 1)].into();
-        let counts = SeriesCounts { requests: 1_000_000, failed_requests: 2, given_up };
+        let counts =
+            SeriesCounts { notifications: 3, requests: 1_000_000, failed_requests: 2, given_up };
         let reloaded_at = 1_767_700_800_f64.to_bits();
         assert_eq!(
             parse(TEXT),
