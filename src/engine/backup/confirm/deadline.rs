@@ -62,10 +62,14 @@ fn misrouted_length(expected: &Expectation, round: &Round<'_>) -> Duration {
     expected.group_wait.saturating_add(round.fallback_after)
 }
 
-/// The length at a failing pager: 1m15s with default timers. That lets a repaired pager deliver,
-/// even from a third replica.
+/// The length at a failing pager: 1m15s with default timers.
 fn failing_length(expected: &Expectation, round: &Round<'_>) -> Duration {
-    expected.group_wait.saturating_add(round.fallback_after / 8 * 3)
+    expected.group_wait.saturating_add(delivery_time(round))
+}
+
+/// How long after a flush a working pager has delivered, even from a third replica: 45s by default.
+pub(super) fn delivery_time(round: &Round<'_>) -> Duration {
+    round.fallback_after / 8 * 3
 }
 
 impl Deadline {

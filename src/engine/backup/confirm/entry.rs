@@ -7,7 +7,7 @@ use smol_str::SmolStr;
 
 use super::clock::Clock;
 use super::decision::{Decision, PagerHealth};
-use super::expectation::{Expectations, group_keys, muted_routes, normal_deadline};
+use super::expectation::{Expectations, muted_routes, normal_deadline};
 use super::firing::{ForwardedFiring, Stage};
 use super::forwarded::ForwardedEntry;
 use super::groups::{Groups, OpenGroup};
@@ -152,11 +152,7 @@ impl Entry {
     /// The alert's group at the pager's receiver, if it has only one there.
     pub(super) fn open_group(&self, id: AlertId, pager: &IntegrationId) -> Option<&OpenGroup> {
         let labels = &self.alerts.get(&id)?.labels;
-        let keys = BTreeSet::from_iter(group_keys(&self.plans, labels, &pager.receiver));
-        if keys.len() > 1 {
-            return None;
-        }
-        self.logs.activity.open_group(keys.first()?, &pager.receiver)
+        self.logs.activity.open_group(&self.plans, labels, &pager.receiver)
     }
 
     pub(super) fn has_read_every_log(&self) -> bool {

@@ -6,11 +6,12 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::deadline::DeadlineKind;
+use super::deadline::{DeadlineKind, delivery_time};
 use super::evidence::{Kind, Mention};
 use super::expectation::{Expectation, Expectations, expected};
 use super::forwarded::ForwardedAlert;
 use super::groups::Groups;
+use super::groups::schedule::Schedule;
 use super::listing::answers::Purpose;
 use super::listing::copied_mutes::CopiedRules;
 use super::pagers::{Failure, PagerRouting};
@@ -19,7 +20,7 @@ use super::source::Finding;
 use super::state::Role;
 use super::survey::{Survey, Unmuted};
 use super::tracked::{Answer, Tracked};
-use crate::engine::backup::failing::health::EntryHealth;
+use crate::engine::backup::failing::health::{EntryHealth, IntegrationHealth};
 use crate::engine::backup::failing::without_log::Tally;
 use crate::engine::backup::fallback::evidence::{AtPager, Mark};
 use crate::engine::dispatch::nflog::alert_hash;
@@ -355,13 +356,47 @@ impl ForwardedFiring {
         if tracked.has_seen_delivery(pager, round) {
             return false;
         }
-        if pager.is_failing() {
+        if pager.is_failing() || self.has_missed_flush(tracked, pager, stage) {
             return true;
         }
 
         let accepted_at = self.forwarded.accepted_at;
         self.may_expose_pager(tracked, stage)
             && groups.is_first_in_group(&self.labels, expected, accepted_at, listed, round)
+    }
+
+    /// Returns true if a suspect pager has not delivered the alert after its open group's flush.
+    fn has_missed_flush(
+        &self,
+        tracked: &Tracked,
+        pager: &IntegrationHealth,
+        stage: &Stage<'_>,
+    ) -> bool {
+        let round = &stage.round;
+        // A flush can be mispredicted, and a broken chat keeps a working pager suspect for weeks.
+        if !pager.counts_only_pagers() || !round.has_logs() {
+            return false;
+        }
+
+        // `failed_at` leaves out another pager's requests that succeeded on a retry.
+        let since = tracked.deadline.stored_start();
+        let has_failed = pager.suspected_at() > Some(since) && pager.failed_at > since;
+        if !has_failed && !pager.may_have_stalled(since) {
+            return false;
+        }
+
+        let Some(id) = tracked.expected.integration() else { return false };
+        let Some((group, interval)) = stage.groups.open_group(&self.labels, id) else {
+            return false;
+        };
+        if group.schedule(self.fired_at, interval, pager, round) != Schedule::Known {
+            return false;
+        }
+
+        // A log entry is a little later than its flush, so an alert needs a lead: 20s by default.
+        let flushed_at = group.flush_after(since + round.fallback_after / 6, interval);
+        (has_failed && flushed_at + delivery_time(round) <= round.began_at)
+            || pager.may_have_stalled(flushed_at)
     }
 
     /// Returns true if the pager is suspect, and the failure may be this alert's notification. If

@@ -92,6 +92,7 @@ impl Reads<'_> {
 #[derive(Debug, Clone, Copy, Default)]
 struct SeriesMembers {
     count: usize,
+    has_non_pager: bool,
     /// Whether any has `send_resolved: false`.
     skips_resolves: bool,
 }
@@ -158,6 +159,10 @@ impl IntegrationHealth {
     /// have come long after its flush.
     pub(in crate::engine) fn may_have_retried(&self, at: Timestamp) -> bool {
         (at - RETRY_GAP..at + RETRY_GAP).contains(&self.earlier_failure_at)
+    }
+
+    pub(in crate::engine) const fn counts_only_pagers(&self) -> bool {
+        !self.members.has_non_pager
     }
 
     /// When the failure was seen that makes the pager suspect.
@@ -280,6 +285,7 @@ impl EntryHealth {
             if let Some(series) = &health.series {
                 let members = by_series.entry(series.clone()).or_default();
                 members.count += 1;
+                members.has_non_pager |= !routed.is_pager;
                 members.skips_resolves |= !routed.sends_resolved;
             }
         }

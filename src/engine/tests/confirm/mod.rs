@@ -7,6 +7,7 @@ mod counter_simulation;
 mod failing_pagers;
 mod firings;
 mod hanging_pagers;
+mod missed_flushes;
 mod must_page;
 mod outage_checker;
 mod outage_simulation;

@@ -241,7 +241,7 @@ fn the_failures_of_a_removed_receiver_are_not_the_remaining_pagers() {
 #[test]
 fn another_failing_pager_explains_the_failures_between_two_flushes() {
     // The group of `a` is flushed at 0:30 and 5:30.
-    for (minute, answer, missed) in [(3, Answer::Ok, 0), (5, Answer::Retry, 1)] {
+    for (minute, answer, rescued) in [(3, Answer::Ok, 0), (5, Answer::Retry, 1)] {
         let mut world = with_two_pagers(Setup::Log, Answer::Retry);
         world.fire("a");
         world.fire("broken");
@@ -252,6 +252,7 @@ fn another_failing_pager_explains_the_failures_between_two_flushes() {
         world.resolve("b");
         world.run(14);
         let counts = world.sidecar.engine.delivery().outcome_counts();
-        assert!(counts.contains(&(PageOutcome::Missed, missed)), "{counts:?}");
+        assert!(counts.contains(&(PageOutcome::Missed, 0)), "{counts:?}");
+        assert!(counts.contains(&(PageOutcome::BackupPaged, rescued)), "{counts:?}");
     }
 }

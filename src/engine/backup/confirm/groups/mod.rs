@@ -5,8 +5,9 @@
 
 pub(super) mod schedule;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::expectation::{Expectation, group_keys, routes};
 use super::round::Round;
@@ -40,9 +41,20 @@ impl LogActivity {
         }
     }
 
-    /// A receiver's last notification of a group that is still open.
-    pub(super) fn open_group(&self, key: &str, receiver: &str) -> Option<&OpenGroup> {
-        let entries = self.open_groups.get(key)?.iter();
+    /// The last notification of the alert's group at a receiver, if it has only one group there, and
+    /// that is still open.
+    pub(super) fn open_group(
+        &self,
+        plans: &[Arc<Plan>],
+        labels: &LabelSet,
+        receiver: &str,
+    ) -> Option<&OpenGroup> {
+        let keys = BTreeSet::from_iter(group_keys(plans, labels, receiver));
+        if keys.len() > 1 {
+            return None;
+        }
+
+        let entries = self.open_groups.get(keys.first()?.as_str())?.iter();
         entries.filter(|it| *it.receiver == *receiver).max_by_key(|it| it.notified_at)
     }
 }
@@ -91,6 +103,17 @@ impl<'a> Groups<'a> {
             known.since = known.since.min(since);
             known.until = known.until.max(until);
         }
+    }
+
+    /// The alert's open group at the pager's receiver, and its `group_interval`.
+    pub(super) fn open_group(
+        &self,
+        labels: &LabelSet,
+        pager: &IntegrationId,
+    ) -> Option<(&OpenGroup, Duration)> {
+        let group = self.log.open_group(self.plans, labels, &pager.receiver)?;
+        let own = routes(self.plans, labels).filter(|it| it.options.receiver == pager.receiver);
+        Some((group, own.map(|it| it.options.group_interval).max()?))
     }
 
     /// Returns true if the Alertmanagers list the alert, and flush it after `group_wait`.
