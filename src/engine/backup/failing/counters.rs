@@ -73,8 +73,16 @@ impl SeriesCounts {
     /// The notifications that have neither succeeded nor failed. That includes, permanently, each
     /// resolve that `send_resolved: false` has skipped. So only a rise shows anything.
     fn unfinished(&self) -> u64 {
-        let finished = self.given_up.values().copied().fold(self.successes(), u64::saturating_add);
-        self.notifications.saturating_sub(finished)
+        self.notifications.saturating_sub(self.successes()).saturating_sub(self.total_given_up())
+    }
+
+    fn total_given_up(&self) -> u64 {
+        self.given_up.values().copied().fold(0, u64::saturating_add)
+    }
+
+    /// The failed requests, without those on which Alertmanager gave up before its flush timed out.
+    fn retryable(&self) -> i128 {
+        i128::from(self.failed_requests) - i128::from(self.total_given_up() - self.timeouts())
     }
 
     fn timeouts(&self) -> u64 {
@@ -112,6 +120,8 @@ pub(super) struct SeriesHistory {
     /// The last reads that showed another successful request, and another failed one.
     pub(super) succeeded_at: Timestamp,
     pub(super) request_failed_at: Timestamp,
+    /// The last read that showed a failed request other than a rejection, which is never retried.
+    pub(super) retryable_at: Timestamp,
     /// The last read that showed a request that had hung until its flush ended.
     pub(super) timed_out_at: Timestamp,
     given_up: Option<SeriesFailure>,
@@ -156,6 +166,9 @@ impl SeriesHistory {
         let reason = risen.map(|(reason, _)| reason.clone());
         if new.timeouts() > old.timeouts() {
             self.timed_out_at = when.seen_at;
+        }
+        if has_failed_request && new.retryable() > old.retryable() {
+            self.retryable_at = when.seen_at;
         }
         self.counts = new;
         if has_failed_request {

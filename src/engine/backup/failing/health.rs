@@ -115,8 +115,10 @@ pub(in crate::engine) struct IntegrationHealth {
     pub(in crate::engine) succeeded_at: Timestamp,
     pub(in crate::engine) request_failed_at: Timestamp,
     pub(in crate::engine) failed_at: Timestamp,
-    /// The last failed request before the latest run of them.
-    earlier_failure_at: Timestamp,
+    /// The last failed request that was not a rejection, and the last such request before the latest
+    /// run of failed ones.
+    retryable_at: Timestamp,
+    earlier_retryable_at: Timestamp,
     /// The last reads that showed a notification on which an Alertmanager gave up, and one that had hung.
     pub(in crate::engine) gave_up_at: Timestamp,
     pub(in crate::engine) timed_out_at: Timestamp,
@@ -155,10 +157,10 @@ impl IntegrationHealth {
         self.series.is_some()
     }
 
-    /// Returns true if a delivery at this time ended an earlier run of failed requests. It can then
+    /// Returns true if a delivery at this time ended an earlier run of retries. It can then
     /// have come long after its flush.
     pub(in crate::engine) fn may_have_retried(&self, at: Timestamp) -> bool {
-        (at - RETRY_GAP..at + RETRY_GAP).contains(&self.earlier_failure_at)
+        (at - RETRY_GAP..at + RETRY_GAP).contains(&self.earlier_retryable_at)
     }
 
     pub(in crate::engine) const fn counts_only_pagers(&self) -> bool {
@@ -184,8 +186,9 @@ impl IntegrationHealth {
             self.has_failed_requests |= history.has_failed_requests();
             self.succeeded_at = self.succeeded_at.max(history.succeeded_at);
             if history.request_failed_at > self.request_failed_at + RETRY_GAP {
-                self.earlier_failure_at = self.request_failed_at;
+                self.earlier_retryable_at = self.retryable_at;
             }
+            self.retryable_at = self.retryable_at.max(history.retryable_at);
             self.request_failed_at = self.request_failed_at.max(history.request_failed_at);
             self.gave_up_at = self.gave_up_at.max(history.gave_up_at());
             self.timed_out_at = self.timed_out_at.max(history.timed_out_at);

@@ -353,3 +353,16 @@ fn a_firing_between_two_flushes_is_told_if_its_page_to_the_backup_has_failed() {
     world.sidecar.answers.clear();
     assert_eq!(told_after(&mut world, 0, "b"), ["b"]);
 }
+
+#[test]
+fn a_chats_rejections_do_not_make_a_page_look_retried() {
+    // The chat is flushed at 0:35 and 5:35, and the pager at 1:30 and 6:30.
+    let mut world = lone();
+    world.answer("chat", Answer::Refuse);
+    world.fire("noise");
+    world.run(1);
+    world.fire("a");
+    world.run(3);
+    world.fire("b");
+    assert_eq!(told_after(&mut world, 3 * MINUTE, "b"), NOTHING);
+}
