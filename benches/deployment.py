@@ -84,8 +84,9 @@ def timed_rule(name: str, start: float, end: float, **labels: str) -> Rule:
 
 
 def minutes(seconds: float) -> str:
-    whole, rest = divmod(round(seconds), 60)
-    return f"{whole}m{rest:02}s"
+    whole, rest = divmod(abs(round(seconds)), 60)
+    sign = "-" if round(seconds) < 0 else ""
+    return f"{sign}{whole}m{rest:02}s"
 
 
 class Deployment:

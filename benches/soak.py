@@ -70,15 +70,22 @@ class Firing:
 class Result:
     counts: Counter[str] = field(default_factory=Counter)
     delays: list[float] = field(default_factory=list)
+    # How much later each backup page came than the reference's page.
+    lateness: list[float] = field(default_factory=list)
 
     def __str__(self) -> str:
         text = ", ".join(f"{count} {name}" for name, count in self.counts.items())
         if self.delays:
-            delays = sorted(self.delays)
-            p90 = delays[math.ceil(0.9 * len(delays)) - 1]
-            text += f"; backup after {minutes(statistics.median(delays))} (median)"
-            text += f", {minutes(p90)} (p90), at most {minutes(delays[-1])}"
+            text += f"; backup after {percentiles(self.delays)}"
+        if self.lateness:
+            text += f"; later than the reference by {percentiles(self.lateness)}"
         return text
+
+
+def percentiles(seconds: list[float]) -> str:
+    median = minutes(statistics.median(seconds))
+    p90 = minutes(sorted(seconds)[math.ceil(0.9 * len(seconds)) - 1])
+    return f"{median} (median), {p90} (p90), at most {minutes(max(seconds))}"
 
 
 def seeded(setup: str) -> random.Random:
@@ -259,7 +266,8 @@ async def observe(site: Deployment, setup: str, reference: Deployment) -> Result
         pages = labels.get("severity") == "critical" and labels["muted"] == "false"
         return not pages or pager.get(key, END) < backup[key]
 
-    expected = in_time(reference.first_pages("pager"))
+    undisturbed = reference.first_pages("pager")
+    expected = in_time(undisturbed)
     missed = expected - in_time(pager)
     lost = missed - in_time(backup)
     needless = set(filter(is_needless, backup))
@@ -285,7 +293,11 @@ async def observe(site: Deployment, setup: str, reference: Deployment) -> Result
     counts["named but not lost"] = named(site).total() - len(lost_and_told)
     counts["reopened incidents"] = reopened_incidents(site)
     counts["inconsistent reads"] = sum(it.inconsistent_reads for it in site.proxies)
-    return Result(counts, [backup[key] - site.fired_at[key] for key in first])
+
+    delays = [backup[key] - site.fired_at[key] for key in first]
+    lateness = {key: backup[key] - undisturbed[key] for key in sorted(first & expected)}
+    site.write("lateness.json", lateness)
+    return Result(counts, delays, list(lateness.values()))
 
 
 async def main() -> None:
@@ -312,6 +324,7 @@ async def main() -> None:
                 print(f"  {setup}: {result}")
                 total.counts.update(result.counts)
                 total.delays += result.delays
+                total.lateness += result.lateness
             if total.counts:
                 print(f"{title}: {total}", flush=True)
 
