@@ -44,6 +44,8 @@ pub(super) struct Tracked {
     presence: Presence,
     /// The acceptance of this firing, or of an earlier one whose group may have lasted until this one.
     pub(super) in_group_since: Timestamp,
+    /// The last time at which it was certainly muted. The end of a mute can be noticed much later.
+    muted_at: Timestamp,
     /// The first of the consecutive rounds in which no Alertmanager showed whether it is muted.
     blind_since: Option<Timestamp>,
     /// Whether this round needs the Alertmanagers' lists of alerts.
@@ -78,6 +80,7 @@ impl Tracked {
             evidence: LogEvidence::default(),
             presence: Presence::default(),
             in_group_since: accepted_at,
+            muted_at: Timestamp::ZERO,
             blind_since: None,
             is_asking: false,
         }
@@ -149,6 +152,11 @@ impl Tracked {
             Standing::Muted(mute) => Some(mute),
             _ => None,
         }
+    }
+
+    /// The earliest time at which its last mute can have ended. `None` while it is muted.
+    pub(super) fn unmuted_at(&self) -> Option<Timestamp> {
+        if self.mute().is_some() { None } else { Some(self.muted_at) }
     }
 
     pub(super) const fn has_failing_pager(&self) -> bool {
@@ -258,6 +266,7 @@ impl Tracked {
             // Alertmanager could not notify during the silence, so that time does not count.
             self.deadline.restart(Start::SilenceEnded(silence.ends_at), round);
             self.muted_until(silence.ends_at);
+            self.muted_at = self.muted_at.max(silence.ends_at);
         }
 
         is_failing || self.mute().is_none_or(|mute| mute.recheck_at <= now)
@@ -297,6 +306,7 @@ impl Tracked {
         self.standing = Standing::Muted(Box::new(mute));
         self.blind_since = None;
         self.muted_until(now);
+        self.muted_at = now;
     }
 
     fn muted_until(&mut self, at: Timestamp) {

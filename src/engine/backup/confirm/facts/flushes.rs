@@ -18,6 +18,7 @@ pub(super) fn excused(
     read: &EntryRead<'_>,
     id: AlertId,
     fired: Range<Timestamp>,
+    unmuted_at: Timestamp,
     at: &PagerFacts,
     health: &IntegrationHealth,
 ) -> Option<Excused> {
@@ -26,7 +27,7 @@ pub(super) fn excused(
     }
 
     let group = read.entry.open_group(id, at.pager.integration()?)?;
-    if group.flush_after(fired.start, at.group_interval) <= fired.end {
+    if group.flush_after(fired.start.max(unmuted_at), at.group_interval) <= fired.end {
         return None;
     }
     let schedule = group.schedule(fired.start, at.group_interval, health, &read.round);

@@ -187,6 +187,11 @@ impl<'a> PagerRead<'a> {
     pub(super) fn excused(&self) -> Excused {
         let Some(health) = self.health else { return Excused::default() };
         let fired = self.firing.span.began_at..self.until();
-        flushes::excused(self.entry, self.id, fired, self.old, health).unwrap_or_default()
+
+        // A flush during a mute sends nothing. An obstacle may be from before the mute, though.
+        let own = self.tracked.filter(|_| self.next_at.is_none() && self.old.obstacle.is_none());
+        let unmuted_at = own.and_then(Tracked::unmuted_at).unwrap_or_default();
+        flushes::excused(self.entry, self.id, fired, unmuted_at, self.old, health)
+            .unwrap_or_default()
     }
 }

@@ -366,3 +366,18 @@ fn a_chats_rejections_do_not_make_a_page_look_retried() {
     world.fire("b");
     assert_eq!(told_after(&mut world, 3 * MINUTE, "b"), NOTHING);
 }
+
+#[test]
+fn a_flush_during_a_silence_has_lost_no_page() {
+    // The group is flushed at 5:35, and the chat's request fails at 7:30.
+    for (silenced_until, told) in [(6, 0), (5, 1)] {
+        let mut world = with_paged_group();
+        world.copy_silence("b", silenced_until * MINUTE);
+        world.answer("team", Answer::Refuse);
+        world.answer("chat", Answer::Refuse);
+        world.fire("b");
+        world.run(7);
+        world.fire("noise");
+        assert_eq!(told_after(&mut world, 2 * MINUTE, "b").len(), told);
+    }
+}
