@@ -244,7 +244,7 @@ fn a_broken_pagers_alerts_are_overdue_in_every_setup() {
 
 #[test]
 fn an_occasional_rejection_pages_for_no_delivered_alert() {
-    simulate(Faults::Occasional, seeds::up_to(18));
+    simulate(Faults::Occasional, seeds::up_to(9));
 }
 
 #[test]

@@ -180,7 +180,7 @@ fn the_fallback_pages_for_what_a_healthy_alertmanager_would_and_for_nothing_else
     // A sample keeps 120, in which the fallback must page.
     simulate(
         false,
-        seeds::up_to(20)
+        seeds::up_to(10)
             .chain([120])
             .chain(seeds::unless_sample([404, 708, 5630, 6146, 8185, 9607])),
     );

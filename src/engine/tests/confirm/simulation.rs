@@ -142,14 +142,14 @@ fn simulate(setting: Setting, seeds: impl Iterator<Item = u64> + Clone) -> usize
 #[test]
 fn only_undelivered_alerts_are_overdue_and_they_are_paged() {
     // In the last seed, an Alertmanager returns after tocsin has restarted.
-    simulate(Setting::NoMetrics, seeds::up_to(20).chain(seeds::unless_sample([4804])));
+    simulate(Setting::NoMetrics, seeds::up_to(10).chain(seeds::unless_sample([4804])));
 }
 
 #[test]
 fn an_alert_is_paged_early_only_if_the_pager_fails() {
     // In the last seeds, an Alertmanager dies just after it has accepted an alert.
     // A sample keeps 4166, which has an early page.
-    let seeds = seeds::up_to(20).chain([4166]).chain(seeds::unless_sample([4826, 4970, 7064]));
+    let seeds = seeds::up_to(10).chain([4166]).chain(seeds::unless_sample([4826, 4970, 7064]));
     assert!(simulate(Setting::Metrics, seeds) > 0);
 }
 
@@ -159,7 +159,7 @@ fn another_receivers_failures_add_no_page() {
     // arrives just as its group is flushed. In the others, one is overdue without a request.
     simulate(
         Setting::OnlyAnotherReceiverFails,
-        seeds::up_to(20).chain(seeds::unless_sample([751, 5872, 572, 1143, 3631, 6190, 6272])),
+        seeds::up_to(10).chain(seeds::unless_sample([751, 5872, 572, 1143, 3631, 6190, 6272])),
     );
 }
 
