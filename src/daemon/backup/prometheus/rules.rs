@@ -117,12 +117,14 @@ impl Rule {
     /// A healthy, inactive rule without relabeling.
     #[cfg(test)]
     pub(crate) fn for_test(name: &str, labels: &[(&str, &str)]) -> Self {
+        let printing = labels.iter().filter(|(_, value)| prints_value(value));
+        let value_labels = printing.map(|(name, _)| (*name).to_owned()).collect();
         let labels = RuleLabels::written(name, labels.iter().copied());
         Self {
             name: name.to_owned(),
             written: labels.known.clone(),
             labels: Some(labels),
-            value_labels: BTreeSet::new(),
+            value_labels,
             interval: Duration::from_mins(1),
             hold: Duration::ZERO,
             state: RuleState::Inactive,

@@ -168,14 +168,18 @@ impl Problems {
         }
     }
 
-    /// Alertmanager pages for such a rule's group, but none of its alerts lasts long enough to
-    /// become overdue.
-    pub(super) fn add_value_label(&mut self, name: &str, label: &str) {
+    /// Without `for`, Alertmanager pages for such a rule's group, but none of its alerts lasts long
+    /// enough to become overdue.
+    pub(super) fn add_value_label(&mut self, rule: &Rule, label: &str) {
+        let effect = if rule.hold.is_zero() {
+            "starts a new alert, which ends before the backup would be paged"
+        } else {
+            "restarts the rule's for duration, so it never fires while the value keeps changing"
+        };
         let rest = format!(
-            "$value in the label {label}. Each new value starts a new alert, which ends before the \
-             backup would be paged. Move the value to an annotation."
+            "$value in the label {label}. Each new value {effect}. Move the value to an annotation."
         );
-        self.add_rule(Level::Warning, Kind::ValueInLabel, name, ["has", "have"], &rest);
+        self.add_rule(Level::Warning, Kind::ValueInLabel, &rule.name, ["has", "have"], &rest);
     }
 
     /// Warns if all alerts of a rule with these `known` labels are muted for a long time.

@@ -83,18 +83,17 @@ impl<'a> Router<'a> {
         }
     }
 
-    /// Warns if a rule that may page prints `$value` in one of the `labels` that are left after
-    /// relabeling.
+    /// Warns if a rule that may page prints `$value` in one of the `labels`.
     pub(crate) fn check_value_labels(
         &self,
         problems: &mut Problems,
         rule: &Rule,
         labels: &RuleLabels,
     ) {
-        if let Some(label) = rule.value_labels.intersection(&labels.templated).next()
+        if let Some(label) = value_label(rule, labels)
             && self.judge.spread(&labels.known).may_page
         {
-            problems.add_value_label(&rule.name, label);
+            problems.add_value_label(rule, label);
         }
     }
 
@@ -130,7 +129,18 @@ impl<'a> Router<'a> {
         for one in &mut routed {
             one.possible = one.tree.possible_routes(&one.labels).collect();
         }
-        let (outcome, problem) = self.judge(known, &routed, &spread);
+        let (mut outcome, problem) = self.judge(known, &routed, &spread);
+        let mut backups =
+            self.fallback.filter(|_| spread.may_page).map(|plan| backups(plan, known));
+
+        // Each new value starts a new alert, with a new `for` and a new deadline.
+        if labels.as_ref().is_some_and(|labels| value_label(rule, labels).is_some()) {
+            backups = backups.map(|_| Vec::new());
+            if outcome == RuleOutcome::Pages && !rule.hold.is_zero() {
+                outcome = RuleOutcome::MayPage;
+            }
+        }
+
         let receivers = receivers(&routed);
         RuleAnswer {
             name: rule.name.clone(),
@@ -138,7 +148,7 @@ impl<'a> Router<'a> {
             outcome,
             other_receivers: other_receivers(&routed, &receivers, shared),
             receivers,
-            backups: self.fallback.filter(|_| spread.may_page).map(|plan| backups(plan, known)),
+            backups,
             problem,
             evaluation_error: match &rule.health {
                 RuleHealth::Failing { error, .. } => Some(error.clone()),
@@ -212,6 +222,11 @@ impl<'a> Router<'a> {
     }
 }
 
+/// A label that prints `$value`, among the `labels` that are left after relabeling.
+fn value_label<'a>(rule: &'a Rule, labels: &'a RuleLabels) -> Option<&'a String> {
+    rule.value_labels.intersection(&labels.templated).next()
+}
+
 fn only_error((outcome, problem): Judgment) -> Option<RoutingError> {
     Some((outcome, problem.filter(|it| it.level == Level::Error)?.cause))
 }
@@ -260,4 +275,43 @@ fn backups(fallback: &Plan, labels: &LabelSet) -> Vec<Arc<str>> {
     let routes = fallback.routes.matching(labels).into_iter();
     let integrations = routes.flat_map(|route| fallback.integrations_of(route));
     Vec::from_iter(BTreeSet::from_iter(integrations.map(|id| Arc::clone(&id.receiver))))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::config::alertmanager::Outline;
+    use crate::engine::{EntryDefinition, Pagers, PagingFlags, PlanDefinition};
+    use crate::model::{NameValidation, Regex};
+
+    /// The answer for a rule with this label `length` and this `for`, if every route pages.
+    fn answer(length: &str, hold: Duration) -> RuleAnswer {
+        let config = "{route: {receiver: a}, receivers: [{name: a, webhook_configs: [{}]}]}";
+        let definition = PlanDefinition::from_outline(&Outline::parse(config).unwrap());
+        let plans = [Arc::new(Plan::new(definition).unwrap())];
+        let pagers = Pagers::Followed(Regex::matcher(".*").unwrap());
+        let entries = [EntryDefinition::new([1; 16], &[], NameValidation::Utf8)];
+        let flags = PagingFlags { pagers, ..PagingFlags::default() };
+        let paging = Paging::with_plans(flags, &entries, &plans).unwrap();
+
+        let rule = Rule { hold, ..Rule::for_test("QueueGrows", &[("length", length)]) };
+        Router::new(&paging, None, Some(&plans[0])).answers(&[rule], None).remove(0)
+    }
+
+    #[test]
+    fn a_value_in_a_label_has_no_backup_and_may_never_outlast_its_for() {
+        for (length, minutes, outcome, backup) in [
+            ("{{ $labels.size }}", 5, RuleOutcome::Pages, "If a page is missed, tocsin pages a."),
+            ("{{ $value }}", 0, RuleOutcome::Pages, "It has no backup."),
+            ("{{ $value }}", 5, RuleOutcome::MayPage, "It has no backup."),
+        ] {
+            let answer = answer(length, Duration::from_mins(minutes));
+            assert_eq!(
+                (answer.outcome, answer.sentences().pop().unwrap()),
+                (outcome, backup.into())
+            );
+        }
+    }
 }
