@@ -57,7 +57,7 @@ pub(super) fn of_counters(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
         let what = notifications_of(&failing.series);
         let detail = detail(facts.now, failing.since, failing.reason.as_deref());
         let mut finding = Finding::warning(
-            format!("Alertmanager's {what} are failing (since their last success: {detail})"),
+            format!("Alertmanager's {what} are failing ({detail})"),
             "Alertmanager's log names the receiver. The next success clears this warning.",
         );
         // It may be only a chat. A pager that misses a page gets a finding of its own.

@@ -189,7 +189,7 @@ fn failing_chat_is_a_warning_and_pages_no_one() {
     world.fire_every_rule();
     world.run(12);
     let lines = world.verdict().lines().join("\n");
-    assert!(lines.contains("Alertmanager's slack notifications are failing"), "{lines}");
+    assert!(lines.contains("Alertmanager's slack notifications are failing (first "), "{lines}");
     assert!(world.paged.is_empty());
 
     // These routes have no pager, which is the only reason to mark Pagers.
