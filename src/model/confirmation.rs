@@ -18,8 +18,8 @@ pub struct Confirmation {
     pub url: Arc<str>,
     pub subject: ConfirmationSubject,
     pub state: ConfirmationState,
-    /// While the alert waits: whether it has a failing pager's deadline. Once that is missed:
-    /// whether an Alertmanager reports failed requests of this integration's type.
+    /// Whether an Alertmanager reports failed requests of this integration's type. While the alert
+    /// waits, it must also have a failing pager's deadline.
     pub requests_failed: bool,
     /// Whether only the counters could have shown a delivery, because no log was read.
     pub by_counters: bool,

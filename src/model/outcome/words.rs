@@ -177,9 +177,10 @@ impl Judgment<'_> {
                     self.backup_time()
                 )
             }
-            PageReason::AwaitsFlush => awaits_flush(self.pager.map(|at| at.evidence), &to),
+            PageReason::AwaitsFlush => awaits_flush(self.pager, &to),
             PageReason::Failing { .. } => format!(
-                "Alertmanager's {kind} requests have failed, and no page to {to} is confirmed.{}",
+                "Alertmanager's {kind} requests have {}, and no page to {to} is confirmed.{}",
+                self.failure(),
                 self.backup_time()
             ),
             PageReason::NotAccepted { .. } => format!(
@@ -227,6 +228,14 @@ impl Judgment<'_> {
         }
     }
 
+    /// A hang also makes a pager failing, although no request has ended.
+    fn failure(&self) -> &'static str {
+        match self.pager.and_then(|at| at.obstacle) {
+            Some(Obstacle::FailedRequests) => "failed",
+            _ => "been failing or hanging",
+        }
+    }
+
     fn why_no_backup(&self) -> &'static str {
         match self.pager.map(|at| &at.stage) {
             _ if self.facts.backup == AtBackup::Absent => "tocsin has no backup.",
@@ -254,13 +263,17 @@ impl Judgment<'_> {
     }
 }
 
-fn awaits_flush(evidence: Option<PageEvidence>, to: &str) -> String {
-    if matches!(evidence, Some(PageEvidence::Mixed | PageEvidence::Lost(_))) {
-        format!(
-            "Alertmanager may already have notified {to}. If not, it is due to when it flushes the alert's group."
-        )
-    } else {
-        format!("Alertmanager is due to notify {to} when it flushes the alert's group.")
+fn awaits_flush(pager: Option<&PagerFacts>, to: &str) -> String {
+    // After `group_wait`, the flush may be past, and its request under way.
+    let wait = "the alert is waiting for its group's next flush, or for a request to finish";
+    match pager.map(|at| (at.evidence, &at.stage)) {
+        Some((PageEvidence::Mixed | PageEvidence::Lost(_), _)) => {
+            format!("Alertmanager may already have notified {to}. If not, {wait}.")
+        }
+        Some((_, PageStage::GroupWait)) | None => {
+            format!("Alertmanager is due to notify {to} when it flushes the alert's group.")
+        }
+        Some(_) => format!("No page to {to} is confirmed yet: {wait}."),
     }
 }
 

@@ -22,7 +22,8 @@ impl ForwardedFiring {
 
         match new.state {
             Waiting { .. } => {
-                new.requests_failed = tracked.has_failing_pager();
+                new.requests_failed =
+                    tracked.has_failing_pager() && tracked.has_seen_failure(health);
                 new.by_counters = round.by_counters;
             }
             Muted(_) => {

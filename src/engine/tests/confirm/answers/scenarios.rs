@@ -103,6 +103,28 @@ fn a_firing_that_ends_while_its_request_hangs_is_missed_once_that_times_out() {
 }
 
 #[test]
+fn a_request_that_hangs_is_not_called_a_flush_to_come() {
+    for mut site in sites(config("slack"), Answer::Never) {
+        site.world.fire("a");
+        site.world.wait(2 * MINUTE);
+        site.assert("a", "waiting", "or for a request to finish.");
+    }
+}
+
+#[test]
+fn a_request_that_hangs_is_not_called_failed() {
+    let mut site = sites(config("slack"), Answer::Never).find(|it| it.setup == Setup::Log).unwrap();
+    site.world.fire("a");
+    site.world.wait(3 * MINUTE);
+    site.world.fire("apart");
+    site.world.wait(MINUTE);
+
+    let answer = site.views.explain(&mut site.world, "apart", None);
+    assert!(answer["confirmations"][0]["requestsFailed"].is_null(), "{answer}");
+    site.assert("apart", "waiting", "requests have been failing or hanging");
+}
+
+#[test]
 fn the_first_page_after_a_repair_is_not_said_to_be_ahead() {
     for mut site in sites(config("slack"), Answer::Refuse) {
         site.fire_for("a", MINUTE);
