@@ -213,7 +213,8 @@ fn simulate_answers(seeds: impl Iterator<Item = u64>) -> Totals {
         run.world.alertmanagers.iter_mut().for_each(|it| it.has_metrics = true);
         let mut answers = AnswerChecker::attach(&mut run.world, &ALERTS);
         let played = run.play(Some(&mut answers));
-        if let Err(error) = played.and_then(|()| answers.finish(&mut run.world, &mut totals)) {
+        let finished = played.and_then(|()| Ok(answers.finish(&mut run.world, &mut totals)?));
+        if let Err(error) = finished {
             totals.failures.push(format!("seed {seed}: {error}"));
         }
     }

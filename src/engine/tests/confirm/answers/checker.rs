@@ -116,17 +116,22 @@ impl AnswerChecker {
     }
 
     /// Asks again after a reload that removes every route to a pager, and a restart of tocsin.
-    pub(crate) fn finish(mut self, world: &mut World, totals: &mut Totals) -> Result<(), String> {
+    pub(crate) fn finish(
+        mut self,
+        world: &mut World,
+        totals: &mut Totals,
+    ) -> Result<(), Objection> {
         let mut rerouted = routing("chat", Vec::new());
         rerouted.routes[0].group_wait = Some(secs(3600));
         world.reload(&rerouted);
         world.kill_sidecar();
         world.confirm();
-        self.compare_views(world)?;
+        self.compare_views(world).map_err(|it| Violation::ViewsDisagree.with(it))?;
         for (index, firing) in self.firings.iter().enumerate() {
             let Some(outcome) = firing.settled else { continue };
             if self.facts(firing).judge().outcome() != outcome && !self.may_change(world, firing) {
-                return Err(self.describe(world, index, "changed by a reload and a restart"));
+                let details = self.describe(world, index, "changed by a reload and a restart");
+                return Err(Violation::ChangedAfterItsEnd.with(details));
             }
             if let Ok(Some(exemption)) = self.check_truth(world, firing, outcome) {
                 totals.count(exemption);
@@ -253,7 +258,7 @@ impl AnswerChecker {
         }
     }
 
-    /// Returns the exemption that a wrong outcome needs. docs/reference/outcomes.md lists them.
+    /// Returns the exemption that a wrong outcome needs. docs/reference/rare-cases.md lists them.
     fn check_truth(
         &self,
         world: &World,
