@@ -1,7 +1,7 @@
 """The part of notifier.py in which scripts push events around a fault of Alertmanager.
 
 They push to one Alertmanager, either directly or through a forwarder, and retry as the
-README's curl does. Every timer has its default.
+curl of docs/scripts.md does. Every timer has its default.
 """
 
 import asyncio

@@ -12,7 +12,8 @@
 #
 #   kubectl create secret generic tocsin-fallback -n YOUR-NAMESPACE --from-file=fallback.yml --from-file=tocsin.yml --from-file=heartbeat.url
 #
-# These values do not change Alertmanager. If you applied those of tocsin 0.5.0 or earlier, read docs/upgrading.md first.
+# These values do not change Alertmanager. If you applied those of tocsin 0.5.0 or earlier, first read
+# docs/development-versions.md#upgrading-from-050.
 #
 # Your own values need prometheus.prometheusSpec.storageSpec, or the data volume is an emptyDir.
 #
