@@ -27,14 +27,16 @@ route: {receiver: nobody, group_by: [alertname], group_wait: 0s, group_interval:
 receivers: [{name: nobody}, {name: oncall, webhook_configs: [{url: 'http://SINK/pager'}]}]
 "#;
 
-/// Replacements in the files, and the cause that both commands print. `…` is any text.
-type Break = (&'static [(&'static str, &'static str)], &'static str);
+/// Replacements in the files.
+type Edits = &'static [(&'static str, &'static str)];
+/// With the cause that both commands print. `…` is any text.
+type Break = (Edits, &'static str);
 
 const EMPTY_ROOT: Break = (
     &[("[severity=critical]", "[severity=critical, team=db]")],
     "DiskFull is firing, and reaches no one. team=\"web\" matches no route",
 );
-const BREAKS: [Break; 14] = [
+const BREAKS: [Break; 12] = [
     (&[("[rules.yml]", "['*.yaml']")], "Prometheus has no alerting rules"),
     (&[("label_replace", "label_replce")], "Prometheus's last reload failed"),
     (
@@ -54,11 +56,6 @@ const BREAKS: [Break; 14] = [
     ),
     (&[("'ALERTMANAGER'", ""), ("'TOCSIN'", "")], "Prometheus has no Alertmanagers"),
     (&[("'ALERTMANAGER'", "")], "Prometheus has no Alertmanagers"),
-    (&[("ALERTMANAGER", "CLOSED")], "Prometheus's pushes to"),
-    (
-        &[("['ALERTMANAGER']}]", "['ALERTMANAGER']}], path_prefix: /wrong")],
-        "Prometheus's pushes to",
-    ),
     (&[("ALERTMANAGER", "REDIRECT")], "and a push that follows a 301 loses its alerts"),
     EMPTY_ROOT,
     (
@@ -77,6 +74,11 @@ const BREAKS: [Break; 14] = [
         "Alertmanager's last reload failed",
     ),
     (&[("/pager", "/revoked")], "webhook… fail"),
+];
+/// The check states an outage once, with tocsin's own error. The audit sees only Prometheus's.
+const OUTAGES: [(Edits, &str); 2] = [
+    (&[("ALERTMANAGER", "CLOSED")], "accepts no alerts: connection refused"),
+    (&[("['ALERTMANAGER']}]", "['ALERTMANAGER']}], path_prefix: /wrong")], "accepts no alerts…404"),
 ];
 
 async fn start(version: &str, is_clustered: bool) -> Site {
@@ -113,23 +115,44 @@ async fn load(site: &Site, files: &str, is_firing: bool) {
     site.prometheus.api().reload().await;
 }
 
-async fn wait_for_both(site: &Site, what: &str, is_wanted: impl Fn(&Printed) -> bool) {
+/// The arguments of the check and of the audit.
+fn commands(site: &Site) -> [Vec<String>; 2] {
     let [url, timeout] = site.tocsin.connection_flags();
     let prometheus = format!("--prometheus.url={}", site.prometheus.api().url(""));
-    for command in [&["check", &url, &timeout][..], &["audit", &prometheus]] {
-        let deadline = Instant::now() + DEADLINE;
-        loop {
-            let printed = run(command).await;
-            if is_wanted(&printed) {
-                break;
-            }
-            assert!(Instant::now() < deadline, "wanted {what:?}:\n{}", printed.text);
-            sleep(Duration::from_secs(1)).await;
+    [vec!["check".to_owned(), url, timeout], vec!["audit".to_owned(), prometheus]]
+}
+
+async fn wait_for_output(command: &[String], what: &str, is_wanted: impl Fn(&Printed) -> bool) {
+    let command = Vec::from_iter(command.iter().map(String::as_str));
+    let deadline = Instant::now() + DEADLINE;
+    loop {
+        let printed = run(&command).await;
+        if is_wanted(&printed) {
+            break;
         }
+        assert!(Instant::now() < deadline, "wanted {what:?}:\n{}", printed.text);
+        sleep(Duration::from_secs(1)).await;
+    }
+}
+
+async fn wait_for_both(site: &Site, what: &str, is_wanted: impl Fn(&Printed) -> bool) {
+    for command in commands(site) {
+        wait_for_output(&command, what, &is_wanted).await;
+    }
+}
+
+async fn wait_for_causes(site: &Site, causes: [&str; 2]) {
+    for (command, cause) in commands(site).iter().zip(causes) {
+        let is_named = |line: &str| cause.split('…').all(|part| line.contains(part));
+        wait_for_output(command, cause, |it| it.text.lines().any(is_named)).await;
     }
 }
 
 async fn assert_named(site: &Site, (edits, cause): Break) {
+    assert_causes(site, edits, [cause; 2]).await;
+}
+
+async fn assert_causes(site: &Site, edits: Edits, causes: [&str; 2]) {
     let files = edits.iter().fold(HEALTHY.to_owned(), |files, (old, new)| files.replace(old, new));
     let target = site.alertmanagers[0].address();
     let redirect = MockServer::start(move |request| {
@@ -140,12 +163,11 @@ async fn assert_named(site: &Site, (edits, cause): Break) {
     if edits.iter().any(|(old, _)| old.contains("ALERTMANAGER")) {
         // tocsin would still forward a new alert to the Alertmanager of the old list.
         load(site, &files, false).await;
-        wait_for_both(site, cause, |it| it.text.contains(cause)).await;
+        wait_for_causes(site, causes).await;
     }
     load(site, &files, true).await;
-    let is_named = |line: &str| cause.split('…').all(|part| line.contains(part));
-    wait_for_both(site, cause, |it| it.text.lines().any(is_named)).await;
-    assert!(!pages(&site.sink, "/pager").contains(&"+DiskFull".to_owned()), "{cause}");
+    wait_for_causes(site, causes).await;
+    assert!(!pages(&site.sink, "/pager").contains(&"+DiskFull".to_owned()), "{causes:?}");
 }
 
 #[tokio::test]
@@ -167,6 +189,10 @@ async fn long_both_commands_name_each_break() {
     let break_each = async |version, is_clustered| {
         for one in BREAKS {
             assert_named(&start(version, is_clustered).await, one).await;
+        }
+        for (edits, error) in OUTAGES {
+            let site = start(version, is_clustered).await;
+            assert_causes(&site, edits, [error, "Prometheus's pushes to"]).await;
         }
     };
     tokio::join!(break_each("3.", false), break_each("2.", true));
