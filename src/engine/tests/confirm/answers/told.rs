@@ -132,7 +132,10 @@ impl ToldChecker<'_> {
     fn why_needless(&self, firing: &Firing) -> Option<&'static str> {
         let world = self.world;
         if !firing.has_met_fault(world) {
-            None
+            // Even the reference stays silent if the alert's last resolve was muted.
+            let is_unsent = firing.sent_at(&firing.at_pager(world)).is_none();
+            let is_overdue = firing.is_in_old_log && is_unsent && firing.longest_due >= DEADLINE;
+            is_overdue.then_some("needless: overdue behind an old log entry")
         } else if self.was_delivered(firing) {
             let is_hidden = firing.disturbed_at.is_some()
                 || firing.sent_at(&firing.at_pager(world)).is_none()
