@@ -224,7 +224,10 @@ fn long_runs_with_outages_lockouts_and_restarts() {
 #[test]
 #[ignore = "long"]
 fn long_runs_with_brief_faults() {
-    // The manual states this limit of `PagesMissed`.
-    let known = [(Violation::UntoldBetweenFlushes, Rate { count: 11, runs: 200 })];
+    // The manual states these limits of `PagesMissed`.
+    let known = [
+        (Violation::UntoldBetweenFlushes, Rate { count: 25, runs: 500 }),
+        (Violation::NamedWhileMutedInOutage, Rate { count: 1, runs: 500 }),
+    ];
     simulate_with(|seed, totals| run_with_reloads(seed, true, totals), long_seeds(), &known);
 }

@@ -60,6 +60,8 @@ impl ToldChecker<'_> {
             Verdict::Held("lost and told")
         } else if let Some(why) = self.why_needless(firing) {
             Verdict::Exempt(why)
+        } else if firing.longest_due == 0 && firing.outage_at.is_some() {
+            Verdict::Violated(Violation::NamedWhileMutedInOutage)
         } else {
             Verdict::Violated(Violation::NamedWithoutFault)
         }

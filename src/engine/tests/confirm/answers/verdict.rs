@@ -24,6 +24,8 @@ pub(super) enum Violation {
     /// Like `LostAndUntold`, for a short firing that met no flush because of an outage.
     UntoldBetweenFlushes,
     NamedWithoutFault,
+    /// It was muted for as long as it fired, and an outage hid that.
+    NamedWhileMutedInOutage,
     NamedWithoutFiring,
     NamedButNotInHistory,
     RepeatedPagesMissed,
