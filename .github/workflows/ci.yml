@@ -30,7 +30,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        parts: [variants, packaging performance fuzzing macos advisories]
+        parts: [variants, packaging performance fuzzing macos arm64 advisories]
     uses: ./.github/workflows/run.yml
     with:
       arguments: --release ${{ matrix.parts }}
