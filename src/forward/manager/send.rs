@@ -213,7 +213,7 @@ impl Manager {
         match probed {
             SendResult::Responded {
                 verdict: PostVerdict::Delivered | PostVerdict::Looped, ..
-            } => {}
+            } => self.report_attempt(&to.destination, &probed).await,
             SendResult::Responded {
                 verdict: PostVerdict::Rejected { error, .. },
                 tocsin,

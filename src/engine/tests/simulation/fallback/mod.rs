@@ -318,6 +318,12 @@ fn every_accepted_request_keeps_an_alertmanager_up() {
     }
 }
 
+/// In this seed, an outage begins just after the empty list that verifies a rejection.
+#[test]
+fn verifying_a_rejection_keeps_an_alertmanager_up() {
+    simulate(368..369);
+}
+
 /// The Alertmanager restarts and rejects an alert that it had accepted. No rule engine resends it.
 #[test]
 fn only_a_push_can_be_unaccepted() {
