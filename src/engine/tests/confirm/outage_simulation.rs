@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use fastrand::Rng;
 
-use super::answers::{AnswerChecker, Totals};
+use super::answers::{AnswerChecker, Totals, simulate_with};
 use super::must_page::route;
 use super::outage_checker::OutageChecker;
 use super::outages::{unread, with_routes};
@@ -131,7 +131,7 @@ impl Run {
         }
     }
 
-    fn play(&mut self, mut answers: Option<&mut AnswerChecker>) -> Result<(), String> {
+    fn play<E>(&mut self, mut check: impl FnMut(&mut Self) -> Result<(), E>) -> Result<(), E> {
         while self.world.elapsed() < 90 * MINUTE {
             // Before the first read, tocsin cannot tell what pages.
             if self.world.elapsed() > MINUTE {
@@ -142,10 +142,7 @@ impl Run {
             self.world.step();
             self.model.advance_to(self.world.now());
             self.mirror_pushes();
-            match &mut answers {
-                Some(answers) => answers.check(&mut self.world)?,
-                None => self.checker.check(&self.world, &self.model, &ALERTS)?,
-            }
+            check(self)?;
         }
         Ok(())
     }
@@ -159,7 +156,7 @@ fn simulate(is_polled: bool, seeds: impl Iterator<Item = u64> + Clone) {
         if is_polled {
             run.world.poll_prometheus();
         }
-        if let Err(error) = run.play(None) {
+        if let Err(error) = run.play(|it| it.checker.check(&it.world, &it.model, &ALERTS)) {
             failures.push(format!("seed {seed}: {error}"));
         }
         for (what, count) in run.checker.counts {
@@ -207,19 +204,15 @@ fn long_polled_outages() {
 }
 
 fn simulate_answers(seeds: impl Iterator<Item = u64>) -> Totals {
-    let mut totals = Totals::default();
-    for seed in seeds {
+    let run = |seed, totals: &mut Totals| {
         let mut run = Run::new(seed);
         run.world.alertmanagers.iter_mut().for_each(|it| it.has_metrics = true);
         let mut answers = AnswerChecker::attach(&mut run.world, &ALERTS);
-        let played = run.play(Some(&mut answers));
-        let finished = played.and_then(|()| Ok(answers.finish(&mut run.world, &mut totals)?));
-        if let Err(error) = finished {
-            totals.failures.push(format!("seed {seed}: {error}"));
-        }
-    }
-    totals.assert_true();
-    totals
+        run.play(|it| answers.check(&mut it.world))?;
+        answers.finish(&mut run.world, totals)?;
+        Ok(Vec::new())
+    };
+    simulate_with(run, seeds, &[])
 }
 
 #[test]

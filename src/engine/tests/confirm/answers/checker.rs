@@ -26,7 +26,6 @@ pub(crate) struct Totals {
     wrongly_probable: usize,
     /// How many firings needed each exemption, and how many were lost or named in a `PagesMissed`.
     counts: BTreeMap<&'static str, usize>,
-    pub(crate) failures: Vec<String>,
 }
 
 impl Totals {
@@ -41,16 +40,10 @@ impl Totals {
         }
     }
 
-    pub(crate) fn assert_true(&self) {
-        let Self { outcomes, probable, wrongly_probable, counts, failures } = self;
+    pub(super) fn assert_true(&self) {
+        let Self { outcomes, probable, wrongly_probable, counts } = self;
         println!("{outcomes:?}; Probably paged was wrong in {wrongly_probable} of {probable}");
         println!("{counts:#?}");
-        assert!(
-            failures.is_empty(),
-            "{} failures:\n{}",
-            failures.len(),
-            failures[..failures.len().min(12)].join("\n")
-        );
         assert!(!outcomes.is_empty() || !counts.is_empty());
         assert!(*wrongly_probable <= probable.div_ceil(20));
     }

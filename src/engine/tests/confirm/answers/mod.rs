@@ -14,6 +14,7 @@ mod verdict;
 use std::ops::Range;
 
 pub(super) use self::checker::{AnswerChecker, Totals};
+pub(super) use self::simulation::simulate_with;
 use crate::engine::tests::simulation::selected_seeds_or;
 
 /// For each of four settings. The queries make a run five times as slow as in the other simulations.

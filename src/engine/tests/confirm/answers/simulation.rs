@@ -16,8 +16,8 @@ use crate::seeds;
 
 const ALERTS: [&str; 5] = ["a", "b", "apart", "source", "noise"];
 
-/// The objections to a finished run, or why it ended early.
-type Played = Result<Vec<Objection>, String>;
+/// The objections to a finished run, or the one that ended it early.
+type Played = Result<Vec<Objection>, Objection>;
 
 /// Each includes the previous ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -143,23 +143,19 @@ fn run_with_reloads(seed: u64, has_faults: bool, totals: &mut Totals) -> Played 
     Ok(run.check_told(totals))
 }
 
-fn simulate_with(
+pub(crate) fn simulate_with(
     run: impl Fn(u64, &mut Totals) -> Played,
     seeds: impl Iterator<Item = u64>,
     known: &[(Violation, Rate)],
 ) -> Totals {
     let (mut totals, mut violations) = (Totals::default(), Violations::default());
     for seed in seeds {
-        match run(seed, &mut totals) {
-            Ok(found) => {
-                violations.add_run(seed, found.into_iter().map(|it| (it.kind, it.details)))
-            }
-            Err(error) => totals.failures.push(format!("seed {seed}: {error}")),
-        }
+        let found = run(seed, &mut totals).unwrap_or_else(|objection| vec![objection]);
+        violations.add_run(seed, found.into_iter().map(|it| (it.kind, it.details)));
     }
 
-    totals.assert_true();
     violations.assert_within(known);
+    totals.assert_true();
     totals
 }
 

@@ -11,7 +11,7 @@ pub(super) enum Verdict {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Violation {
+pub(crate) enum Violation {
     /// What the receivers got contradicts this outcome.
     Untrue(PageOutcome),
     LockoutWithoutOne,
@@ -42,10 +42,4 @@ impl Violation {
 pub(crate) struct Objection {
     pub(super) kind: Violation,
     pub(super) details: String,
-}
-
-impl From<Objection> for String {
-    fn from(Objection { kind, details }: Objection) -> Self {
-        format!("{kind:?}: {details}")
-    }
 }
