@@ -212,9 +212,10 @@ impl AnswerChecker {
         }
         let is_in_doubt = matches!(outcome, Unknown | Missed);
         let has_paged_backup = firing.sent_at(&firing.at_backup(world)).is_some();
-        // Alertmanager itself loses the page of an alert whose last resolve was muted.
+        // Alertmanager itself loses the page of an alert whose last resolve was muted, or is lost from its log.
         if (is_in_doubt || has_paged_backup)
             && !firing.is_in_old_log
+            && !firing.has_stale_log(world)
             && !firing.has_met_fault(world)
         {
             return Err(Violation::DoubtedWithoutFault.with(outcome.name()));
