@@ -44,7 +44,7 @@ impl Totals {
         let Self { outcomes, probable, wrongly_probable, counts } = self;
         println!("{outcomes:?}; Probably paged was wrong in {wrongly_probable} of {probable}");
         println!("{counts:#?}");
-        assert!(!outcomes.is_empty() || !counts.is_empty());
+        assert!(!outcomes.is_empty() || !counts.is_empty(), "every run has ended early");
         assert!(*wrongly_probable <= probable.div_ceil(20));
     }
 }
@@ -54,13 +54,16 @@ pub(crate) struct AnswerChecker {
     names: &'static [&'static str],
     pub(super) firings: Vec<Firing>,
     pub(super) has_log: bool,
+    /// Each step in which a program had just started, or an Alertmanager was down or cut off.
+    pub(super) disturbances: BTreeSet<u64>,
 }
 
 impl AnswerChecker {
     pub(crate) fn attach(world: &mut World, names: &'static [&'static str]) -> Self {
         let first = &world.alertmanagers[0];
         let has_log = first.is_clustered && first.has(Link::ClusterPort);
-        Self { views: Views::attach(world), names, firings: Vec::new(), has_log }
+        let views = Views::attach(world);
+        Self { views, names, firings: Vec::new(), has_log, disturbances: BTreeSet::new() }
     }
 
     /// Follows the firings and the faults. Call this or [`Self::check`] after every step.
@@ -76,6 +79,9 @@ impl AnswerChecker {
         let is_starting = |at: Timestamp| at > START && second(at) + MINUTE >= now;
         let is_disturbed = is_starting(world.sidecar.engine.delivery.grace.started_at)
             || all.iter().any(|it| !it.has(Link::Push) || it.started_at.is_none_or(is_starting));
+        if is_disturbed {
+            self.disturbances.insert(now);
+        }
 
         for firing in &mut self.firings {
             if firing.ended_at.is_some_and(|at| at + 2 * LAG < now) {
@@ -97,9 +103,10 @@ impl AnswerChecker {
         for index in 0..self.firings.len() {
             if now.is_multiple_of(CHECK_INTERVAL)
                 && self.firings[index].ended_at.is_none_or(|at| now < at + 20 * MINUTE)
+                && let Err(found) = self.check_firing(world, index)
             {
-                self.check_firing(world, index)
-                    .map_err(|it| it.kind.with(self.describe(world, index, &it.details)))?;
+                let kind = self.narrow(world, &self.firings[index], found.kind);
+                return Err(kind.with(self.describe(world, index, &found.details)));
             }
         }
         if now.is_multiple_of(20 * MINUTE) {

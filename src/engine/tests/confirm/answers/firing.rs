@@ -128,16 +128,20 @@ impl Firing {
         mentions(world.sidecar.sent.iter(), self.name)
     }
 
-    /// Returns true if a fault can have changed its page or the evidence.
-    pub(super) fn has_met_fault(&self, world: &World) -> bool {
+    /// When a pager last got a message about any alert, before this firing began.
+    pub(super) fn last_delivery_before(&self, world: &World) -> Option<u64> {
         let sent = world.alertmanagers.iter().flat_map(|it| &it.sim.sent);
         let pages =
             sent.filter(|it| it.is_confirmed && is_pager(&it.notification.integration.receiver));
-        let delivered_at = pages.map(|it| second(it.at)).filter(|at| *at < self.began_at).max();
+        pages.map(|it| second(it.at)).filter(|at| *at < self.began_at).max()
+    }
 
+    /// Returns true if a fault can have changed its page or the evidence.
+    pub(super) fn has_met_fault(&self, world: &World) -> bool {
         // A request is retried until the next flush, and then casts doubt for one deadline. A pager
         // counts as failing until it delivers.
-        let since = delivered_at.unwrap_or(0).min(self.began_at.saturating_sub(DEADLINE));
+        let delivered_at = self.last_delivery_before(world).unwrap_or(0);
+        let since = delivered_at.min(self.began_at.saturating_sub(DEADLINE));
         let until = self.ended_at.unwrap_or_else(|| world.elapsed()) + LAG;
         let period = since.saturating_sub(GROUP_INTERVAL)..=until;
         let mut failures = failed_requests(world).chain(hung_requests(world));

@@ -2,6 +2,7 @@
 
 mod checker;
 mod firing;
+mod limits;
 mod losses;
 mod pages_missed;
 mod run;

@@ -199,6 +199,8 @@ fn the_outcomes_are_true_across_outages_lockouts_and_restarts() {
     .assert_counts("broken_programs");
 }
 
+// docs/reference/rare-cases.md states each limit that has a rate below.
+
 #[test]
 #[ignore = "long"]
 fn long_calm_days() {
@@ -208,19 +210,25 @@ fn long_calm_days() {
 #[test]
 #[ignore = "long"]
 fn long_runs_with_broken_receivers() {
-    simulate(Faults::Receivers, long_seeds());
+    let known = [(Violation::MispredictedFlush, Rate { count: 7, runs: 500 })];
+    simulate_with(|seed, totals| run(seed, Faults::Receivers, totals), long_seeds(), &known);
 }
 
 #[test]
 #[ignore = "long"]
 fn long_runs_with_outages_lockouts_and_restarts() {
-    simulate(Faults::Programs, long_seeds());
+    let known = [
+        (Violation::MispredictedFlush, Rate { count: 4, runs: 500 }),
+        (Violation::HiddenHang, Rate { count: 5, runs: 500 }),
+        (Violation::InheritedDoubt, Rate { count: 5, runs: 500 }),
+        (Violation::HiddenRepair, Rate { count: 1, runs: 500 }),
+    ];
+    simulate_with(|seed, totals| run(seed, Faults::Programs, totals), long_seeds(), &known);
 }
 
 #[test]
 #[ignore = "long"]
 fn long_runs_with_brief_faults() {
-    // The manual states these limits of `PagesMissed`.
     let known = [
         (Violation::UntoldBetweenFlushes, Rate { count: 25, runs: 500 }),
         (Violation::NamedWhileMutedInOutage, Rate { count: 1, runs: 500 }),

@@ -34,6 +34,7 @@ impl ToldChecker<'_> {
             match if is_named { self.judge_named(firing) } else { self.judge_unnamed(firing) } {
                 Verdict::Held(what) | Verdict::Exempt(what) => totals.count(what),
                 Verdict::Violated(kind) => {
+                    let kind = self.answers.narrow(self.world, firing, kind);
                     objections.push(kind.with(self.describe(index)));
                 }
             }

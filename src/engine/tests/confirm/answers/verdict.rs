@@ -14,11 +14,19 @@ pub(super) enum Verdict {
 pub(crate) enum Violation {
     /// What the receivers got contradicts this outcome.
     Untrue(PageOutcome),
+    /// It is No page due, because its failed request came at a flush that tocsin did not expect.
+    MispredictedFlush,
+    /// It is No page due or untold, because a restart or an outage hid that its request hung.
+    HiddenHang,
     LockoutWithoutOne,
     WrongTimeForBackup,
     ChangedAfterItsEnd,
     /// It is Missed or Unknown, or was sent to the backup.
     DoubtedWithoutFault,
+    /// Like `DoubtedWithoutFault`, without the log, just after a firing of the alert that was in doubt.
+    InheritedDoubt,
+    /// Like `DoubtedWithoutFault`, without the log, because tocsin has not seen the pager recover.
+    HiddenRepair,
     ViewsDisagree,
     LostAndUntold,
     /// Like `LostAndUntold`, for a short firing that met no flush because of an outage.
