@@ -165,6 +165,12 @@ async fn assert_causes(site: &Site, edits: Edits, causes: [&str; 2]) {
         load(site, &files, false).await;
         wait_for_causes(site, causes).await;
     }
+    if files.contains("inhibit_rules") {
+        // The rule's alert lasts 4s, so it can time out on a slow machine, and `DiskFull` can overtake it.
+        let labels = json!({ "alertname": "Watchdog", "from": "test" });
+        let lasting = json!([{ "labels": labels, "endsAt": ago(-3600) }]);
+        assert_eq!(site.alertmanagers[0].api().push(&lasting).await, Ok(200));
+    }
     load(site, &files, true).await;
     wait_for_causes(site, causes).await;
     assert!(!pages(&site.sink, "/pager").contains(&"+DiskFull".to_owned()), "{causes:?}");
