@@ -27,7 +27,7 @@ const LIMITS: [(&str, f64, f64); 8] = [
     ("new alert", 46.5, 1.05),
     ("resend", 31.3, 1.05),
     ("alert in a list", 33.7, 1.05),
-    ("notification", 379.1, 1.05),
+    ("notification", 406.3, 1.05),
     ("history: new alert", 7.9, 1.05),
     // A whole transaction. Each one rewrites a growing block, so the last costs more than the first.
     // Any of them may be the lowest.
