@@ -51,6 +51,27 @@ function busyWeek(real) {
   };
 }
 
+/** Runs in the page. A busy browser handles keys first, so while `held` is an array, frames and `hashchange` wait in it. */
+function letKeysOvertake() {
+  const requestFrame = window.requestAnimationFrame;
+  window.requestAnimationFrame = draw => requestFrame(() => (window.held ? window.held.push(draw) : draw()));
+  window.addEventListener('hashchange', event => {
+    if (!window.held) return;
+    event.stopImmediatePropagation();
+    window.held.push(() => window.dispatchEvent(new HashChangeEvent('hashchange', event)));
+  });
+}
+
+async function whileBusy(page, act) {
+  await page.evaluate(() => (window.held = []));
+  await act();
+  await page.evaluate(() => {
+    const { held } = window;
+    delete window.held;
+    for (const resume of held) resume();
+  });
+}
+
 export const reportTests = {
   'the report loads on demand and counts what the receivers got': async ({ page, start, picture }) => {
     const tocsin = await start();
@@ -90,6 +111,32 @@ export const reportTests = {
     await card(page, 'Alerts that paged most').getByRole('link', { name: MARKUP }).click();
     await page.locator('.log li', { hasText: MARKUP }).waitFor();
     assert.equal(await page.locator('.log li').count(), 1);
+  },
+
+  'keys that overtake a navigation apply to the new address': async ({ page, start }) => {
+    const tocsin = await start();
+    await page.addInitScript(letKeysOvertake);
+    await page.goto(`${tocsin.url}#/report?filter={team="payments"}`);
+    const clear = page.getByRole('link', { name: 'Clear filters' });
+    const receiver = page.getByLabel('Receiver', { exact: true });
+    const hash = () => page.evaluate(() => location.hash);
+
+    await clear.waitFor();
+    await whileBusy(page, async () => {
+      await clear.click();
+      await receiver.pressSequentially('oncall');
+      await page.keyboard.press('Enter');
+    });
+    assert.equal(await hash(), '#/report?receiver=oncall');
+
+    // Pasted text has no key, and must outlast the late `hashchange`.
+    await clear.waitFor();
+    await whileBusy(page, async () => {
+      await clear.click();
+      await receiver.fill('payments');
+    });
+    await page.keyboard.press('Enter');
+    assert.equal(await hash(), '#/report?receiver=payments');
   },
 
   'the report draws a busy week to scale, in both themes': async ({ page, start, picture }) => {

@@ -50,5 +50,5 @@ export function replaceLink(link) {
 
 /** Lets the view say again which answers it needs, after something else than the address has changed. */
 export function askAgain() {
-  dispatchEvent(new HashChangeEvent('hashchange'));
+  dispatchEvent(new Event('askagain'));
 }

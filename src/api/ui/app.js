@@ -15,7 +15,7 @@ import { icon } from './icons.js';
 import { onDemand } from './on_demand.js';
 import { currentRow, followPanel } from './panel_focus.js';
 import { message } from './parts.js';
-import { attempt, draw, setPage, showToast, toast } from './screen.js';
+import { attempt, draw, flushDraw, setPage, showToast, toast } from './screen.js';
 import { canAcknowledge, canSilence, forwardsOnly, hasHistory, seesNotifications } from './settings.js';
 import { silenceForm } from './silence_form.js';
 import { followStrips } from './strip.js';
@@ -64,6 +64,7 @@ const MISSING = {
 const phone = matchMedia('(max-width: 760px)');
 const feed = new Feed(showResponse, 'check');
 let address = readAddress();
+let navigatedHash;
 let isAfterG = false;
 
 function page() {
@@ -150,6 +151,7 @@ function staleWarning() {
 
 function navigate() {
   const before = address;
+  navigatedHash = location.hash;
   address = readAddress();
   const view = currentView();
   view.enter?.(address, before);
@@ -158,6 +160,16 @@ function navigate() {
   if (before.view !== address.view) scrollTo(0, 0);
   draw();
   followPanel(address.view, explained.alert && `${address.params.get('alert')} ${address.params.get('time')}`);
+}
+
+function followHash() {
+  if (location.hash !== navigatedHash) navigate();
+}
+
+/** A busy browser delivers keys before `hashchange` and the next frame, while the handlers still hold the old address. */
+function catchUp() {
+  followHash();
+  flushDraw();
 }
 
 function pressKey(event) {
@@ -213,7 +225,10 @@ function switchTheme() {
 }
 
 if (localStorage.getItem('theme')) document.documentElement.dataset.theme = localStorage.getItem('theme');
-addEventListener('hashchange', navigate);
+addEventListener('hashchange', followHash);
+addEventListener('askagain', navigate);
+addEventListener('beforeinput', catchUp, { capture: true });
+addEventListener('keydown', catchUp, { capture: true });
 addEventListener('keydown', pressKey);
 setInterval(() => document.hidden || draw(), 1000);
 setPage(() => render(page(), document.body));
