@@ -81,6 +81,10 @@ pub(super) fn hung_requests(world: &World) -> impl Iterator<Item = &Sent> {
     world.alertmanagers.iter().flat_map(|it| &it.sim.sent).filter(|it| !it.is_confirmed)
 }
 
+pub(super) fn undelivered_requests(world: &World) -> impl Iterator<Item = &Sent> {
+    failed_requests(world).chain(hung_requests(world))
+}
+
 impl Firing {
     /// The first message for this firing.
     pub(super) fn sent_at(&self, mentions: &[(u64, bool)]) -> Option<u64> {
@@ -144,7 +148,7 @@ impl Firing {
         let since = delivered_at.min(self.began_at.saturating_sub(DEADLINE));
         let until = self.ended_at.unwrap_or_else(|| world.elapsed()) + LAG;
         let period = since.saturating_sub(GROUP_INTERVAL)..=until;
-        let mut failures = failed_requests(world).chain(hung_requests(world));
+        let mut failures = undelivered_requests(world);
         self.disturbed_at.is_some() || failures.any(|it| period.contains(&second(it.at)))
     }
 

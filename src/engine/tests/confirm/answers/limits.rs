@@ -2,7 +2,7 @@
 
 use super::checker::AnswerChecker;
 use super::firing::{
-    Firing, GROUP_INTERVAL, failed_requests, hung_requests, is_pager, requests, second,
+    Firing, GROUP_INTERVAL, hung_requests, is_pager, requests, second, undelivered_requests,
 };
 use super::verdict::Violation::{
     self, DoubtedWithoutFault, HiddenHang, HiddenRepair, InheritedDoubt, LostAndUntold,
@@ -69,6 +69,6 @@ impl AnswerChecker {
 }
 
 fn has_pager_failed_before(world: &World, time: u64) -> bool {
-    let mut failures = failed_requests(world).chain(hung_requests(world));
+    let mut failures = undelivered_requests(world);
     failures.any(|it| is_pager(&it.notification.integration.receiver) && second(it.at) < time)
 }
