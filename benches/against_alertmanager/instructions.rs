@@ -27,7 +27,7 @@ const LIMITS: [(&str, f64, f64); 8] = [
     ("new alert", 46.5, 1.05),
     ("resend", 31.3, 1.05),
     ("alert in a list", 33.7, 1.05),
-    ("notification", 406.3, 1.05),
+    ("notification", 379.1, 1.05),
     ("history: new alert", 7.9, 1.05),
     // A whole transaction. Each one rewrites a growing block, so the last costs more than the first.
     // Any of them may be the lowest.
@@ -45,6 +45,8 @@ const MIN_PLAUSIBLE: f64 = 1.0;
 const ALERTS: usize = 10 * BATCH;
 const LISTS: usize = 2;
 const NOTIFICATIONS: usize = 110;
+/// Each run of a periodic task adds 2% to a round of notifications, so the lowest round counts.
+const NOTIFICATION_ROUNDS: usize = 5;
 /// How many transactions of the history writer are counted, one by one.
 const TRANSACTIONS: usize = 5;
 const TIMEOUT: Duration = Duration::from_mins(5);
@@ -129,14 +131,20 @@ fn standalone(program: &str) -> Vec<f64> {
     let urgent = 1 + TRANSACTIONS;
     let stored = urgent + (1 + TRANSACTIONS) * BATCH + ALERTS;
     let list = callgrind::count(&server, || (0..LISTS).for_each(|_| server.get("/api/v2/alerts")));
-    let notification = callgrind::count(&server, || notify(urgent..urgent + NOTIFICATIONS));
 
-    check(&server, stored + NOTIFICATIONS, failures);
+    let mut notification = f64::INFINITY;
+    for round in 0..NOTIFICATION_ROUNDS {
+        let first = urgent + round * NOTIFICATIONS;
+        let count = callgrind::count(&server, || notify(first..first + NOTIFICATIONS));
+        notification = notification.min(thousands_each(count, NOTIFICATIONS));
+    }
+
+    check(&server, stored + NOTIFICATION_ROUNDS * NOTIFICATIONS, failures);
     vec![
         new,
         resend,
         thousands_each(list, LISTS * stored),
-        thousands_each(notification, NOTIFICATIONS),
+        notification,
         history_new / BATCH as f64,
         history_notification,
     ]
