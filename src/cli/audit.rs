@@ -56,6 +56,7 @@ impl Audit {
             if report.alertmanagers_listed { ", and sends to" } else { ". Routes are from" },
             count(report.alertmanagers.len(), "Alertmanager"),
         );
+
         print_problems(report, if self.rules { usize::MAX } else { MAX_PROBLEMS });
         if let Some(caveat) = &report.caveat {
             println!("? {caveat}");
@@ -63,11 +64,13 @@ impl Audit {
         if let Some(tip) = &report.tip {
             println!("Tip: {tip}");
         }
+
         if self.rules {
             rule_table::print(&report.rules);
         } else {
             print_receivers(report);
         }
+
         let Some(suggestion) = &report.suggestion else { return };
         println!("");
         if let Some(address) = suggestion.cluster_listen_address {
@@ -81,6 +84,7 @@ impl Audit {
                 "Otherwise, so that tocsin can tell which receiver fails, restart {RECEIVER_NAMES}"
             );
         }
+
         print!("To page a backup when Alertmanager does not, name one in fallback.yml, ");
         if suggestion.needs_prometheus_file {
             print!("list the\nAlertmanagers in alerting.yml as in a prometheus.yml, ");
@@ -110,12 +114,14 @@ fn print_receivers(report: &AuditReport) {
     let (unreached, reached): (Vec<_>, Vec<_>) =
         report.receivers.iter().partition(|one| one.rules.is_empty());
     let (shown, hidden) = reached.split_at(reached.len().min(MAX_RECEIVERS));
+
     let mut rows = Vec::new();
     for one in shown {
         rows.push((printable_line(&one.receiver.to_string()), Vec::from_iter(&one.rules)));
     }
     let rest = hidden.iter().flat_map(|one| &one.rules);
     rows.push((count(hidden.len(), "more receiver"), rest.collect()));
+
     for (name, outcomes) in [
         ("depends on labels", &[RuleOutcome::MayPage, RuleOutcome::MayNotify][..]),
         ("no one", &[RuleOutcome::NoOne, RuleOutcome::NoPager]),
@@ -126,6 +132,7 @@ fn print_receivers(report: &AuditReport) {
         rows.push((name.to_owned(), rules.map(|rule| &rule.name).collect()));
     }
     rows.retain(|(_, rules)| !rules.is_empty());
+
     let mut names =
         Vec::from_iter(unreached.iter().map(|one| printable_line(&one.receiver.to_string())));
     if let more @ 1.. = names.len().saturating_sub(MAX_UNREACHED) {
@@ -133,6 +140,7 @@ fn print_receivers(report: &AuditReport) {
         *last = format!("{last} and {more} more");
     }
     rows.extend(names.into_iter().take(MAX_UNREACHED).map(|name| (name, Vec::new())));
+
     if rows.is_empty() {
         return;
     }

@@ -73,6 +73,7 @@ impl Check {
         let began = Instant::now();
         let mut progress = Progress::default();
         let mut results = Vec::new();
+
         if self.drill {
             // The server may still be starting.
             let mut verdict = self.repeat(began, &mut progress, |_| true)?;
@@ -84,13 +85,17 @@ impl Check {
             eprintln!("Sending a test page. This opens a real incident, and then resolves it.");
             results = self.run_drill()?;
         }
+
         let is_delivered = results.iter().all(|result| result.delivered);
         if self.drill && !self.json {
             let lines: String = results.iter().map(render_result).collect();
             println!("{}", Screen::stdout().fit(&lines));
         }
+
+        // After a failed drill the exit code is 1 whatever the verdict, so stop waiting.
         let verdict =
             self.repeat(began, &mut progress, |verdict| self.passes(verdict) || !is_delivered)?;
+
         if self.json {
             let rules = self.rules.then(|| self.read_rules()).transpose()?;
             let verdict = Verdict { printed: None, ..verdict.clone() };
@@ -102,6 +107,7 @@ impl Check {
                 rule_table::print(&self.read_rules()?);
             }
         }
+
         Ok(if self.passes(&verdict) && is_delivered {
             ExitCode::SUCCESS
         } else {

@@ -54,6 +54,7 @@ impl CheckConfig {
         if let Some(file) = files.iter().find(|file| !file.exists()) {
             bail!("path '{}' does not exist", file.display());
         }
+
         let (mut failed, mut warnings) = (0, 0);
         // A `tocsin.yml` extends the other files.
         let is_tocsin = |file: &PathBuf| FileKind::of_file(file) == Some(FileKind::Tocsin);
@@ -66,6 +67,7 @@ impl CheckConfig {
             failed += if report.is_valid { 0 } else { files.len() };
             warnings += report.warnings;
         }
+
         if failed > 0 {
             bail!("failed to validate {failed} file(s)");
         }
@@ -84,6 +86,7 @@ impl CheckConfig {
             skips_service_account: self.ignored.contains(&WarningCode::MissingFile),
             ..Options::default()
         };
+
         let CheckedConfig { config, mut warnings } = match daemon::check(&options) {
             Ok(checked) => checked,
             Err(error) => {
@@ -91,6 +94,7 @@ impl CheckConfig {
                 return Report { text, is_valid: false, warnings: 0 };
             }
         };
+
         if self.lint {
             warnings.extend(config.lint(daemon::clock::now()));
         }
@@ -99,6 +103,7 @@ impl CheckConfig {
             warnings.retain(|warning| warning.code != WarningCode::NoDelivery);
         }
         warnings.retain(|warning| !self.ignored.contains(&warning.code));
+
         let mut text = "  SUCCESS\nFound:\n".to_owned();
         text.extend(config.prometheus.as_deref().map(prometheus_summary));
         text.extend(config.alertmanager.as_deref().map(alertmanager_summary));

@@ -123,6 +123,7 @@ fn facts(response: &Explanation, at: Option<Timestamp>, verbose: bool) -> Vec<St
     let Explanation { alert, verdict, routes, .. } = response;
     let state = if verdict.timed_out { "timed out" } else { &alert.state };
     let stranded = if alert.stranded { ", needs the backup" } else { "" };
+
     let mut shown = alert.labels.clone();
     shown.retain(|name, _| !is_internal_label(name));
     let mut facts = vec![("alert", format!("{} {state}{stranded}", labels(&shown)))];
@@ -131,6 +132,7 @@ fn facts(response: &Explanation, at: Option<Timestamp>, verbose: bool) -> Vec<St
     let about = about.map(|text| truncate_for_display(text).into_owned());
     facts.extend(about.map(|text| ("about", text)));
     facts.extend(at.map(|at| ("as of", format_local(&at.to_string()))));
+
     let rules = verdict.rules.as_deref().filter(|rules| rules.len() > 1);
     for rule in rules.unwrap_or_else(|| std::slice::from_ref(&verdict.rule)) {
         let Position { file, line, .. } = &rule.position;
@@ -142,6 +144,7 @@ fn facts(response: &Explanation, at: Option<Timestamp>, verbose: bool) -> Vec<St
         }
     }
     facts.extend(verdict.until.iter().flatten().map(|until| ("until", format_local(until))));
+
     let steps = |path: &[String], receiver| format!("{} → receiver {receiver}", path.join(" → "));
     for route in &response.alertmanager_routes {
         facts.push(("route", steps(&route.path, &route.receiver) + " (in Alertmanager)"));
@@ -152,6 +155,7 @@ fn facts(response: &Explanation, at: Option<Timestamp>, verbose: bool) -> Vec<St
         let line = steps(&route.path, &route.receiver) + place;
         facts.push(("route", with_position(&line, &route.position)));
     }
+
     for rule in response.unmatched.iter().flatten() {
         let line = format!("{}: {}", rule.kind, rule.why);
         facts.push(("no match", with_position(&line, &rule.position)));
@@ -160,6 +164,7 @@ fn facts(response: &Explanation, at: Option<Timestamp>, verbose: bool) -> Vec<St
         facts.push(("next", format!("{}  {}", format_local(&next.at), next.text)));
     }
     facts.extend(response.notes.iter().map(|note| ("note", note.clone())));
+
     facts.iter().map(|(name, value)| format!("  {name:<11}{value}")).collect()
 }
 

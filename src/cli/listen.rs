@@ -16,12 +16,14 @@ pub(super) async fn bind(options: &Options) -> anyhow::Result<Vec<Listener>> {
         anyhow::ensure!(!listeners.is_empty(), "--web.systemd-socket: systemd passed no sockets");
         return Ok(listeners);
     }
+
     let socket = SocketOptions { mode: options.socket_mode, group: options.socket_group.clone() };
     let addresses = if options.listen_addresses.is_empty() {
         default_addresses(options)
     } else {
         options.listen_addresses.clone()
     };
+
     let mut listeners = Vec::with_capacity(addresses.len());
     for address in &addresses {
         match Listener::bind(address, &socket, &limit).await {

@@ -159,6 +159,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         print!("{help}");
         return ExitCode::SUCCESS;
     }
+
     let arguments = match amtool::normalise(help::expand(arguments), CommandLine::command) {
         Ok(arguments) => arguments,
         Err(error) => {
@@ -166,6 +167,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
+
     let is_bare = arguments.len() == 1;
     let usage_exit_code = if amtool::is_command(&arguments) { 1 } else { 2 };
     let command_line = match parse(arguments) {
@@ -176,6 +178,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
             return ExitCode::from(if error.use_stderr() { usage_exit_code } else { 0 });
         }
     };
+
     // These reserve 1 for a verdict.
     let failure = match command_line.command {
         Some(Command::Explain(_) | Command::Compare(_)) => 2,

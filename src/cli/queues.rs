@@ -47,16 +47,19 @@ fn render(QueuesData { queues, relabel_drops }: &QueuesData) -> String {
     for failure in &queues.discovery_errors {
         lines.push(format!("Discovery error: {}: {}", failure.source, failure.error));
     }
+
     let confirmation = queues.confirmation.as_ref();
     for view in &queues.alertmanagers {
         lines.extend(queue_lines(view));
         lines.extend(confirmation.and_then(|it| log_line(it, &view.queue.alertmanager)));
     }
+
     lines.extend(queues.dropped_targets.iter().map(|url| format!("Dropped target: {url}")));
     let unlisted = queues.dropped_target_count.saturating_sub(queues.dropped_targets.len());
     if unlisted > 0 {
         lines.push(format!("Dropped targets: {unlisted} more, which /api/v1/alertmanagers lists"));
     }
+
     lines.extend(confirmation.into_iter().flat_map(confirmation_lines));
     for drop in relabel_drops {
         lines.push(format!(
@@ -64,6 +67,7 @@ fn render(QueuesData { queues, relabel_drops }: &QueuesData) -> String {
             drop.rule, drop.labels, drop.count, drop.at
         ));
     }
+
     lines.iter().map(|line| printable_line(line) + "\n").collect()
 }
 
@@ -105,12 +109,14 @@ fn queue_lines(view: &AlertmanagerView) -> Vec<String> {
     if let Some(oldest) = &queue.oldest {
         lines.push(format!("  oldest     {oldest}"));
     }
+
     if queue.holds_resolves {
         lines.push(
             "  resolves   held until this restarted Alertmanager has the firing alerts again"
                 .to_owned(),
         );
     }
+
     if let Some(response) = &queue.last_response {
         lines.push(if response.delivered {
             format!("  response   accepted at {}", response.at)
@@ -121,6 +127,7 @@ fn queue_lines(view: &AlertmanagerView) -> Vec<String> {
     if let Some(until) = &queue.back_off_until {
         lines.push(format!("  next retry {until}"));
     }
+
     if let Some(dropped @ 1..) = view.outcomes.get("suppressed") {
         lines
             .push(format!("  dropped    {dropped} changes, by this entry's alert_relabel_configs"));

@@ -54,6 +54,7 @@ impl Report {
         let since = self.since.start(self.until.unwrap_or_else(Timestamp::now));
         let since = since.unwrap_or_default().max(Timestamp::UNIX_EPOCH);
         let matchers = selector(&self.matchers)?;
+
         let mut query = vec![("since", since.to_string())];
         if !matchers.is_empty() {
             query.push(("filter", matchers.to_string()));
@@ -62,6 +63,7 @@ impl Report {
         query.extend(self.until.map(|until| ("until", until.to_string())));
         query.extend(TimeZone::system().iana_name().map(|name| ("tz", name.to_owned())));
         let response = self.connection.get_ok("/api/v1/report", &query)?;
+
         let shown = if self.json {
             format!("{response}\n")
         } else {
@@ -77,6 +79,7 @@ impl Report {
             let screen = if self.markdown { Screen::PIPE } else { Screen::stdout() };
             Layout { report: &report, is_markdown: self.markdown, screen }.render()
         };
+
         print!("{}", printable(&shown));
         Ok(ExitCode::SUCCESS)
     }
@@ -98,6 +101,7 @@ impl Layout<'_> {
         let (since, until, zone) =
             (self.time(&report.since), self.time(&report.until), &report.time_zone);
         let mark = if self.is_markdown { "# " } else { "" };
+
         // Without named pagers, every notification is a page.
         let (pages, more) = match &report.paging {
             Some(paging) => (&paging.pages, &paging.more),
@@ -114,6 +118,7 @@ impl Layout<'_> {
         });
         let outages = report.outages.iter().map(|row| self.outage(row)).collect();
         let [first, second] = self.missed();
+
         let sections = [
             format!("{mark}On-call report, {since} to {until} ({zone})\n"),
             first,
@@ -131,6 +136,7 @@ impl Layout<'_> {
             self.figures(["Flapping alert", "Flaps"], flapping.collect(), report.more.flapping),
             self.figures(["Escalation", "Count"], escalations.collect(), report.more.escalations),
         ];
+
         let sections = Vec::from_iter(sections.into_iter().filter(|section| !section.is_empty()));
         self.screen.fit(&sections.join("\n"))
     }
@@ -162,6 +168,7 @@ impl Layout<'_> {
                 ),
             ];
         };
+
         let others = problems
             .iter()
             .filter(|row| !row.truncated && (row.sender == "tocsin" || row.pager == Some(false)));
@@ -261,6 +268,7 @@ impl Layout<'_> {
         let response::Report { totals, paging, page_outcomes, should_have_paged, .. } = self.report;
         let outcomes = page_outcomes.iter().flatten();
         let mut rows = Vec::from_iter(outcomes.map(|(it, pair)| (outcome_label(it.name()), *pair)));
+
         let name = if rows.is_empty() { "Pages" } else { "Recorded pages" };
         let mut add = |name: &str, pair: Pair| rows.push((name.to_owned(), pair));
         add(name, paging.as_ref().map_or(totals.pages, |paging| paging.totals.pages));
@@ -276,11 +284,13 @@ impl Layout<'_> {
         add("Firings", totals.firings);
         add("Flaps", totals.flaps);
         add("Acknowledged firings", totals.acknowledged);
+
         let lost = [outcome_label(PageOutcome::Missed.name()), "Not delivered".to_owned()];
         rows.retain(|(name, pair)| {
             pair.current.max(pair.previous) > Some(0) || lost.contains(name)
         });
         let mut rows = Vec::from_iter(rows.into_iter().map(|(name, pair)| counts(name, pair)));
+
         for (name, Pair { current, previous }) in [
             ("Time to acknowledge, median", totals.median_seconds_to_acknowledge),
             ("Time to acknowledge, p90", totals.p90_seconds_to_acknowledge),

@@ -48,6 +48,7 @@ pub(super) fn until_signalled<T>(
         .thread_name("tocsin")
         .build()
         .context("cannot start the runtime's threads")?;
+
     let ended = runtime.block_on(async {
         // Exceeding the file size limit (`ulimit -f`) should fail the write, not kill the process.
         let _ignored = signal(SignalKind::from_raw(SIGXFSZ))?;
@@ -55,6 +56,7 @@ pub(super) fn until_signalled<T>(
         tokio::spawn(signalled(stop.clone()));
         task(stop).await
     });
+
     // The process is about to exit. Dropping the runtime would wait for threads that are stuck on a
     // hung disk, and panic those that wait on a timer.
     std::mem::forget(runtime);

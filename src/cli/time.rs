@@ -92,6 +92,7 @@ fn parse_api_time_at(text: &str, now: &Zoned) -> Result<ApiTime, String> {
         return Ok(time);
     }
     reject_bare_number(&text)?;
+
     let shift = |duration: &str| SignedDuration::try_from(parse_flag_duration(duration).ok()?).ok();
     let shift = match text.split_at_checked(1) {
         Some(("+", duration)) => shift(duration),
@@ -99,6 +100,7 @@ fn parse_api_time_at(text: &str, now: &Zoned) -> Result<ApiTime, String> {
         _ if shift(&text).is_some() => return Err(format!("write +{text} or -{text}")),
         _ => None,
     };
+
     let at = match shift {
         Some(shift) => now.checked_add(shift).map_err(|error| error.to_string())?,
         None => match Period::parse(&text, now, Undated::Today)? {
@@ -108,6 +110,7 @@ fn parse_api_time_at(text: &str, now: &Zoned) -> Result<ApiTime, String> {
             Period { start, .. } => start,
         },
     };
+
     let (seconds, nanos) = (at.timestamp().as_second(), at.subsec_nanosecond().unsigned_abs());
     let offset = Some(at.offset().seconds()).filter(|offset| *offset != 0);
     Ok(ApiTime { at: model::Timestamp::from_unix(seconds, nanos), offset })
@@ -160,24 +163,29 @@ impl Period {
         if let Some(at) = unix_time(text) {
             return Ok(instant(at.to_zoned(now.time_zone().clone())));
         }
+
         let typed = GRAMMAR.captures(text).ok_or(EXAMPLES)?;
         let explain = |error: jiff::Error| error.to_string();
         let time = time_of_day(&typed).map_err(explain)?;
         if time.is_none() && typed.name("word").or_else(|| typed.name("year")).is_none() {
             return Err(EXAMPLES.to_owned());
         }
+
         let zone = typed.name("zone").map(|zone| time_zone(zone.as_str(), now)).transpose()?;
         let zone = zone.unwrap_or_else(|| now.time_zone().clone());
         let now = zone.to_datetime(now.timestamp());
         let is_yesterday = undated == Undated::Latest && time.is_some_and(|time| time > now.time());
         let date = date(&typed, now.date(), is_yesterday).map_err(explain)?;
+
         let Some(time) = time else {
             let start = date.to_zoned(zone).map_err(explain)?;
             let end = start.end_of_day().map_err(explain)?.timestamp();
             let last = Timestamp::from_second(end.as_second()).map_err(explain)?;
             return Ok(Self { start, last, is_day: true });
         };
+
         let start = unambiguous(date.to_datetime(time), &zone)?;
+        // A time without seconds stands for its whole minute.
         let rest = SignedDuration::from_secs(if typed.name("second").is_some() { 0 } else { 59 });
         Ok(Self { last: start.timestamp().checked_add(rest).map_err(explain)?, ..instant(start) })
     }

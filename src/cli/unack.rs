@@ -45,6 +45,7 @@ impl Unack {
         let filter = [("filter", selector(&self.matchers)?.to_string())];
         let body = self.connection.get_ok("/api/v1/acknowledgements", &filter)?;
         let selected: Selected = serde_json::from_value(body)?;
+
         let wanted = self.matchers.join(" ");
         if selected.notifies == "alertmanagers" {
             bail!("acknowledgements need receivers, but tocsin only forwards alerts");
@@ -55,6 +56,7 @@ impl Unack {
         if selected.acknowledgements.is_empty() {
             bail!("no alert that matches {wanted} is acknowledged");
         }
+
         for Acknowledgement { id, by, alerts, others } in selected.acknowledgements {
             self.connection.delete(&format!("/api/v2/silence/{id}"))?;
             let by = if by.is_empty() { by } else { format!(" by {by}") };
@@ -67,6 +69,7 @@ impl Unack {
             let text = format!("Removed the acknowledgement{by} ({covered}{others}).");
             println!("{}", printable(&text));
         }
+
         println!("The next flush notifies again.");
         Ok(ExitCode::SUCCESS)
     }

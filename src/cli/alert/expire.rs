@@ -28,6 +28,7 @@ impl Expire {
         if matchers.is_empty() {
             bail!("no matchers specified; use alertname=~\".+\" to match every alert");
         }
+
         let query = AlertQuery { filter: filters(&matchers), ..AlertQuery::all() };
         self.amtool.run(async |client| {
             let now = ApiTime::utc(now());
@@ -48,9 +49,11 @@ impl Expire {
                     generator_url: alert.generator_url,
                 })
                 .collect();
+
             for alerts in resolved.chunks(MAX_BATCH_ALERTS) {
                 client.post_alerts(alerts).await?;
             }
+
             println!("{} alerts resolved", resolved.len());
             if resolved.is_empty() {
                 hints::note_no_match("firing alert", &matchers, &[]);

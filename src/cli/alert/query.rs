@@ -74,6 +74,7 @@ fn render(mut alerts: Vec<GettableAlert>, amtool: &Amtool) -> anyhow::Result<Str
     if amtool.output == Output::Json {
         return Ok(json_line(&alerts)? + "\n");
     }
+
     alerts.sort_by_key(|alert| alert.starts_at.at);
     let value_of = |labels: &ApiLabelSet, name: &str| labels.get(name).cloned().unwrap_or_default();
     let mut table;

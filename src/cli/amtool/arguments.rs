@@ -87,12 +87,15 @@ pub(in crate::cli) fn normalise(
     let Some((path, rest)) = command_first(&arguments) else {
         return Ok(with_client_flags(arguments, program, &files(), from_environment()));
     };
+
     let program = program();
     let mut command = &program;
     for name in &path {
         let Some(child) = command.find_subcommand(name) else { return Ok(arguments) };
         command = child;
     }
+
+    // The environment overrides the files, and the command line overrides both.
     let mut defaults = from_files(&files())?;
     defaults.extend(from_environment());
     let is_amtool = arguments.first().is_some_and(|name| Path::new(name).ends_with("amtool"));
@@ -101,6 +104,7 @@ pub(in crate::cli) fn normalise(
             .entry(ALERTMANAGER_URL.to_owned())
             .or_insert_with(|| format!("http://{SIDECAR_ADDRESS}"));
     }
+
     let mut normalised: Vec<OsString> = arguments.first().cloned().into_iter().collect();
     normalised.extend(path.iter().map(OsString::from));
     normalised.extend(missing_flags(&defaults, command, &rest));
@@ -151,6 +155,7 @@ fn command_first(arguments: &[OsString]) -> Option<(Vec<&'static str>, Vec<OsStr
     let mut children = COMMANDS;
     let mut default_child = None;
     let mut words = arguments.get(1..)?.iter().peekable();
+
     while let Some(word) = words.peek().and_then(|word| word.to_str()) {
         if WITH_VALUE.contains(&word) {
             rest.extend(words.by_ref().take(2).cloned());
@@ -161,21 +166,25 @@ fn command_first(arguments: &[OsString]) -> Option<(Vec<&'static str>, Vec<OsStr
             rest.extend(words.next().cloned());
             continue;
         }
+
         let Some(node) = children.iter().find(|node| node.name == word) else { break };
         path.push(node.name);
         (children, default_child) = (node.children, node.default_child);
         words.next();
     }
+
     let left: Vec<OsString> = words.cloned().collect();
     let help = left.first().is_some_and(|word| word == "-h" || word == "--help");
     if path.is_empty() || (help && default_child.is_some()) {
         return None;
     }
+
     while let Some(name) = default_child {
         path.push(name);
         default_child =
             children.iter().find(|node| node.name == name).and_then(|node| node.default_child);
     }
+
     rest.extend(left);
     Some((path, rest))
 }
@@ -188,6 +197,7 @@ fn missing_flags(
 ) -> Vec<OsString> {
     let given: Vec<&str> =
         given.iter().filter_map(|word| word.to_str()).take_while(|word| *word != "--").collect();
+
     let known = command.get_arguments().filter_map(|argument| {
         let long = argument.get_long()?;
         let value = defaults.get(long)?;
@@ -201,6 +211,7 @@ fn missing_flags(
                         && word.strip_prefix('-').is_some_and(|word| word.starts_with(short))
                 })
         });
+
         let takes_value = argument.get_action().takes_values();
         match (is_given, takes_value, value.as_str()) {
             (true, ..) => None,

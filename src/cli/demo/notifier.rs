@@ -26,6 +26,7 @@ pub(super) async fn show(
     let (socket, directory) = (directory.join("tocsin.sock"), directory.join("notifier"));
     files::write(&directory, mocks)?;
     let tocsin = Endpoint::parse(&format!("unix:{}", socket.display()))?;
+
     let done = stop.child_token();
     let serving = async {
         let _ends_story = done.drop_guard_ref();
@@ -40,6 +41,7 @@ pub(super) async fn show(
             }
         }
     };
+
     let (served, told) = tokio::join!(serving, telling);
     served.and(told)
 }

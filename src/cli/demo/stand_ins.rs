@@ -134,6 +134,7 @@ impl StandIns {
             },
             _ => not_found(),
         };
+
         let mut response = Response::new(Full::from(body));
         *response.status_mut() = status;
         Ok(response)
@@ -156,8 +157,10 @@ impl StandIns {
     async fn receive(&self, name: &'static str, body: Incoming) -> (StatusCode, String) {
         let body = Limited::new(body, MAX_BODY_BYTES).collect().await.map(|body| body.to_bytes());
         let body: Value = serde_json::from_slice(&body.unwrap_or_default()).unwrap_or_default();
+
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let fails = state.failing.contains(name);
+
         if let (Some(title), Some(message)) = (body["title"].as_str(), body["message"].as_str()) {
             if !fails {
                 print_line(&printable(&(line_start(name) + title)));
@@ -165,6 +168,7 @@ impl StandIns {
             }
             return response(fails);
         }
+
         let Some(alerts) = parse_alerts(&body, clock::now()) else {
             return (StatusCode::BAD_REQUEST, "no alerts".to_owned());
         };
@@ -175,6 +179,7 @@ impl StandIns {
             if before == Some(received.fires) || (fails && !state.failed.insert(key.clone())) {
                 continue;
             }
+
             print_line(&received.line(name, fails));
             if !fails {
                 state.failed.remove(&key);

@@ -170,6 +170,7 @@ impl History {
     ) -> ! {
         let mut is_down = false;
         let mut shown: HashSet<String> = known.map(Value::to_string).collect();
+
         loop {
             std::thread::sleep(FOLLOW_INTERVAL);
             let response = match self.fetch(query, Since::Ago(FOLLOW_WINDOW), MAX_FOLLOW_EVENTS) {
@@ -182,6 +183,8 @@ impl History {
                 }
             };
             is_down = false;
+
+            // Only the events of this response are kept, so that the set does not grow forever.
             let mut known = HashSet::new();
             for event in events(&response).filter(|event| event["outcome"] != "pending") {
                 let key = event.to_string();
@@ -298,6 +301,7 @@ fn render(response: &Value, only_failed: bool, screen: Screen) -> String {
         _ => format!("{count} {}", outcome_name(outcome)),
     });
     let counts: Vec<String> = counts.collect();
+
     let counts = match text(&response["notifies"]) {
         _ if !counts.is_empty() => counts.join(", "),
         _ if only_failed => "No missed page or failed notification is recorded".to_owned(),
@@ -309,6 +313,7 @@ fn render(response: &Value, only_failed: bool, screen: Screen) -> String {
         }
         _ => "No notifications".to_owned(),
     };
+
     let more = match response["more"].as_u64().unwrap_or_default() {
         0 => String::new(),
         more => format!(" {more} older entries are not shown (--limit)."),

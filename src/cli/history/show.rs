@@ -87,6 +87,7 @@ fn scenario<'a>(response: &'a Value, requested: &'a Value) -> Option<Scenario<'a
             ended_at: time(&alert["to"]),
         })
     });
+
     let silences = |key: &str| -> Option<Vec<_>> {
         let silences = list(&response[key]).map(|silence| {
             let matchers = list(&silence["matchers"]).map(text).collect();
@@ -94,6 +95,7 @@ fn scenario<'a>(response: &'a Value, requested: &'a Value) -> Option<Scenario<'a
         });
         silences.collect()
     };
+
     let rule = &response["event"]["escalation"];
     Some(Scenario {
         at: time(&requested["at"])?,

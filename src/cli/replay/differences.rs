@@ -90,6 +90,7 @@ pub(super) fn differences<'a>(
         if index < firings.first && matches!(difference.kind, Kind::Later | Kind::Earlier) {
             continue;
         }
+
         difference.at = times.accepted_at;
         let position = |rule: &Rule| (rule.file.clone(), rule.line);
         let cause = (
@@ -100,6 +101,7 @@ pub(super) fn differences<'a>(
         );
         causes.entry(cause).or_default().push(difference);
     }
+
     let mut causes: Vec<_> = causes.into_values().collect();
     causes.sort_by_key(|group| (group[0].kind, std::cmp::Reverse(group.len())));
     causes
@@ -121,6 +123,7 @@ fn difference<'a>(
         rule,
         was,
     };
+
     match (old.first(), new.first()) {
         (None, None) => None,
         (Some(_), None) => {
@@ -150,6 +153,7 @@ fn difference<'a>(
             if by <= TIME_TOLERANCE {
                 return None;
             }
+
             let (why, rule) = why_shifted(labels, [before, after], [old, new]);
             let by = format_duration(Duration::from_secs(by.as_secs()));
             let rule = if rule.line > 0 { rule } else { same.rule };
@@ -169,6 +173,7 @@ fn why_shifted(
     {
         return (format!("first {muted_by}"), rule.clone());
     }
+
     let mut changed = Vec::new();
     if let (Some((_, was)), Some((_, is))) = (before.route(labels, old), after.route(labels, new)) {
         let was = &was.options;
@@ -182,6 +187,7 @@ fn why_shifted(
             format!("{name} {} → {}", format_duration(was), format_duration(is))
         }));
     }
+
     if changed.is_empty() {
         changed.push("its group is due at another time".to_owned());
     }

@@ -35,6 +35,7 @@ pub(super) fn select(
     } else {
         "the baseline needs an alertmanager.yml: pass it with another --old.file"
     })?;
+
     let running = |new: &PathBuf| {
         let new = new.canonicalize().ok()?;
         let mut files = std::iter::once(&alertmanager).chain(&tocsin);
@@ -48,6 +49,7 @@ pub(super) fn select(
         );
     }
     sums.iter().try_for_each(|(file, md5)| is_as_loaded(file, md5))?;
+
     let [new_alertmanager, new_tocsin] = by_kind(new)?;
     let new = ConfigFiles {
         alertmanager: new_alertmanager.unwrap_or_else(|| alertmanager.clone()),

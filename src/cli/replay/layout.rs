@@ -36,12 +36,14 @@ impl Report {
         let mut lines: Vec<String> =
             self.summary.iter().flat_map(|text| wrap("", "", text, MAX_COLUMNS)).collect();
         lines.extend([String::new(), self.scope.clone()]);
+
         let row = |[old, new]: [&dyn std::fmt::Display; 2], name: &str| {
             let counts = format!("{old:>9}{new:>9}  ");
             wrap(&counts, &" ".repeat(counts.len()), name, MAX_COLUMNS)
         };
         lines.extend(row([&self.count_headings[0], &self.count_headings[1]], "NOTIFICATIONS"));
         lines.extend(self.counts.iter().flat_map(|(name, [old, new])| row([old, new], name)));
+
         for item in &self.items {
             lines.push(String::new());
             lines.extend(wrap(
@@ -56,6 +58,7 @@ impl Report {
                 lines.extend(wrap(INDENT, INDENT, detail, MAX_COLUMNS));
             }
         }
+
         lines.join("\n") + "\n"
     }
 

@@ -99,6 +99,7 @@ impl Replay {
         let unreadable = || format!("no history in {}", source.display());
         let recording = HistoryReader::open(self.copy.as_deref(), &self.storage_path)
             .with_context(unreadable)?;
+
         let length = match self.since {
             Since::Ago(length) => length,
             Since::At(at) => {
@@ -107,11 +108,13 @@ impl Replay {
             }
         };
         let recorded = recording.last(length, WARM_UP).with_context(unreadable)?;
+
         let found = if self.new.is_empty() {
             check(&recorded, source)?
         } else {
             compare(&recorded, &files::select(&recording, &self.old, &self.new)?, self.expand_env)?
         };
+
         let shown = if self.json {
             format!("{}\n", found.json())
         } else if self.markdown {
@@ -120,6 +123,7 @@ impl Replay {
             found.report(self.all).plain()
         };
         print!("{}", printable(&shown));
+
         let fails = self.fail_on.applies_to(&found);
         Ok(if fails { ExitCode::FAILURE } else { ExitCode::SUCCESS })
     }

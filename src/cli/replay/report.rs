@@ -48,6 +48,7 @@ impl Comparison<'_> {
         } else {
             "."
         };
+
         // In a self-check, a peer or an Alertmanager may have notified instead. A comparison
         // simulates one instance that notifies everything.
         let (count_headings, unnotified, scope) = match self.checked {
@@ -58,6 +59,7 @@ impl Comparison<'_> {
                 scope + " Every delivery is assumed to succeed" + consequence,
             ),
         };
+
         let counts = self.counts().chain([(unnotified, self.unnotified)]);
         Report {
             summary: self.summary(),
@@ -77,6 +79,7 @@ impl Comparison<'_> {
             let result = format!("{same} notifications match the history, {differ} do not.");
             return [result].into_iter().chain(unknown).collect();
         }
+
         let result = match differ {
             0 if self.is_same && self.changed_integrations.is_empty() => {
                 "No differences: the same receivers get the same alerts at the same times.".to_owned()
@@ -86,6 +89,7 @@ impl Comparison<'_> {
                 .to_owned(),
             _ => format!("{differ} of {} alerts would be notified differently.", self.alerts),
         };
+
         let emptied = self.counts().filter(|(_, [old, new])| *old > 0 && *new == 0);
         let emptied = emptied
             .map(|(to, [old, _])| format!("{to} would get no notifications instead of {old}."));
@@ -116,6 +120,7 @@ impl Comparison<'_> {
     pub(super) fn json(&self) -> Value {
         let notifications =
             self.counts().map(|(to, [now, new])| json!({ "to": to, "now": now, "new": new }));
+
         let differences = self.causes.iter().flatten().map(|difference| {
             let rule =
                 |rule: &Rule| json!({ "rule": rule.text, "file": rule.file, "line": rule.line });
@@ -129,9 +134,11 @@ impl Comparison<'_> {
                 "was": rule(&difference.was),
             })
         });
+
         let changed = self.changed_integrations.iter();
         let changed =
             changed.map(|one| json!({ "to": one.name, "file": one.file, "line": one.line }));
+
         json!({
             "changedIntegrations": changed.collect::<Vec<_>>(),
             "since": self.recorded.since.to_rfc3339_millis(),

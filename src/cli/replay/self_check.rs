@@ -42,6 +42,7 @@ impl SelfCheck {
             }
             true
         })?;
+
         let decided = recorded.notifications.iter().filter(|sent| sent.why != RECEIVER_TEST);
         for notification in decided.filter(|notification| notification.attempts > 0) {
             let to = format!("{}/{}", notification.receiver, notification.integration);
@@ -58,6 +59,8 @@ impl SelfCheck {
                 check.unknown += 1;
             }
         }
+
+        // The replay made these notifications, but the history does not have them.
         for (sent, times) in left {
             for _ in times.into_iter().filter(|began| *began < recorded.until) {
                 check.replayed.push(sent.clone());

@@ -144,10 +144,12 @@ impl Simulation {
     ) -> Self {
         let recorded = firings.recorded;
         let mut simulation = Self::new(recorded);
+
         let start = recorded.since - WARM_UP;
         let mut run = DryRun::new(plan, start);
         let known = recorded.silences.iter().filter(|silence| silence.updated_at <= start);
         known.for_each(|silence| run.silence(silence.clone()));
+
         let steps = steps(recorded, start);
         for together in steps.chunk_by(|(one, _), (next, _)| one == next) {
             run.run_until(together[0].0);
@@ -159,6 +161,7 @@ impl Simulation {
             }
             run.push(together.iter().filter_map(|(_, step)| step.pushed()));
         }
+
         run.run_until(end);
         simulation.collect_reports(firings, rules, &mut run);
         simulation

@@ -53,6 +53,7 @@ impl Add {
         if matchers.is_empty() {
             bail!("no matchers specified");
         }
+
         let start = self.start.unwrap_or_else(|| ApiTime::utc(now()));
         let end = match self.end {
             Some(end) => end,
@@ -61,6 +62,7 @@ impl Add {
         if start.at > end.at {
             bail!("silence cannot start after it ends");
         }
+
         if self.require_comment && self.comment.is_empty() {
             bail!("comment required by config");
         }
@@ -74,6 +76,7 @@ impl Add {
             starts_at: Some(start),
             ..PostableSilence::default()
         };
+
         self.amtool.run(async |client| {
             println!("{}", printable(&client.post_silence(&silence).await?));
             Ok(ExitCode::SUCCESS)

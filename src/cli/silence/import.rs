@@ -46,6 +46,7 @@ impl Import {
                 {
                     requests.spawn(import(client.clone(), silence));
                 }
+
                 let Some(imported) = requests.join_next().await else { break };
                 let (id, imported) = imported?;
                 match imported {
@@ -56,6 +57,7 @@ impl Import {
                     }
                 }
             }
+
             if failed > 0 {
                 bail!("couldn't import {failed} out of {all} silences");
             }

@@ -12,6 +12,7 @@ pub(super) fn render(
     if amtool.output == Output::Json {
         return Ok(json_line(&silences)? + "\n");
     }
+
     silences.sort_by_key(|silence| silence.ends_at.at);
     let mut table;
     if amtool.output == Output::Simple {

@@ -155,6 +155,7 @@ pub(super) fn sample(now: &Time) -> Data {
         generator_url: "https://generatorurl.com".into(),
         fingerprint: fingerprint.into(),
     };
+
     let firing = alert(
         "firing",
         &[("label1", "value1"), ("label2", "value2"), ("instance", "foo.bar:1234")],
@@ -169,6 +170,7 @@ pub(super) fn sample(now: &Time) -> Data {
         10,
         "fingerprint2",
     );
+
     Data {
         receiver: "receiver".into(),
         status: "alertstatus".into(),

@@ -115,6 +115,7 @@ impl Case {
             expected_alerts: fields.get_or_default("watch_expected_alerts"),
             notifications: is_expected.then_some(notifications),
         };
+
         let has_expectation =
             |alert: &TestAlert| alert.receivers.is_some() || alert.is_inhibited.is_some();
         if !is_expected && !case.alerts.iter().any(has_expectation) {

@@ -64,10 +64,12 @@ impl Test {
         for path in &self.files {
             suites.push(self.run_file(path, &mut coverage)?);
         }
+
         if let Some(path) = &self.junit {
             std::fs::write(path, junit::xml(&suites))
                 .with_context(|| path.display().to_string())?;
         }
+
         let all: Vec<_> = suites.iter().flat_map(|suite| &suite.cases).collect();
         let passed = all.iter().filter(|(_, failures)| failures.is_empty()).count();
         if all.is_empty() && self.run.is_empty() {
@@ -77,6 +79,7 @@ impl Test {
             bail!("no test name contains {:?}", self.run);
         }
         println!("{passed} passed, {} failed", all.len() - passed);
+
         let mut is_enough = true;
         if let Some(minimum) = self.fail_under {
             for ((config, _), coverage) in &coverage {
@@ -100,12 +103,14 @@ impl Test {
                 path.display()
             );
         };
+
         let coverage = match known.entry((config.clone(), file.tocsin.clone())) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => {
                 new.insert(RouteCoverage::load(config, file.tocsin.as_deref(), self.expand_env)?)
             }
         };
+
         let mut suite = Suite { file: path.display().to_string(), cases: Vec::new() };
         for case in file.tests.iter().filter(|case| case.name.contains(&self.run)) {
             let failures = check(case, coverage);
@@ -150,6 +155,7 @@ fn check(case: &Case, coverage: &mut RouteCoverage) -> Vec<String> {
     let mut failures: Vec<String> = unknown
         .map(|outage| format!("{}: unknown receiver {:?}", outage.position, outage.receiver))
         .collect();
+
     let mut simulation = Simulation::new(&coverage.plan, case);
     let mut expected_alerts = Vec::new();
     for name in &case.expected_alerts {
@@ -162,6 +168,7 @@ fn check(case: &Case, coverage: &mut RouteCoverage) -> Vec<String> {
         }
     }
     simulation.watch(&expected_alerts);
+
     let mut alerts: Vec<&TestAlert> = case.alerts.iter().collect();
     alerts.sort_by_key(|alert| alert.from);
     for alert in alerts {
@@ -171,6 +178,7 @@ fn check(case: &Case, coverage: &mut RouteCoverage) -> Vec<String> {
         let view = simulation.run.engine.delivery().view();
         failures.extend(view.iter().flat_map(|view| check_alert(alert, view, simulation.run.now)));
     }
+
     if let Some(expected) = &case.notifications {
         run_to_end(case, &coverage.plan, &mut simulation);
         coverage.record_escalations(&simulation);
@@ -226,6 +234,7 @@ fn check_alert(alert: &TestAlert, view: &DeliveryView, now: Timestamp) -> Vec<St
     let mut failure = |text: String| {
         failures.push(format!("{}: {} {text}", alert.position, format_labels(&alert.labels)));
     };
+
     if let Some(expected) = &alert.receivers {
         let mut expected: Vec<&str> = expected.iter().map(String::as_str).collect();
         let found = view.receivers(&alert.labels);
@@ -236,6 +245,7 @@ fn check_alert(alert: &TestAlert, view: &DeliveryView, now: Timestamp) -> Vec<St
             failure(format!("is routed to {}, expected {}", found.join(", "), expected.join(", ")));
         }
     }
+
     let by = view.inhibitors(&alert.labels, now);
     match (alert.is_inhibited, by.is_empty()) {
         (Some(true), true) => failure("is not inhibited".to_owned()),
@@ -270,6 +280,7 @@ fn check_notifications(
             )),
         }
     }
+
     let unexpected = sent.iter().map(|sent| {
         let line = format_notification(sent.at, &sent.receiver, &sent.firing, &sent.resolved);
         format!("{}: unexpected notification: {line}", case.position)
