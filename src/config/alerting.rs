@@ -93,6 +93,7 @@ impl AlertmanagerConfig {
             "field http_config not found",
             "that is Thanos's format: move the keys of http_config into the entry",
         );
+
         let config = Self {
             scheme: fields.get_or("scheme", "http".to_owned()),
             path_prefix: fields.get_or_default("path_prefix"),
@@ -114,13 +115,16 @@ impl AlertmanagerConfig {
             sigv4: fields.block("sigv4", |fields| SigV4Config::decode(fields, "aps")),
             position: fields.position(),
         };
+
         if config.sigv4.is_some() && config.http_client.authentication.is_some() {
             let message = "set only one of basic_auth, authorization, oauth2 and sigv4";
             fields.error_at_keys(&["sigv4"], message);
         }
+        // Relabeling can rewrite an address, so only a final address is checked.
         if fields.items("relabel_configs").is_empty() {
             StaticConfig::check_addresses(fields);
         }
+
         let is_empty = |source: &SdConfig| matches!(source, SdConfig::Static(groups) if groups.iter().all(|it| it.targets.is_empty()));
         if config.service_discovery.iter().all(is_empty) {
             let message = "this entry has no targets; add some, or if it continues in the next \

@@ -270,11 +270,13 @@ fn load(
     let mut errors = Vec::new();
     let mut tocsin = None;
     let mut digest = md5::Context::new();
+
     for (index, path) in paths.iter().enumerate() {
         let unreadable = |error| ConfigError::read(path, error);
         let bytes = text_file::read_bytes(path).map_err(unreadable)?;
         let text = text_file::decode(&bytes).map_err(unreadable)?;
         digest.consume(&bytes);
+
         let parsed = FileKind::of(path, &text).and_then(|kind| {
             if let Some((was, ..)) = previous.files.get(index).filter(|(was, ..)| *was != kind) {
                 return Err(ConfigError::KindChanged {
@@ -290,6 +292,7 @@ fn load(
                     second: path.clone(),
                 });
             }
+
             config.files.push((kind, path.clone(), format!("{:x}", md5::compute(&bytes))));
             let input = Input::new(&text, lookup);
             match kind {
@@ -303,15 +306,18 @@ fn load(
                 }
             }
         });
+
         match parsed {
             Ok(()) => {}
             Err(ConfigError::Invalid(found)) => errors.extend(found),
             Err(error) => return Err(error),
         }
     }
+
     if !errors.is_empty() {
         return Err(ConfigError::Invalid(errors));
     }
+
     // It extends the `alertmanager.yml`, so it comes last.
     if let Some((path, text)) = tocsin {
         let file = TocsinFile::parse(
@@ -322,7 +328,9 @@ fn load(
         )?;
         config.tocsin = Some(Arc::new(file));
     }
+
     let digest = digest.finalize();
+    // The hash has 48 bits, so that a float64 metric holds it exactly.
     let hash = digest.0.iter().take(6).rev().fold(0, |hash, byte| (hash << 8) | u64::from(*byte));
     Ok((config, hash))
 }

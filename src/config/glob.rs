@@ -53,6 +53,7 @@ pub(crate) fn is_valid(pattern: &Path) -> bool {
 pub(crate) fn matches(pattern: &str, name: &str) -> bool {
     let pattern: Vec<char> = pattern.chars().collect();
     let name: Vec<char> = name.chars().collect();
+
     // The backtracking point: on a mismatch, the last star consumes one more character.
     let mut retry: Option<(usize, usize)> = None;
     let (mut p, mut n) = (0, 0);
@@ -62,6 +63,7 @@ pub(crate) fn matches(pattern: &str, name: &str) -> bool {
             p += 1;
             continue;
         }
+
         if let (Some(&c), Some(width)) = (name.get(n), pattern.get(p..)) {
             match match_element(width, c) {
                 Some((true, width)) => {
@@ -73,6 +75,7 @@ pub(crate) fn matches(pattern: &str, name: &str) -> bool {
                 None => return false,
             }
         }
+
         match retry {
             Some((after_star, at)) if at < name.len() => {
                 retry = Some((after_star, at + 1));

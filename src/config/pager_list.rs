@@ -103,6 +103,7 @@ fn pattern(item: &str) -> Result<String, String> {
     if item.starts_with(is_quote) || item.ends_with(is_quote) {
         return Err(format!("the quotes in {item} are part of the value; remove them"));
     }
+
     if let Some((_, kind)) = item.rsplit_once('/') {
         return match Regex::matcher(item) {
             Ok(regex) if regex.is_match(item) => Ok(format!("(?:{item})")),
@@ -114,6 +115,7 @@ fn pattern(item: &str) -> Result<String, String> {
     if is_type(item) {
         return Ok(format!("(?s:.*)/{item}"));
     }
+
     let kinds = || KINDS.iter().map(|kind| kind.name);
     let help = match nearest(item.trim_end_matches("_configs"), kinds()) {
         Some(kind) => format!("did you mean {kind}?"),

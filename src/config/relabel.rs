@@ -78,6 +78,7 @@ fn decode(fields: &mut Fields<'_>, names: NameValidation) -> Option<(RelabelConf
             None => defaults.action,
         },
     };
+
     match config.compile(names) {
         Ok(rule) => {
             check_rule(fields, &config);
@@ -106,6 +107,7 @@ fn check_rule(fields: &mut Fields<'_>, config: &RelabelConfig) {
         let message = format!("without regex, {action} matches everything and drops it; add regex");
         fields.value().warn(WarningCode::DropsEverything, message);
     }
+
     let Some(replacement) = fields.value_of("replacement") else { return };
     let regex = config.regex.as_ref().map_or("", Regex::source);
     expand(&config.replacement, |name| {
@@ -120,6 +122,7 @@ fn check_rule(fields: &mut Fields<'_>, config: &RelabelConfig) {
         }
         String::new()
     });
+
     if config.replacement.contains("$(") {
         let message = "$(NAME) is sent as it is; write ${NAME}, which --config.expand-env expands";
         replacement.warn(WarningCode::UnexpandedVariable, message);

@@ -35,6 +35,7 @@ impl Variables {
         let mut pieces = text.split("${");
         let mut literal = pieces.next().unwrap_or_default();
         let (mut expanded, mut unset) = (String::new(), Vec::new());
+
         for piece in pieces {
             expanded.push_str(literal);
             literal = match Form::of(piece) {
@@ -63,6 +64,7 @@ impl Variables {
                 }
             };
         }
+
         if unset.is_empty() { Ok(expanded + literal) } else { Err(unset) }
     }
 

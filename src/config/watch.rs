@@ -198,12 +198,15 @@ impl FileWatcher {
                         break;
                     }
                 }
+
+                // A file may have changed back while it settled.
                 let changed = self.changed_files(&states);
                 self.baseline = states;
                 if !changed.is_empty() {
                     return changed;
                 }
             }
+
             match &mut self.directories {
                 // An event and a timeout both lead to a comparison.
                 Some(directories) => _ = timeout(self.interval, directories.changed()).await,

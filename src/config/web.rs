@@ -179,11 +179,13 @@ impl ServerTls {
         } else if enabled && key.is_none() {
             fields.value().error("missing one of key or key_file");
         }
+
         let client_auth = ClientAuth::decode(fields, auth_type.as_deref());
         if client_ca.is_some() && client_auth == ClientAuth::None {
             let message = "a client CA has no effect without client_auth_type";
             fields.error_at_keys(&["client_ca", "client_ca_file"], message);
         }
+
         let min_version = fields.get_or("min_version", TlsVersion::Tls12);
         let max_version = fields.get_or("max_version", TlsVersion::Tls13);
         if max_version < min_version {
@@ -195,10 +197,12 @@ impl ServerTls {
                 "TLS 1.0 and 1.1 are not supported: use TLS12 or TLS13",
             );
         }
+
         let sans = fields.non_null("client_allowed_sans");
         let cipher_suites = numbers(fields, "cipher_suites", "cipher", &CIPHER_SUITES);
         let curve_preferences = numbers(fields, "curve_preferences", "curve", &CURVES);
         let prefer_server_cipher_suites = fields.get_or("prefer_server_cipher_suites", true);
+
         Some(Self {
             cert: cert?,
             key: key?,

@@ -285,6 +285,7 @@ fn check_tracing(fields: &mut Fields<'_>) {
         if fields.text("endpoint").is_none() {
             fields.value().error("tracing endpoint must be set");
         }
+
         let _sampling: Option<f64> = fields.get("sampling_fraction");
         let _insecure: Option<bool> = fields.get("insecure");
         let _tls = TlsConfig::decode_at(fields, "tls_config");
@@ -294,6 +295,7 @@ fn check_tracing(fields: &mut Fields<'_>) {
         }
         let _timeout: Option<std::time::Duration> = fields.get("timeout");
     });
+
     if checked.is_some() {
         value.warn(
             WarningCode::NoEffect,

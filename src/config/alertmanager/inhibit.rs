@@ -54,6 +54,7 @@ impl InhibitRuleConfig {
             ["target_match", "target_match_re", "target_matchers"],
             mode,
         );
+
         for item in fields.items("equal") {
             let name = String::decode(&item).unwrap_or_default();
             if !mode.is_label_name(&name) {
@@ -61,6 +62,7 @@ impl InhibitRuleConfig {
             }
             label_name::check(&item, &name);
         }
+
         Self {
             name: fields.get_or_default("name"),
             source_match: source.equal,

@@ -53,6 +53,7 @@ pub(in crate::config) fn ended_intervals(
         .filter(|named| named.intervals.iter().all(|interval| ends_before(interval, yesterday)))
         .map(|named| &*named.name)
         .collect();
+
     let finding = |what: &str, names: Vec<&str>, position| {
         let have_all_ended = names.iter().all(|name| ended.contains(name));
         if names.is_empty() || !have_all_ended {
@@ -65,6 +66,7 @@ pub(in crate::config) fn ended_intervals(
         );
         Some(Warning::at(WarningCode::IntervalEnded, position, message))
     };
+
     let routes = file.route.walk().filter_map(|route| {
         let names = route.active_time_intervals.iter().map(|name| name.value.as_str());
         finding("route", names.collect(), &route.position)

@@ -41,6 +41,7 @@ impl ConfiguredMatchers {
                 all.push(matcher);
             }
         }
+
         for (name, value) in fields.entries(regex) {
             check_name(name, &value);
             if let Some((text, matcher)) = decode_regex(name, &value) {
@@ -50,9 +51,11 @@ impl ConfiguredMatchers {
                 all.push(matcher);
             }
         }
+
         let listed = decode_matchers(fields, list, mode);
         matchers.list = listed.iter().map(ToString::to_string).collect();
         all.extend(listed);
+
         matchers.all = Matchers::from(all);
         matchers.all.sort();
         let all: Vec<SilenceMatcher> = matchers.all.iter().map(Into::into).collect();
@@ -123,6 +126,7 @@ fn decode_list(item: &Value<'_>, mode: MatcherMode) -> Option<Matchers> {
         None => mode.parse_list(&text),
     };
     let parsed = parsed.map_err(|error| item.error(error.to_string())).ok()?;
+
     let mistakes: Vec<_> =
         parsed.value.iter().filter_map(|matcher| MatcherMistake::of(&matcher.into())).collect();
     let ambiguity = match parsed.notice {
@@ -138,6 +142,7 @@ fn decode_list(item: &Value<'_>, mode: MatcherMode) -> Option<Matchers> {
         )),
         _ => None,
     };
+
     ambiguity.into_iter().for_each(|message| item.warn(WarningCode::AmbiguousMatcher, message));
     mistakes.into_iter().for_each(|mistake| report(item, Some(mistake)));
     Some(parsed.value)

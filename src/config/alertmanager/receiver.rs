@@ -134,6 +134,7 @@ impl IntegrationConfig {
             item.error(format!("missing {} config", kind.name));
             return None;
         }
+
         item.fields(|fields| {
             let local = if kind.has_http { fields.non_null("http_config") } else { None };
             let http = local
@@ -141,6 +142,7 @@ impl IntegrationConfig {
                 .and_then(|value| value.resolving_paths(true).fields(HttpClientConfig::decode));
             let send_resolved = fields.get_or("send_resolved", kind.send_resolved);
             let http = http.unwrap_or_else(|| global.http_config.clone());
+
             let mut context = IntegrationContext { global, has_local_http: local.is_some(), http };
             let settings = (kind.decode)(fields, &mut context)?;
             Some(Self {

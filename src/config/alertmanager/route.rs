@@ -111,6 +111,7 @@ impl RouteConfig {
     ) -> Option<Self> {
         value.fields(|fields| {
             let root = Self::decode(fields, names, mode);
+
             if root.receiver.is_none() {
                 fields.value().error("root route must specify a default receiver");
             }
@@ -132,6 +133,7 @@ impl RouteConfig {
             if root.continues {
                 fields.error_at_keys(&["continue"], "cannot have continue in root route");
             }
+
             root
         })
     }
@@ -145,6 +147,7 @@ impl RouteConfig {
             Some(Located { value: name, position: value.position() })
         });
         let matchers = ConfiguredMatchers::decode(fields, ["match", "match_re", "matchers"], mode);
+
         Self {
             receiver,
             group_by: group_by(fields, mode),

@@ -21,6 +21,7 @@ fn check_route<'r>(
 ) {
     let intervals = inherited.for_route(route);
     check_repeat(value, route, intervals);
+
     let equalities = route.matchers.iter().filter(|matcher| matcher.kind() == MatchType::Equal);
     let (repeated, added): (Vec<_>, Vec<_>) =
         equalities.partition(|matcher| required.contains_key(matcher.name()));
@@ -33,6 +34,7 @@ fn check_route<'r>(
             value.warn(WarningCode::UnreachableRoute, message);
         }
     }
+
     required.extend(added.iter().map(|matcher| (matcher.name(), *matcher)));
     let children = value.get("routes").map(|routes| routes.items()).unwrap_or_default();
     check_siblings(&children, &route.routes);
@@ -40,6 +42,8 @@ fn check_route<'r>(
         check_time_intervals(child_value, route);
         check_route(child_value, child, intervals, required);
     }
+
+    // The caller reuses `required` for this route's siblings.
     for matcher in added {
         required.remove(matcher.name());
     }

@@ -51,6 +51,7 @@ impl ConsulSdConfig {
         let url = url(fields);
         let token: Secret = fields.get_or_default("token");
         let mut http_client = HttpClientConfig::decode(fields);
+
         let (username, password): (String, Secret) =
             (fields.get_or_default("username"), fields.get_or_default("password"));
         if !username.is_empty() || !password.is_empty() {
@@ -64,12 +65,14 @@ impl ConsulSdConfig {
                 position: fields.position(),
             }));
         }
+
         let is_basic =
             matches!(http_client.authentication, None | Some(Authentication::BasicAuth(_)));
         if !token.is_empty() && !is_basic {
             let message = "set only one of token, authorization and oauth2";
             fields.error_at_keys(&["token"], message);
         }
+
         Some(Self {
             token,
             datacenter: fields.get_or_default("datacenter"),

@@ -80,7 +80,9 @@ impl KubernetesSdConfig {
             let roles = "pod, service, endpoints, endpointslice, node, ingress";
             fields.value().error(format!("role missing (one of: {roles})"));
         }
+
         let access = KubernetesAccess::decode(fields);
+
         let (mut namespaces, own_namespace) = fields
             .block("namespaces", |fields| {
                 (
@@ -95,9 +97,12 @@ impl KubernetesSdConfig {
             let message = "cannot be used together with 'namespaces.own_namespace'";
             fields.error_at_keys(&["api_server", "kubeconfig_file"], message);
         }
+
         let selectors = role.map(|role| KubernetesSelector::decode_all(fields, role));
         let attach_metadata =
             fields.block("attach_metadata", AttachMetadata::decode).unwrap_or_default();
+
+        // `?` comes last, so that one invalid key does not hide the errors in the others.
         Some(Self {
             role: role?,
             access: access?,
@@ -122,6 +127,7 @@ impl KubernetesAccess {
         let kubeconfig: Option<PathBuf> = fields.get_if_set("kubeconfig_file");
         let http_client = HttpClientConfig::decode(fields);
         let is_custom = http_client != HttpClientConfig::default();
+
         match (api_server, kubeconfig) {
             (Some(_), Some(_)) => {
                 let message = "cannot use 'kubeconfig_file' and 'api_server' simultaneously";

@@ -27,6 +27,7 @@ fn is_requirement(text: &str) -> bool {
     if let Some(key) = text.strip_prefix('!') {
         return is_key(key.trim());
     }
+
     let key_end = text.find(|character: char| !is_key_char(character)).unwrap_or(text.len());
     let (key, rest) = text.split_at(key_end);
     let rest = rest.trim();
@@ -36,6 +37,7 @@ fn is_requirement(text: &str) -> bool {
     if rest.is_empty() {
         return true;
     }
+
     for word in ["notin", "in"] {
         if let Some(values) = rest.strip_prefix(word) {
             let values =
@@ -44,9 +46,12 @@ fn is_requirement(text: &str) -> bool {
                 .is_some_and(|values| values.split(',').all(|value| is_value(value.trim())));
         }
     }
+
     if let Some(number) = rest.strip_prefix(['>', '<']) {
         return number.trim().parse::<i64>().is_ok();
     }
+
+    // `==` comes before `=`, which is its prefix.
     let value = ["==", "!=", "="].iter().find_map(|operator| rest.strip_prefix(operator));
     value.is_some_and(|value| is_value(value.trim()))
 }

@@ -50,6 +50,7 @@ impl Authentication {
         let authorization = fields.block("authorization", Authorization::decode);
         let oauth2 = fields.block("oauth2", OAuth2::decode);
         let bearer = Source::decode_pair(fields, "bearer_token", "bearer_token_file");
+
         let bearer_keys = ["bearer_token", "bearer_token_file"];
         if bearer.is_some() && (basic_auth.is_some() || oauth2.is_some()) {
             let message = "set only one of basic_auth, oauth2 and bearer_token(_file)";
@@ -64,6 +65,7 @@ impl Authentication {
             &["basic_auth", "oauth2", "authorization"],
             "set only one of basic_auth, oauth2 and authorization",
         );
+
         let bearer = bearer.map(|credentials| Authorization {
             scheme: BEARER.to_owned(),
             credentials,

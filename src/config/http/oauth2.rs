@@ -163,11 +163,13 @@ impl JwtBearer {
             "cannot use secret ref without manager",
             help,
         );
+
         let key: Secret = fields.get_or_default("client_certificate_key");
         // Prometheus does not resolve this particular path against the file's directory.
         let file = fields.non_null("client_certificate_key_file");
         let file = file.and_then(|file| PathBuf::decode(&file.resolving_paths(false)));
         let file = file.filter(|file| !file.as_os_str().is_empty());
+
         let algorithm = match fields.text("signature_algorithm").as_deref() {
             None | Some("RS256") => SignatureAlgorithm::RS256,
             Some("RS384") => SignatureAlgorithm::RS384,
@@ -178,6 +180,7 @@ impl JwtBearer {
                 SignatureAlgorithm::RS256
             }
         };
+
         let claims: BTreeMap<String, serde_json::Value> = fields.get_or_default("claims");
         Self {
             key: file.map_or(Source::Inline(key), Source::File),

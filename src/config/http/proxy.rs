@@ -55,6 +55,7 @@ impl Proxy {
         let from_environment: bool = fields.get_or_default("proxy_from_environment");
         let connect_header: BTreeMap<String, Vec<Secret>> =
             fields.get_or_default("proxy_connect_header");
+
         if !connect_header.is_empty() && !from_environment && !is_set {
             fields.error_at_keys(
                 &["proxy_connect_header"],
@@ -73,6 +74,7 @@ impl Proxy {
         } else if !written {
             fields.error_at_keys(&["no_proxy"], "no_proxy needs proxy_url");
         }
+
         let address = match proxy_url {
             _ if from_environment => ProxyAddress::Environment,
             proxy_url => ProxyAddress::Url { proxy_url: proxy_url?, no_proxy },

@@ -59,6 +59,7 @@ impl SigV4Config {
                 "set both access_key and secret_key, or neither",
             );
         }
+
         let session_name = fields.text("session_name");
         let tags: BTreeMap<String, String> = fields.get_or_default("tags");
         for (key, is_set) in [
@@ -70,6 +71,7 @@ impl SigV4Config {
                 fields.error_at_keys(&[key], &format!("{key} can only be used with role_arn"));
             }
         }
+
         Self {
             region: fields.text("region"),
             keys: access_key

@@ -88,6 +88,7 @@ impl TlsConfig {
                 None
             }
         };
+
         let config = Self {
             ca,
             certificate,

@@ -79,6 +79,7 @@ fn decode(
         receivers.check_target(&value, &name);
         Some(name)
     });
+
     let items = required(fields, "from", "[RECEIVER]").map(|value| value.items());
     let mut from: Vec<String> = Vec::new();
     for item in items.iter().flatten() {
@@ -95,6 +96,7 @@ fn decode(
     if items.is_some() && from.is_empty() && !fields.value().has_errors() {
         fields.error_at_value("from", "from needs a receiver; write `from: [oncall]`, for example");
     }
+
     let matchers = decode_matchers(fields, "matchers", mode);
     let intervals = fields.items("active_time_intervals");
     let intervals = intervals.iter().filter_map(|item| interval_name(item, receivers.alertmanager));

@@ -53,6 +53,7 @@ fn decode(fields: &mut Fields<'_>, mode: MatcherMode) -> ExpectedAlertConfig {
         let help = "add `matchers: ['alertname=\"Watchdog\"']`, for example";
         fields.value().error_with_help("matchers is missing, so any alert would count", help);
     }
+
     let within = match fields.value_of("within") {
         Some(value) if !value.is_null() => Duration::decode(&value),
         _ => Some(Duration::ZERO),
@@ -67,6 +68,7 @@ fn decode(fields: &mut Fields<'_>, mode: MatcherMode) -> ExpectedAlertConfig {
                        reported missing in between; write `within: 5m`";
         value.warn(WarningCode::ShortWithin, message);
     }
+
     ExpectedAlertConfig {
         name,
         matchers: decode_matchers(fields, "matchers", mode),

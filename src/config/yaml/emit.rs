@@ -37,6 +37,7 @@ fn push_value(text: &mut String, value: &OutputNode, indent: usize, after_dash: 
         text.push(if after_dash && index == 0 { ' ' } else { '\n' });
         push_indent(text, if after_dash && index == 0 { 0 } else { indent });
     };
+
     match value {
         OutputNode::Map(pairs) if !pairs.is_empty() => {
             for (index, (key, value)) in pairs.iter().enumerate() {

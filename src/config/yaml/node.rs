@@ -202,6 +202,7 @@ impl Builder {
         if self.nodes > MAX_NODES {
             return Err(location.error(format!("more than {MAX_NODES} values")));
         }
+
         match event {
             Event::DocumentEnd => return Ok(self.root.take()),
             Event::Scalar(text, style, anchor, tag) => {
@@ -214,6 +215,8 @@ impl Builder {
                 let node = node.ok_or_else(|| {
                     location.error("the anchor's value contains itself".to_owned())
                 })?;
+
+                // Nested aliases grow exponentially, so a small file could exhaust memory.
                 self.expanded = self.expanded.saturating_add(node.size);
                 if self.expanded > MAX_ALIAS_BYTES {
                     let max = MAX_ALIAS_BYTES >> 20;

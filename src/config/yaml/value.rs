@@ -54,6 +54,7 @@ pub fn read_with_remarks<T>(
         budget: budget.map(RefCell::new),
         expands_env: input.lookup.is_some(),
     };
+
     let decoded = match parse_first(text) {
         Ok((root, rest)) => context.expand(root, input).and_then(|root| {
             if let Some(place) = rest {
@@ -69,11 +70,13 @@ pub fn read_with_remarks<T>(
             None
         }
     };
+
     let errors = context.errors.into_inner();
     let mut remarks = context.remarks.into_inner();
     let place = |warning: &Warning| warning.position.as_ref().map(|at| (at.line(), at.column()));
     remarks.warnings.sort_by_key(place);
     remarks.warnings.dedup();
+
     match decoded {
         Some(value) if errors.is_empty() => Ok((value, remarks)),
         _ => Err(ConfigError::Invalid(sorted(errors))),
@@ -447,6 +450,7 @@ impl<'a> Value<'a> {
             self.expected_collection("a mapping of keys to values");
             return Vec::new();
         };
+
         let mut merged: Vec<(&'a str, Self)> = Vec::with_capacity(pairs.len());
         let mut written: HashMap<&str, u32> = HashMap::new();
         for (key, value) in pairs {
@@ -458,6 +462,7 @@ impl<'a> Value<'a> {
                 merged.extend(self.merge_sources(value));
                 continue;
             }
+
             if let Some(line) = written.insert(&name.text, key.line).filter(|_| strict) {
                 let help = Some(format!("first set on line {line}"));
                 self.record(key, format!("field {} is set twice", name.text), help, false);

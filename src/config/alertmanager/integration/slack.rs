@@ -92,6 +92,7 @@ impl SlackTarget {
                 "set either api_url(_file) or app_token(_file), not both",
             );
         }
+
         let app_url = Key::new(fields, "app_url", "")
             .url_or(&global.slack_app_url, "no global Slack App URL set");
         let inherits_token =
@@ -99,6 +100,7 @@ impl SlackTarget {
         let app_token =
             own_token.or_else(|| global.slack_app_token.clone().filter(|_| inherits_token));
         let api_url = own_url.or_else(|| global.slack_api_url.clone());
+
         let Some(token) = app_token else {
             // A key that is present but invalid has already been reported.
             let api_url = if fields.present(&["app_token", "app_token_file"]).is_empty() {
@@ -109,6 +111,7 @@ impl SlackTarget {
             };
             return Some(Self { api_url: api_url?, app_token: None, app_url: app_url? });
         };
+
         if context.is_authorized() {
             fields.value().error("set either an app token or http_config.authorization, not both");
         }
@@ -117,6 +120,7 @@ impl SlackTarget {
             credentials: token.clone(),
             position: fields.position(),
         }));
+
         let app_url = app_url?;
         Some(Self {
             api_url: Source::Inline(SecretUrl::from(&app_url)),

@@ -191,13 +191,16 @@ impl WebhookRequest {
             let message = format!("secret requires preset {signed}");
             fields.error_at_keys(&["secret", "secret_file"], &message);
         }
+
         let text: Option<String> = fields.pointer("body", None);
         let form: Option<BTreeMap<String, Secret>> = fields.pointer("form", None);
         fields.at_most_one(&["payload", "body", "form"], "set only one of payload, body and form");
+
         let method = fields.text("method");
         if method.as_deref().is_some_and(|method| !is_token(method)) {
             fields.error_at_value("method", "not a valid HTTP method: use one word, such as PUT");
         }
+
         Self {
             preset,
             method: method.map(|method| method.to_ascii_uppercase()),
