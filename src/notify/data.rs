@@ -83,6 +83,7 @@ fn ack_link(data: &Data) -> String {
 /// similar size, newly firing ones do.
 fn alerts_within_limit(notification: &Notification) -> Vec<&Alert> {
     let alerts = notification.alerts.iter().map(Arc::as_ref);
+    // Most groups fit even if every byte is escaped, which saves measuring each alert.
     if alerts
         .clone()
         .map(|alert| ALERT_OVERHEAD_BYTES + alert.text_bytes() * MAX_ESCAPE_BYTES)
@@ -91,6 +92,7 @@ fn alerts_within_limit(notification: &Notification) -> Vec<&Alert> {
     {
         return alerts.collect();
     }
+
     let bytes = |alert: &Alert| {
         ALERT_OVERHEAD_BYTES
             + [alert.labels.as_packed(), alert.annotations.as_packed(), &alert.generator_url]
@@ -98,6 +100,7 @@ fn alerts_within_limit(notification: &Notification) -> Vec<&Alert> {
                 .iter()
                 .sum::<usize>()
     };
+
     let newly_firing: HashSet<_> = notification.newly_firing.iter().copied().collect();
     let ranked = alerts.enumerate().map(|(index, alert)| {
         let (bytes, is_old) = (bytes(alert), !newly_firing.contains(&alert.fingerprint()));
@@ -105,6 +108,7 @@ fn alerts_within_limit(notification: &Notification) -> Vec<&Alert> {
     });
     let mut ranked: Vec<_> = ranked.collect();
     ranked.sort_unstable();
+
     let mut all = 0;
     ranked.retain(|(_, bytes, _)| {
         all += bytes;
@@ -137,6 +141,7 @@ fn route_labels(
     if route.labels.is_empty() {
         return Kv::default();
     }
+
     let sources: Kv =
         route.labels.iter().map(|(name, source)| (name.as_str(), source.as_str())).collect();
     let data = Data::new(
@@ -148,10 +153,12 @@ fn route_labels(
         alerts.collect(),
     );
     let data = Arc::new(data.with_templated_route_labels(sources));
+
     let (Ok(rendered) | Err(rendered)) = offload_if_slow(environment, |environment| {
         let rendered = context.templates.route_labels(&data, environment);
         if rendered.values().all(Result::is_ok) { Ok(rendered) } else { Err(rendered) }
     });
+
     rendered
         .into_iter()
         .filter_map(|(name, value)| match value {

@@ -210,6 +210,7 @@ impl SecretField {
                 }
             }
         };
+
         match rendered {
             Ok(text) => Ok(Secret::new(&text)),
             Err((key, error)) => {

@@ -302,6 +302,7 @@ impl Integration {
         let receiver = &*self.id.receiver;
         let integration = || self.id.short_name();
         let aggr_group = &attempt.notification().group_key;
+
         for TemplateError { field, error } in attempt.template_errors() {
             let err = attempt.redact(error.clone());
             tracing::error!(
@@ -314,9 +315,11 @@ impl Integration {
                 "Template failed; falling back to a plain-text message"
             );
         }
+
         let warnings = attempt.warnings();
         for Warning { kind, text } in &warnings {
             metrics.count_warning(&self.id.kind, *kind);
+            // Template failures were logged above, as errors.
             if *kind != WarningKind::TemplateFailed {
                 tracing::warn!(
                     component = "notify",

@@ -36,6 +36,7 @@ impl Markup {
         if self == Self::Plain {
             return None;
         }
+
         let mut escaped = String::new();
         let mut copied = 0;
         let mut url = Url::default();
@@ -44,6 +45,7 @@ impl Markup {
             if byte == b':' && at >= url.span.end {
                 url = Url::at(text, at).unwrap_or_default();
             }
+
             let is_special = self.is_special(before, byte, after);
             let splits = self.needs_split(before, byte, after);
             let is_in_url =
@@ -52,6 +54,7 @@ impl Markup {
             if is_harmless || !(is_special || splits) {
                 continue;
             }
+
             escaped.push_str(&text[copied..at]);
             copied = at + 1;
             if is_in_url {
@@ -59,6 +62,7 @@ impl Markup {
                 write!(escaped, "%{byte:02X}").ok();
                 continue;
             }
+
             if is_special {
                 self.push_escape(byte, &mut escaped);
             } else {
@@ -66,6 +70,7 @@ impl Markup {
             }
             escaped.extend(splits.then_some(ZERO_WIDTH_SPACE));
         }
+
         (copied > 0).then(|| escaped + &text[copied..])
     }
 
@@ -137,6 +142,7 @@ impl Url {
         if !before.ends_with("http") && !before.ends_with("https") {
             return None;
         }
+
         let mut open = 0_usize;
         let length = rest.find(|next: char| match next {
             '[' => {
@@ -149,11 +155,15 @@ impl Url {
             }
             _ => next.is_whitespace() || "]<>\"".contains(next),
         });
+
+        // The brackets of an IPv6 host belong to the URL, unless a `(` follows and makes them a
+        // Markdown link.
         let is_address = |next: char| next.is_ascii_hexdigit() || ":.".contains(next);
         let after_address = host
             .strip_prefix('[')
             .and_then(|address| address.trim_start_matches(is_address).strip_prefix(']'))
             .filter(|after| !after.starts_with('('));
+
         Some(Self {
             span: colon..colon + length.unwrap_or(rest.len()),
             brackets_end: after_address.map_or(0, |after| text.len() - after.len()),

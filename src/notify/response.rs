@@ -36,6 +36,7 @@ impl ResponsePolicy {
         if response.status.is_success() {
             return self.check_success(response);
         }
+
         let reported = (self.check_body)(response);
         let code = response.status.as_u16();
         let mut error = format!("unexpected status code {code}");
@@ -44,8 +45,10 @@ impl ResponsePolicy {
             error.push_str(": ");
             error.push_str(&details);
         }
+
         let mut failure = status_failure(response.status, error);
         failure.retry |= self.retried.contains(&code);
+        // The body can report a temporary error under a status that is otherwise permanent.
         if let Err(reported) = reported
             && reported.retry
             && reported.cause != Cause::Unreadable
@@ -56,6 +59,7 @@ impl ResponsePolicy {
                 failure.reason = reported.reason;
             }
         }
+
         Err(failure)
     }
 

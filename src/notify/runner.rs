@@ -210,12 +210,14 @@ impl Runner {
         let delivery = match &ended {
             Ok((delivery, ..)) => *delivery,
             Err(error) => {
+                // A task that panicked or was aborted returns no delivery ID, only its task ID.
                 let found = self.handles.iter().find(|(_, (handle, _))| handle.id() == error.id());
                 DeliveryId(*found?.0)
             }
         };
         let (_, integration) = self.handles.remove(&delivery.0)?;
         self.waiting.ended(integration.id());
+
         let (error, reason, receipt) = match ended {
             // The old endpoint's response does not show that the new one was notified.
             Ok((.., receipt)) if self.is_replaced(&integration) => {
@@ -231,6 +233,7 @@ impl Runner {
                 (format!("internal error: {error}"), FailureReason::Other, Receipt::default())
             }
         };
+
         let outcome = DeliveryOutcome::Retry { error, reason, unconfirmed: true, after: None };
         Some((delivery, outcome, receipt))
     }

@@ -51,6 +51,7 @@ impl Sample {
                 (alerts, NotificationReason::SomeAlertsResolved)
             }
         };
+
         Notification {
             delivery: DeliveryId(0),
             attempt: 1,

@@ -71,15 +71,18 @@ impl Service {
         mut request: Request,
     ) -> Result<Response, Failure> {
         attempt.permit_sending()?;
+
         let Self { name, timeout, .. } = *self;
         let left = attempt.time_left();
         let uses_own_timeout = !timeout.is_zero() && timeout < left;
         request.timeout = if uses_own_timeout { timeout } else { left };
+
         request.headers.entry(header::USER_AGENT).or_insert(HeaderValue::from_static(USER_AGENT));
         // A broken body must not hide the status.
         request.body_is_optional = true;
         // Some services echo the message several times, with extra escaping.
         request.max_response_bytes += 4 * request.body.len();
+
         // Errors show only the host, because the rest of the URL may be secret.
         let method = request.method.clone();
         let host = authority(&request.url);

@@ -75,6 +75,7 @@ impl StartQueue {
         if self.len == 0 {
             return;
         }
+
         let now = Instant::now();
         let mut next_due = None;
         for attempts in self.by_integration.values_mut() {
@@ -86,9 +87,12 @@ impl StartQueue {
                 next_due = Some(attempts.due.min(next_due.unwrap_or(attempts.due)));
             }
         }
+
         if let Some(due) = next_due {
             let timer = self.timer.get_or_insert_with(|| Box::pin(sleep_until(due)));
             timer.as_mut().reset(due);
+            // Polling registers the waker. A timer that has already expired wakes nothing by
+            // itself.
             if timer.as_mut().poll(context).is_ready() {
                 context.waker().wake_by_ref();
             }

@@ -29,25 +29,31 @@ impl Attempt {
         if self.is_last_resort() {
             return build(self);
         }
+
         let (warnings, template_errors) = (self.warnings.len(), self.template_errors.len());
         let mut build_from = |attempt: &mut Self, excerpt: Option<Excerpt>| {
+            // Only the warnings and template errors of the last build apply to the message that is
+            // sent.
             attempt.warnings.truncate(warnings);
             attempt.template_errors.truncate(template_errors);
             attempt.usage = 0.0;
             attempt.excerpt = excerpt;
             build(attempt)
         };
+
         let message = build_from(self, None)?;
         if self.usage <= 1.0 {
             return Ok(message);
         }
         drop(message);
+
         let whole = Arc::clone(self.data());
         let ranking = view::ranking(&whole, &self.ranker);
         let first = ranking.first().and_then(|(_, index)| whole.alerts.get(*index));
         let longest = first.map_or(0, |alert| view::longest_text(alert));
         let shortest = self.min_annotation_chars;
         let excerpt = |reduction| Some(Excerpt::new(&whole, &ranking, reduction, shortest));
+
         let reduction = mildest(self.usage, ranking.len(), shortest..longest, |reduction| {
             let built = build_from(self, excerpt(reduction));
             if built.is_ok() { self.usage } else { f64::INFINITY }

@@ -177,25 +177,30 @@ impl Attempt {
         if self.is_last_resort() {
             return limit.truncate(&limit.compact(self.minimal_message(field)));
         }
+
         let max_chars = self.max_text_chars();
         let mut text = self.render_from(field, Alerts::Shown);
         if text.take_if(|text| is_required && text.trim().is_empty()).is_some() {
             self.repaired(field, "is empty; sent a plain-text list of the alerts");
         }
+
         // Cutting HTML could leave a tag open, so the plain text is cut instead.
         let text = text.filter(|_| !(field.is_html && max_chars.is_some()));
         let mut text = match text.and_then(|text| self.with_template_errors(field, text)) {
             Some(text) => cut(text, max_chars),
             None => escape_html_for(field, cut(self.plain_text(field, Alerts::Shown), max_chars)),
         };
+
         if let Some(notice) = self.omission_notice().filter(|_| !text.is_empty()) {
             let notice = escape_html_for(field, field.markup.escape(&notice).unwrap_or(notice));
             text = format!("{}\n\n{notice}", text.trim_end());
         }
+
         // Optional HTML repeats a text body, but without neutralizing the mentions in labels.
         if is_required || !field.is_html {
             self.keep_mentions(&text);
         }
+
         let text = limit.compact(text);
         self.limit_text(&text, limit);
         text

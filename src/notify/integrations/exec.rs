@@ -135,10 +135,12 @@ async fn run(mut child: Child, input: Vec<u8>) -> io::Result<(ExitStatus, String
             stdin.write_all(&input).await.ok();
         }
     };
+
     let mut out = Vec::new();
     let mut err = Vec::new();
     let status = {
         let read = async {
+            // The pipes are served concurrently, because a program that fills one of them blocks.
             tokio::join!(write, drain(stdout, &mut out), drain(stderr, &mut err));
         };
         let mut read = std::pin::pin!(read);
@@ -150,6 +152,7 @@ async fn run(mut child: Child, input: Vec<u8>) -> io::Result<(ExitStatus, String
             () = &mut read => child.wait().await,
         }?
     };
+
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     Ok((status, text(&out), text(&err)))
 }

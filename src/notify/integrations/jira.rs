@@ -66,8 +66,10 @@ impl Jira {
             (name.clone(), Structured::new(build, &format!("fields.{name}"), value))
         });
         let fields = fields.collect();
+
         let is_v3 = api_url.path().trim_end_matches('/').ends_with("/3");
         let markup = if is_v3 { Markup::Plain } else { Markup::JiraWiki };
+
         Ok(Self {
             service: build.service(ResponsePolicy::default())?,
             search_url: search_url(&api_url, &config.api_type),
@@ -139,16 +141,19 @@ impl Jira {
             |name: &str, value: Value| fields.insert(name.to_owned(), FieldValue::Plain(value));
         set("project", serde_json::json!({"key": project}));
         set("issuetype", serde_json::json!({"name": attempt.render_required(&self.issue_type)?}));
+
         if is_new || (self.updates_summary && is_full) {
             let summary = attempt.render_title_within(&self.summary, SUMMARY_LIMIT);
             let summary = attempt.single_line(&self.summary, summary);
             set("summary", attempt.or_headline(&self.summary, summary).into());
         }
+
         set("labels", self.labels(attempt).into());
         let priority = attempt.render(&self.priority);
         if !priority.is_empty() {
             set("priority", serde_json::json!({"name": priority}));
         }
+
         for (name, value) in &self.fields {
             set(name, value.render(attempt));
         }
@@ -157,6 +162,7 @@ impl Jira {
         {
             fields.entry("description".to_owned()).or_insert(description);
         }
+
         // A project may require any field, so even the last resort omits only those Jira names.
         fields.retain(|name, _| match name.as_str() {
             "project" | "issuetype" | "summary" if is_new => true,
@@ -168,6 +174,7 @@ impl Jira {
             let key = || FieldValue::Plain(serde_json::json!([label(attempt)]));
             fields.entry("labels".to_owned()).or_insert_with(key);
         }
+
         Ok(Body { fields })
     }
 
@@ -241,6 +248,7 @@ impl Jira {
         if name.is_empty() {
             return Ok(());
         }
+
         let url = self.url(&["issue", &issue.key, "transitions"]);
         let response = self.call(attempt, Method::GET, &url, None::<&()>).await?;
         let available: Transitions = decode(&response)?;
@@ -251,6 +259,7 @@ impl Jira {
             .ok_or_else(|| {
                 Failure::permanent(format!("can't find transition {name} for issue {}", issue.key))
             })?;
+
         let body = serde_json::json!({"transition": {"id": transition.id}});
         self.call(attempt, Method::POST, &url, Some(&body)).await.map(|_response| ())
     }

@@ -63,9 +63,11 @@ impl Mattermost {
                 .map(|(index, one)| Fields::new(&format!("attachments[{index}]."), one, build))
                 .collect()
         };
+
         let has_own = !config.attachments.is_empty();
         let card = config.props_card.as_deref().filter(|card| !card.is_empty());
         let priority = config.priority.as_ref().filter(|priority| !priority.priority.is_empty());
+
         Ok(Self {
             service: build.service(ResponsePolicy::default())?,
             webhook_url: build.secret_url("webhook_url", &config.webhook_url)?,
@@ -111,6 +113,7 @@ impl Mattermost {
             props: self.card.as_ref().map(|card| Props { card: attempt.render_optional(card) }),
             priority: self.priority(attempt),
         };
+
         match &self.text {
             // The top-level text is rendered last, so that it reports template errors in the
             // attachments.
@@ -137,6 +140,7 @@ impl Mattermost {
                 }
             }
         }
+
         Ok(body)
     }
 }
@@ -152,12 +156,14 @@ impl Fields {
             )
         });
         let fields = fields.collect();
+
         let [fallback, title, body] = [
             ("fallback", &config.fallback, Markup::Mentions),
             ("title", &config.title, Markup::Mentions),
             ("text", &config.text, Markup::Markdown),
         ]
         .map(|(key, source, markup)| build.markup(&format!("{prefix}{key}"), source, markup));
+
         let mut text = |key: &str, source: &str| build.text(&format!("{prefix}{key}"), source);
         Self {
             fallback,
@@ -188,6 +194,7 @@ impl Fields {
                 }
             });
         let fields = fields.collect();
+
         Attachment {
             fallback: attempt.render_optional(&self.fallback),
             color: attempt.render_optional(&self.color),

@@ -55,10 +55,12 @@ impl OpsGenie {
             })
         });
         let responders = responders.collect();
+
         let details = config.details.iter();
         let details = details
             .map(|(name, text)| (name.clone(), build.text(&format!("details.{name}"), text)))
             .collect();
+
         Ok(Self {
             service: build.service(ResponsePolicy::default())?,
             api_key: build.secret_template("api_key", &config.api_key),
@@ -83,6 +85,7 @@ impl OpsGenie {
         if !attempt.includes("details", Part::Routing) {
             return BTreeMap::new();
         }
+
         let labels = attempt.data().common_labels.pairs();
         let mut details: BTreeMap<String, String> =
             labels.map(|(name, value)| (name.to_string(), value.to_string())).collect();
@@ -90,10 +93,13 @@ impl OpsGenie {
             details.insert(name.clone(), attempt.render(field));
         }
         details.retain(|_, value| attempt.has_room_for(value));
+
         let names: usize = details.keys().map(|name| name.chars().count()).sum();
         let mut chars_left = MAX_DETAILS_CHARS.saturating_sub(names);
         let mut values: Vec<_> =
             details.values_mut().map(|value| (value.chars().count(), value)).collect();
+        // Shortest first, so that the longer values get what the shorter ones leave of their
+        // shares.
         values.sort_by_key(|(length, _)| *length);
         for (remaining, (length, value)) in (1..=values.len()).rev().zip(values) {
             let share = chars_left / remaining;
@@ -104,6 +110,7 @@ impl OpsGenie {
             }
             chars_left -= length.min(share);
         }
+
         details
     }
 
@@ -115,11 +122,13 @@ impl OpsGenie {
             Responder { id, name, username, kind }.expand()
         });
         let responders = responders.collect();
+
         let message = attempt.render_title_within(&self.message, MESSAGE_LIMIT);
         let note = attempt.render_optional(&self.note);
         let normalize = |text: &str| text.trim().to_uppercase();
         let mut tags = split(&attempt.render(&self.tags));
         tags.retain(|tag| attempt.keeps_routing("tags", tag));
+
         Create {
             alias: attempt.key_hash(),
             source: attempt.render(&self.source),
@@ -159,6 +168,7 @@ impl Notifier for OpsGenie {
         let credentials = Secret::new(&format!("GenieKey {}", key.expose().trim()));
         let authorization = secret_header(&credentials, "api_key")?;
         let alias = attempt.key_hash();
+
         if !attempt.is_firing() {
             let close = Close { source: attempt.render(&self.source) };
             let path = format!("v2/alerts/{alias}/close?identifierType=alias");
@@ -166,9 +176,11 @@ impl Notifier for OpsGenie {
                 self.call(attempt, &authorization, (Method::POST, &path), &close).await?;
             return Ok(response.into());
         }
+
         let create = attempt.fit(|attempt| Ok(self.create(attempt)))?;
         let response =
             self.call(attempt, &authorization, (Method::POST, "v2/alerts"), &create).await?;
+
         // The minimal message must not replace a full one.
         if self.update_alerts && !attempt.is_last_resort() {
             let path = format!("v2/alerts/{alias}/message?identifierType=alias");
@@ -178,6 +190,7 @@ impl Notifier for OpsGenie {
             let update = UpdateDescription { description: create.description };
             self.call(attempt, &authorization, (Method::PUT, &path), &update).await?;
         }
+
         Ok(response.into())
     }
 }

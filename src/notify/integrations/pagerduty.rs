@@ -62,18 +62,21 @@ impl Pagerduty {
                 (key, config.url.as_written(), &[])
             }
         };
+
         let details = config.details.iter();
         let details = details
             .map(|(name, value)| {
                 (name.clone(), Structured::new(build, &format!("details.{name}"), value))
             })
             .collect();
+
         let images = config.images.iter().enumerate();
         let images = images.map(|(index, image)| {
             [("src", &image.src), ("alt", &image.alt), ("href", &image.href)]
                 .map(|(key, text)| build.text(&format!("images[{index}].{key}"), text))
         });
         let images = images.collect();
+
         let links = config.links.iter().enumerate();
         let links = links.map(|(index, link)| {
             [("href", &link.href), ("text", &link.text)]
@@ -85,6 +88,7 @@ impl Pagerduty {
         {
             links = fallback_links(templates);
         }
+
         let policy =
             ResponsePolicy { retried, details: error_details, ..ResponsePolicy::default() };
         Ok(Self {
@@ -147,16 +151,19 @@ impl Pagerduty {
         let normalize = |text: &str| text.trim().to_lowercase();
         let severity =
             attempt.render_choice(&self.severity, normalize, PagerdutyConfig::SEVERITIES, "error");
+
         let images = attempt.optional("images", &self.images).iter().map(|image| {
             let [src, alt, href] = image.each_ref().map(|field| attempt.render(field));
             Image { src, alt, href }
         });
         let images = images.filter(|image| !image.src.is_empty()).collect();
+
         let links = attempt.optional("links", &self.links).iter().map(|link| {
             let [href, text] = link.each_ref().map(|field| attempt.render(field));
             Link { href, text }
         });
         let links = links.filter(|link| !link.href.is_empty()).collect();
+
         let mut payload = Payload {
             source: self.source(attempt),
             severity,
@@ -169,6 +176,7 @@ impl Pagerduty {
         let client = attempt.render_optional(&self.client);
         let client_url = attempt.render_optional(&self.client_url);
         payload.summary = self.summary(attempt);
+
         Event {
             routing_key: key.to_owned(),
             dedup_key: attempt.key_hash(),

@@ -57,11 +57,13 @@ impl Pushover {
         {
             fixed.push((name, "1".to_owned()));
         }
+
         let message = if config.html {
             build.html("message", &config.message)
         } else {
             build.text("message", &config.message)
         };
+
         Ok(Self {
             service: build.service(ResponsePolicy::default())?,
             url: URL.to_owned(),
@@ -104,6 +106,7 @@ impl Pushover {
         let trim = |text: &str| text.trim().to_owned();
         let priority = attempt.render_choice(&self.priority, trim, PushoverConfig::PRIORITIES, "");
         let (retry, expire) = self.repetition(attempt, priority);
+
         let title = attempt.render_title_within(&self.title, TITLE_LIMIT);
         let [link, link_title] = [(&self.link, URL_LIMIT), (&self.link_title, URL_TITLE_LIMIT)]
             .map(|(field, limit)| {
@@ -112,8 +115,10 @@ impl Pushover {
             });
         let device = attempt.render_routing(&self.device);
         let sound = attempt.render_routing(&self.sound);
+
         let message = attempt.render_body_beside(&self.message, MESSAGE_LIMIT, &[&title]);
         let message = Some(message.trim()).filter(|text| !text.is_empty()).unwrap_or(NO_TEXT);
+
         let rendered = [
             ("title", title),
             ("message", message.to_owned()),

@@ -49,17 +49,20 @@ impl Rocketchat {
     ) -> Result<Self, BuildError> {
         let url = build.url("api_url", &config.api_url)?;
         let url = service::join_path(&url, &["api", "v1", "chat.postMessage"]);
+
         let fields = config.fields.iter().enumerate().map(|(index, field)| {
             let short = field.short.unwrap_or(config.short_fields);
             let title = build.text(&format!("fields[{index}].title"), &field.title);
             (short, title, build.text(&format!("fields[{index}].value"), &field.value))
         });
         let fields = fields.collect();
+
         let actions = config.actions.iter().enumerate().map(|(index, action)| {
             [("text", &action.text), ("url", &action.url), ("msg", &action.msg)]
                 .map(|(key, source)| build.text(&format!("actions[{index}].{key}"), source))
         });
         let actions = actions.collect();
+
         Ok(Self {
             service: build.service(ResponsePolicy { check_body, ..ResponsePolicy::default() })?,
             url,
@@ -90,11 +93,13 @@ impl Rocketchat {
                 }
             });
         let fields = fields.collect();
+
         let actions = attempt.optional("actions", &self.actions).iter().map(|texts| {
             let [text, url, msg] = texts.each_ref().map(|field| attempt.render(field));
             Action { kind: "button", text, url, is_webview: false, msg, msg_in_chat_window: false }
         });
         let actions = actions.collect();
+
         let attachment = Attachment {
             title: attempt.render_title_within(&self.title, TITLE_LIMIT),
             title_link: attempt.render_optional(&self.title_link),
@@ -105,6 +110,7 @@ impl Rocketchat {
             actions,
             text: String::new(),
         };
+
         let mut others = vec![message_text, &attachment.title, &attachment.image_url];
         others.extend(attachment.fields.iter().map(|field| &*field.value));
         let text = attempt.render_body_beside(&self.text, Limit::None, &others);

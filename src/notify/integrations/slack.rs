@@ -63,13 +63,16 @@ impl Slack {
             (title, value, field.short.unwrap_or(config.short_fields))
         });
         let fields = fields.collect();
+
         let actions = config.actions.iter().enumerate();
         let actions =
             actions.map(|(index, action)| ActionFields::new(index, action, build)).collect();
+
         let mrkdwn_in = match &config.mrkdwn_in[..] {
             [] => ["fallback", "pretext", "text"].map(str::to_owned).to_vec(),
             given => given.to_vec(),
         };
+
         Ok(Self {
             service: build.service_with(reply::policy(), config.timeout)?,
             api_url: build.secret_url("api_url", &config.target.api_url)?,
@@ -131,11 +134,13 @@ impl Slack {
         for field in &fields {
             attempt.keep_mentions(&field.value);
         }
+
         let actions = attempt
             .optional("actions", &self.actions)
             .iter()
             .map(|action| action.render(attempt))
             .collect();
+
         let attachment = Attachment {
             title: attempt.render_title_within(&self.title, TITLE_LIMIT),
             title_link: attempt.render_optional(&self.title_link),
@@ -151,6 +156,7 @@ impl Slack {
             color: attempt.render_optional(&self.color),
             mrkdwn_in: &self.mrkdwn_in,
         };
+
         let Attachment { title, pretext, footer, image_url, fields, actions, .. } = &attachment;
         let mut others = vec![message_text, title, pretext, footer, image_url];
         others.extend(fields.iter().map(|field| &*field.value));
@@ -178,12 +184,14 @@ impl Slack {
     ) -> Result<Option<Delivered>, Failure> {
         let Some((ts, channel)) = first_message(attempt) else { return Ok(None) };
         let message = || Message { channel: channel.clone(), ..message.clone() };
+
         // The minimal message must not replace a full one.
         let edit = (self.update_message && !attempt.is_last_resort())
             .then(|| (self.update_url.as_str(), Message { ts: ts.clone(), ..message() }));
         let reply = self
             .post_updates_to_thread
             .then(|| (url, Message { thread_ts: ts.clone(), ..message() }));
+
         let mut delivered = None;
         for request in [edit, reply] {
             let Some((url, message)) = request else { continue };

@@ -52,16 +52,19 @@ impl Sns {
         } else {
             HttpClient::new(&http, options)?
         };
+
         let attributes = config.attributes.iter().map(|(name, value)| {
             let key = format!("attributes.{name}");
             (build.text(&key, name), build.text(&key, value))
         });
         let attributes = attributes.collect();
+
         let policy =
             ResponsePolicy { details: error_message, check_body, ..ResponsePolicy::default() };
         let message = build.text("message", &config.message);
         let is_default = build.fallback_defaults(&config.message).is_some()
             || build.is_default(&config.message, &message);
+
         Ok(Self {
             service: Service {
                 client,
@@ -128,6 +131,7 @@ impl Sns {
         ];
         let mut set =
             |name: &str, value: &str| parameters.push((name.to_owned(), value.to_owned()));
+
         for (name, field) in [
             ("TopicArn", &self.topic_arn),
             ("PhoneNumber", &self.phone_number),
@@ -144,6 +148,7 @@ impl Sns {
             }
             set(name, &target);
         }
+
         if !self.subject.is_empty()
             && (attempt.is_last_resort() || attempt.includes("subject", Part::Decoration))
         {
@@ -155,18 +160,21 @@ impl Sns {
                 set("Subject", &attempt.truncate(&self.subject, subject, SUBJECT_LIMIT));
             }
         }
+
         let attributes = self.attributes(attempt);
         let message = self.message(attempt);
         let sizes =
             attributes.iter().map(|(name, value)| name.len() + ATTRIBUTE_TYPE.len() + value.len());
         attempt.limit_size(message.len() + sizes.sum::<usize>(), MAX_MESSAGE_BYTES);
         set("Message", &message);
+
         for (index, (name, value)) in (1..).zip(&attributes) {
             let entry = format!("MessageAttributes.entry.{index}");
             set(&format!("{entry}.Name"), name);
             set(&format!("{entry}.Value.DataType"), ATTRIBUTE_TYPE);
             set(&format!("{entry}.Value.StringValue"), value);
         }
+
         parameters.sort_unstable();
         let pairs = parameters.iter();
         let pairs =

@@ -51,6 +51,7 @@ impl Telegram {
             "MarkdownV2" => build.markup("message", &config.message, Markup::TelegramMarkdownV2),
             _ => build.text("message", &config.message),
         };
+
         let policy = ResponsePolicy { details, check_body, ..ResponsePolicy::default() };
         Ok(Self {
             service: build.service_with(policy, config.timeout)?,
@@ -121,6 +122,7 @@ impl Telegram {
         if self.message_thread_id != 0 {
             message.insert("message_thread_id", self.message_thread_id.to_string());
         }
+
         let mut request = json_request(Method::POST, url.as_str(), &message)?;
         let agent = HeaderValue::from_static(concat!("tocsin/", env!("CARGO_PKG_VERSION")));
         request.headers.insert(header::USER_AGENT, agent);
@@ -134,6 +136,7 @@ impl Notifier for Telegram {
         // `api_url` may or may not end with a slash.
         let slash = if self.api_url.path().ends_with('/') { "" } else { "/" };
         let url = append_path(&self.api_url, &format!("{slash}bot{}/sendMessage", token.expose()));
+
         let configured_id = self.chat_id().await?;
         let mut moved_to = None;
         let mut parse_mode = if attempt.is_last_resort() { "" } else { self.parse_mode.as_str() };
@@ -143,6 +146,7 @@ impl Notifier for Telegram {
             let response = self.exchange(attempt, &url, chat_id, parse_mode).await?;
             let Reply { description, parameters, .. } =
                 serde_json::from_slice(&response.body).unwrap_or_default();
+
             let warning = if let (None, Some(id)) = (moved_to, parameters.migrate_to_chat_id) {
                 moved_to = Some(id);
                 format!("the chat became a supergroup; sent to {id}, which should replace chat_id")

@@ -82,12 +82,14 @@ impl Webhook {
             }
             _ => None,
         };
+
         let request = &config.request;
         let preset = request.preset.map(presets::get);
         let method =
             request.method.as_deref().and_then(|method| Method::from_bytes(method.as_bytes()).ok());
         let method =
             method.unwrap_or_else(|| preset.map_or(Method::POST, |preset| preset.method()));
+
         let headers = secrets(build, "headers", &request.headers).into_iter();
         let headers =
             headers.filter_map(|(name, value)| Some((HeaderName::try_from(name).ok()?, value)));
@@ -95,9 +97,11 @@ impl Webhook {
         let content_type = content_type.map_err(|_error| {
             BuildError::Unusable("content_type is not a valid header value".to_owned())
         })?;
+
         // A plain webhook can be any program. Retrying one that responds with HTML would flood it.
         let plain = ResponsePolicy { allows_web_page: true, ..ResponsePolicy::default() };
         let policy = preset.map_or(plain, |preset| preset.policy());
+
         Ok(Self {
             service: build.service_with(policy, config.timeout)?,
             url: build.secret_template("url", &config.url),
@@ -193,15 +197,18 @@ impl Webhook {
             }
             Body::None => Some(("", Vec::new())),
         };
+
         if let Some(preset) = self.preset {
             preset.finish(attempt, secret, &mut draft);
         }
+
         let (content_type, body) = match content {
             Some(content) => content,
             // Alertmanager's escapes for `<`, `>` and `&` would take six bytes each from the limit.
             None if self.body.is_preset() => (JSON, format!("{}\n", draft.body).into_bytes()),
             None => (JSON, service::json_body(&draft.body)?),
         };
+
         let mut request = service::request_to(self.method.clone(), draft.url, body);
         if !content_type.is_empty() {
             request.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
@@ -241,6 +248,7 @@ impl Body {
             Some(WebhookBody::Form(form)) => Some(form),
             None => None,
         };
+
         let payload = config.payload.as_ref();
         let own = preset
             .filter(|preset| if preset.is_form() { payload.is_none() } else { form.is_none() });

@@ -96,10 +96,12 @@ impl Wechat {
             // Any token will do for a message that is not sent.
             return Ok(secret);
         }
+
         let parameters = [("corpid", corp_id.as_str()), ("corpsecret", secret.expose())];
         let url = self.url("gettoken", &parameters);
         let request = service::request(Method::GET, url.as_str(), Bytes::new())?;
         let response = self.service.exchange(attempt, request).await?;
+
         // No message has been sent yet, so an unreadable response must not count as a delivery.
         let failure = self.check(attempt, &response).err();
         if let Some(failure) = failure.filter(|failure| {
@@ -107,6 +109,7 @@ impl Wechat {
         }) {
             return Err(failure);
         }
+
         let fetched: TokenResponse = serde_json::from_slice(&response.body).map_err(|error| {
             Failure::retryable(format!("unexpected response to gettoken: {error}"))
         })?;
@@ -118,6 +121,7 @@ impl Wechat {
                 }
             });
         }
+
         let token = Secret::new(&fetched.access_token);
         self.cache_token(Some(token.clone()));
         Ok(token)
@@ -153,15 +157,18 @@ impl Notifier for Wechat {
             msgtype: &self.message_type,
             markdown: Content::default(),
         };
+
         let (slot, limit) = if self.message_type == "markdown" {
             (&mut body.markdown, MARKDOWN_LIMIT)
         } else {
             (&mut body.text, TEXT_LIMIT)
         };
         slot.content = attempt.fit(|attempt| Ok(attempt.render_body(&self.message, limit)))?;
+
         let url = self.url("message/send", &[("access_token", token.expose())]);
         let request = service::json_request(Method::POST, url.as_str(), &body)?;
         let response = self.service.exchange(attempt, request).await?;
+
         let reply: SendResponse = serde_json::from_slice(&response.body).unwrap_or_default();
         if INVALID_TOKEN_CODES.contains(&reply.errcode) {
             self.cache_token(None);

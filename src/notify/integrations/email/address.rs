@@ -126,10 +126,12 @@ impl<'a> Parser<'a> {
             }
             local
         };
+
         self.skip();
         if !self.take('@') {
             return Err("missing '@' or angle-addr");
         }
+
         self.skip();
         if self.rest.starts_with('[') {
             let end = self.rest.find(']').ok_or("unclosed domain-literal")?;
@@ -139,6 +141,7 @@ impl<'a> Parser<'a> {
                 literal.chars().skip(1).all(|c| c.is_ascii_graphic() && c != '[' && c != '\\');
             return if fits { Ok(format!("{local}@{literal}")) } else { Err("bad domain-literal") };
         }
+
         let domain = self.atom(".");
         if is_dot_atom(domain) {
             Ok(format!("{local}@{domain}"))

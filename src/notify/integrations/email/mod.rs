@@ -75,15 +75,18 @@ impl Email {
             require_tls: config.require_tls,
             tls: config.tls_config.clone(),
         };
+
         let headers = config.headers.iter();
         let headers = headers
             .map(|(name, value)| (name.clone(), build.text(&format!("headers.{name}"), value)));
         let headers = headers.collect();
+
         let hostname = host_name();
         let hostname = hostname.as_deref().unwrap_or(NO_HOSTNAME);
         let oauth2 = config.auth_xoauth2.as_ref();
         let tokens =
             oauth2.map(|oauth2| TokenSource::new(oauth2, HeaderValue::from_static(USER_AGENT)));
+
         Ok(Self {
             server,
             username: config.auth_username.clone(),
@@ -113,11 +116,13 @@ impl Email {
         if self.username.is_empty() {
             return Ok(None);
         }
+
         let mut credentials = Credentials {
             username: self.username.clone(),
             identity: self.identity.clone(),
             ..Credentials::default()
         };
+
         if let Some(password) = &self.password {
             let password = attempt.secret(password).await?;
             // Also redact the base64 forms that PLAIN and LOGIN send.
@@ -127,15 +132,18 @@ impl Email {
             }
             credentials.password = Some(password);
         }
+
         if let Some(secret) = &self.secret {
             credentials.secret = Some(attempt.secret(secret).await?);
         }
+
         if let Some(tokens) = self.tokens.as_ref().filter(|_| !attempt.is_preview()) {
             let token = access_token(tokens, timeouts(attempt).next_step()).await?;
             attempt.add_secret(&token);
             attempt.add_secret(&Secret::new(&xoauth2_response(&self.username, &token)));
             credentials.token = Some(token);
         }
+
         Ok(Some(credentials))
     }
 
@@ -227,6 +235,7 @@ impl Email {
             };
             push(name, &value);
         }
+
         let has_id = self.headers.iter().any(|(name, _)| name == "Message-Id");
         if !(has_id && attempt.includes("Message-Id", Part::Decoration)) {
             let now = attempt.now();
@@ -234,6 +243,7 @@ impl Email {
                 i128::from(now.unix_seconds()) * 1_000_000_000 + i128::from(now.subsec_nanos());
             push("Message-Id", &format!("<{nanos}.{}@{}>", fastrand::u64(..), self.hostname));
         }
+
         let now = attempt.environment().now.with_zone(attempt.environment().local.clone());
         let written =
             |layout: &str| String::from_utf8_lossy(&now.format(layout.as_bytes())).into_owned();
@@ -247,6 +257,7 @@ impl Email {
             push("References", &thread);
             push("In-Reply-To", &thread);
         }
+
         push("Date", &written("Mon, 02 Jan 2006 15:04:05 -0700"));
         push("Content-Type", &format!("multipart/alternative;  boundary={boundary}"));
         push("MIME-Version", "1.0");
@@ -321,9 +332,11 @@ impl Notifier for Email {
         };
         let mut to = addresses("to", &attempt.render_required(&self.to)?)?;
         let is_partly_sent = self.progress.skip_finished(attempt, &mut to);
+
         let credentials = self.credentials(attempt).await?;
         let message = self.message(attempt, &from);
         let envelope = Envelope { from: &from, to: &to, message: message.as_bytes() };
+
         attempt.permit_sending()?;
         let sent = deliver(&self.server, credentials.as_ref(), envelope, timeouts(attempt)).await;
         let sent = match sent {
@@ -335,6 +348,7 @@ impl Notifier for Email {
             }
             sent => sent,
         };
+
         let token = credentials.and_then(|credentials| credentials.token);
         let accepted = sent.map_err(|error| match (&self.tokens, token) {
             // The cached token may be revoked, so a new one gets one more attempt.
@@ -345,6 +359,7 @@ impl Notifier for Email {
             }
             _ => failure(&error),
         })?;
+
         self.conclude(attempt, to, accepted)
     }
 }

@@ -72,6 +72,7 @@ impl Reply {
             None if self.result == "success" => return Ok(()),
             None => return Err(Failure::unreadable("the JSON response has no field \"ok\"")),
         }
+
         let error = format!("error response from Slack: {}", self.error);
         Err(match self.error.as_str() {
             "rate_limited" | "ratelimited" => {

@@ -68,12 +68,14 @@ impl Templates {
     fn new(preset: &dyn Preset, key: &str, given: Value, build: &mut Build<'_>) -> Self {
         let optional = optional_fields(preset, &given);
         let (default, roles, mut body) = (preset.body(), preset.roles(), preset.merge(given));
+
         // A literal number is checked like a rendered one.
         for (pointer, _) in roles.iter().filter(|(_, role)| matches!(role, Role::Integer(_))) {
             if let Some(value) = body.pointer_mut(pointer).filter(|value| value.is_number()) {
                 *value = value.to_string().into();
             }
         }
+
         let has_links = build.context.templates.ui_links() == UiLinks::Included;
         for (pointer, role) in &roles {
             let is_default = default.pointer(pointer) == body.pointer(pointer);
@@ -81,6 +83,7 @@ impl Templates {
                 remove(&mut body, pointer);
             }
         }
+
         let mut slots = Vec::new();
         visit_strings(&body, key, "", &mut |key, pointer, source| {
             let mut role =
@@ -89,6 +92,7 @@ impl Templates {
             if is_default && let Some(Role::Message(limit, _)) = &mut role {
                 *limit = limit.for_default();
             }
+
             let mut link = None;
             if has_links
                 && is_default
@@ -98,9 +102,11 @@ impl Templates {
                 link =
                     Some(Field::text(&build.context.templates, key, &by_urgency(source, "", "")));
             }
+
             let field = parse(build, key, source, role.as_ref(), is_default);
             slots.push(Slot { pointer: pointer.to_owned(), field, role, link });
         });
+
         slots.sort_by_key(|slot| matches!(slot.role, Some(Role::Message(..))));
         Self { body, slots, optional }
     }
