@@ -312,6 +312,7 @@ fn humanized(seconds: f64) -> String {
     if seconds.is_infinite() {
         return if seconds > 0.0 { "+Inf" } else { "-Inf" }.to_owned();
     }
+
     let whole = seconds.abs() as u64;
     if whole < 60 {
         let (mut scaled, mut unit) = (seconds, "s");
@@ -322,6 +323,7 @@ fn humanized(seconds: f64) -> String {
         }
         return significant_digits(scaled, 4) + unit;
     }
+
     let parts = [
         (whole / 86_400, 'd'),
         (whole / 3600 % 24, 'h'),

@@ -56,6 +56,7 @@ pub(super) fn slice(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, 
     if bounds.len() == 3 && matches!(sequence, Value::Str(..)) {
         return Err("cannot 3-index slice a string".to_owned());
     }
+
     let range = |len: usize| {
         // The third bound is a capacity, which is checked but has no other effect.
         let mut positions = [0, len, len];
@@ -67,6 +68,7 @@ pub(super) fn slice(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, 
             None => Ok((positions[0], positions[1])),
         }
     };
+
     let len = sequence.len().unwrap_or(0);
     match sequence {
         Value::Str(kind, text) => range(len).map(|(i, j)| Value::Str(*kind, text.slice(i, j))),

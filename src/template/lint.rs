@@ -186,6 +186,7 @@ impl<'p> Linter<'p> {
             ExprKind::Constant(constant) => constant.value.as_ref().is_some_and(|v| !v.is_true()),
             _ => value == Type::Missing,
         };
+
         let inner = match (block.kind, value) {
             (BlockKind::If, _) => dot,
             (BlockKind::With, _) => value,
@@ -199,9 +200,12 @@ impl<'p> Linter<'p> {
                 loop_variables = &binding.targets;
             }
         }
+
         if value != Type::True {
             self.nodes(visit, &block.otherwise, dot);
         }
+
+        // The last variable of a `range` is the element. The one before it is the key or index.
         for ((slot, _), value) in loop_variables.iter().rev().zip([inner, Type::Unknown]) {
             visit.bind(*slot, value);
         }
@@ -279,6 +283,7 @@ impl<'p> Linter<'p> {
             (Type::AllAlerts, _) => ("a list of alerts", ["Firing", "Resolved"].as_slice()),
             (Type::SomeAlerts, _) => ("a list of alerts", [].as_slice()),
         };
+
         if !fields.contains(&name) {
             let fix = match visit.included_at {
                 Some(_) => format!(

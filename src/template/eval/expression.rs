@@ -153,12 +153,14 @@ impl Frame<'_, '_> {
             None if matches!(receiver, View::Value(Value::Nil)) => return Ok(Operand::NIL),
             other => return Err(self.error(site(), member_error(other, receiver, name))),
         };
+
         check_count(name, method.signature, args.len())
             .map_err(|error| self.error(site(), error))?;
         let body = match method.implementation {
             Implementation::Body(body) => body,
             Implementation::Unusable(reason) => return Err(self.error(site(), reason.to_owned())),
         };
+
         let first = self.push_arguments(expr, method.signature, args)?;
         let result = body(self.machine, receiver, &self.arguments[first..]);
         self.arguments.truncate(first);
@@ -178,6 +180,7 @@ impl Frame<'_, '_> {
             Action::Call => None,
             Action::Plain(body) => Some(body),
         };
+
         let first = self.push_arguments(expr, signature, args)?;
         // A function can read a long string and return little, so its input is charged too. The
         // language's own functions, such as `len`, charge for themselves.
@@ -185,11 +188,13 @@ impl Frame<'_, '_> {
             let bytes: usize = self.arguments[first..].iter().map(string_len).sum();
             self.spend(bytes / 64, &expr.site)?;
         }
+
         let result = match body {
             Some(body) => body(self.machine, &self.arguments[first..]),
             None => Err(self.not_a_function(call, &self.arguments[first])),
         };
         self.arguments.truncate(first);
+
         let site = Site { end: call.end, ..expr.site };
         result.map(Operand::Owned).map_err(|error| self.error(site, call_error(name, &error)))
     }
@@ -222,6 +227,7 @@ impl Frame<'_, '_> {
         args: Arguments<'_>,
     ) -> Evaluated<usize> {
         self.spend(args.written.len(), &callee.site)?;
+
         let first = self.arguments.len();
         for (index, arg) in args.written.iter().enumerate() {
             let param = signature.param(index);
@@ -235,10 +241,12 @@ impl Frame<'_, '_> {
             };
             self.arguments.push(value.map_err(|error| self.error(arg.last_operand(), error))?);
         }
+
         if let Some(piped) = args.piped {
             let value = check_type(piped, signature.param(args.written.len()));
             self.arguments.push(value.map_err(|error| self.error(callee.last_operand(), error))?);
         }
+
         Ok(first)
     }
 

@@ -78,6 +78,7 @@ impl Output<'_> {
                 NodeKind::Break => return Ok(Flow::Break),
                 NodeKind::Continue => return Ok(Flow::Continue),
             }
+
             if self.bytes.len() > self.limit {
                 let limit = self.limit;
                 return Err(frame.error(*site, format!("output is longer than {limit} bytes")));
@@ -162,11 +163,13 @@ impl Output<'_> {
         };
         let len = iterations(collection, targets.len())
             .map_err(|message| frame.error(block.value.last_operand(), message))?;
+
         if len == 0 {
             // As in Go, a `break` in the else branch ends this loop and not an outer one.
             let flow = self.nodes(frame, &block.otherwise, dot)?;
             return Ok(if flow == Flow::Break { Flow::Completed } else { flow });
         }
+
         for_each_entry(collection, len, |key, element| {
             frame.spend(1, &block.value.site)?;
             if let [(slot, _), _] = targets {
@@ -210,6 +213,7 @@ fn for_each_entry(
         }
         return Ok(());
     }
+
     let (mut key, mut element) = (Value::int(0), Value::Nil);
     for index in 0..len {
         match (collection, &mut element) {
@@ -222,6 +226,7 @@ fn for_each_entry(
         if let Value::Int(_, key) = &mut key {
             *key = index as i64;
         }
+
         if !visit(View::Value(&key), View::of(&element))? {
             break;
         }

@@ -42,13 +42,17 @@ pub(super) fn write_integer(value: i64, spec: &Spec, out: &mut Vec<u8>) -> bool 
         }
         _ => return false,
     };
+
     let sign = spec.sign(value < 0);
     let zero_padded =
         if spec.pads_with_zeros() { spec.width.saturating_sub(sign.len()) } else { 0 };
     let digits = with_zeros(&digits, spec.precision.unwrap_or(zero_padded));
+
     let has_prefix = spec.alternate && !(prefix == "0" && digits.starts_with('0'));
     let prefix = if has_prefix { prefix } else { "" };
     let octal = if spec.verb == 'O' { "0o" } else { "" };
+
+    // As in Go, `%.0d` prints only padding for zero.
     let is_empty = value == 0 && spec.precision == Some(0);
     let text = if is_empty { String::new() } else { [sign, octal, prefix, &digits].concat() };
     spec.pad_with_spaces(&text, out);
@@ -85,6 +89,7 @@ pub(super) fn write_float(value: f64, spec: &Spec, out: &mut Vec<u8>) -> bool {
     if spec.verb.is_ascii_uppercase() {
         text.make_ascii_uppercase();
     }
+
     let sign = spec.sign(value.is_sign_negative());
     if spec.pads_with_zeros() {
         text = with_zeros(&text, spec.width.saturating_sub(sign.len()));

@@ -18,6 +18,7 @@ pub(in crate::template) fn printf(
     let mut out = Vec::with_capacity(format.len() + 32 * values.len());
     let mut writer = Writer::new(&mut out, limit);
     let mut operands = Operands { values, next: 0, is_indexed: false, has_bad_index: false };
+
     let mut rest = format;
     while let Some(percent) = rest.iter().position(|byte| *byte == b'%') {
         writer.push(&rest[..percent]);
@@ -28,6 +29,7 @@ pub(in crate::template) fn printf(
         }
     }
     writer.push(rest);
+
     if !operands.is_indexed && operands.next < values.len() {
         writer.push("%!(EXTRA ");
         writer.separated(&values[operands.next..], ", ", |writer, value| {
@@ -39,6 +41,7 @@ pub(in crate::template) fn printf(
         });
         writer.push(")");
     }
+
     let work = format.len() + writer.work;
     (out, work)
 }
@@ -80,6 +83,7 @@ impl Directive {
             }
             *rest = &rest[1..];
         }
+
         let mut index = take_index(rest);
         directive.width = take_count(rest, &mut index);
         let has_precision = matches!(rest, [b'.', _, ..]);
@@ -90,7 +94,9 @@ impl Directive {
             index = take_index(rest);
             directive.precision = take_count(rest, &mut index).or(Some(Count::Literal(0)));
         }
+
         index = index.or_else(|| take_index(rest));
+        // Indexes start at 1, so index 0 makes the directive print BADINDEX.
         directive.index = if is_misplaced { Some(0) } else { index };
         if let Some((verb, len)) = decode_rune(rest) {
             directive.verb = Some(verb);
@@ -110,12 +116,14 @@ impl Directive {
             Some(None) => writer.push("%!(BADWIDTH)"),
             None => {}
         }
+
         if let Some(precision) = self.precision {
             spec.precision = operands.count(precision).and_then(|count| count.try_into().ok());
             if spec.precision.is_none() {
                 writer.push("%!(BADPREC)");
             }
         }
+
         operands.seek(self.index);
         match self.verb {
             None => writer.push("%!(NOVERB)"),

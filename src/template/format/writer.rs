@@ -121,6 +121,7 @@ impl<'o> Writer<'o> {
                 true
             }
         };
+
         if !applies {
             self.wrong_verb(value, spec);
         }
@@ -146,6 +147,7 @@ impl<'o> Writer<'o> {
             (None, Some(_)) => ("[", " ", "]"),
             (None, None) => ("{", " ", "}"),
         };
+
         self.push(open);
         match (entries, len) {
             (Some(entries), _) => self.separated(entries, separator, |writer, (key, element)| {

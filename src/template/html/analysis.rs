@@ -146,13 +146,16 @@ impl<'p> Analysis<'p> {
         if self.depth > MAX_DEPTH {
             return Err("html/template: template is nested too deeply to be escaped".to_owned());
         }
+
         let (mut escaped, mut context) = (Vec::with_capacity(nodes.len()), Some(start));
         for node in nodes {
+            // The nodes after a `break` or `continue` never run, so they have no context.
             let Some(before) = context else { break };
             self.nodes += 1 + (node.site.end - node.site.start) / BYTES_PER_NODE;
             if self.nodes > MAX_NODES {
                 return Err("html/template: template is too large to be escaped".to_owned());
             }
+
             let (kind, after) = match &node.kind {
                 NodeKind::Block(block) => self.block(draft, block, node.site, before),
                 NodeKind::Include(include, data) => {
@@ -163,6 +166,7 @@ impl<'p> Analysis<'p> {
             escaped.push(Node { kind, site: node.site });
             context = after;
         }
+
         self.depth -= 1;
         Ok((escaped, context))
     }
@@ -237,6 +241,7 @@ fn leaf(
             context = context.entered();
             let kind =
                 escape(value, &context).map_err(|problem| draft.error(node.site, &problem))?;
+            // The printed value is an operand, so a `/` after it divides.
             if let Context::Script(js) | Context::Value(_, _, Content::Js(js)) = &mut context
                 && js.mode == Mode::Code
             {
@@ -260,11 +265,13 @@ fn escape(value: &Expr, context: &Context) -> Result<NodeKind, String> {
         "the block before this action decides whether it is in the path or the query of a URL; \
          move the \"?\" out of the block, or the action into it",
     )?;
+
     let mut value = value.clone();
     let stages = match &mut value.kind {
         ExprKind::Pipe(stages) => stages.as_mut_slice(),
         _ => std::slice::from_mut(&mut value),
     };
+
     let (count, mut drops_last) = (stages.len(), false);
     for (index, stage) in stages.iter_mut().enumerate() {
         let ExprKind::Call(Call { function, args, .. }) = &mut stage.kind else { continue };
@@ -279,6 +286,7 @@ fn escape(value: &Expr, context: &Context) -> Result<NodeKind, String> {
             *function = Function::lookup("print").unwrap_or(*function);
         }
     }
+
     if drops_last && let ExprKind::Pipe(stages) = &mut value.kind {
         stages.pop();
     }

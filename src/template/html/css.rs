@@ -71,6 +71,7 @@ impl Css {
             out.push_str(&text[..text.len() - rest.len()]);
             return text.len() - rest.len();
         }
+
         out.push_str(text);
         text.len()
     }
@@ -148,6 +149,7 @@ fn decode_escapes(mut text: &[u8]) -> Vec<u8> {
             out.push(byte);
             continue;
         }
+
         let (mut code, mut len) = (0, 0);
         for digit in text.iter().take(6).map_while(|byte| char::from(*byte).to_digit(16)) {
             if code * 16 + digit > u32::from(char::MAX) {
@@ -159,8 +161,10 @@ fn decode_escapes(mut text: &[u8]) -> Vec<u8> {
             out.extend(text.split_off_first());
             continue;
         }
+
         let decoded = char::from_u32(code).unwrap_or(char::REPLACEMENT_CHARACTER);
         out.extend(decoded.encode_utf8(&mut [0; 4]).bytes());
+        // In CSS, one whitespace character after a hex escape belongs to the escape.
         text = match &text[len..] {
             [b'\r', b'\n', rest @ ..] => rest,
             [space, rest @ ..] if space.is_ascii_whitespace() => rest,

@@ -143,9 +143,11 @@ impl Escaper {
                 (text.into(), StrType::String)
             }
         };
+
         // A filter can discard what it reads, so the output alone does not account for the work.
         machine.check_size(text.len())?;
         machine.spend(text.len() / 8)?;
+
         let is_html = trust == StrType::Html && self.language == Language::Plain;
         self.embedding.write(&self.language.encode(&text, trust == StrType::Url), is_html, out);
         Ok(())

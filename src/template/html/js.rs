@@ -81,11 +81,13 @@ impl Js {
     fn token(&mut self, before: &str, text: &str) -> Result<usize, &'static str> {
         let word = &text[..text.len() - text.trim_start_matches(is_word_part).len()];
         if !word.is_empty() {
+            // A keyword that names a property, as in `a.return / 2`, is an operand like any other.
             let is_property = before.ends_with(['.', '#']);
             let expects_operand = !is_property && precedes_operand(word);
             self.slash = if expects_operand { Slash::Regex } else { Slash::Division };
             return Ok(word.len());
         }
+
         let c = text.chars().next().unwrap_or_default();
         match (c, self.substitutions.last_mut()) {
             ('"' | '\'', _) => (self.mode, self.slash) = (Mode::String(c), Slash::Regex),
@@ -153,6 +155,7 @@ impl Js {
                 _ => {}
             }
         }
+
         if in_class {
             return Err("an action is inside [...] of a JavaScript regular expression, where it \
                         cannot be escaped; move it out of the brackets");
@@ -216,11 +219,13 @@ pub(super) fn encode_literal(text: &[u8], mode: Mode) -> Vec<u8> {
         // `//` would start a comment.
         return b"(?:)".to_vec();
     }
+
     let (by_code, by_backslash) = match mode {
         Mode::Regex => ("", "$()*-.?[]^{|}"),
         Mode::Template => ("`${}", ""),
         _ => ("`", ""),
     };
+
     let mut out = Vec::with_capacity(text.len());
     for (at, c, len) in runes(text) {
         match c {

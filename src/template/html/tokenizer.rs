@@ -117,6 +117,7 @@ fn tag(element: Element, position: InTag, text: &str) -> Result<Step, String> {
     let rest = if matches!(position, InTag::Name(_)) { text } else { text.trim_ascii_start() };
     let spaces = text.len() - rest.len();
     let Some(first) = rest.chars().next() else { return Ok((spaces, None)) };
+
     let in_tag = |position| Context::Tag(element, position);
     let (len, next) = match (position, first) {
         (InTag::BeforeName, '>') => (1, element.content()),
@@ -170,12 +171,14 @@ fn value(
     {
         return Err(format!("an unquoted attribute value contains {c}; put the value in quotes"));
     }
+
     if let Some(end) = end {
         let is_data_block = *content == Content::ScriptType && !is_javascript_type(value);
         let element = if is_data_block { Element::Other } else { element };
         let len = end + usize::from(quote.is_some());
         return Ok((len, Some(Context::Tag(element, InTag::BeforeName))));
     }
+
     // Attribute values are output unchanged, including comments.
     let (value, unused) = (decode_references(value), &mut String::new());
     match content {
@@ -229,6 +232,7 @@ pub(super) fn strip_tags(html: &str) -> String {
                 step
             }
         };
+
         rest = &rest[len..];
         context = next.unwrap_or(context);
     }

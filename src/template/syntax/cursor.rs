@@ -146,6 +146,7 @@ impl<'s> Cursor<'s> {
             0 => Ok((Kind::Close, len)),
             _ => Err("unclosed left paren".to_owned()),
         };
+
         match rest.as_bytes() {
             [] => Err("unclosed action".to_owned()),
             [b'}', b'}', ..] => close(2),

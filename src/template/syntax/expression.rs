@@ -70,13 +70,16 @@ impl<'s> Parser<'s> {
                 return Err(self.cursor.error("range can only initialize variables"));
             };
             self.cursor.consume(variable);
+
             let operator = self.cursor.peek().ok();
             let Some(operator) = operator.filter(|next| matches!(next.text, ":=" | "=" | ","))
             else {
+                // The variable is an operand, so it has to be parsed again as part of the pipeline.
                 self.cursor.position = before;
                 return Ok((variables, false));
             };
             self.cursor.consume(operator);
+
             variables.push(variable);
             if operator.text != "," {
                 return Ok((variables, operator.text == "="));
@@ -95,6 +98,7 @@ impl<'s> Parser<'s> {
             if next.ends_pipeline() {
                 break;
             }
+
             let head = self.operand(next, context)?;
             let is_constant =
                 matches!(head.kind, ExprKind::Constant(_) | ExprKind::Dot | ExprKind::Nil);
@@ -103,15 +107,18 @@ impl<'s> Parser<'s> {
             }
             let args = self.arguments()?;
             stages.push(self.apply(head, args, stages.last()));
+
             let next = self.cursor.peek()?;
             if next.text == "|" {
                 self.cursor.consume(next);
             }
         }
+
         if let Some(stage) = first_constant_stage {
             let message = format!("non executable command in pipeline stage {stage}");
             return Err(self.cursor.error(message));
         }
+
         if let [first, _, ..] = stages.as_slice() {
             let site = Site::new(first.site.start, self.cursor.position);
             return Ok(Expr { kind: ExprKind::Pipe(stages), site });
@@ -161,6 +168,7 @@ impl<'s> Parser<'s> {
         self.cursor.consume(first);
         let kind = if first.text == "(" { self.group()? } else { self.atom(first, context)? };
         let mut receiver = Expr { kind, site: Site::new(first.start, self.cursor.position) };
+
         let mut names = Vec::new();
         if first.kind == Kind::Field {
             names.push(first.text[1..].into());
@@ -173,6 +181,7 @@ impl<'s> Parser<'s> {
             self.cursor.consume(field);
             names.push(field.text[1..].into());
         }
+
         if names.is_empty() {
             return Ok(receiver);
         }
@@ -182,10 +191,12 @@ impl<'s> Parser<'s> {
                 .cursor
                 .error(format!("unexpected . after term {}", quote(first.text))));
         }
+
         // Go reports a path at its second part, if it has one.
         let end = self.cursor.position;
         let at = if receiver.site.end < end { receiver.site.end } else { first.start };
         receiver.site.at = if first.kind == Kind::Variable { at } else { first.start };
+
         let path = Path { receiver, names, args: Vec::new() };
         Ok(Expr {
             kind: ExprKind::Path(Box::new(path)),
@@ -204,6 +215,7 @@ impl<'s> Parser<'s> {
         let text = lexeme.text;
         let constant = |constant| ExprKind::Constant(Box::new(constant));
         let value = |value| constant(Constant { value: Some(value), integer: None });
+
         let kind = match lexeme.kind {
             Kind::Dot | Kind::Field => Ok(ExprKind::Dot),
             Kind::Number => number::number(text).map(constant),

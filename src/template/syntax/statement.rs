@@ -52,9 +52,11 @@ struct File<'s> {
 impl<'s> File<'s> {
     /// Parses the body of a `define` or `block` clause, or the top level if `clause` is `None`.
     fn definition(&mut self, name: Arc<str>, clause: Option<(&str, usize)>) -> Parsed<()> {
+        // A definition sees neither the variables nor the `range` that surround it.
         let outer_scope = mem::take(&mut self.parser.scope);
         let outer_includes = mem::take(&mut self.includes);
         let outer_in_range = mem::take(&mut self.in_range);
+
         let (body, stop) = self.nodes()?;
         let problem = match (stop, clause) {
             (Stop::EndOfSource, None) | (Stop::End, Some(_)) => None,
@@ -66,6 +68,7 @@ impl<'s> File<'s> {
         if let Some(problem) = problem {
             return Err(self.parser.cursor.error(problem));
         }
+
         self.in_range = outer_in_range;
         let scope = mem::replace(&mut self.parser.scope, outer_scope);
         let definition = Definition {

@@ -62,6 +62,7 @@ fn field(layout: &[u8]) -> Option<(Token, usize)> {
     let zeros = |unit, len| Some((Token::Number(unit, Padding::Zeros(len)), len));
     let spaces = |unit, len| Some((Token::Number(unit, Padding::Spaces(len)), len));
     let unpadded = |unit| Some((Token::Number(unit, Padding::None), 1));
+
     match layout {
         [b'2', b'0', b'0', b'6', ..] => zeros(Unit::Year, 4),
         [b'0', b'0', b'2', ..] => zeros(Unit::DayOfYear, 3),
@@ -70,6 +71,7 @@ fn field(layout: &[u8]) -> Option<(Token, usize)> {
         [b'0', digit @ b'1'..=b'5', ..] => zeros(reference_unit(*digit), 2),
         [digit @ b'1'..=b'5', ..] => unpadded(reference_unit(*digit)),
         [b'_', b'_', b'2', ..] => spaces(Unit::DayOfYear, 3),
+        // `_2006` is a literal underscore and the year, not a padded day.
         [b'_', b'2', rest @ ..] if !rest.starts_with(b"006") => spaces(Unit::Day, 2),
         [b'J', ..] => name(layout, b"January").map(|len| (Token::MonthName, len)),
         [b'M', b'S', b'T', ..] => Some((Token::ZoneName, 3)),

@@ -134,14 +134,17 @@ impl<'i> Reader<'i> {
             }
             _ => self.digits(1, 2)?,
         };
+
         let within = |min, max, what| match (min..=max).contains(&value) {
             true => Ok(value),
             false => Err(Problem::OutOfRange(what)),
         };
         match unit {
             Unit::Year => self.year = value,
+            // As in Go, two-digit years run from 1969 to 2068.
             Unit::YearOfCentury => self.year = value + if value >= 69 { 1900 } else { 2000 },
             Unit::Month => self.month = Some(within(1, 12, "month")?),
+            // `civil` checks the day, because its range depends on the month and the year.
             Unit::Day => self.day = Some(value),
             Unit::DayOfYear => self.day_of_year = Some(value),
             Unit::Hour => self.hour = within(0, 23, "hour")?,
@@ -216,9 +219,11 @@ impl<'i> Reader<'i> {
                 return Err("day-of-year does not match day");
             }
         }
+
         if !(1..=days_in(month, self.year)).contains(&day) {
             return Err("day out of range");
         }
+
         let hour = match (self.is_pm, self.hour) {
             (Some(true), hour @ ..12) => hour + 12,
             (Some(false), 12) => 0,
