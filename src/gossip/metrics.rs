@@ -102,6 +102,7 @@ fn gauges(families: &mut Families, snapshot: &Snapshot) {
             snapshot.position as f64,
         ),
     ];
+
     for (name, help, value) in gauges {
         families.gauge(&format!("alertmanager_{name}"), help, value);
     }
@@ -137,6 +138,7 @@ fn messages(families: &mut Families, snapshot: &Snapshot) {
             update_bytes_sent,
         ),
     ];
+
     for (name, help, full_state, update) in metrics {
         let values = [("full_state", full_state), ("update", update)];
         families.by_label(
@@ -146,6 +148,7 @@ fn messages(families: &mut Families, snapshot: &Snapshot) {
             &values,
         );
     }
+
     let help = "State changes discarded from the gossip queue because it was full.";
     families.counter("alertmanager_cluster_messages_pruned_total", help, snapshot.messages_pruned);
 }
@@ -193,10 +196,12 @@ fn peers(families: &mut Families, snapshot: &Snapshot) {
     for (name, help, value) in counters {
         families.counter(&format!("alertmanager_cluster_{name}"), help, value);
     }
+
     let alive: Vec<(&str, u64)> =
         membership.alive_messages.iter().map(|(peer, count)| (&**peer, *count)).collect();
     let help = "Announcements that a peer is alive, by the peer that they name.";
     families.by_label("alertmanager_cluster_alive_messages_total", help, "peer", &alive);
+
     let own = [
         (
             "tocsin_cluster_packets_dropped_total",
@@ -229,6 +234,7 @@ fn states(families: &mut Families, snapshot: &Snapshot) {
         let states = snapshot.cluster.states.iter();
         states.map(|(key, counters)| (key.as_str(), value(counters))).collect()
     };
+
     for (name, help, values) in [
         (
             "alertmanager_oversized_gossip_message_sent_total",
@@ -282,6 +288,7 @@ fn transport(families: &mut Families, tls: &TlsCounters) {
     for (name, help, value) in counters {
         families.counter(&format!("alertmanager_tls_transport_{name}"), help, value);
     }
+
     let help = "Failures to send a packet or open a stream to a peer over TLS.";
     let values = [("packet", tls.packet_write_errors), ("stream", tls.stream_write_errors)];
     families.by_label(

@@ -236,12 +236,14 @@ impl ClusterOptions {
         if let Some(peer) = self.peers.iter().find(|peer| !is_host_and_port(peer)) {
             return Err(GossipError::BadPeer(peer.clone()));
         }
+
         let mut rng = fastrand::Rng::with_seed(context.seed);
         let name = match self.peer_name.as_str() {
             "" => ulid((context.clock)(), &mut rng),
             name => name.to_owned(),
         };
         let name = if context.sorts_last { fallback_name(&name) } else { name };
+
         let mut options = PeerOptions::new(&name, listen, context.clock.clone(), rng.u64(..));
         options.cluster = cluster::Options {
             membership: self.membership(),

@@ -169,6 +169,7 @@ impl Peer {
         if name_len == 0 || name_len > MAX_NAME {
             return Err(GossipError::BadName(name_len));
         }
+
         let timeout = options.cluster.membership.tcp_timeout;
         let (mut transport, inbound) =
             Transport::bind(options.listen, &label, timeout, options.tls.take()).await?;
@@ -180,6 +181,7 @@ impl Peer {
         )?;
         transport.set_advertised(advertised);
         options.cluster.advertise = advertised;
+
         let peers: Arc<[String]> = options.cluster.peers.clone().into();
         let shared = Arc::new(Shared {
             changes: StateKey::ALL.map(|key| (key, Pending::default())).into(),
@@ -188,9 +190,11 @@ impl Peer {
         let started = Instant::now();
         let now = Now { elapsed: Duration::ZERO, wall: (options.clock)() };
         let cluster = Cluster::new(options.cluster, fastrand::Rng::with_seed(options.seed), now);
+
         let (commands, command_queue) = mpsc::channel(COMMAND_CAPACITY);
         let (reporter, reports) = mpsc::channel(REPORT_CAPACITY);
         let (viewer, view) = watch::channel(view_of(&cluster));
+
         let node = Node {
             cluster,
             transport,
@@ -207,6 +211,7 @@ impl Peer {
             only_tcp: HashSet::new(),
         };
         tokio::spawn(node.run(command_queue, inbound, reports));
+
         Ok(Self {
             commands,
             view,
@@ -372,10 +377,12 @@ impl Node {
             if self.has_left() {
                 break;
             }
+
             let mut due = self.started + self.cluster.next_timeout();
             if let Some((deadline, _)) = &self.leaving {
                 due = due.min(*deadline);
             }
+
             tokio::select! {
                 biased;
                 command = commands.recv() => match command {
@@ -392,6 +399,7 @@ impl Node {
                 () = tokio::time::sleep_until(due) => {}
             }
         }
+
         if let Some((_, done)) = self.leaving.take() {
             // The caller may have stopped waiting.
             done.send(()).ok();

@@ -118,6 +118,7 @@ impl StateReader {
                 exchange(connection, &self.label, &self.large, request).await
             }
         };
+
         match response {
             Ok(StreamMessage::PushPull(response)) => Ok(PulledState {
                 nodes: response.nodes.into_iter().map(|node| node.alive.node).collect(),

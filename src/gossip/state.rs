@@ -69,6 +69,8 @@ impl Entry {
                 if silence.id.is_empty() {
                     return Err(StateError::Missing("silence's id"));
                 }
+                // Merging does not use these times. They are converted only to reject an invalid
+                // silence.
                 time_or_epoch(silence.starts_at)?;
                 time_or_epoch(silence.ends_at)?;
                 (silence.id.into_bytes(), silence.updated_at, mesh.expires_at)
@@ -80,6 +82,7 @@ impl Entry {
                 (id, entry.timestamp, mesh.expires_at)
             }
         };
+
         Ok(Self {
             key,
             id: id.into(),
@@ -173,6 +176,7 @@ impl Replica {
         } else if self.bytes + entry.bytes.len() > self.max_bytes {
             return Merged::Full;
         }
+
         self.expiries.insert((entry.expires_at, entry.id.clone()));
         self.bytes += entry.bytes.len();
         let (id, expires_at) = (entry.id.clone(), entry.expires_at);

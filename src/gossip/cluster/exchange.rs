@@ -54,16 +54,19 @@ impl Cluster {
             _ => None,
         };
         tracing::debug!(component = "cluster", peer = %from, join = remote.join, "push/pull");
+
         if merge_first {
             self.merge_push_pull(now, &remote);
             self.merge_first = false;
         }
+
         let (user_state, rest) = self.full_state();
         let response = PushPull { join: false, nodes: self.members.node_states(), user_state };
         self.count_full_state_sent(response.user_state.len());
         if let Some(joiner) = joiner {
             self.queue_chunks(joiner, rest);
         }
+
         if !merge_first {
             self.merge_push_pull(now, &remote);
         }
@@ -117,6 +120,7 @@ impl Cluster {
                 self.next_chunk();
             }
         }
+
         self.drain_membership(now);
     }
 
@@ -141,6 +145,7 @@ impl Cluster {
             }
             Err(err) => Err(err),
         };
+
         let was_stale = outcome.is_ok() && std::mem::take(&mut self.merge_first);
         match (&outcome, join) {
             (outcome, Some(reason)) => {
@@ -151,7 +156,10 @@ impl Cluster {
                 tracing::debug!(component = "cluster", peer = %to, err, "push/pull failed");
             }
         }
+
         if was_stale {
+            // The request carried no state if it was possibly stale, so the peer needs a second
+            // exchange.
             self.exchange(to, None);
         }
     }
@@ -203,6 +211,7 @@ impl Cluster {
             );
             return;
         };
+
         let should_relay = part.data.len() <= MAX_GOSSIP_BYTES;
         for entry in decode_entries(key, part.data) {
             let merged = match entry {
@@ -218,6 +227,7 @@ impl Cluster {
                     continue;
                 }
             };
+
             match merged {
                 (Merged::Changed, entry) => {
                     if should_relay {

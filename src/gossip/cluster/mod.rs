@@ -227,6 +227,7 @@ impl Cluster {
             StateKey::ALL.map(|key| (key, Replica::new(key, options.retention, options.max_state)));
         let disconnected_for =
             options.last_contact.map_or(Duration::ZERO, |contact| now.wall.since(contact));
+
         let mut cluster = Self {
             states: states.into(),
             oversize: StateKey::ALL.map(|key| (key, Oversize::default())).into(),
@@ -250,6 +251,7 @@ impl Cluster {
             members,
             options,
         };
+
         cluster.drain_membership(now);
         cluster
     }
@@ -282,8 +284,10 @@ impl Cluster {
         let disconnected_for =
             self.last_contact.map_or(Duration::ZERO, |contact| now.wall.since(contact));
         self.merge_first |= disconnected_for > self.options.retention;
+
         self.members.handle_timeout(now.elapsed);
         self.drain_membership(now);
+
         if self.next_gc <= now.elapsed {
             self.next_gc = now.elapsed + GC_INTERVAL;
             for replica in self.states.values_mut() {
@@ -291,16 +295,19 @@ impl Cluster {
             }
             self.forget_failed_peers(now);
         }
+
         if self.next_reconnect.is_some_and(|due| due <= now.elapsed) {
             self.next_reconnect = Some(now.elapsed + self.options.reconnect_interval);
             self.reconnect(now);
         }
+
         if self.next_refresh <= now.elapsed {
             self.next_refresh = now.elapsed + self.options.refresh_interval;
             if !self.options.peers.is_empty() {
                 self.outputs.push_back(Output::Resolve);
             }
         }
+
         let members = self.members.member_count();
         self.settling.handle_timeout(now.elapsed, members);
         self.drain_membership(now);

@@ -57,6 +57,7 @@ impl Membership {
             ip_bytes: addr_bytes(addr.ip()),
             versions: VERSIONS.to_vec(),
         };
+
         let mut membership = Self {
             roster: Roster::new(Arc::clone(&node.name)),
             detector: Detector::new(Ticker::new(now, config.probe_interval, &mut rng)),
@@ -67,6 +68,7 @@ impl Membership {
             addr,
             rng,
         };
+
         membership.outbox.counters.alive_messages.insert(Arc::clone(&node.name), 1);
         membership.accept(now, Claim::alive(node));
         membership
@@ -81,6 +83,7 @@ impl Membership {
         for err in &decoded.errors {
             self.reject_packet(from, err);
         }
+
         for message in decoded.messages {
             let (detector, mut cx) = self.detector(now);
             match message {
@@ -93,6 +96,7 @@ impl Membership {
                     self.handle_accusation(now, State::Suspect, &accusation)
                 }
                 Message::Dead(accusation) => {
+                    // In memberlist, a node announces that it leaves by declaring itself dead.
                     let state =
                         if accusation.from == accusation.node { State::Left } else { State::Dead };
                     self.handle_accusation(now, state, &accusation);
@@ -120,6 +124,7 @@ impl Membership {
         if let Some(suspicion) = detector.handle_timeout(&mut cx) {
             self.handle_accusation(now, State::Suspect, &suspicion);
         }
+
         while let Some(node) = self.roster.pop_expired(now) {
             if node.state == State::Suspect {
                 self.accept(
@@ -131,12 +136,14 @@ impl Membership {
                 self.outbox.forget(&node.name);
             }
         }
+
         if self.gossip_ticker.tick(now, self.config.gossip_interval) && self.outbox.has_gossip() {
             let targets = self.roster.gossip_targets(now, &self.config);
             for target in sample(&mut self.rng, targets, self.config.gossip_nodes) {
                 self.outbox.send(target.addr, &[], &self.roster, &self.config);
             }
         }
+
         if self.push_pull_ticker.tick(now, self.push_pull_interval()) && !self.is_leaving() {
             let peer = sample(&mut self.rng, self.roster.healthy_peers(), 1).pop();
             self.outbox.outputs.extend(peer.map(|peer| Output::PushPull { to: peer.addr }));
@@ -317,6 +324,7 @@ impl Membership {
             // Only this node knows the truth about itself.
             Precedence::Same | Precedence::Newer if is_own => {
                 if claim.node.to_wire() != known.to_wire() {
+                    // Only a higher incarnation overrides the claim on the other peers.
                     let incarnation = claim.node.incarnation.saturating_add(1);
                     self.accept(now, Claim::alive(Node { incarnation, ..known.clone() }));
                     self.detector.penalize(1, &self.config);

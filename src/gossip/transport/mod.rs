@@ -98,6 +98,7 @@ impl Transport {
             inbound,
             dropped: AtomicU64::new(0),
         });
+
         let mut tasks = Vec::new();
         let (listener, kind) = match tls {
             None => {
@@ -111,6 +112,7 @@ impl Transport {
                 (listener, Kind::Tls(tls::Tls::new(tls)))
             }
         };
+
         let listening = listener.local_addr().map_err(listen)?;
         tasks.push(accept(listener, shared.clone(), kind.tls()));
         Ok((Self { shared, kind, listening, _tasks: tasks }, arrivals))
@@ -161,6 +163,7 @@ impl Transport {
                     }
                 }
             };
+
             match tokio::time::timeout(timeout, exchange).await {
                 Ok(outcome) => outcome,
                 Err(_) => Err(format!("no response within {timeout:?}")),
@@ -227,7 +230,9 @@ fn accept(
         let mut connections = tokio::task::JoinSet::new();
         loop {
             while connections.try_join_next().is_some() {}
+            // The slot is taken first, so that excess connections wait in the listen backlog.
             let Ok(slot) = slots.clone().acquire_owned().await else { return };
+
             let (connection, from) = match listener.accept().await {
                 Ok((connection, from)) => (connection, canonical(from)),
                 Err(err) => {
@@ -240,6 +245,7 @@ fn accept(
                     continue;
                 }
             };
+
             let (shared, tls) = (shared.clone(), tls.clone());
             connections.spawn(async move {
                 let outcome = match tls {

@@ -79,10 +79,12 @@ pub(super) async fn serve_request(
             return Err(err.to_string());
         }
     };
+
     let (sender, response) = oneshot::channel();
     if shared.inbound.send(Inbound::Stream { from, message, response: sender }).await.is_err() {
         return Err("this node is leaving".to_owned());
     }
+
     if let Ok(Some(response)) = response.await {
         let bytes = seal(response).await?;
         write(&mut connection, &bytes).await?;

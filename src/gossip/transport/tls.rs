@@ -206,6 +206,7 @@ impl Endpoint {
             self.handshake_log.inbound_failed(from, &err);
             err.to_string()
         })?;
+
         let mut decoder = FrameDecoder::default();
         let mut buffer = vec![0; READ_BUFFER];
         loop {
@@ -217,6 +218,7 @@ impl Endpoint {
             if len == 0 {
                 return Ok(());
             }
+
             decoder.push(&buffer[..len]);
             while let Some(frame) = decoder.next_frame().map_err(|err| err.to_string())? {
                 match frame {

@@ -27,12 +27,15 @@ pub fn decompress(data: &[u8], limit: usize) -> Result<Vec<u8>, WireError> {
     let chunk = (4 * data.len()).clamp(MIN_CHUNK, MAX_CHUNK);
     let mut plain = Vec::new();
     let mut rest = data;
+
     loop {
         let start = plain.len();
+        // One byte beyond the limit is enough to detect that the output exceeds it.
         plain.resize(start + chunk.min(limit + 1 - start), 0);
         let step = decoder.decode_bytes(rest, &mut plain[start..]);
         plain.truncate(start + step.consumed_out);
         rest = rest.get(step.consumed_in..).unwrap_or_default();
+
         WireError::check_size("decompressed message", plain.len(), limit)?;
         match step.status {
             Ok(LzwStatus::Done) => return Ok(plain),

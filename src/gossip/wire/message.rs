@@ -343,6 +343,7 @@ impl Message {
             Self::Dead(_) => kind::DEAD,
             Self::User(_) => kind::USER,
         });
+
         let mut writer = Writer::new(&mut bytes);
         match self {
             Self::Ping(ping) => ping.write(&mut writer),

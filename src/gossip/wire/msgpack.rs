@@ -164,6 +164,7 @@ impl<'a> Reader<'a> {
         limit: usize,
     ) -> Result<Option<Vec<u8>>, WireError> {
         let check = |len: usize| WireError::check_size(what, len, limit).map(|()| len);
+
         let count = match self.bytes.get(self.position) {
             Some(byte @ 0x90..=0x9f) => Some((1, usize::from(byte & 0x0f))),
             Some(0xdc) => Some((3, Reader::new(self.bytes, self.position + 1).number(2)? as usize)),
@@ -178,12 +179,14 @@ impl<'a> Reader<'a> {
             }
             return Ok(Some(bytes));
         }
+
         // Check the limit on truncated values too, so that the caller does not wait for data that
         // will be rejected.
         let start = self.position;
         match self.raw() {
             Ok(bytes) => bytes.map(|bytes| check(bytes.len()).map(|_| bytes.to_vec())).transpose(),
             Err(WireError::Truncated { needed }) => {
+                // The header of a str or bin is at most 5 bytes long.
                 check(needed.saturating_sub(start + 5))?;
                 Err(WireError::Truncated { needed })
             }
@@ -248,6 +251,7 @@ impl<'a> Reader<'a> {
             0xdf => 2 * self.number(4)? as usize,
             byte => return Err(WireError::Marker { byte, expected: "a value" }),
         };
+
         for _ in 0..values {
             self.skip(depth)?;
         }
