@@ -117,7 +117,9 @@ impl ConsulDiscovery {
         let watch_service = |service: &str| {
             self.clone().watch_service(service.to_owned(), datacenter.clone(), updates.clone())
         };
+
         let config = &self.config;
+        // A fixed list of services needs no catalog query.
         if !config.services.is_empty() && config.tags.is_empty() && config.filter.is_empty() {
             for service in &config.services {
                 tasks.spawn(watch_service(service));
@@ -125,11 +127,13 @@ impl ConsulDiscovery {
             while tasks.join_next().await.is_some() {}
             return;
         }
+
         let mut watched: BTreeMap<String, AbortHandle> = BTreeMap::new();
         let mut catalog = self.query("services", &["catalog", "services"], &config.filter);
         loop {
             let wanted = self.selected(self.next(&mut catalog).await);
             self.note_empty(&mut catalog, wanted.is_empty(), "services");
+
             let gone = watched.extract_if(.., |service, _| !wanted.contains(service));
             let gone = gone.map(|(service, task)| {
                 task.abort();
@@ -137,6 +141,7 @@ impl ConsulDiscovery {
             });
             let gone = gone.collect();
             updates.send(gone).await;
+
             // The set keeps an aborted task until it is joined.
             while tasks.try_join_next().is_some() {}
             for service in wanted {
@@ -181,16 +186,19 @@ impl ConsulDiscovery {
         let mut query =
             self.query("service", &["health", "service", &service], &self.config.health_filter);
         query.url.query_pairs_mut().extend_pairs(self.config.tags.iter().map(|tag| ("tag", tag)));
+
         let labels = LabelSet::from_iter([
             ("__meta_consul_service", &service),
             ("__meta_consul_dc", &datacenter),
         ]);
         // A service that only the catalog names may well have no instance that passes the filters.
         let is_expected = self.config.services.contains(&service);
+
         loop {
             let instances: Vec<Instance> = self.next(&mut query).await;
             let name = format!("service {service}");
             self.note_empty(&mut query, is_expected && instances.is_empty(), &name);
+
             let targets = instances
                 .iter()
                 .map(|instance| instance.target(&self.config.tag_separator))
@@ -259,6 +267,7 @@ impl ConsulDiscovery {
             self.metrics
                 .consul_duration
                 .observe(&["catalog", query.call], begin.elapsed().as_secs_f64());
+
             match response {
                 Ok((index, response)) => {
                     query.outage.succeeded();
@@ -285,6 +294,7 @@ impl ConsulDiscovery {
             url.query_pairs_mut()
                 .extend_pairs([("index", query.index.to_string()), ("wait", wait)]);
         }
+
         let mut request = Request::new(Method::GET, url, BLOCKING_WAIT + RESPONSE_TIMEOUT);
         request.max_response_bytes = MAX_BODY_BYTES;
         if !self.config.token.is_empty() {
@@ -295,6 +305,7 @@ impl ConsulDiscovery {
             token.set_sensitive(true);
             request.headers.insert("x-consul-token", token);
         }
+
         let response = self.client.send(request).await.map_err(|error| error.to_string())?;
         if response.status != StatusCode::OK {
             let body = String::from_utf8_lossy(&response.body);
@@ -308,6 +319,7 @@ impl ConsulDiscovery {
         if response.truncated {
             return Err(format!("the response is larger than {} MiB", MAX_BODY_BYTES >> 20));
         }
+
         let index = response
             .headers
             .get("x-consul-index")
@@ -325,6 +337,7 @@ impl Instance {
         let mut add = |name: &str, value: &str| {
             labels.push((format!("__meta_consul_{name}"), value.to_owned()))
         };
+
         // Separators at both ends let a regex match a tag in any position.
         let tags = service.tags.as_deref().unwrap_or_default().join(separator);
         add("tags", &format!("{separator}{tags}{separator}"));
@@ -336,6 +349,7 @@ impl Instance {
         add("service_port", &service.port.to_string());
         add("service_id", &service.id);
         add("health", self.health());
+
         for (prefix, values) in [
             ("metadata", &node.meta),
             ("service_metadata", &service.meta),
@@ -345,6 +359,7 @@ impl Instance {
                 add(&format!("{prefix}_{}", to_legacy_label_name(name)), value);
             }
         }
+
         LabelSet::from_pairs(&mut labels)
     }
 

@@ -116,9 +116,11 @@ impl DnsDiscovery {
         options.use_hosts_file = ResolveHosts::Never;
         options.server_ordering_strategy = ServerOrderingStrategy::UserProvidedOrder;
         let candidates = candidates(name, servers.search(), options.ndots)?;
+
         let mut builder = Resolver::builder_with_config(servers, TokioRuntimeProvider::default());
         *builder.options_mut() = options;
         let resolver = builder.build().map_err(|error| error.to_string())?;
+
         let mut failed = None;
         for candidate in candidates {
             match resolver.lookup(candidate.clone(), record_type(self.config.record_type)).await {
@@ -133,6 +135,7 @@ impl DnsDiscovery {
                 Err(error) => failed = Some(format!("{candidate}: {error}")),
             }
         }
+
         failed.map_or(Ok(Vec::new()), |error| {
             Err(format!(
                 "could not resolve {name:?}: at least one search domain failed on all servers: {error}"
@@ -201,6 +204,7 @@ fn group(config: &DnsSdConfig, name: &str, records: &[Record]) -> TargetGroup {
                 continue;
             }
         };
+
         let labels = labels.iter().map(|(name, value)| (*name, value.as_str()));
         let address = address(&host, port);
         let own = [(ADDRESS, address.as_str()), (META, name)];

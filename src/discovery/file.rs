@@ -118,8 +118,10 @@ impl FileDiscovery {
                 }
             }
         }
+
         self.is_unwatched = watcher.is_none();
         let Some(watcher) = watcher else { return };
+
         let directories: BTreeSet<&Path> =
             self.config.files.iter().map(|pattern| directory(pattern)).collect();
         for directory in directories {
@@ -165,6 +167,7 @@ impl FileDiscovery {
             let patterns = Vec::from_iter(self.config.files.iter().map(|it| it.to_string_lossy()));
             self.metrics.failures.list(&format!("file {}", patterns.join(", ")), "matches no file")
         });
+
         let mut updates = Vec::new();
         let mut before = std::mem::take(&mut self.known);
         let errors = std::mem::take(&mut self.errors);
@@ -203,6 +206,7 @@ impl FileDiscovery {
                 }
             }
         }
+
         for (path, known) in before {
             let name = path.display().to_string();
             updates.extend((0..known).map(|index| TargetGroup::gone(format!("{name}:{index}"))));

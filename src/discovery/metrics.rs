@@ -117,6 +117,7 @@ impl ManagerMetrics {
             "prometheus_sd_last_update_timestamp_seconds",
             "Unix time at which the targets were last published to the notifier.",
         );
+
         Ok(Self {
             failed_configs: register(registry, IntGauge::with_opts(failed)?)?,
             discovered_targets: register(registry, IntGaugeVec::new(targets, &["config"])?)?,

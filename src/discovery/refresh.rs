@@ -53,9 +53,11 @@ pub(super) async fn poll<F>(
     let mut _listed;
     loop {
         ticker.tick().await;
+
         let begin = Instant::now();
         let result = refresh().await;
         metrics.observe(begin.elapsed(), result.is_ok());
+
         _listed = result.as_ref().err().map(|error| metrics.list(error));
         match result {
             Ok(groups) => updates.send(groups).await,

@@ -132,6 +132,7 @@ fn yaml_group(value: &Value<'_>) -> Option<TargetGroup> {
         });
         (targets, labels)
     })?;
+
     Some(TargetGroup::new(
         String::new(),
         &targets,

@@ -83,10 +83,12 @@ fn in_cluster(
     })?;
     let server = Url::parse(&format!("https://{server}"))
         .map_err(|error| setup(format!("{server}: {error}")))?;
+
     let token = account.directory.join("token");
     // The client rereads the token for each request. Fail early if it is missing.
     std::fs::File::open(&token)
         .map_err(|source| unreadable("the pod's token", &token, source, position))?;
+
     let http_client = HttpClientConfig {
         authentication: Some(bearer(Source::File(token), position)),
         tls_config: TlsConfig {

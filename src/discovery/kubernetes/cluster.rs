@@ -77,6 +77,7 @@ impl Cluster {
                 self.changed_dependencies.insert(object_hash(kind, &key));
             }
         };
+
         match change {
             Change::Listed(objects) => {
                 let mut before = std::mem::take(known);
@@ -109,6 +110,7 @@ impl Cluster {
         if self.objects.values().any(Option::is_none) {
             return Vec::new();
         }
+
         let mut keys = std::mem::take(&mut self.changed);
         let changed_dependencies = std::mem::take(&mut self.changed_dependencies);
         if !changed_dependencies.is_empty() {
@@ -120,6 +122,7 @@ impl Cluster {
             });
             keys.extend(touched.map(|(key, _)| key.clone()));
         }
+
         let mut updates = Vec::new();
         for key in keys {
             let object = self.objects.get(&self.kind).and_then(|known| known.as_ref()?.get(&key));
@@ -129,6 +132,7 @@ impl Cluster {
                 );
                 continue;
             };
+
             let group = self.group(&key, object);
             let built = BuiltGroup { group: group.clone(), dependencies: self.dependencies.take() };
             let old = self.groups.insert(key, built);
@@ -145,6 +149,7 @@ impl Cluster {
         if !metadata.namespace.is_empty() {
             labels.meta("namespace", metadata.namespace.as_str());
         }
+
         let (prefix, targets) = match &object.body {
             Body::Pod(pod) => ("pod", pod::targets(self, metadata, pod, &mut labels)),
             Body::Endpoints(found) => {
@@ -158,11 +163,13 @@ impl Cluster {
             Body::Ingress(ingress) => ("ingress", ingress::targets(metadata, ingress, &mut labels)),
             Body::MetadataOnly => ("", Vec::new()),
         };
+
         if self.attach.namespace
             && let Some(namespace) = self.find(Kind::Namespace, &metadata.namespace)
         {
             labels.labels_and_annotations("namespace", &namespace.metadata);
         }
+
         let targets = targets.into_iter().map(Labels::build).collect();
         TargetGroup { source: format!("{prefix}/{key}"), targets, labels: labels.build() }
     }

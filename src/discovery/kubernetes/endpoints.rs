@@ -22,6 +22,7 @@ pub(super) fn targets(
         service::add(group, &object.metadata, service);
     }
     group.object("endpoints", metadata);
+
     let mut collector = TargetCollector::default();
     for subset in &endpoints.subsets {
         for port in &subset.ports {
@@ -71,6 +72,7 @@ pub(super) fn slice_targets(
 ) -> Vec<Labels> {
     group.meta("endpointslice_address_type", slice.address_type.as_str());
     group.object("endpointslice", metadata);
+
     let name = metadata.labels.get(SERVICE_NAME);
     if let Some((object, service)) =
         name.and_then(|name| cluster.find_service(&metadata.namespace, name))
@@ -80,6 +82,7 @@ pub(super) fn slice_targets(
             return Vec::new();
         }
     }
+
     let mut collector = TargetCollector::default();
     for endpoint in &slice.endpoints {
         for port in &slice.ports {
@@ -152,6 +155,7 @@ impl<'a> TargetCollector<'a> {
         if let Some(node) = node.filter(|_| cluster.attach.node) {
             cluster.add_node(node, &mut target);
         }
+
         let pod = to
             .filter(|to| to.kind == "Pod")
             .and_then(|to| cluster.find_pod(&to.namespace, &to.name));
@@ -163,6 +167,7 @@ impl<'a> TargetCollector<'a> {
                     pod::add_container(&mut target, container, is_init, own);
                 }
             }
+
             let backing = self.pods.iter_mut().find(|backing| std::ptr::eq(backing.pod, pod));
             match backing {
                 Some(backing) => backing.ports.extend(port.port),
@@ -172,6 +177,7 @@ impl<'a> TargetCollector<'a> {
                 }
             }
         }
+
         self.targets.push(target);
     }
 

@@ -43,10 +43,12 @@ fn current(fields: &mut Fields<'_>, position: &Position) -> Option<(Url, HttpCli
         names
     });
     let (cluster, user) = context?;
+
     let authentication = user.and_then(|user| {
         entry(fields, "users", "user", &user, |fields| credentials(fields, position))
     });
     let (authentication, certificate) = authentication.unwrap_or_default();
+
     let cluster = entry(fields, "clusters", "cluster", &cluster.unwrap_or_default(), |fields| {
         let server: Option<crate::config::Url> = fields.get_if_set("server");
         if server.is_none() {
@@ -60,14 +62,17 @@ fn current(fields: &mut Fields<'_>, position: &Position) -> Option<(Url, HttpCli
             position: position.clone(),
             ..TlsConfig::default()
         };
+
         let mut proxy = proxy_from_environment();
         if let Some(proxy_url) = fields.get_if_set("proxy-url") {
             proxy.address = ProxyAddress::Url { proxy_url, no_proxy: String::new() };
         }
+
         fields.rest();
         Some((server?.parsed().clone(), tls_config, proxy))
     });
     fields.rest();
+
     let (server, tls_config, proxy) = cluster??;
     let http_client = HttpClientConfig {
         authentication,
@@ -106,6 +111,7 @@ fn credentials(
     let programs = ["exec", "auth-provider", "as", "as-uid", "as-groups", "as-user-extra"];
     let help = "use a token, a username and password, or a client certificate";
     fields.reject(&programs, "not supported by tocsin", help);
+
     let token_file: Option<PathBuf> = fields.get_if_set("tokenFile");
     let token: Option<Secret> = fields.get_if_set("token");
     let (username, password) = (fields.text("username"), fields.get_if_set("password"));
@@ -117,6 +123,7 @@ fn credentials(
             position: position.clone(),
         })
     });
+
     let cert = data_or_file(fields, "client-certificate-data", "client-certificate");
     let key: Option<Source<String>> = data_or_file(fields, "client-key-data", "client-key");
     let key = key.map(|key| match key {
@@ -124,6 +131,7 @@ fn credentials(
         Source::File(path) => Source::File(path),
     });
     fields.rest();
+
     let certificate = cert.zip(key).map(|(cert, key)| ClientCertificate { cert, key });
     (token.map(|token| bearer(token, position)).or(basic), certificate)
 }

@@ -190,6 +190,7 @@ async fn connection(stream: impl AsyncRead + AsyncWrite + Unpin, state: &State) 
                 return;
             }
         }
+
         let lag = {
             let mut data = state.data();
             data.requests.push(head.clone());
@@ -199,11 +200,13 @@ async fn connection(stream: impl AsyncRead + AsyncWrite + Unpin, state: &State) 
             data.lag
         };
         tokio::time::sleep(lag).await;
+
         let request = MockRequest::read(&head);
         if request.parameters.contains_key("watch") {
             watch(&mut stream, state, &request, disconnects).await;
             return;
         }
+
         let list = list(&state.data(), &request).to_string();
         let response = format!(
             "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n{list}",
@@ -247,6 +250,7 @@ async fn watch(
             if data.is_down || data.disconnects > disconnects {
                 return;
             }
+
             if version < data.oldest {
                 let status =
                     json!({ "kind": "Status", "code": 410, "message": "too old resource version" });
@@ -261,11 +265,13 @@ async fn watch(
             text += &chunks(&json!({ "type": "BOOKMARK", "object": bookmark }));
             data.lag
         };
+
         tokio::time::sleep(lag).await;
         if stream.write_all(text.as_bytes()).await.is_err() || stream.flush().await.is_err() {
             return;
         }
         text.clear();
+
         if changed.changed().await.is_err() {
             return;
         }

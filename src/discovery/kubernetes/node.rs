@@ -14,6 +14,7 @@ pub(super) fn targets(metadata: &Metadata, node: &Node, group: &mut Labels) -> V
         group.meta(&format!("node_condition_{name}"), condition.status.to_lowercase());
     }
     group.object("node", metadata);
+
     let addresses = &node.status.addresses;
     let first = |kind: &str| addresses.iter().find(|address| address.kind == kind);
     let Some(NodeAddress { address, .. }) = ADDRESS_TYPES.into_iter().find_map(first) else {
@@ -24,6 +25,7 @@ pub(super) fn targets(metadata: &Metadata, node: &Node, group: &mut Labels) -> V
         );
         return Vec::new();
     };
+
     let mut target =
         Labels::of_target(address, Some(node.status.daemon_endpoints.kubelet_endpoint.port));
     target.plain("instance", &metadata.name);

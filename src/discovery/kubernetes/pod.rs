@@ -16,6 +16,7 @@ pub(super) fn targets(
         return Vec::new();
     }
     group.extend(&labels(cluster, metadata, pod));
+
     let mut targets = Vec::new();
     for (container, is_init) in containers(pod) {
         let statuses = if is_init {
@@ -25,6 +26,7 @@ pub(super) fn targets(
         };
         let id = statuses.iter().find(|status| status.name == container.name);
         let id = id.map_or("", |status| status.container_id.as_str());
+
         let mut add = |port: Option<&ContainerPort>| {
             let mut target =
                 Labels::of_target(&pod.status.pod_ip, port.map(|port| port.container_port));
@@ -74,9 +76,11 @@ pub(super) fn labels(cluster: &Cluster, metadata: &Metadata, pod: &Pod) -> Label
     labels.meta("pod_host_ip", pod.status.host_ip.as_str());
     labels.meta("pod_uid", metadata.uid.as_str());
     labels.object("pod", metadata);
+
     let Some(owner) = metadata.controller() else { return labels };
     labels.meta("pod_controller_kind", owner.kind.as_str());
     labels.meta("pod_controller_name", owner.name.as_str());
+
     let controller_of = |kind: Kind, wanted: &str| {
         let object = cluster.find(kind, &key(&metadata.namespace, &owner.name))?;
         object

@@ -163,10 +163,12 @@ impl Watcher {
             let mut request =
                 Request::new(Method::GET, self.collection.url(&parameters), RESPONSE_TIMEOUT);
             request.max_response_bytes = MAX_PAGE_BYTES;
+
             let response = self.access.client.send(request).await?;
             if response.status != StatusCode::OK {
                 return Err(error_from_response(&response));
             }
+
             bytes += response.body.len();
             let page = run_sized(response.body.len(), || serde_json::from_slice(&response.body));
             let page: List<'_> = page.map_err(|error| {
@@ -177,12 +179,14 @@ impl Watcher {
                 };
                 WatchError::Rejected(format!("list: {what}"))
             })?;
+
             let items = page.items.into_iter().flatten().map(|item| self.read(item));
             objects
                 .extend(run_sized(response.body.len(), || items.collect::<Result<Vec<_>, _>>())?);
             if bytes > MAX_LIST_BYTES || objects.len() > MAX_OBJECTS {
                 return Err(too_many());
             }
+
             if page.metadata.r#continue.is_empty() {
                 return Ok((page.metadata.resource_version, objects));
             }
@@ -205,12 +209,14 @@ impl Watcher {
             ("timeoutSeconds", seconds.as_str()),
         ];
         let request = Request::new(Method::GET, self.collection.url(&parameters), RESPONSE_TIMEOUT);
+
         let begin = Instant::now();
         let mut response = self.access.client.stream(request).await?;
         if response.status() != StatusCode::OK {
             return Err(error_from_response(&response.read_to_end().await?));
         }
         outage.reconnected();
+
         let mut buffer = BytesMut::new();
         let mut has_events = false;
         while let Some(line) =
@@ -219,6 +225,9 @@ impl Watcher {
             self.event(&line, cursor).await?;
             has_events = true;
         }
+
+        // A watch that ends at once counts as a failure. Otherwise tocsin would reconnect in a
+        // tight loop.
         if !has_events && begin.elapsed() < MIN_WATCH_DURATION {
             return Err(WatchError::Unavailable(
                 "the server closed the watch immediately".to_owned(),
@@ -234,6 +243,7 @@ impl Watcher {
             let status: Status = serde_json::from_str(event.object.get()).unwrap_or_default();
             return Err(failure(status.code, status.message));
         }
+
         let object = self.read(event.object)?;
         let version = object.metadata.resource_version.clone();
         match event.r#type.as_str() {
@@ -251,6 +261,7 @@ impl Watcher {
             // A bookmark only advances the resource version.
             _ => {}
         }
+
         if !version.is_empty() {
             cursor.version = version;
         }
@@ -281,6 +292,7 @@ async fn next_line(
             }
             return Ok(Some(line));
         }
+
         searched = buffer.len();
         if searched > MAX_EVENT_BYTES {
             return Err(WatchError::Rejected(format!(
@@ -288,6 +300,7 @@ async fn next_line(
                 MAX_EVENT_BYTES >> 20
             )));
         }
+
         match timeout_at(deadline, response.chunk()).await {
             Ok(chunk) => match chunk? {
                 Some(chunk) => buffer.extend_from_slice(&chunk),
