@@ -47,6 +47,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, DurationError> {
     if text == "0" {
         return Ok(Duration::ZERO);
     }
+
     let invalid = || DurationError::Invalid(text.to_owned());
     let mut rest = text;
     let mut next_unit = 0;
@@ -58,6 +59,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, DurationError> {
         }
         let number: u64 = rest[..digits].parse().map_err(|_overflow| DurationError::Range)?;
         rest = &rest[digits..];
+
         let letters = rest.find(|character: char| character.is_ascii_digit()).unwrap_or(rest.len());
         let unit = &rest[..letters];
         rest = &rest[letters..];
@@ -71,6 +73,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, DurationError> {
             return Err(invalid());
         }
         next_unit = index + 1;
+
         total = number
             .checked_mul(UNITS[index].1)
             .and_then(|millis| total.checked_add(millis))

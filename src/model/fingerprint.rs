@@ -40,6 +40,7 @@ impl Fingerprint {
                 text.clear();
                 labels.push_separated(text);
             }
+
             let [a, b, c, d] = &texts;
             let mut hashes = [OFFSET; 4];
             let steps = a.iter().zip(b).zip(c).zip(d);
@@ -52,10 +53,13 @@ impl Fingerprint {
                     add(hashes[3], &[*d]),
                 ];
             }
+
+            // The interleaved loop stops at the shortest set, so each hash is finished alone.
             found.extend(
                 hashes.into_iter().zip(&texts).map(|(hash, text)| Self(add(hash, &text[done..]))),
             );
         }
+
         found.extend(rest.iter().map(|labels| Self::of(labels)));
         found
     }

@@ -128,6 +128,7 @@ fn pattern(matcher: &SilenceMatcher) -> Option<MatcherMistake> {
         let fix = as_regex(matcher, regex).to_string();
         Some(MatcherMistake { kind: MistakeKind::Pattern, problem, fix })
     };
+
     if matcher.kind.is_regex() {
         let prefix = value.strip_suffix('*').filter(|prefix| prefix.len() > 2)?;
         if !prefix.chars().all(|character| character.is_alphanumeric() || "_-".contains(character))
@@ -137,6 +138,7 @@ fn pattern(matcher: &SilenceMatcher) -> Option<MatcherMistake> {
         let problem = format!("in {matcher}, * only repeats the character before it");
         return mistake(problem, &format!("{prefix}.*"));
     }
+
     let is_word = |part: &str| !part.is_empty() && part.trim() == part;
     let is_regex = (value.contains('|') && value.split('|').all(is_word))
         || value.contains(".*")

@@ -39,10 +39,12 @@ pub fn quote_with(text: &[u8], delimiter: char, ascii: bool) -> String {
                 _ => push_code(&mut quoted, 'U', 8, u32::from(character)),
             }
         }
+
         for byte in chunk.invalid() {
             push_code(&mut quoted, 'x', 2, u32::from(*byte));
         }
     }
+
     quoted.push(delimiter);
     quoted
 }
@@ -98,6 +100,7 @@ pub fn unquote_unit(text: &str, delimiter: char) -> Option<(Unit, &str)> {
     if first != '\\' {
         return Some((Unit::Char(first), characters.as_str()));
     }
+
     let escaped = characters.as_str();
     let letter = characters.next()?;
     let character = match letter {

@@ -66,6 +66,7 @@ impl Silence {
         if self.matcher_sets.is_empty() {
             return Err("invalid silence: at least one matcher set required".to_owned());
         }
+
         let invalid = |what: &str| Err(format!("invalid silence: {what}"));
         if let Err(error) = &self.matcher_sets.compiled().checked {
             return invalid(error);
@@ -83,6 +84,7 @@ impl Silence {
                     ));
                 }
             }
+
             let matchers = match compiled {
                 Ok(matchers) => matchers,
                 Err(error) => return invalid(&format!("{error}{}", advice(error))),

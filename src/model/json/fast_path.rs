@@ -87,6 +87,7 @@ impl<'a> Reader<'a> {
         let mut starts_at = None;
         let mut ends_at = None;
         let mut url = None;
+
         self.object(|reader| {
             let is_first = match reader.name()? {
                 "labels" => labels
@@ -106,6 +107,7 @@ impl<'a> Reader<'a> {
             };
             is_first.then_some(())
         })?;
+
         (length - self.rest.len() <= MAX_ALERT_BYTES).then_some(PostedAlert {
             labels: labels?,
             has_labels_field: true,
@@ -126,6 +128,7 @@ impl<'a> Reader<'a> {
         let sorted = &mut set.sorted;
         let labels = &mut set.labels;
         let mut count = 0;
+
         self.object(|reader| {
             if let Some(Cached { text, value: (name, range) }) = labels.get_mut(count)
                 && reader.consume(text)
@@ -145,6 +148,7 @@ impl<'a> Reader<'a> {
             count += 1;
             Some(())
         })?;
+
         labels.truncate(count);
         Some(sorted.finish())
     }

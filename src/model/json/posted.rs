@@ -80,9 +80,11 @@ impl PostedAlert {
         if ends_at < starts_at {
             return Err(AlertError::EndsBeforeStart);
         }
+
         if self.labels.is_empty() {
             return Err(AlertError::NoLabels);
         }
+
         let bad_name = |labels: &LabelSet| {
             // Outside classic mode only the empty name is invalid, and it sorts first.
             let count = if names == MatcherMode::Classic { usize::MAX } else { 1 };
@@ -99,11 +101,13 @@ impl PostedAlert {
         if let Some(name) = bad_name(&self.annotations) {
             return Err(AlertError::AnnotationName(name));
         }
+
         let bytes = self.labels.as_packed().len();
         if bytes > MAX_FIELD_BYTES {
             let name = self.labels.get("alertname").unwrap_or_default().chars().take(100).collect();
             return Err(AlertError::LabelsTooLong { name, bytes });
         }
+
         Ok(Alert {
             labels: self.labels,
             annotations: self.annotations,

@@ -25,6 +25,7 @@ pub fn decode_silence(body: &[u8]) -> Result<Silence, RequestError> {
             "matchers in body should have at least 1 items".to_owned(),
         ));
     }
+
     let matchers = matchers.into_iter().enumerate().map(|(index, matcher)| {
         let missing = |field: &str| RequestError::required(&format!("matchers.{index}.{field}"));
         Ok(SilenceMatcher::from(ApiMatcher {
@@ -34,6 +35,7 @@ pub fn decode_silence(body: &[u8]) -> Result<Silence, RequestError> {
             value: matcher.value.ok_or_else(|| missing("value"))?,
         }))
     });
+
     Ok(Silence {
         matcher_sets: vec![matchers.collect::<Result<_, _>>()?].into(),
         id: SmolStr::new(posted.id.unwrap_or_default()),

@@ -130,6 +130,7 @@ impl MatcherMode {
                 if utf8_result == raw {
                     return compiled(&raw?, "", compile).map(plain);
                 }
+
                 let utf8_result = utf8_result
                     .and_then(|utf8_result| compiled(&utf8_result, UTF8_ERROR_PREFIX, compile));
                 match (utf8_result, raw.and_then(|raw| compiled(&raw, "", compile))) {

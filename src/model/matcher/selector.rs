@@ -19,6 +19,7 @@ pub fn parse_selector(
         Matcher::new(MatchType::Equal, "alertname", name)
             .map_err(|error| MatcherError(error.to_string()))
     };
+
     if let Some((name, rest)) = text.split_once('{')
         && !has_operator(name)
         && (has_operator(rest) || rest.trim() == "}")
@@ -35,6 +36,7 @@ pub fn parse_selector(
         }
         return Ok(matchers);
     }
+
     // `Latency >= 5s` is a name, but `team=~(` is a broken matcher.
     let label = text.split(['=', '!']).next().unwrap_or_default().trim();
     let is_name = !has_operator(text) || label.contains(' ');

@@ -94,6 +94,7 @@ impl<'a> Lexer<'a> {
         let Some(next) = rest.chars().next() else {
             return Ok(None);
         };
+
         let (kind, length) = match next {
             '{' => (Kind::OpenBrace, 1),
             '}' => (Kind::CloseBrace, 1),
@@ -116,6 +117,7 @@ impl<'a> Lexer<'a> {
             }
             _ => (Kind::Bare, rest.find(is_reserved).unwrap_or(rest.len())),
         };
+
         let (text, columns) = self.take(length);
         Ok(Some(Token { kind, text, columns }))
     }

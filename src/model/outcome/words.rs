@@ -124,6 +124,7 @@ impl Judgment<'_> {
                 words = format!("{words} {} {result}.", at.pager);
             }
         }
+
         if matches!(self.facts.backup, AtBackup::Failed(_)) && self.outcome() != PageOutcome::Missed
         {
             words.push_str(" The backup's page has failed.");
@@ -142,6 +143,7 @@ impl Judgment<'_> {
             _ => ("a pager".to_owned(), "pager"),
         };
         let wait = format_duration(self.pager.map(|at| at.group_wait).unwrap_or_default());
+
         match self.reason {
             PageReason::BackupPaged(backup, cause) => {
                 format!("{}, so tocsin paged {}.", cause.past(), backup_names(backup))

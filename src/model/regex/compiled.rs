@@ -84,6 +84,7 @@ impl Regex {
             }
             None => (0, rewrite(&anchored, u64::MAX)?),
         };
+
         let program = OnceLock::new();
         let lazy_dfa = LazyDfa::default();
         if steps > MAX_PROGRAM_STEPS {
@@ -95,6 +96,7 @@ impl Regex {
                 program.get_or_init(|| Some(built));
             }
         }
+
         let fast_path = match rewritten.literals {
             Some(literals) => FastPath::Literals(literals),
             None if prefix == "^(?s:" && matches!(source, ".*" | "(.*)") => FastPath::Everything,

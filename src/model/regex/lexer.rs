@@ -208,6 +208,7 @@ impl<'a> Lexer<'a> {
             let class = class.ok_or_else(|| self.error(ErrorKind::ClassItem, start))?;
             return Ok(class.negated_if(negated));
         }
+
         let first = match self.bump() {
             None => return Err(self.error(ErrorKind::UnclosedClass, class_start)),
             Some('\\') => match self.escape(start)? {
@@ -223,6 +224,7 @@ impl<'a> Lexer<'a> {
                 if c == '\\' { self.escaped_code_point(self.position - 1)? } else { c.into() }
             }
         };
+
         if first > last {
             return Err(self.error(ErrorKind::ClassItem, start));
         }

@@ -181,6 +181,7 @@ impl RelabelConfig {
         if action == HashMod && self.modulus == 0 {
             return Err(RelabelError::NoModulus);
         }
+
         let target = self.target_label.as_str();
         let targets =
             matches!(action, Replace | HashMod | Lowercase | Uppercase | KeepEqual | DropEqual);
@@ -194,6 +195,7 @@ impl RelabelConfig {
         if !valid {
             return Err(RelabelError::BadTarget { target: target.to_owned(), action });
         }
+
         let replacement = self.replacement.as_str();
         if matches!(action, Lowercase | Uppercase | KeepEqual | DropEqual)
             && replacement != DEFAULT_REPLACEMENT
@@ -238,6 +240,7 @@ fn is_name_template(template: &str, names: NameValidation) -> bool {
     if names == NameValidation::Utf8 {
         return !template.is_empty();
     }
+
     let is_word = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_';
     let mut rest = template.as_bytes();
     while let [first, after @ ..] = rest {
@@ -249,6 +252,7 @@ fn is_name_template(template: &str, names: NameValidation) -> bool {
             }
             continue;
         }
+
         let (name, braced) = after.strip_prefix(b"{").map_or((after, false), |inner| (inner, true));
         let length = name.iter().take_while(|byte| is_word(byte)).count();
         rest = &name[length..];

@@ -47,6 +47,7 @@ pub fn decode_silence(bytes: &Bytes) -> Result<(Silence, Timestamp), StateError>
     let known = mesh.encoded_len();
     let expires_at = time_or_epoch(mesh.expires_at)?;
     let mut pb = mesh.silence.ok_or(StateError::Missing("silence"))?.upgraded();
+
     let carried = !pb.receiver_matcher_sets.is_empty();
     let mut matcher_sets = Vec::with_capacity(pb.matcher_sets.len());
     for set in &mut pb.matcher_sets {
@@ -57,6 +58,7 @@ pub fn decode_silence(bytes: &Bytes) -> Result<(Silence, Timestamp), StateError>
         let matchers = set.matchers.iter().map(|matcher| matcher_of(&pb.id, matcher));
         matcher_sets.push(matchers.collect::<Result<Vec<_>, _>>()?);
     }
+
     let silence = Silence {
         matcher_sets: matcher_sets.into(),
         starts_at: time_or_epoch(pb.starts_at)?,
@@ -123,6 +125,7 @@ fn mesh_of(silence: &Silence, expires_at: Timestamp) -> MeshSilence {
             })
             .collect(),
     });
+
     let pb = silencepb::Silence {
         id: silence.id.to_string(),
         starts_at: Some(silence.starts_at.into()),
@@ -150,6 +153,7 @@ pub fn decode_log_entry(bytes: &Bytes, by: NotifiedBy) -> Result<(LogKey, LogEnt
     let pb = mesh.entry.ok_or(StateError::Missing("entry"))?;
     let receiver = pb.receiver.ok_or(StateError::Missing("receiver"))?;
     let group_key = String::from_utf8(pb.group_key).map_err(|_bytes| StateError::GroupKey)?;
+
     let (kind, by) = match receiver.integration.strip_prefix(ESTIMATE_PREFIX) {
         Some(kind) => (kind.into(), NotifiedBy::Alertmanager),
         None => (receiver.integration.into(), by),
@@ -157,6 +161,7 @@ pub fn decode_log_entry(bytes: &Bytes, by: NotifiedBy) -> Result<(LogKey, LogEnt
     let integration =
         IntegrationId { receiver: receiver.group_name.into(), kind, index: receiver.idx };
     let key = LogKey { group_key: group_key.into(), integration };
+
     let data: ReceiverData = pb
         .receiver_data
         .into_iter()
@@ -164,6 +169,7 @@ pub fn decode_log_entry(bytes: &Bytes, by: NotifiedBy) -> Result<(LogKey, LogEnt
         .collect();
     let muted = BTreeSet::from_iter(pb.muted_alerts);
     let notified = |hashes: Vec<u64>| hashes.into_iter().filter(|hash| !muted.contains(hash));
+
     let entry = LogEntry {
         timestamp: time_or_epoch(pb.timestamp)?,
         expires_at: time_or_epoch(mesh.expires_at)?,
@@ -190,6 +196,7 @@ pub fn encode_log_entry(key: &LogKey, entry: &LogEntry) -> Bytes {
             (name.clone(), ReceiverDataValue { value: Some(value) })
         })
         .collect();
+
     let mark = if entry.by == NotifiedBy::Alertmanager { ESTIMATE_PREFIX } else { "" };
     let pb = Entry {
         group_key: key.group_key.as_bytes().to_vec(),
