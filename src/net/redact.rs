@@ -58,6 +58,7 @@ impl Redactor {
             }
             None => {}
         }
+
         for value in config.http_headers.iter().flat_map(|header| &header.values) {
             match value {
                 HeaderValue::Plain(_) => {}
@@ -68,6 +69,7 @@ impl Redactor {
                 }
             }
         }
+
         if let Some(ProxyAddress::Url { proxy_url, .. }) =
             config.proxy.as_ref().map(|proxy| &proxy.address)
         {
@@ -205,6 +207,7 @@ fn last_escape(text: &[u8]) -> Option<(usize, Vec<u8>)> {
         Some(char::from_u32(number(digits, radix)?)?.to_string().into_bytes())
     };
     let byte = |digits: [u8; 2]| Some(vec![u8::try_from(number(&digits, 16)?).ok()?]);
+
     match text {
         [.., b'\\', b't'] => Some((2, vec![b'\t'])),
         [.., b'\\', b'n'] => Some((2, vec![b'\n'])),

@@ -79,6 +79,7 @@ pub(super) async fn header_values(
     let name = HeaderName::from_bytes(header.name.as_bytes()).map_err(|_error| {
         SendError::Request(format!("http_headers: {:?} is not a valid header name", header.name))
     })?;
+
     let mut values = Vec::with_capacity(header.values.len());
     for value in &header.values {
         let text = match value {
@@ -88,6 +89,7 @@ pub(super) async fn header_values(
                 Secret::new(&read_file("http headers file", path).await?)
             }
         };
+
         let is_secret = !matches!(value, config::HeaderValue::Plain(_));
         let mut value = HeaderValue::from_bytes(text.expose().as_bytes()).map_err(|_error| {
             SendError::Request(format!(

@@ -124,6 +124,7 @@ impl SendError {
                 return Self::Refused;
             }
         }
+
         if resolving {
             // The outer errors only repeat the innermost one.
             Self::Resolve(causes(&error).last().map_or(text, ToString::to_string))

@@ -222,6 +222,7 @@ impl Inner {
                 None
             };
             let Some(target) = target else { return Ok(response) };
+
             let origin = origin.get_or_insert_with(|| request.url.clone());
             trusted = trusted && redirect::is_trusted(&target, origin);
             if !trusted {
@@ -248,6 +249,7 @@ impl Inner {
     ) -> Result<reqwest::Response, SendError> {
         let mut headers = request.headers.clone();
         headers.entry(header::USER_AGENT).or_insert_with(|| self.user_agent.clone());
+
         let mut token = None;
         if trusted && !headers.contains_key(header::AUTHORIZATION) {
             token = self.authenticate(&mut headers).await?;
@@ -257,14 +259,17 @@ impl Inner {
             Box::pin(signer.sign(&request.method, &mut request.url, &mut headers, &request.body))
                 .await?;
         }
+
         for header in &self.config.http_headers {
             for (name, value) in credentials::header_values(header).await? {
                 headers.append(name, value);
             }
         }
+        // The configured `http_headers` may hold credentials too, so this comes after them.
         if !trusted {
             redirect::strip_credentials(&mut headers);
         }
+
         let Request { method, url, body, body_is_optional, .. } = &*request;
         let sent = async {
             if *body_is_optional {
@@ -275,6 +280,7 @@ impl Inner {
         };
         debug_assert!(request.may_connect || self.transport.options.guards_connections);
         let response = connect_guard::run(request.may_connect, pin!(sent)).await?;
+
         if response.status() == StatusCode::UNAUTHORIZED
             && let (Some(tokens), Some(token)) = (&self.tokens, &token)
         {

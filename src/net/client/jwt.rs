@@ -32,6 +32,7 @@ pub(super) fn assertion(
         SignatureAlgorithm::RS384 => ("RS384", &signature::RSA_PKCS1_SHA384),
         SignatureAlgorithm::RS512 => ("RS512", &signature::RSA_PKCS1_SHA512),
     };
+
     let mut header = json!({ "alg": name, "typ": "JWT" });
     if !jwt.key_id.is_empty() {
         header["kid"] = Value::from(jwt.key_id.clone());
@@ -42,6 +43,7 @@ pub(super) fn assertion(
         URL_SAFE_NO_PAD.encode(header.to_string()),
         URL_SAFE_NO_PAD.encode(Value::Object(claims).to_string())
     );
+
     let key = rsa_key(key)?;
     let mut signature = vec![0; key.public_modulus_len()];
     key.sign(encoding, &SystemRandom::new(), signed.as_bytes(), &mut signature)

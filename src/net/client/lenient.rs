@@ -124,6 +124,7 @@ async fn read_response(
             let problem = "the response is not HTTP: check the port, and whether it needs https";
             return Err(SendError::Closed(problem.to_owned()));
         };
+
         let (mut headers, mut body, mut is_well_formed) = (HeaderMap::new(), Vec::new(), false);
         let rest = async {
             let is_complete = read_headers(input, &mut headers).await;
@@ -141,6 +142,8 @@ async fn read_response(
             }
         };
         tokio::time::timeout(REST_TIMEOUT, rest).await.ok();
+
+        // A 1xx response is followed by the final one.
         if !status.is_informational() {
             let mut response = Response::new(body);
             *response.status_mut() = status;

@@ -120,12 +120,15 @@ impl TokenSource {
             }
             Grant::ClientCredentials { .. } => self.client_credentials(secret).await,
         };
+
+        // The token endpoint's error may echo the client secret.
         let granted = granted.map_err(|error| {
             let text = if let SendError::Token(text) = error { text } else { error.to_string() };
             let mut redactor = Redactor::default();
             redactor.add_login(&self.config.client_id, secret);
             SendError::Token(redactor.redact(text).chars().take(500).collect())
         })?;
+
         let lifetime = granted
             .expires_in
             .as_ref()
@@ -207,6 +210,7 @@ fn parse_response(response: Response) -> Result<TokenResponse, SendError> {
     if !response.status.is_success() {
         return Err(SendError::Token(format!("{}: {}", response.status_text(), text.trim())));
     }
+
     let content_type = response
         .headers
         .get(header::CONTENT_TYPE)
@@ -227,6 +231,7 @@ fn parse_response(response: Response) -> Result<TokenResponse, SendError> {
         serde_json::from_slice(&response.body)
             .map_err(|error| SendError::Token(format!("cannot parse the response: {error}")))?
     };
+
     if !granted.error.is_empty() {
         return Err(SendError::Token(
             format!("{} {}", granted.error, granted.error_description).trim().to_owned(),

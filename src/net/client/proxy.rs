@@ -64,6 +64,7 @@ impl ProxyRule {
                         })
                         .transpose()
                 };
+
                 let exceptions =
                     any("NO_PROXY").map(|text| NoProxy::parse(&text)).unwrap_or_default();
                 Ok(Self {
@@ -139,6 +140,7 @@ impl NoProxy {
             if item == "*" {
                 return Self { everything: true, hosts: Vec::new() };
             }
+
             if let Some((ip, bits)) = item.split_once('/')
                 && let (Ok(ip), Ok(bits)) = (ip.parse(), bits.parse())
             {
@@ -149,6 +151,7 @@ impl NoProxy {
                 exceptions.hosts.push((Pattern::Ip(ip), None));
                 continue;
             }
+
             let (host, port) = match item.rsplit_once(':') {
                 Some((host, port)) => match port.parse() {
                     Ok(port) => (host, Some(port)),
@@ -160,6 +163,7 @@ impl NoProxy {
                 exceptions.hosts.push((Pattern::Ip(ip), port));
                 continue;
             }
+
             let host = host.strip_prefix('*').filter(|rest| rest.starts_with('.')).unwrap_or(host);
             let (domain, matches_apex) =
                 host.strip_prefix('.').map_or((host, true), |domain| (domain, false));

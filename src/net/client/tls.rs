@@ -112,6 +112,7 @@ pub(in crate::net) fn client_config(
             }
         },
     )?;
+
     let name = config.server_name.as_deref().map(server_name).transpose()?;
     let verifier = match (&material.ca, config.insecure_skip_verify) {
         (Some(ca), skip) => {
@@ -128,6 +129,7 @@ pub(in crate::net) fn client_config(
         (None, true) => Verifier::insecure(Arc::clone(&provider)),
         (None, false) => Verifier::system(Arc::clone(&provider), name),
     };
+
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_protocol_versions(&versions)
         .map_err(|error| error.to_string())?
@@ -153,6 +155,7 @@ pub(in crate::net) fn client_config(
             builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(pair)))
         }
     };
+
     if http2 {
         tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     } else {

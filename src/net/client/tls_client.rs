@@ -58,6 +58,7 @@ impl TlsClient {
     async fn current(&self) -> Arc<ClientConfig> {
         let config = self.config.clone();
         let read = tokio::task::spawn_blocking(move || TlsMaterial::read(&config)).await;
+
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
         let last_error = match read {
             Ok(Ok(material)) if material == current.material => None,
@@ -75,6 +76,8 @@ impl TlsClient {
             Ok(Err(unreadable)) => Some(unreadable.at(&self.config.position).to_string()),
             Err(error) => Some(error.to_string()),
         };
+
+        // Log each error once, not for every connection.
         if current.last_error != last_error {
             if let Some(error) = &last_error {
                 tracing::error!(component = "tls", err = %error, "Failed to reload TLS files; keeping the previous ones");

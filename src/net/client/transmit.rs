@@ -61,6 +61,7 @@ pub(super) async fn transmit_leniently(
             SendError::from_reqwest(error)
         })
     };
+
     let (response, is_well_formed) = sent.map_err(|error| blame_proxy(transport, url, error))?;
     if is_well_formed {
         transport.malformed.remove(url);
@@ -94,12 +95,14 @@ async fn prepare(
     if !matches!(url.scheme(), "http" | "https") {
         return Err(SendError::Request(format!("unsupported protocol scheme {:?}", url.scheme())));
     }
+
     let route = transport.route(url).await?;
     // SigV4 sets `Host` to sign it. Over HTTP/2, it would duplicate the URL's host.
     headers.remove(header::HOST);
     if let Some(host) = route.host {
         headers.insert(header::HOST, host);
     }
+
     let request = route.client.client.request(method.clone(), route.url).build();
     let mut request = request.map_err(SendError::from_reqwest)?;
     // The builder has turned credentials in the URL into a header.
@@ -107,6 +110,7 @@ async fn prepare(
         headers.entry(header::AUTHORIZATION).or_insert(login);
     }
     *request.headers_mut() = headers;
+
     // A GET without a body must not send `Content-Length: 0`.
     if !body.is_empty() || !matches!(*method, Method::GET | Method::HEAD) {
         *request.body_mut() = Some(body.into());

@@ -101,6 +101,7 @@ impl ServerCertVerifier for Verifier {
             }
             Trust::System => system_roots(),
         };
+
         let parsed = ParsedCertificate::try_from(end_entity)?;
         let verify_chain = |anchors: &RootCertStore, intermediates: &[CertificateDer<'_>]| {
             let algorithms = self.algorithms().all;
@@ -122,6 +123,7 @@ impl ServerCertVerifier for Verifier {
         } else {
             verify_chain(&roots.anchors, intermediates)?;
         }
+
         verify_server_name(&parsed, self.name.as_ref().unwrap_or(dialled))?;
         Ok(ServerCertVerified::assertion())
     }

@@ -177,6 +177,7 @@ impl ListenerShare {
         let now = Instant::now();
         let max = self.shared.max;
         let mut state = self.shared.lock();
+
         if !state.has_capacity(self.listener, max) {
             if !may_evict
                 && state.last_eviction.is_none_or(|at| now.duration_since(at) > OVERLOAD_WINDOW)
@@ -184,6 +185,7 @@ impl ListenerShare {
                 return None;
             }
             state.evict(max, now);
+
             if state
                 .last_warning
                 .is_none_or(|last_warning| now.duration_since(last_warning) > WARNING_INTERVAL)
@@ -198,6 +200,7 @@ impl ListenerShare {
             }
             return None;
         }
+
         let id = state.next;
         state.next += 1;
         state.listeners[self.listener].open += 1;

@@ -67,6 +67,7 @@ impl Listener {
                 } else {
                     bind_tcp(host, *port).await
                 };
+
                 let failed = |source| NetError::Listen { address: address.to_string(), source };
                 let listener = bound.map_err(failed)?;
                 let address = listener.local_addr().map_err(failed)?.to_string();
@@ -196,6 +197,7 @@ fn take(
 ) -> Result<Listener, NetError> {
     let failed = |source| NetError::Activation { index, source };
     let missing = || failed(io::Error::other("already taken"));
+
     // A failed take does not consume the descriptor, so TCP can be tried next.
     if let Ok(unix) = descriptors.take_unix_listener(index) {
         let unix = unix.ok_or_else(missing)?;
@@ -210,6 +212,7 @@ fn take(
             Socket::Unix { listener: UnixListener::from_std(unix).map_err(failed)?, _file: None };
         return Ok(Listener::new(socket, address, limit));
     }
+
     let tcp = descriptors.take_tcp_listener(index).map_err(failed)?.ok_or_else(missing)?;
     tcp.set_nonblocking(true).map_err(failed)?;
     let listener = TcpListener::from_std(tcp).map_err(failed)?;

@@ -32,6 +32,7 @@ pub(super) fn resolve(
     let files = SharedFiles::locate(&env);
     let chosen = config.profile.clone().or_else(|| env("AWS_PROFILE"));
     let profile = chosen.clone().unwrap_or_else(|| "default".to_owned());
+
     let region = match config
         .region
         .clone()
@@ -44,6 +45,7 @@ pub(super) fn resolve(
              the profile of the AWS config file",
         )?,
     };
+
     if let Some(keys) = &config.keys {
         let keys = Credentials::new(keys.access_key.clone(), keys.secret_key.expose(), None);
         return Ok((region, CredentialSource::Fixed(keys)));
@@ -51,6 +53,7 @@ pub(super) fn resolve(
     if config.profile.is_some() {
         return Ok((region, CredentialSource::Fixed(files.credentials(&profile)?)));
     }
+
     let first = |names: [&str; 2]| names.iter().find_map(|name| env(name));
     let access_key = first(["AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY"]);
     let secret_key = first(["AWS_SECRET_ACCESS_KEY", "AWS_SECRET_KEY"]);
@@ -58,6 +61,7 @@ pub(super) fn resolve(
         let keys = Credentials::new(access_key, &secret_key, env("AWS_SESSION_TOKEN"));
         return Ok((region, CredentialSource::Fixed(keys)));
     }
+
     if let (Some(token_file), Some(role_arn)) =
         (env("AWS_WEB_IDENTITY_TOKEN_FILE"), env("AWS_ROLE_ARN"))
     {
@@ -71,6 +75,7 @@ pub(super) fn resolve(
             },
         ));
     }
+
     let missing = match files.credentials(&profile) {
         Ok(credentials) => return Ok((region, CredentialSource::Fixed(credentials))),
         Err(error) if chosen.is_some() => return Err(error),
@@ -127,12 +132,14 @@ impl SharedFiles {
         if profile.is_empty() {
             return Err(format!("failed to get shared config profile: {location} does not exist"));
         }
+
         if let (Some(access_key), Some(secret_key)) =
             (profile.remove("aws_access_key_id"), profile.remove("aws_secret_access_key"))
         {
             let token = profile.remove("aws_session_token");
             return Ok(Credentials::new(access_key, &secret_key, token));
         }
+
         let unsupported = [
             "role_arn",
             "credential_process",

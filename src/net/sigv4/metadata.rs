@@ -45,6 +45,7 @@ impl Metadata {
         let parse = |url: &str| {
             Url::parse(url).map_err(|error| format!("metadata service {url:?}: {error}"))
         };
+
         let container = env("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")
             .map(|path| format!("http://169.254.170.2{path}"))
             .or_else(|| env("AWS_CONTAINER_CREDENTIALS_FULL_URI"));
@@ -60,6 +61,7 @@ impl Metadata {
                 authorization: file.or_else(text),
             }));
         }
+
         if env("AWS_EC2_METADATA_DISABLED")
             .is_some_and(|disabled| disabled.eq_ignore_ascii_case("true"))
         {
@@ -93,11 +95,13 @@ impl Metadata {
                 Self::Instance { endpoint } => instance(transport, endpoint).await,
             }
         };
+
         let response = tokio::time::timeout(TIMEOUT, request).await;
         let response = response.unwrap_or_else(|_elapsed| Err("request timed out".to_owned()));
         let response = response.map_err(|error| {
             format!("could not get SigV4 credentials: none are configured, and the metadata service at {} failed: {error}", self.url())
         })?;
+
         let keys: CredentialsResponse = serde_json::from_slice(&response).map_err(|_error| {
             format!("the metadata service at {} sent no credentials", self.url())
         })?;

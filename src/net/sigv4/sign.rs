@@ -89,16 +89,19 @@ pub(in crate::net) fn authorization(
         canonical_query(url),
         hex(digest::digest(&digest::SHA256, body).as_ref()),
     );
+
     let time = amz_date(now);
     let day = time.get(..8).unwrap_or(&time);
     let scope = format!("{day}/{region}/{service}/aws4_request");
     let hashed = hex(digest::digest(&digest::SHA256, canonical.as_bytes()).as_ref());
     let to_sign = format!("AWS4-HMAC-SHA256\n{time}\n{scope}\n{hashed}");
+
     let secret = format!("AWS4{}", credentials.secret_key.expose());
     let key = [day, region, service, "aws4_request"]
         .iter()
         .fold(secret.into_bytes(), |key, part| mac(&key, part));
     let signature = hex(&mac(&key, &to_sign));
+
     let access_key = &credentials.access_key;
     format!(
         "AWS4-HMAC-SHA256 Credential={access_key}/{scope}, SignedHeaders={names}, Signature={signature}"

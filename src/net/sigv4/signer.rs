@@ -137,6 +137,7 @@ impl Signer {
                 return Err("no credential provider is configured".to_owned());
             }
         };
+
         match (&self.role, &self.sts) {
             (Some(role), Some(sts)) => {
                 let fields = role.fields.iter().map(|(name, value)| (&**name, &**value));

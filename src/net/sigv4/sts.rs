@@ -67,11 +67,13 @@ impl Sts {
             let scope = Scope { credentials, region, service: "sts", now };
             sign_headers(scope, &Method::POST, endpoint, &mut headers, &body)?;
         }
+
         let failed =
             |error: crate::net::SendError| format!("cannot reach STS at {endpoint}: {error}");
         let response =
             transmit(transport, &Method::POST, endpoint, headers, body).await.map_err(failed)?;
         let response = read(response, MAX_RESPONSE_BYTES).await.map_err(failed)?;
+
         let text = String::from_utf8_lossy(&response.body);
         if !response.status.is_success() {
             let code = element(&text, "Code").unwrap_or_default();

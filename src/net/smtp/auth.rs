@@ -32,6 +32,7 @@ pub(super) fn choose<'a>(
         }
         problems.push("auth_xoauth2 is set, but the server does not offer XOAUTH2".to_owned());
     }
+
     for mechanism in offered.split_ascii_whitespace() {
         let problem = match (mechanism, password, secret) {
             ("CRAM-MD5", _, Some(secret)) => return Ok(Mechanism::CramMd5 { username, secret }),
@@ -48,6 +49,7 @@ pub(super) fn choose<'a>(
         };
         problems.push(problem);
     }
+
     Err(if problems.is_empty() { "the server offers none".to_owned() } else { problems.join("; ") })
 }
 
@@ -91,6 +93,7 @@ impl Mechanism<'_> {
             let was_sent = std::mem::replace(is_sent, true);
             return Ok(if was_sent { String::new() } else { xoauth2_response(username, token) });
         }
+
         let challenge = STANDARD
             .decode(challenge.trim())
             .map_err(|_error| problem("the challenge is not base64"))?;

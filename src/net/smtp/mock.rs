@@ -105,9 +105,11 @@ async fn run_session<S: AsyncRead + AsyncWrite + Unpin>(
         };
         reply.to_owned()
     };
+
     if behaviour.implicit_tls || !encrypted {
         write_line(stream, &configured("greeting", "220 mock ESMTP")).await?;
     }
+
     let mut challenges = behaviour.challenges.iter();
     let mut in_data = false;
     let mut in_auth = false;
@@ -120,6 +122,7 @@ async fn run_session<S: AsyncRead + AsyncWrite + Unpin>(
         let line = line.trim_end_matches(['\r', '\n']).to_owned();
         heard.lock().expect("the lock is not poisoned").push(line.clone());
         let word = line.split(' ').next().unwrap_or_default().to_ascii_uppercase();
+
         if in_data {
             has_long_line |= line.len() > 998;
             if line == "." {
@@ -129,6 +132,7 @@ async fn run_session<S: AsyncRead + AsyncWrite + Unpin>(
             }
             continue;
         }
+
         let reply = match word.as_str() {
             "*" => "501 given up".to_owned(),
             _ if in_auth || word == "AUTH" => match challenges.next() {
@@ -148,6 +152,7 @@ async fn run_session<S: AsyncRead + AsyncWrite + Unpin>(
             other => configured(&line, &configured(other, "250 fine")),
         };
         in_data = word == "DATA" && reply.starts_with("354");
+
         write_line(stream, &reply).await?;
         match word.as_str() {
             "QUIT" => return Some(false),

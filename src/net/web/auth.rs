@@ -82,6 +82,7 @@ impl WebAuth {
         if !self.is_required() {
             return Ok(());
         }
+
         let inner = &*self.0;
         let (user, password) = authorization.and_then(credentials).ok_or(Unauthorized)?;
         // For an unknown user, check against another user's hash, so that timing does not reveal
@@ -92,10 +93,12 @@ impl WebAuth {
             .get(&user)
             .or_else(|| inner.users.values().nth(name_hash % inner.users.len()));
         let hash = hash.ok_or(Unauthorized)?.expose();
+
         let key = cache_key(&user, hash, password.expose());
         if let Some(cached) = inner.cached(&user, &key) {
             return cached;
         }
+
         let queue =
             usize::try_from(inner.hasher.hash_one((&user, from)) >> 1).unwrap_or(0) % QUEUES;
         let queue_permit = Arc::clone(&inner.queues[queue]).acquire_owned().await;
@@ -104,16 +107,19 @@ impl WebAuth {
         if let Some(cached) = inner.cached(&user, &key) {
             return cached;
         }
+
         let inner = Arc::clone(&self.0);
         let hash = hash.to_owned();
         // The permits move into the task, because bcrypt keeps running if the client disconnects.
         let compare = move || {
             let _permits = (queue_permit, bcrypt_permit);
             let is_valid = bcrypt::verify(password.expose(), &hash).unwrap_or(false);
+            // An unknown user was checked against another user's hash, and must never pass.
             let is_valid = is_valid && inner.users.contains_key(&user);
             inner.remember(user, key, is_valid);
             is_valid
         };
+
         if tokio::task::spawn_blocking(compare).await.unwrap_or(false) {
             Ok(())
         } else {

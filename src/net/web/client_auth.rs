@@ -40,6 +40,7 @@ pub(super) fn verifier(
             Some(builder.build().map_err(|error| error.to_string())?)
         }
     };
+
     Ok(Some(Arc::new(AllowedClients {
         mandatory: matches!(kind, ClientAuth::RequireAny | ClientAuth::RequireAndVerify),
         ca,

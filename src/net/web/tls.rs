@@ -122,6 +122,7 @@ impl TlsServer {
         let inner = Arc::clone(&self.0);
         let read =
             self.0.rereader.run("the TLS files", move || TlsMaterial::read(&inner.config)).await;
+
         let mut current = self.0.current.lock().unwrap_or_else(PoisonError::into_inner);
         let last_error = match read {
             Some(Ok(material)) if material == current.material => None,
@@ -138,6 +139,8 @@ impl TlsServer {
             Some(Err(error)) => Some(error.to_string()),
             None => return Arc::clone(&current.server),
         };
+
+        // Log each error once, not for every connection.
         if current.last_error != last_error {
             if let Some(error) = &last_error {
                 tracing::error!(component = self.0.component, err = %error, "Failed to reload TLS files; keeping the previous ones");
@@ -198,6 +201,7 @@ fn server_config(
                 "tls_server_config: max_version is below min_version".to_owned()
             }
         })?;
+
     let needs_ca =
         matches!(config.client_auth, ClientAuth::VerifyIfGiven | ClientAuth::RequireAndVerify);
     let roots = match &material.client_ca {
@@ -217,9 +221,11 @@ fn server_config(
         &provider,
     )
     .map_err(|error| format!("client CA: {error}"))?;
+
     let chain =
         pem::certificates(&material.cert).map_err(|error| format!("certificate: {error}"))?;
     let key = pem::private_key(&material.key).map_err(|error| format!("key: {error}"))?;
+
     let builder = ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&versions)
         .map_err(|error| error.to_string())?;
@@ -253,6 +259,7 @@ fn provider(config: &ServerTls) -> Result<CryptoProvider, String> {
             );
         }
     }
+
     if !config.curve_preferences.is_empty() {
         let known = aws_lc_rs::ALL_KX_GROUPS;
         let find =
