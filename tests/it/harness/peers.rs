@@ -7,7 +7,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 
-use super::{Api, Release, eventually, free_addr, free_port, plain_client, program};
+use super::{Api, Release, eventually, free_addr, free_port, plain_client, program, send_signal};
 
 /// Debian's builds read their templates and web assets from `/usr/share/prometheus`. The package is
 /// only unpacked, so its copy is bind-mounted there, in a private mount namespace.
@@ -37,8 +37,7 @@ fn spawn(program: &Path, directory: &Path, arguments: &[String]) -> Child {
 
 async fn terminate(child: &mut Option<Child>) {
     if let Some(mut child) = child.take() {
-        let id = child.id().expect("a running peer").to_string();
-        assert!(Command::new("kill").args(["-TERM", &id]).status().await.expect("kill").success());
+        send_signal(child.id().expect("a running peer"), "TERM");
         child.wait().await.expect("the process exits");
     }
 }

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 
-use super::{Api, DEADLINE, eventually, free_port, plain_client};
+use super::{Api, DEADLINE, eventually, free_port, plain_client, send_signal};
 
 #[derive(Debug, Default)]
 struct Launch {
@@ -260,9 +260,7 @@ impl Tocsin {
 
     /// Sends a signal by name.
     pub(crate) async fn signal(&self, name: &str) {
-        let status =
-            Command::new("kill").arg(format!("-{name}")).arg(self.id().to_string()).status().await;
-        assert!(status.expect("kill").success());
+        send_signal(self.id(), name);
         if name == "STOP" {
             // The other threads keep running until one thread has handled the signal.
             eventually("the process is suspended", || async {

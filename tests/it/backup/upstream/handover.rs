@@ -3,10 +3,11 @@
 
 use reqwest::Method;
 use serde_json::{Value, json};
-use tokio::process::Command;
 
 use super::{active_silences, alertmanager_yml, fallback, only_silence, push, silence};
-use crate::harness::{Alertmanager, Api, Release, Sink, Tocsin, ago, eventually, free_addr};
+use crate::harness::{
+    Alertmanager, Api, Release, Sink, Tocsin, ago, eventually, free_addr, send_signal,
+};
 
 const HANDED_OVER: &str = "Handed a silence over";
 
@@ -25,17 +26,10 @@ async fn expire_silence(at: &Api, silence: &Value) {
     assert_eq!(at.request(Method::DELETE, &path).send().await.expect("a response").status(), 200);
 }
 
-async fn signal(alertmanagers: &[Alertmanager], name: &str) {
-    let pids = alertmanagers.iter().map(|alertmanager| alertmanager.id().to_string());
-    assert!(
-        Command::new("kill")
-            .arg(format!("-{name}"))
-            .args(pids)
-            .status()
-            .await
-            .expect("kill")
-            .success()
-    );
+fn signal(alertmanagers: &[Alertmanager], name: &str) {
+    for alertmanager in alertmanagers {
+        send_signal(alertmanager.id(), name);
+    }
 }
 
 async fn wait_for_fallback(hook: &Sink) {
@@ -85,7 +79,7 @@ impl Deployment {
 
     /// Suspends the Alertmanagers, fires an alert, and silences it in the second sidecar.
     async fn silence_during_outage(&self) {
-        signal(&self.alertmanagers, "STOP").await;
+        signal(&self.alertmanagers, "STOP");
         for tocsin in &self.tocsins {
             push(tocsin, "Down", 3600).await;
         }
@@ -97,7 +91,7 @@ impl Deployment {
     /// Resumes the Alertmanagers. They end up with one silence, and expiring it ends the silence
     /// everywhere.
     async fn assert_one_copy(&self) {
-        signal(&self.alertmanagers, "CONT").await;
+        signal(&self.alertmanagers, "CONT");
         let [first, second] = [0, 1].map(|index| Api::new(self.alertmanagers[index].port()));
         let all: [&Api; 4] = [&first, &second, &self.tocsins[0], &self.tocsins[1]];
         expire_silence(&first, &only_silence(&all).await).await;

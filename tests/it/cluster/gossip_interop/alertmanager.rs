@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::time::Instant;
 
-use crate::harness::{Package, free_addr, plain_client};
+use crate::harness::{Package, free_addr, plain_client, send_signal};
 
 /// Polls `condition` for 40s. That is enough for a loaded machine, and less than the 1m after which
 /// a full state sync would hide a gossip failure.
@@ -80,9 +80,7 @@ impl Alertmanager {
 
     /// Sends a signal by name.
     pub(crate) fn signal(&self, name: &str) {
-        let pid = self.child.id().to_string();
-        let status = Command::new("kill").args(["-s", name, &pid]).status().expect("kill");
-        assert!(status.success(), "kill -s {name} {pid}");
+        send_signal(self.child.id(), name);
     }
 
     /// Sends SIGKILL and waits for the exit.

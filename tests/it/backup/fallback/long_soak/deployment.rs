@@ -3,12 +3,12 @@
 use std::net::SocketAddr;
 
 use serde_json::json;
-use tokio::process::Command;
 
 use super::schedule::{Fault, Part};
 use crate::backup::fallback::pager::Pager;
 use crate::harness::{
     Alertmanager, Prometheus, Proxy, ProxyMode, Release, Tocsin, TocsinBuilder, free_addr,
+    send_signal,
 };
 
 /// The recommended 15m.
@@ -59,10 +59,8 @@ fn cluster_flags(gossip: [SocketAddr; 2], side: usize) -> Vec<String> {
     ]
 }
 
-async fn signal(id: u32, begins: bool) {
-    let name = if begins { "-STOP" } else { "-CONT" };
-    let status = Command::new("kill").args([name, &id.to_string()]).status().await;
-    assert!(status.expect("kill").success());
+fn signal(id: u32, begins: bool) {
+    send_signal(id, if begins { "STOP" } else { "CONT" });
 }
 
 impl Deployment {
@@ -111,11 +109,11 @@ impl Deployment {
         match part {
             Part::Prometheus if begins => self.prometheus_servers[side].kill().await,
             Part::Prometheus => self.prometheus_servers[side].start_again().await,
-            Part::Alertmanager if is_pause => signal(self.alertmanagers[side].id(), begins).await,
+            Part::Alertmanager if is_pause => signal(self.alertmanagers[side].id(), begins),
             Part::Alertmanager if begins => self.alertmanagers[side].kill().await,
             Part::Alertmanager => self.alertmanagers[side].start_again().await,
             Part::Tocsin if self.tocsins.is_empty() => {}
-            Part::Tocsin if is_pause => signal(self.tocsins[side].id(), begins).await,
+            Part::Tocsin if is_pause => signal(self.tocsins[side].id(), begins),
             Part::Tocsin if begins => self.tocsins[side].kill().await,
             Part::Tocsin => self.tocsins[side].start().await,
             Part::Link if begins => self.links[side].set_mode(ProxyMode::Hang),
