@@ -12,18 +12,21 @@ use tracing::subscriber::NoSubscriber;
 use super::listen;
 use crate::cli::listen::bind;
 use crate::cli::serve::serve_on;
-use crate::daemon::Options;
+use crate::daemon::{DeliveryMode, Options};
 use crate::journal::Disk;
 use crate::net::{ListenAddress, Listener};
 
-/// Forwards what is pushed to `socket`, until `stop`.
+/// Forwards and routes what is pushed to `socket`, until `stop`.
 pub(super) async fn notifier(
     directory: &Path,
     socket: &Path,
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
     let options = Options {
-        config_files: vec![directory.join("prometheus.yml")],
+        config_files: ["prometheus.yml", "alertmanager.yml"]
+            .map(|name| directory.join(name))
+            .into(),
+        local: DeliveryMode::Always,
         storage_path: directory.join("data"),
         listen_addresses: vec![ListenAddress::Unix(socket.to_owned())],
         ..Options::default()

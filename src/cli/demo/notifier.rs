@@ -1,5 +1,6 @@
-//! The demo's first part: tocsin accepts an alert on its Unix socket, and keeps it through an outage
-//! of the Alertmanager. Each line about the queue is printed only once tocsin's API shows it.
+//! The demo's first part: tocsin accepts an alert on its Unix socket, keeps it through an outage
+//! of the Alertmanager, and notifies a local route. Each line about the queue is printed only once
+//! tocsin's API shows it.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -8,7 +9,7 @@ use anyhow::Context as _;
 use serde::Deserialize;
 use tokio_util::sync::CancellationToken;
 
-use super::stand_ins::{ALERTMANAGER, StandIns};
+use super::stand_ins::{ALERTMANAGER, CHAT, StandIns};
 use super::story::{alert, until};
 use super::{DEADLINE, background, files, print_line};
 use crate::client::{Client, Endpoint, PushOptions};
@@ -72,6 +73,9 @@ async fn tell(tocsin: &Endpoint, stand_ins: &StandIns) -> anyhow::Result<()> {
         queue.failing && queue.length > 0 && stand_ins.has_failed_alert(ALERTMANAGER)
     };
     print_length(&until_queue(tocsin, is_kept).await?);
+
+    print_line("\n   A local route notifies chat without the Alertmanager.");
+    until_queue(tocsin, |_| stand_ins.has_accepted_alert(CHAT)).await?;
 
     print_line("\n3. The Alertmanager is back, and the queue drains.");
     stand_ins.set_failing(ALERTMANAGER, false);

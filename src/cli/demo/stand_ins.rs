@@ -23,7 +23,8 @@ use crate::model::{Timestamp, printable};
 
 pub(super) const ALERTMANAGER: &str = "alertmanager";
 pub(super) const PAGER: &str = "pager";
-const NAMES: [&str; 5] = [ALERTMANAGER, PAGER, "chat", "lead", "backup"];
+pub(super) const CHAT: &str = "chat";
+const NAMES: [&str; 5] = [ALERTMANAGER, PAGER, CHAT, "lead", "backup"];
 const MAX_BODY_BYTES: usize = 16 << 20;
 
 pub(super) struct StandIns {
@@ -79,6 +80,11 @@ impl StandIns {
     pub(super) fn has_failed_alert(&self, name: &str) -> bool {
         let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         state.failed.iter().any(|(mock, _)| *mock == name)
+    }
+
+    pub(super) fn has_accepted_alert(&self, name: &str) -> bool {
+        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        state.known.keys().any(|(mock, _)| *mock == name)
     }
 
     /// The title and the text of a page that names this alert.

@@ -97,6 +97,7 @@ async fn the_demo_exits_after_notifying_and_leaves_no_files() {
         "dropped  http://127.0.0.1:19193/api/v2/alerts",
         "alertmanager  failed    ExportFailed",
         "queued   1 of",
+        "chat          firing    ExportFailed",
         "alertmanager  firing    ExportFailed",
         "queued   0 of",
         "5. PROTECTED  If Alertmanager does not page, tocsin does.",
