@@ -30,6 +30,8 @@ impl Engine {
             _ => Some(now),
         };
         due.into_iter().for_each(|due| self.poll(due));
+
+        // `apply` consumes the event, so these are read first.
         let may_be_resends = matches!(
             event,
             Event::Alerts { .. } | Event::Outcomes { .. } | Event::Attempted { .. }
@@ -38,19 +40,23 @@ impl Engine {
             matches!(event, Event::Delivery(DeliveryEvent::Started { .. } | DeliveryEvent::Gap(_)));
         let mut handled = self.apply(now, event);
         self.review_outcomes(now);
+
         let has_change = handled.accepted.iter().any(|accepted| accepted.change.is_some());
         self.revision += u64::from(has_change || (handled.record.is_some() && !may_be_resends));
+
         if let Some(record) = handled.record.take() {
             self.recorded_requests = Some(self.delivery.requests());
             self.unwritten_records.push(record);
             self.record_missed(now);
             handled.record = record::joined(std::mem::take(&mut self.unwritten_records));
         }
+
         if ends_downtime && !self.awaited.0.is_empty() {
             // Before a flush drops the events that have timed out meanwhile.
             self.fire_timers(now);
             self.review_events(now);
         }
+
         self.debug_assert_invariants();
         handled
     }
@@ -176,6 +182,7 @@ impl Engine {
             DeliveryEvent::Gap(length) => reports.note(now, || Report::Downtime(now - length)),
             _ => {}
         }
+
         let stop = match *event {
             DeliveryEvent::Started { stopped_at, .. } => Some(stopped_at),
             DeliveryEvent::Gap(length) => Some(now - length),
@@ -191,6 +198,7 @@ impl Engine {
             let alerts = self.alerts.iter().map(|stored| &*stored.alert);
             self.delivery.grace.exclude_timed_out(alerts, stop);
         }
+
         match event {
             DeliveryEvent::Started { .. } | DeliveryEvent::Gap(_) => {
                 self.ledger.forget_resends();

@@ -70,6 +70,7 @@ impl Engine {
         // Recovery repeats timers only up to the last record, so these effects need one.
         let effects = |outbox: &Outbox| (outbox.reports.count(), outbox.flush_effects);
         let before = effects(&self.delivery.outbox);
+
         while let Some(due) = self.first_due(now) {
             let group = self.delivery.next_silence_check(due);
             let Some(serial) = group.filter(|_| !self.delivery.compare_due_group(due, &mut slice))
@@ -84,6 +85,7 @@ impl Engine {
         }
         self.delivery.silences.budget.end_poll_slice(&slice);
         self.delivery.silences.matches.count_work(&slice);
+
         // After a crash, the fallback counts only the time for which the journal shows that tocsin
         // was running.
         let counts =

@@ -88,6 +88,7 @@ impl FlushAlert {
             (false, false, false) => (all, none),
             (false, false, true) => (none, all),
         };
+
         Self {
             id: member.id,
             alert: Arc::clone(&member.alert),

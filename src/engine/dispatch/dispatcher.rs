@@ -116,6 +116,7 @@ impl Dispatcher {
         let route = plan.routes.get(route_index)?;
         let receiver = plan.receiver(&route.options.receiver)?;
         let limit = plan.options().max_aggregation_groups;
+
         let group = AggregationGroup {
             serial: self.next_serial,
             route: Some(route_index),
@@ -138,6 +139,7 @@ impl Dispatcher {
             flush: None,
             clocks: None,
         };
+
         self.next_serial += 1;
         Some(self.insert(Box::new(group)))
     }

@@ -40,6 +40,7 @@ impl LocalDelivery {
             // Remove it first: a timer that its handler left in place would fire forever.
             self.dispatcher.timers.remove(timer);
         }
+
         let (Due::Maintenance(at) | Due::Scheduler(at) | Due::Timer(Timer { at, .. })) = due;
         match due {
             Due::Maintenance(_) => self.maintain(at),
@@ -58,6 +59,7 @@ impl LocalDelivery {
                 }
             },
         }
+
         self.run_scheduler(at);
         true
     }

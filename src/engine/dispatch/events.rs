@@ -45,6 +45,7 @@ impl LocalDelivery {
                 true
             }
         };
+
         if changed {
             self.run_scheduler(now);
         }

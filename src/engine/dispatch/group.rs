@@ -215,6 +215,7 @@ impl AggregationGroup {
             self.members.insert(index, GroupMember::new(id, alert));
             index
         });
+
         let member = &mut self.members[index];
         let previous =
             found.is_ok().then(|| std::mem::replace(&mut member.alert, Arc::clone(alert)));
@@ -260,6 +261,7 @@ impl AggregationGroup {
         if !flush.runs.is_empty() || flush.succeeded() {
             self.tickets = flush.tickets();
         }
+
         for run in flush.runs.iter().filter(|run| run.is_unconfirmed()) {
             self.unconfirmed_at = self.unconfirmed_at.max(run.last_unconfirmed());
             for alert in run.alerts(&flush.batch) {
@@ -268,6 +270,7 @@ impl AggregationGroup {
                 }
             }
         }
+
         for alert in flush.batch.alerts.iter().filter(|alert| !alert.pending.is_empty()) {
             let Some(member) = self.member_mut(alert.id) else {
                 record_outcome(balance, ChangeOutcome::Superseded, alert.pending);
@@ -306,6 +309,7 @@ impl AggregationGroup {
             })
         };
         let removed: Vec<&FlushAlert> = resolved.filter(leaves).collect();
+
         if !removed.is_empty() {
             let ids: HashSet<AlertId> = removed.iter().map(|alert| alert.id).collect();
             self.members.retain(|member| !ids.contains(&member.id));

@@ -30,6 +30,7 @@ impl LocalDelivery {
         self.inhibitor.update(&plan, id, alert);
         self.counts.inhibitor_writes += 1;
         self.counts.dispatcher_writes += 1;
+
         if let Some(slot) = self.dispatcher.only_group(store_slot, id) {
             self.insert(slot, now, id, alert, change);
             if change == Some(Change::Firing) {
@@ -43,6 +44,7 @@ impl LocalDelivery {
             }
             self.dispatcher.set_only_group(store_slot, last.filter(|_| routes.len() == 1));
         }
+
         for slot in self.dispatcher.unrouted.get(&id).cloned().unwrap_or_default() {
             self.insert(slot, now, id, alert, change);
         }
@@ -58,11 +60,13 @@ impl LocalDelivery {
         change: Option<Change>,
     ) {
         let Some(group) = self.dispatcher.group_mut(slot) else { return };
+
         // It may have come due while it was resolved, or restored with an `endsAt` in the past.
         let needs_check = group.clocks.is_some()
             && !alert.is_resolved_at(now)
             && group.member(id).is_some_and(|member| member.alert.is_resolved_at(now))
             && group.escalation_check().is_none_or(|at| at > now + RECHECK_DELAY);
+
         let previous = group.insert(id, alert, change, &mut self.balance);
         if (previous.is_none() || change == Some(Change::Firing)) && group.kind().is_routed() {
             self.firings.begin(group, (id, previous.as_deref()), change, self.grace, now);
@@ -71,6 +75,7 @@ impl LocalDelivery {
             && group.kind().is_routed()
             && group.member(id).is_some_and(|member| !member.orphaned);
         let is_awaited = std::mem::take(&mut group.awaits_change);
+
         if previous.is_none() {
             let report = || Report::Grouped { group: group.origin(), alert: Arc::clone(alert) };
             self.outbox.reports.note_event(now, report);
@@ -78,6 +83,7 @@ impl LocalDelivery {
                 self.dispatcher.exempt.remove(&slot);
             }
         }
+
         if needs_check {
             self.dispatcher.schedule_escalation(slot, Some(now + RECHECK_DELAY));
         }
@@ -125,11 +131,13 @@ impl LocalDelivery {
         {
             return None;
         }
+
         let slot = found.or_else(|| self.dispatcher.create(plan, route_index, labels))?;
         let groups = self.dispatcher.len();
         let is_new =
             change == Some(Change::Firing) || self.dispatcher.group(slot)?.member(id).is_none();
         self.insert(slot, now, id, alert, change);
+
         let group = self.dispatcher.group(slot)?;
         if !group.admitted {
             self.counts.group_limit_reached += 1;
@@ -142,6 +150,7 @@ impl LocalDelivery {
             let at = first_flush(group, self.awaits_sources(now), now);
             self.dispatcher.schedule(slot, Some(at));
         }
+
         if is_new {
             self.report_wait(slot, id, now);
         }

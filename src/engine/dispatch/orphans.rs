@@ -68,6 +68,7 @@ impl LocalDelivery {
         let (Some(plan), Some(group)) = (&self.plan, self.dispatcher.group(slot)) else {
             return false;
         };
+
         let is_incident_open = || {
             let routes =
                 plan.routes.iter().enumerate().filter(|(_, route)| route.key == group.route_key);
@@ -88,6 +89,7 @@ impl LocalDelivery {
                     self.keeps_open(other, member, at) && (is_shared || is_notified(member))
                 })
         };
+
         group.orphans_due(self.grace).is_some_and(|due| due <= at)
             && !group
                 .members

@@ -44,21 +44,25 @@ impl LocalDelivery {
             }
             self.nflog.forget_withheld();
         }
+
         let old = self.plan.replace(Arc::clone(&plan));
         let is_new = old.as_ref().is_none_or(|old| old.definition() != plan.definition());
         if self.maintenance_at.is_none() {
             self.maintenance_at = Some(now + plan.options().maintenance_interval);
         }
+
         self.silences.set_entries(&plan);
         self.inhibitor = Inhibitor::new(&plan, self.grace);
         for (id, alert) in alerts {
             self.inhibitor.update(&plan, *id, alert);
         }
+
         let mut matched = HashMap::new();
         if let Some(old) = old {
             matched = self.unchanged_matches(&old, &plan);
             self.carry_over(&old, &plan, now);
         }
+
         for (id, counts) in &mut self.counts.integrations {
             // A removed integration is never retried, so its failures would stay forever.
             if !plan.has_integration(id) {
@@ -66,6 +70,9 @@ impl LocalDelivery {
                 counts.last_failure = None;
             }
         }
+
+        // The slots are listed before rerouting, so the loop below skips the groups that rerouting
+        // creates.
         let slots = self.dispatcher.slots();
         self.dispatcher
             .groups
@@ -73,6 +80,7 @@ impl LocalDelivery {
             .flatten()
             .for_each(|group| group.mark_logged(&self.nflog));
         let groups_by_alert = self.reroute(&plan, alerts, matched, now);
+
         for slot in slots {
             let was_rerouted = self.remove_rerouted(slot, &groups_by_alert, now);
             let has_unnotified_alerts =
@@ -82,6 +90,7 @@ impl LocalDelivery {
             if was_rerouted || has_unnotified_alerts {
                 self.on_flush(slot, FlushEvent::Outdated, now);
             }
+
             // A fixed receiver or a newly routed alert should not have to wait for the next tick.
             let is_due = |group: &AggregationGroup| {
                 group.has_failed()
@@ -90,10 +99,12 @@ impl LocalDelivery {
             if self.dispatcher.group(slot).is_some_and(is_due) {
                 self.dispatcher.schedule(slot, Some(now));
             }
+
             // The rules may have changed.
             self.dispatcher.schedule_escalation(slot, Some(now));
             self.sweep_group(slot, now);
         }
+
         self.admit(now);
         self.run_scheduler(now);
     }
@@ -183,11 +194,13 @@ impl LocalDelivery {
         let new_indices: HashMap<RouteIdentity, usize> =
             route_identities(plan).into_iter().collect();
         let removed = PlannedReceiver::without_integrations(Arc::from(""));
+
         self.dispatcher.clear_lookup();
         for slot in self.dispatcher.slots() {
             let flush = self.dispatcher.take_flush(slot);
             let Some(group) = self.dispatcher.group_mut(slot) else { continue };
             group.flush = flush;
+
             let route_index = match group.route {
                 Some(route_index) => old_identities
                     .get(&route_index)
@@ -197,6 +210,7 @@ impl LocalDelivery {
                 None => new_indices.get(&identity(&group.route_key, &group.options, 0)).copied(),
             };
             group.route = None;
+
             let receiver = plan.receiver(&group.options.receiver).unwrap_or(&removed);
             if group.receiver != *receiver {
                 if let Some(clocks) = &mut group.clocks
@@ -209,6 +223,7 @@ impl LocalDelivery {
                 }
                 group.change_receiver(receiver, &mut self.balance, &mut self.outbox);
             }
+
             let flush = group.flush.take();
             if let Some((route_index, route)) = route_index
                 .and_then(|route_index| Some((route_index, plan.routes.get(route_index)?)))
@@ -220,6 +235,7 @@ impl LocalDelivery {
                     self.dispatcher.set_route(slot, route_index);
                 }
             }
+
             // This sets timers only for the runs that remain.
             if let Some(flush) = flush {
                 self.dispatcher.put_flush(slot, flush);
@@ -238,12 +254,14 @@ impl LocalDelivery {
     ) -> HashMap<AlertId, Vec<GroupSlot>> {
         let mut groups_by_alert: HashMap<AlertId, Vec<GroupSlot>> =
             HashMap::with_capacity(alerts.len());
+
         // A restored alert stays with the integrations that were sent it. It is no reason to notify
         // new ones.
         let members = self.dispatcher.groups().flat_map(|group| &group.members);
         let restored = members.filter(|member| self.grace.is_restored(&member.alert, now));
         let known: HashSet<AlertId> =
             restored.filter(|member| member.is_known()).map(|member| member.id).collect();
+
         // An acknowledgement follows its alert into the new group.
         let members = self.dispatcher.groups().flat_map(|group| &group.members);
         let mut began: HashMap<AlertId, Timestamp> = HashMap::new();
@@ -251,6 +269,7 @@ impl LocalDelivery {
             let began_at = began.entry(member.id).or_default();
             *began_at = member.firing.began_at.max(*began_at);
         }
+
         for (id, alert) in alerts {
             let routes = match matched.remove(id) {
                 Some(routes) if self.grace.is_firing(alert, now) => routes,
@@ -271,6 +290,7 @@ impl LocalDelivery {
                         member.firing.began_at = *began_at;
                     }
                 }
+
                 let derived = plan.routes.derived_from(route);
                 let derived = derived.filter(|(_, route)| route.matchers.matches(&alert.labels));
                 let routes = std::iter::once(route_index).chain(derived.map(|(index, _)| index));
@@ -297,6 +317,7 @@ impl LocalDelivery {
             changed |= belongs == member.orphaned;
             member.orphaned = !belongs;
         }
+
         let sent = group.flush.as_ref().map(|flush| flush.unconfirmed_alerts()).unwrap_or_default();
         group.remove_unnotified_orphans(&sent, &mut self.balance);
         for member in group.members.iter_mut().filter(|member| member.orphaned) {
@@ -309,6 +330,7 @@ impl LocalDelivery {
             record_outcome(&mut self.balance, ChangeOutcome::Superseded, obsolete);
             member.pending -= obsolete;
         }
+
         let ids = group.unrouted_ids();
         for id in ids {
             self.dispatcher.add_unrouted(id, slot);
@@ -346,6 +368,7 @@ impl AggregationGroup {
     ) {
         let old = std::mem::replace(&mut self.receiver, Arc::clone(receiver));
         let remap = |set: &mut IntegrationSet| old.remap(set, receiver);
+
         let mut expired = 0;
         for member in &mut self.members {
             expired += remap(&mut member.pending);
@@ -354,6 +377,7 @@ impl AggregationGroup {
             remap(&mut member.firing.delivered);
         }
         remap(&mut self.failing);
+
         if let Some(flush) = &mut self.flush {
             for alert in &mut flush.batch.alerts {
                 expired += remap(&mut alert.pending);
@@ -371,6 +395,7 @@ impl AggregationGroup {
                 }
             }
         }
+
         record_outcomes(balance, ChangeOutcome::Expired(Expiry::DestinationGone), expired);
     }
 }

@@ -28,20 +28,24 @@ impl LocalDelivery {
         // began. The downtime before that run would count twice.
         let stopped_at = stopped_at.max(self.grace.started_at);
         self.begin_grace(stopped_at, now);
+
         let mut members = self.dispatcher.groups.iter().flatten().flat_map(|group| &group.members);
         if self.firings.old_rules().allow_awaiting_inhibitors()
             && !members.any(|member| self.grace.is_firing(&member.alert, now))
         {
             self.filled_at = now + RESEND_INTERVAL;
         }
+
         self.outbox.is_closed = false;
         self.outbox.forget_all();
         self.outbox.clear_actions();
         self.dispatcher.scheduler.is_suspended = false;
+
         let has_acknowledgements = self.has_acknowledgements();
         for slot in self.dispatcher.slots() {
             self.restart_flush(slot, has_acknowledgements, now);
         }
+
         // A page keeps its age, but a slow receiver may have recovered.
         for group in self.dispatcher.groups.iter_mut().flatten() {
             group.tickets.iter_mut().for_each(|(_, ticket)| ticket.abandoned = 0);

@@ -97,11 +97,13 @@ impl Dispatcher {
             group.tickets.iter_mut().for_each(|(_, ticket)| ticket.set_clock_back(by));
             group.clocks.iter_mut().for_each(|clocks| clocks.set_back(by));
         }
+
         for slot in self.slots() {
             let next = self.group(slot).and_then(|group| group.next_flush);
             self.schedule(slot, next.map(|at| at - by));
             let check = self.group(slot).and_then(AggregationGroup::escalation_check);
             self.schedule_escalation(slot, check.map(|at| at - by));
+
             self.change_flush(slot, |flush| {
                 let content = &mut flush.batch;
                 content.at = content.at - by;

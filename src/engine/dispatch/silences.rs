@@ -70,11 +70,13 @@ impl LocalDelivery {
             self.outbox.push(Action::Notice(Notice::SilenceRejected { id, error }));
             return false;
         }
+
         let mut compiled = silence.matcher_sets.compiled().sets.iter();
         if let Some(error) = compiled.find_map(|set| set.as_ref().err()) {
             let error = SilenceError::Invalid(error.to_string());
             self.outbox.push(Action::Notice(Notice::SilenceRejected { id: id.clone(), error }));
         }
+
         let changed = self.silences.merge(silence, expires_at, now);
         if changed && let Some(silence) = self.silences.get(&id).cloned() {
             self.counts.silences_propagated += 1;

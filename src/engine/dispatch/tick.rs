@@ -66,6 +66,7 @@ impl LocalDelivery {
         group.has_flushed = true;
         group.flushed_at = at;
         group.awaits_change = false;
+
         let resolves_when_muted = group.kind().resolves_when_muted();
         if resolves_when_muted {
             group.mark_logged(&self.nflog);
@@ -74,17 +75,20 @@ impl LocalDelivery {
         if alerts.is_empty() {
             return None;
         }
+
         if resolves_when_muted || self.fallback.is_some() || flags.resolve_when_muted {
             for alert in alerts.iter_mut().filter(|alert| alert.resolved && !alert.restored) {
                 alert.unmutable |= group.member(alert.id).is_some_and(GroupMember::is_known);
             }
         }
+
         if self.outbox.reports.detail == ReportLevel::Everything {
             let alerts = alerts.iter().map(|alert| Arc::clone(&alert.alert)).collect();
             self.outbox
                 .reports
                 .push(at, Report::Flushing { group: Arc::clone(&group.key), alerts });
         }
+
         let options = Arc::clone(&group.options);
         let deadline = at + peer_wait(self.cluster, flags.peer_timeout) + flush_timeout(&options);
         Some(FlushBatch { at, deadline, options, alerts })
@@ -112,6 +116,7 @@ impl LocalDelivery {
         let Dispatcher { groups, scheduler, .. } = &mut self.dispatcher;
         let group = groups.get_mut(slot as usize).and_then(Option::as_deref_mut);
         let (Some(plan), Some(group)) = (&self.plan, group) else { return };
+
         driver::advance(
             &mut flush,
             event,
@@ -134,6 +139,7 @@ impl LocalDelivery {
                 outbox: &mut self.outbox,
             },
         );
+
         if is_start {
             self.escalate_after_flush(slot, now);
         }
@@ -160,6 +166,7 @@ impl LocalDelivery {
     fn end_flush(&mut self, slot: GroupSlot, flush: &Flush, now: Timestamp) {
         let Some(group) = self.dispatcher.group_mut(slot) else { return };
         group.absorb_flush(flush, &mut self.balance);
+
         if flush.succeeded() {
             let alerts = group.remove_resolved(flush, &self.silences, now);
             // A restored alert that has timed out leaves without having been found resolved.
@@ -183,13 +190,16 @@ impl LocalDelivery {
                 },
             }));
         }
+
         group.remove_unnotified_orphans(&HashSet::new(), &mut self.balance);
         group.remove_unescalated(flush, &mut self.balance);
+
         let missed = flush.is_stale || group.next_flush.is_none();
         if missed && group.admitted && !group.members.is_empty() {
             // Make up for a tick that was missed during this flush, or replace an outdated batch.
             self.dispatcher.schedule(slot, Some(now));
         }
+
         self.report_waits(slot, now);
         self.dispatcher.drop_unrouted(slot, flush.batch.alerts.iter().map(|alert| alert.id));
         self.sweep_group(slot, now);

@@ -143,11 +143,13 @@ impl Engine {
     ) -> bool {
         let Some(slot) = self.alerts.slot_of_id(id) else { return false };
         let Some(stored) = self.alerts.at(slot) else { return false };
+
         self.delivery.outbox.reports.note(now, || Report::Rejected {
             url: Arc::clone(&destination.url),
             alert: Arc::clone(&stored.alert),
             reason: Arc::from(reason),
         });
+
         let rejected = RejectedAlert {
             destination: destination.clone(),
             labels: stored.alert.labels.clone(),
@@ -156,6 +158,7 @@ impl Engine {
             times: 1,
         };
         self.ledger.reject(rejected, slot);
+
         // A repeated push gets no outcome, so only its rejection shows the loss.
         if stored.is_firing_at(now) {
             self.ledger.note_if_lost(now, destination.set, (slot, stored), Loss::Rejected);

@@ -122,6 +122,7 @@ impl Silences {
             silence.starts_at = now;
         }
         silence.wire = None;
+
         let old = if silence.id.is_empty() {
             None
         } else {
@@ -134,6 +135,7 @@ impl Silences {
             // silence.
             silence.annotations = old.annotations.clone();
         }
+
         silence.updated_at = now;
         if old.as_ref().is_some_and(|old| can_update(old, &silence, now)) {
             check_size(&silence, options)?;
@@ -142,6 +144,7 @@ impl Silences {
             let changed = self.store_local(silence, now, options.retention);
             return Ok(SilenceChange { id, changed });
         }
+
         if options.max_silences > 0 && self.table.len() + 1 > options.max_silences {
             return Err(SilenceError::TooMany {
                 count: self.table.len(),
@@ -152,6 +155,9 @@ impl Silences {
         silence.starts_at = silence.starts_at.max(now);
         check_size(&silence, options)?;
         self.check_capacity(&silence, now)?;
+
+        // The old silence is expired only after every check, so that a rejected update leaves it in
+        // effect.
         let mut changed = Vec::new();
         if let Some(old) = old {
             changed.extend(self.expire(&old.id, now, options.retention)?.changed);

@@ -144,16 +144,19 @@ impl MatchedSilences {
         if !slice.allows(BASE_MATCH_STEPS) {
             return false;
         }
+
         table.candidates(labels, self.next, candidates);
         if let Some(numbers) = &mut self.numbers {
             let matters = |number: &u32| table.stored(*number).is_some_and(|it| it.matters_at(now));
             Arc::make_mut(numbers).retain(matters);
         }
+
         for number in &*candidates {
             let Some(stored) = table.stored(*number) else { continue };
             if !stored.matters_at(now) {
                 continue;
             }
+
             let work = BASE_MATCH_STEPS + stored.work(labels).min(MAX_MATCH_STEPS);
             if !slice.allows(work) {
                 self.next = *number;
@@ -161,6 +164,7 @@ impl MatchedSilences {
             }
             slice.comparisons += 1;
             slice.spend(work);
+
             if table.applies(stored, labels) {
                 Arc::make_mut(self.numbers.get_or_insert_default()).push(*number);
                 if stored.silences_at(now) && self.has_enough(table, now) {
@@ -169,6 +173,7 @@ impl MatchedSilences {
                 }
             }
         }
+
         self.next = table.next();
         true
     }

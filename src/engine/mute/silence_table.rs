@@ -250,11 +250,13 @@ impl SilenceTable {
             }
             self.remove(number);
         }
+
         let number = self.next;
         self.next += 1;
         if silence.is_acknowledgement() {
             self.acknowledgements_below = self.next;
         }
+
         let mut errors = 0;
         for set in &silence.matcher_sets.compiled().sets {
             match set {
@@ -263,6 +265,7 @@ impl SilenceTable {
                 Err(_) => errors += 1,
             }
         }
+
         self.by_id.insert(silence.id.clone(), number);
         self.bytes += self
             .stored

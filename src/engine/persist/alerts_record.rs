@@ -91,6 +91,7 @@ impl AlertDiff {
             let changed = self.annotations.iter().map(|(name, value)| (&**name, &**value));
             kept.chain(changed).collect()
         };
+
         Alert {
             labels: stored.labels.clone(),
             annotations,
@@ -216,6 +217,7 @@ fn write_changes(writer: &mut Writer, received: &Alert, stored: &Alert) -> u8 {
         tag |= STARTS;
         writer.time(received.starts_at);
     }
+
     if received.annotations != stored.annotations {
         tag |= ANNOTATIONS;
         let new = &received.annotations;
@@ -230,6 +232,7 @@ fn write_changes(writer: &mut Writer, received: &Alert, stored: &Alert) -> u8 {
             writer.text(value);
         }
     }
+
     if received.generator_url != stored.generator_url {
         tag |= GENERATOR;
         writer.text(&received.generator_url);
@@ -271,18 +274,21 @@ pub(super) fn read_entries(
     let mut last_url = Arc::default();
     let mut last_id = 0;
     let mut extension = Extension::NONE;
+
     while !reader.is_empty() {
         let tag = reader.byte("tag")?;
         if tag == EXTENSION {
             extension = read_extension(reader)?;
             continue;
         }
+
         let id = read_id(reader, &mut last_id)?;
         if tag & REMOVED != 0 {
             let outcome = if tag == REMOVED { EVICTED } else { ChangeOutcome::Unnoticed };
             entries.push(AlertEntry::Removed(id, outcome));
             continue;
         }
+
         let timeout = tag & TIMEOUT != 0;
         if tag & NEW == 0 {
             let ends_at = read_ends(reader, tag, now)?;
@@ -290,6 +296,7 @@ pub(super) fn read_entries(
             entries.push(AlertEntry::Update { id, ends_at, timeout, changes, extension });
             continue;
         }
+
         let labels = reader.labels("label set")?;
         let annotations = reader.labels("annotations")?;
         let generator_url = reader.repeated_text(&mut last_url, "generator URL")?;

@@ -49,41 +49,50 @@ pub(crate) fn sections(delivery: &LocalDelivery) -> Vec<(u8, Vec<u8>)> {
     ));
     write_balance(&mut state, &delivery.balance);
     let mut sections = vec![(DELIVERY, state.bytes)];
+
     if let Some(plan) = &delivery.plan {
         sections.push((PLAN, plan.encode()));
     }
+
     let mut silences = Writer::default();
     for (silence, expires_at) in delivery.silences.iter() {
         silences.value(&(silence, expires_at));
     }
     sections.push((SILENCES, silences.bytes));
+
     let mut log = Writer::default();
     for (key, entry) in delivery.nflog.sorted() {
         log.value(&(key, entry));
     }
     sections.push((LOG, log.bytes));
+
     let mut groups = Writer::default();
     for group in delivery.dispatcher.groups() {
         write_group(&mut groups, group);
     }
     sections.push((GROUPS, groups.bytes));
+
     if let Some(fallback) = &delivery.fallback {
         let mut writer = Writer::default();
         writer.value(fallback);
         sections.push((COVERAGE, writer.bytes));
     }
+
     let mut firings = Writer::default();
     firings.value(&(&delivery.firings, delivery.filled_at));
     sections.push((FIRINGS, firings.bytes));
+
     let (scheduler, mut lanes) = (&delivery.dispatcher.scheduler, Writer::default());
     lanes.value(&scheduler.stored());
     sections.push((SCHEDULER, lanes.bytes));
+
     let owners = &delivery.silences.table().owners().by_id;
     if !owners.is_empty() {
         let mut writer = Writer::default();
         writer.value(owners);
         sections.push((SILENCE_OWNERS, writer.bytes));
     }
+
     sections
 }
 
@@ -124,10 +133,12 @@ pub(crate) fn restore(
             _ => {}
         }
     }
+
     // Recount, because groups are skipped if their plan cannot be read.
     let pending = delivery.count_pending();
     delivery.balance.accepted = delivery.balance.accepted - delivery.balance.pending + pending;
     delivery.balance.pending = pending;
+
     if version <= v3::VERSION {
         delivery.firings.suspend();
     }

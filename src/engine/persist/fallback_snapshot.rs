@@ -61,6 +61,7 @@ pub(super) fn restore(
         delivery.outcomes =
             Some(OpenFirings::restored(Reader::new(content).value("open firings")?));
     }
+
     let Some(fallback) = &mut delivery.fallback else { return Ok(delivery) };
     for (number, content) in sections {
         match *number {

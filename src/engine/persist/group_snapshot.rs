@@ -71,12 +71,14 @@ pub(super) fn write_group(writer: &mut Writer, group: &AggregationGroup) {
         ),
         &group.marker,
     ));
+
     writer.number(group.members.len() as u64);
     for member in &group.members {
         let sets = (member.pending, member.notified, member.unconfirmed);
         writer.value(&(member.id, sets, member.orphaned, member.state));
         writer.value(&member.firing);
     }
+
     writer.byte(u8::from(group.flush.is_some()));
     if let Some(flush) = &group.flush {
         write_flush(writer, flush, &group.options);
@@ -115,6 +117,7 @@ fn read_group(
         marker,
     ) = reader.value::<(u64, Result<usize, RemovedRoute>, bool, (bool, bool), _, _, _)>("group")?;
     let (has_flushed, awaits_change) = flags;
+
     let (route, (route_key, route_id, options)) = match route {
         Err(removed_route) => (None, removed_route),
         Ok(index) => {
@@ -125,14 +128,18 @@ fn read_group(
             )
         }
     };
+
     let mut members = Vec::new();
     for _ in 0..reader.number("number of alerts")? {
         members.extend(read_member(version, reader, plan, alerts)?);
     }
+    // The lookup of a member relies on this order.
     members.sort_unstable_by_key(|member| member.id);
     members.dedup_by_key(|member| member.id);
+
     let has_flush = reader.byte("flag")? != 0;
     let flush = has_flush.then(|| read_flush(reader, &options, alerts)).transpose()?;
+
     let removed = || PlannedReceiver::without_integrations(Arc::clone(&options.receiver));
     Ok(AggregationGroup {
         serial,
@@ -233,6 +240,7 @@ fn read_flush(
     if runs.iter().any(|run| usize::from(run.bit) >= MAX_INTEGRATIONS) {
         return Err(DecodeError::Invalid("bit"));
     }
+
     let options = changed.unwrap_or_else(|| Arc::clone(options));
     let mut known = HashSet::new();
     let mut taken = Vec::new();
@@ -240,6 +248,7 @@ fn read_flush(
         let StoredFlushAlert(id, hash, updated_at, flags, sets, muted, ends_at) =
             reader.value("alert of a flush")?;
         let Some(stored) = alerts.get_by_id(id).filter(|_| known.insert(id)) else { continue };
+
         // Startup decides again what to send, so only the times of the flushed state matter.
         let ends_at = ends_at.unwrap_or(stored.alert.ends_at);
         let alert = if (stored.alert.updated_at, stored.alert.ends_at) == (updated_at, ends_at) {
@@ -247,6 +256,7 @@ fn read_flush(
         } else {
             Arc::new(Alert { updated_at, ends_at, ..Alert::clone(&stored.alert) })
         };
+
         let ((resolved, restored, unmutable), (firing_for, resolved_for, pending)) = (flags, sets);
         taken.push(FlushAlert {
             id,
@@ -262,5 +272,6 @@ fn read_flush(
             muted_by: None,
         });
     }
+
     Ok(Flush { batch: FlushBatch { at, deadline, options, alerts: taken }, phase, runs, is_stale })
 }

@@ -25,6 +25,7 @@ impl Engine {
     pub fn merge(&mut self, old: &Self, now: Timestamp, retention: Duration) -> Merged {
         let mut merged = Merged::default();
         let ran_since = self.polled_at.since(old.polled_at);
+
         // A silence that was expired here would otherwise come back once its retention has passed.
         if ran_since < retention {
             for (silence, expires_at) in old.delivery.silences.iter() {
@@ -32,9 +33,11 @@ impl Engine {
                     usize::from(self.delivery.silences.merge((**silence).clone(), expires_at, now));
             }
         }
+
         for (key, entry) in old.delivery.nflog.sorted() {
             merged.log_entries += usize::from(self.delivery.nflog.merge(key, entry.clone(), now));
         }
+
         let limits = self.limits.clone();
         let is_safe = |(slot, stored): &(AlertSlot, &StoredAlert)| match stored.phase {
             Change::Firing if old.ledger.is_pending(*slot) && !old.ledger.is_accepted(*slot) => {
@@ -48,6 +51,7 @@ impl Engine {
                 is_pending && now.since(stored.resolved_at()) < limits.end_expiry
             }
         };
+
         for (_, stored) in old.alerts.slots().filter(is_safe) {
             if self.alerts.get(&stored.alert.labels).is_some() {
                 continue;
@@ -62,6 +66,7 @@ impl Engine {
                 merged.alerts += 1;
             }
         }
+
         self.polled_at = self.polled_at.max(old.polled_at);
         self.delivery.drop_actions();
         merged

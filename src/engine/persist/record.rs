@@ -160,6 +160,7 @@ pub(crate) fn decode(record: &[u8]) -> Result<(Timestamp, Record), DecodeError> 
     let expanded = compressed
         .map(|bytes| decompress_block(bytes).ok_or(DecodeError::Invalid("compression")))
         .transpose()?;
+
     let mut reader = Reader::new(expanded.as_deref().unwrap_or(record));
     let version = reader.byte("version")?;
     if !READABLE.contains(&version) {
@@ -167,6 +168,7 @@ pub(crate) fn decode(record: &[u8]) -> Result<(Timestamp, Record), DecodeError> 
     }
     let kind = reader.byte("kind")?;
     let now = reader.time("time")?;
+
     let content = match kind {
         ALERTS => {
             let path = reader.shared_text("path")?;
@@ -212,6 +214,7 @@ pub(crate) fn decode(record: &[u8]) -> Result<(Timestamp, Record), DecodeError> 
         DELIVERY => Record::Delivery(reader.value("event")?),
         kind => return Err(DecodeError::Kind(kind)),
     };
+
     if !reader.is_empty() {
         return Err(DecodeError::Invalid("length"));
     }

@@ -58,6 +58,8 @@ impl Engine {
             self.delivery.firings.resume(self.polled_at);
         }
         self.delivery.dispatcher.scheduler.is_suspended = self.old_rules().suspends_scheduler();
+
+        // As in `handle`, the timers that were due fire before the record is applied.
         match &decoded {
             Record::Delivery(DeliveryRecord::Event(event)) => {
                 Self::due_before(now, event).into_iter().for_each(|due| self.replay_poll(due));
@@ -71,6 +73,7 @@ impl Engine {
             }
             _ => self.replay_poll(now),
         }
+
         let mut replayed = Replayed::default();
         let mut count = |applied: bool| {
             if applied {
@@ -79,6 +82,7 @@ impl Engine {
                 replayed.skipped += 1;
             }
         };
+
         match decoded {
             Record::Alerts { path, entries } => {
                 for entry in entries {
@@ -139,6 +143,7 @@ impl Engine {
                 count(self.delivery.replay(now, decoded));
             }
         }
+
         self.review_outcomes(now);
         // These actions were performed before the restart, or are decided again at startup.
         self.delivery.drop_actions();

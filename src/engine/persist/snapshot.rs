@@ -110,11 +110,13 @@ impl Snapshot {
             let kept = state.kept_events.iter();
             kept.filter_map(|(slot, end)| Some((alerts.at(*slot)?.id, *end))).collect()
         });
+
         let mut sections = delivery_snapshot::sections(delivery);
         sections.extend(fallback_snapshot::sections(delivery));
         sections.extend(fallback_snapshot::section(AWAITED_EVENTS, &engine.awaited));
         sections.extend(fallback_snapshot::section(MISSED_PAGES, &engine.missed));
         sections.extend(fallback_snapshot::section(LOST_EVENTS, &ledger.lost_events));
+
         Self {
             version: VERSION,
             swept_at: engine.swept_at,
@@ -138,12 +140,14 @@ impl Snapshot {
         self.alerts.sort_unstable_by_key(|(stored, _)| stored.id);
         out.write_all(MAGIC)?;
         out.write_all(&[VERSION])?;
+
         let mut clock = Writer::default();
         clock.time(self.swept_at);
         clock.time(self.polled_at);
         clock.number(self.next_id);
         clock.number(self.sequence.0);
         write_section(out, CLOCK, &clock.bytes)?;
+
         let mut destinations = Writer::default();
         write_balance(&mut destinations, &self.gone);
         destinations.number(self.destinations.len() as u64);
@@ -152,6 +156,7 @@ impl Snapshot {
             write_balance(&mut destinations, balance);
         }
         write_section(out, DESTINATIONS, &destinations.bytes)?;
+
         let mut rejected = Writer::default();
         for alert in &self.rejected {
             write_destination(&mut rejected, &alert.destination);
@@ -161,6 +166,7 @@ impl Snapshot {
             rejected.number(alert.times);
         }
         write_section(out, REJECTED, &rejected.bytes)?;
+
         // Write in sections, so that the state is never in memory twice.
         let mut alerts = self.alerts.iter().peekable();
         let mut section = Writer::default();
@@ -172,11 +178,13 @@ impl Snapshot {
                 section.bytes.clear();
             }
         }
+
         if self.kept_events.iter().any(|kept| !kept.is_empty()) {
             let mut kept_events = Writer::default();
             kept_events.value(&self.kept_events);
             write_section(out, KEPT_EVENTS, &kept_events.bytes)?;
         }
+
         for (section, content) in &self.delivery {
             write_section(out, *section, content)?;
         }
@@ -209,6 +217,7 @@ impl Snapshot {
         if !READABLE.contains(&version[0]) {
             return Err(DecodeError::Version(version[0]));
         }
+
         let mut snapshot = Self {
             version: version[0],
             swept_at: Timestamp::ZERO,
@@ -222,6 +231,7 @@ impl Snapshot {
             alerts: Vec::new(),
             delivery: Vec::new(),
         };
+
         while let Some((section, bytes)) = next_section(&mut input)? {
             let mut content = Reader::new(&bytes);
             match section {
@@ -416,6 +426,7 @@ fn write_alert(writer: &mut Writer, stored: &StoredAlert, progress: &[Progress])
     writer.number(stored.id.0);
     writer.number(stored.changed.0);
     writer.number(stored.newest.0);
+
     let resolved = if stored.phase == Change::Resolved { RESOLVED } else { 0 };
     let origin = match stored.origin {
         Origin::RuleEngine => 0,
@@ -434,6 +445,7 @@ fn write_alert(writer: &mut Writer, stored: &StoredAlert, progress: &[Progress])
     if let Origin::Event { fired_at, .. } = stored.origin {
         writer.time(fired_at);
     }
+
     writer.text(stored.path.as_deref().unwrap_or_default());
     writer.labels(&alert.labels);
     writer.labels(&alert.annotations);
@@ -454,6 +466,7 @@ pub(super) fn read_alert(
     if id.0 >= u64::MAX / 2 || newest.0 >= u64::MAX / 2 || changed > newest {
         return Err(DecodeError::Invalid("counter"));
     }
+
     let tag = reader.byte("tag")?;
     let extension = if tag & EXTENDED == 0 { Extension::NONE } else { read_extension(reader)? };
     let origin = if tag & EVENT != 0 {
@@ -465,6 +478,7 @@ pub(super) fn read_alert(
     } else {
         Origin::RuleEngine
     };
+
     let path = reader.text("path")?;
     let alert = Alert {
         labels: reader.labels("label set")?,
@@ -475,6 +489,7 @@ pub(super) fn read_alert(
         updated_at: reader.time("updatedAt")?,
         timeout: tag & TIMEOUT != 0,
     };
+
     let phase = if tag & RESOLVED != 0 { Change::Resolved } else { Change::Firing };
     let path = (!path.is_empty()).then(|| path.into());
     Ok(StoredAlert { id, alert: Arc::new(alert), phase, changed, newest, path, extension, origin })

@@ -22,6 +22,7 @@ pub(super) fn derive_routes(
 ) -> Result<(), PlanError> {
     let mut matchers = Matchers::from(compile(&rule.matchers)?);
     matchers.sort();
+
     for from in &rule.from {
         let escalation = Arc::new(Escalation {
             from: Arc::clone(from),
@@ -32,6 +33,7 @@ pub(super) fn derive_routes(
             line: rule.line,
             active_time_intervals: rule.active_time_intervals.clone(),
         });
+
         let sources =
             routes.iter().enumerate().filter(|(_, route)| route.options.receiver == *from);
         let derived: Vec<Route> = sources

@@ -100,6 +100,7 @@ fn push_route(routes: &mut Vec<RouteDefinition>, parent: usize, config: &RouteCo
             .map(|(name, value)| (SmolStr::new(name), value.clone()))
             .collect(),
     });
+
     for child in &config.routes {
         push_route(routes, route_index, child);
     }

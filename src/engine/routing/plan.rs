@@ -47,13 +47,16 @@ impl Plan {
                 return Err(PlanError::DuplicateReceiver(Arc::clone(&receiver.name)));
             }
         }
+
         let time_intervals = TimeIntervals::new(
             definition.time_intervals.iter().map(|named| (&named.name, named.intervals.as_slice())),
         )?;
+
         let mut routes = RouteTree::new(&definition.routes)?;
         if let Some(name) = &definition.options.fallback_name {
             routes.mark_as_fallback(name);
         }
+
         for route in routes.iter() {
             if !receivers.contains_key(&route.options.receiver) {
                 return Err(PlanError::UndefinedReceiver(Arc::clone(&route.options.receiver)));
@@ -69,6 +72,7 @@ impl Plan {
                 }
             }
         }
+
         for rule in definition.escalations.iter().filter(|rule| receivers.contains_key(&rule.to)) {
             let mut intervals = rule.active_time_intervals.iter();
             if let Some(name) = intervals.find(|name| !time_intervals.defines(name)) {
@@ -76,6 +80,7 @@ impl Plan {
             }
             derive_routes(&mut routes, rule)?;
         }
+
         let inhibit_rules =
             definition.inhibit_rules.iter().map(InhibitRule::new).collect::<Result<_, _>>()?;
         let fallback = FallbackPolicy::new(&definition)?;

@@ -158,6 +158,7 @@ impl RouteTree {
                 parent.children.push(route_index);
                 child(definition, parent)?
             };
+
             if route.options.group_interval.is_zero() {
                 return Err(PlanError::ZeroGroupInterval);
             }
@@ -168,11 +169,13 @@ impl RouteTree {
             if bytes > MAX_TREE_BYTES {
                 return Err(PlanError::TooLarge);
             }
+
             routes.push(route);
         }
         if routes.is_empty() {
             return Err(PlanError::NoRoutes);
         }
+
         for route_index in 0..routes.len() {
             if routes[route_index].children.len() >= MIN_INDEXED_CHILDREN {
                 let mut index = MatcherIndex::default();
@@ -182,6 +185,7 @@ impl RouteTree {
                 routes[route_index].index = Some(index);
             }
         }
+
         Ok(Self { defined: routes.len(), routes, bytes, follows_names: false })
     }
 
@@ -278,6 +282,7 @@ impl RouteTree {
         if !route.matchers.matches(labels) {
             return false;
         }
+
         let before = found.len();
         if let Some(index) = &route.index {
             let mut candidates = Vec::new();
@@ -297,6 +302,8 @@ impl RouteTree {
                 }
             }
         }
+
+        // A route handles the alert itself only if none of its children matches.
         if found.len() == before {
             found.push(route_index);
         }
@@ -323,6 +330,7 @@ fn root(definition: &RouteDefinition) -> Result<Route, PlanError> {
     if definition.continues {
         return Err(PlanError::RootContinues);
     }
+
     let defaults = RouteOptions {
         receiver: definition.receiver.clone().ok_or(PlanError::NoDefaultReceiver)?,
         group_by: GroupBy::Labels(Vec::new()),
@@ -335,6 +343,7 @@ fn root(definition: &RouteDefinition) -> Result<Route, PlanError> {
         fallback: None,
         escalation: None,
     };
+
     let text: Arc<str> = Arc::from("{}");
     Ok(Route {
         matchers: Matchers::default(),

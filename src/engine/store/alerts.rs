@@ -310,6 +310,7 @@ impl Alerts {
             let slot = self.insert_unknown(stored, hash);
             return Ok(PutResult { slot, received, change: Some(phase), previous: None });
         };
+
         let Some(old) = self.at(slot).map(|stored| Arc::clone(&stored.alert)) else {
             return Err(StoreFull);
         };
@@ -318,6 +319,7 @@ impl Alerts {
             received.annotations = old.annotations.clone();
             received.generator_url = Arc::clone(&old.generator_url);
         }
+
         let Some(stored) = self.slots.get_mut(slot as usize).and_then(Option::as_mut) else {
             return Err(StoreFull);
         };
@@ -327,6 +329,7 @@ impl Alerts {
         let timed_out = stored.phase == Change::Firing && old.is_resolved_at(now);
         let change =
             (phase != stored.phase || (phase == Change::Firing && timed_out)).then_some(phase);
+
         self.bytes = self.bytes - bytes_of(&old) + bytes_of(&merged);
         if stored.extension != extension {
             // The merge may have kept an end from before the grace changed.
@@ -340,6 +343,7 @@ impl Alerts {
             stored.phase = phase;
             stored.changed = sequence;
         }
+
         Ok(PutResult { slot, received, change, previous: Some(old) })
     }
 

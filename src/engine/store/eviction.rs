@@ -146,6 +146,7 @@ impl Engine {
         if std::mem::replace(&mut self.cleaned_at, self.swept_at) == self.swept_at {
             return;
         }
+
         let due = self.swept_at;
         let grace = self.delivery.grace;
         let retention = self.limits.resolved_retention;
@@ -159,6 +160,7 @@ impl Engine {
                     || due.since(stored.resolved_at().max(alert.starts_at)) >= retention)
                 && !self.is_needed(slot, stored)
         };
+
         let resolved = self.alerts.slots().filter(|(slot, stored)| is_expired(*slot, stored));
         let mut timed_out = Vec::new();
         let resolved = resolved.map(|(_, stored)| {
@@ -172,6 +174,7 @@ impl Engine {
         for report in timed_out {
             self.delivery.outbox.reports.note(now, || report);
         }
+
         let mut record = AlertsRecord::new(now, None);
         for id in resolved {
             // Only a group that was never admitted can still have it pending.

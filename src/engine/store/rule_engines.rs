@@ -108,9 +108,11 @@ impl RuleEngines {
                 }
                 continue;
             };
+
             if known.left_firing > 0 {
                 returned.push(name.into());
             }
+
             known.has_resent |= known.last_push_at < now;
             known.is_replaced = false;
             known.validity = validity.unwrap_or(known.validity);
@@ -182,11 +184,13 @@ impl RuleEngines {
             }
         }
         fired.retain(|name, _| watched.contains(name));
+
         let mut silent = Vec::new();
         self.known.retain(|name, known| {
             if known.check_at > now {
                 return true;
             }
+
             let (alerts, last) = fired.get(&**name).copied().unwrap_or_default();
             known.timed_out = known.timed_out.max(alerts);
             if known.left_firing > 0
@@ -197,6 +201,7 @@ impl RuleEngines {
             {
                 return false;
             }
+
             let silent_at = last.max(known.last_push_at + known.validity * SILENT_AFTER_PERIODS);
             if silent_at > now {
                 known.check_at = round_up_to_second(silent_at);

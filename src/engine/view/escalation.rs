@@ -42,6 +42,7 @@ impl NextEscalations {
             let Some(source) = group.route.and_then(|index| plan.routes.get(index)) else {
                 continue;
             };
+
             let mut next = Vec::new();
             for (_, route) in plan.routes.derived_from(source) {
                 let Some(rule) = &route.options.escalation else { continue };
@@ -55,6 +56,7 @@ impl NextEscalations {
                 });
                 next.extend(later.map(|(member, at)| (member.id, at, rule)));
             }
+
             // One of each kind: an `undelivered` rule usually comes first and never applies.
             next.sort_by_key(|(id, at, rule)| (*id, rule.when, *at));
             next.dedup_by_key(|(id, _, rule)| (*id, rule.when));
@@ -63,6 +65,7 @@ impl NextEscalations {
                     .map(|(id, at, rule)| (id, NextEscalation { at, rule: Arc::clone(rule) })),
             );
         }
+
         all.sort_by_key(|(id, next)| (*id, next.at, next.rule.line));
         Self(all)
     }

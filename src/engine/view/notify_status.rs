@@ -132,6 +132,7 @@ impl LocalDelivery {
                 .filter_map(|member| fallback.reminder_at(member.id, group.options.group_interval))
                 .collect()
         });
+
         let mut members: Vec<LiveMember> = firing
             .iter()
             .map(|(member, firing)| LiveMember {
@@ -145,6 +146,7 @@ impl LocalDelivery {
             })
             .collect();
         self.add_logged(group, firing, &mut members, now);
+
         let integrations = (0..).zip(&group.receiver.integrations);
         LiveGroup {
             labels: group.labels.clone(),
@@ -199,11 +201,13 @@ impl LocalDelivery {
         let notified_at = entry.map(|entry| entry.timestamp);
         let flush = group.flush.as_deref();
         let run = flush.and_then(|flush| flush.runs.iter().find(|run| run.integration == *id));
+
         // An earlier flush's error stays visible until a notification succeeds.
         let mut error = run.and_then(error_of);
         if error.is_none() && group.failing.contains(bit) {
             error = self.counts.integrations.get(id).and_then(ongoing_error);
         }
+
         let wait_ends_at = flush.and_then(|flush| match flush.phase {
             Phase::Waiting(until) => Some(until),
             _ => None,
@@ -321,6 +325,7 @@ impl LiveGroup {
             let (error, reason) = integration.error.clone().unzip();
             return NotifyStatus::Failed { next, attempts, error, reason };
         }
+
         if !member.delivered.contains(bit) && integration.is_waiting_for_peers {
             return NotifyStatus::PeersFirst { next };
         }
@@ -331,6 +336,7 @@ impl LiveGroup {
                 NotifyStatus::Pending { next }
             };
         }
+
         let at = integration.notified_at;
         let next = at.and_then(|at| self.repeat_after(at));
         match at {

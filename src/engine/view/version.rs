@@ -26,11 +26,14 @@ impl Engine {
             let alert = &stored.alert;
             [stored.valid_until(), alert.ends_at, grace.end_of(alert), grace.inhibits_until(alert)]
         });
+
         let silences = delivery.silences().table().iter();
         let silences = silences.flat_map(|(silence, _)| [silence.starts_at, silence.ends_at]);
+
         // Route labels are templates, which may read the clock.
         let routes = delivery.plan().into_iter().flat_map(|plan| plan.routes.iter());
         let templates = routes.filter(|route| !route.options.labels.is_empty()).map(|_| now);
+
         // Time intervals begin and end on the minute.
         let minute_end = Timestamp::from_unix(now.unix_seconds().div_euclid(60) * 60 + 60, 0);
         let routes = delivery.plan().into_iter().flat_map(|plan| plan.routes.iter());
@@ -40,6 +43,7 @@ impl Engine {
             })
             .filter(|names| !names.is_empty())
             .map(|_| minute_end);
+
         let until =
             ends.chain(silences).chain(templates).chain(intervals).filter(|at| *at >= now).min();
         StateVersion {

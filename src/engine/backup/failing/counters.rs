@@ -249,6 +249,7 @@ impl CounterHistory {
                 has_restarted && started_at < last.started_at.max(last.at - fallback_after)
             }
         };
+
         let has_reloaded =
             !has_restarted && last.is_some_and(|last| last.reloaded_at != reloaded_at);
         if has_reloaded {
@@ -257,6 +258,7 @@ impl CounterHistory {
         if has_restarted || has_reloaded {
             self.series.retain(|known, _| series.contains_key(known));
         }
+
         let when = Increase { after: last.map_or(started_at, |last| last.at), seen_at: now };
         for (series, counts) in series {
             let history = self.series.entry(series).or_default();
@@ -266,6 +268,7 @@ impl CounterHistory {
                 history.count_from(SeriesCounts::default());
             }
             history.update(counts, when);
+
             if has_reloaded {
                 history.backlog = None;
             }

@@ -181,6 +181,7 @@ impl IntegrationHealth {
         let counted: Vec<_> = reads.senders(routed).filter_map(|it| it.counters.of(id)).collect();
         // If only some Alertmanagers name receivers, the whole type sorts first.
         self.series = counted.iter().map(|(series, _)| *series).min().cloned();
+
         for (_, history) in counted {
             self.counted_since.get_or_insert(reads.now);
             self.has_failed_requests |= history.has_failed_requests();
@@ -193,6 +194,7 @@ impl IntegrationHealth {
             self.gave_up_at = self.gave_up_at.max(history.gave_up_at());
             self.timed_out_at = self.timed_out_at.max(history.timed_out_at);
         }
+
         if let Some(failure) = reads.failure(id, routed, self.succeeded_at)
             && failure.when.seen_at > self.failed_at
         {
@@ -201,6 +203,7 @@ impl IntegrationHealth {
             let open = self.open_failure.get_or_insert_with(|| failure.clone());
             open.reason = failure.reason.or_else(|| open.reason.take());
         }
+
         if self.succeeded_at > self.failed_at {
             self.recovered_at.get_or_insert(self.succeeded_at);
             self.open_failure = None;

@@ -252,6 +252,7 @@ impl FallbackState {
         let counts = |health: &Health| !bystanders.contains(&health.destination.set);
         let mut all = self.alertmanagers.iter().zip(accepted.clone());
         let is_held = all.any(|(health, accepted)| accepted && counts(health));
+
         // The only Alertmanager that had the alert has left discovery.
         if !is_held && !self.unaccepted.contains_key(&id) {
             self.add_unaccepted(id, now + policy.after);
@@ -259,6 +260,7 @@ impl FallbackState {
                 self.spared.abandoned.insert(id);
             }
         }
+
         let is_on_its_way = |health: &Health| {
             self.is_undecided(id)
                 && !policy.is_dropped_by(health.destination.set, &stored.alert.labels)

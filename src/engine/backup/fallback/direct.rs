@@ -28,6 +28,7 @@ pub(super) fn reason_to_spare(
     if direct.is_empty() || fallback.forced_until.is_some() {
         return None;
     }
+
     let previous = fallback.spared.get(stored.id);
     if let Some(too_old_at) = fallback.unaccepted_push(stored.id) {
         let unreached = direct.iter().filter_map(|(to, _)| path.unreached.get(&to.url));
@@ -44,6 +45,7 @@ pub(super) fn reason_to_spare(
     } else if !path.is_ready || direct.iter().any(|(_, is_up)| *is_up) {
         return Some(Spared::AwaitsResend { until: None });
     }
+
     time_to_reconnect(previous?, policy.after, now)
 }
 

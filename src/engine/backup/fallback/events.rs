@@ -56,6 +56,7 @@ impl Engine {
         let (Some(policy), Some(stored)) = (&plan.fallback, self.alerts.at(put.slot)) else {
             return;
         };
+
         if stored.origin == Origin::Backup {
             return self.decide(now, [put.slot]);
         }
@@ -63,6 +64,7 @@ impl Engine {
         if !is_firing && put.change.is_none() {
             return;
         }
+
         // The pushes of an alert that timed out are not sent any more, so they can never be
         // accepted.
         let had_timed_out = put.previous.as_ref().is_some_and(|previous| {
@@ -76,11 +78,13 @@ impl Engine {
         if put.change == Some(Change::Firing) {
             fallback.evidence.forget(id);
         }
+
         self.ledger.set_unaccepted(put.slot);
         // A resolve starts no clock, because it may be held back on purpose.
         if is_firing {
             fallback.record_push(id, now + policy.after);
         }
+
         if policy.is_trigger(&stored.alert.labels) {
             // A restored trigger fires for the whole grace period, until it is pushed again.
             let previous_end = put.previous.as_ref().map(|alert| self.delivery.grace.end_of(alert));
@@ -90,6 +94,7 @@ impl Engine {
                 _ => return self.decide_all(now),
             }
         }
+
         self.decide(now, [put.slot]);
     }
 
@@ -120,6 +125,7 @@ impl Engine {
             return;
         }
         let Some((index, down_at)) = self.alertmanager(now, by) else { return };
+
         let mut uncovered = Vec::new();
         for &id in ids {
             let Some(slot) = self.alerts.slot_of_id(id) else { continue };
@@ -133,6 +139,7 @@ impl Engine {
                 uncovered.push(slot);
             }
         }
+
         let Some(fallback) = &mut self.delivery.fallback else { return };
         if fallback.set_up(index, down_at) {
             self.excuse_resends(self.delivery.grace.started_at);
@@ -309,6 +316,7 @@ impl Engine {
         let (Some(policy), Some(fallback)) = (&plan.fallback, &mut self.delivery.fallback) else {
             return;
         };
+
         let counts =
             |fallback: &FallbackState| (fallback.stranded().len(), fallback.spared.all().len());
         let before = counts(fallback);
@@ -324,6 +332,7 @@ impl Engine {
             grace,
             now,
         };
+
         let mut newly_stranded = Vec::new();
         for slot in slots {
             let Some(stored) = self.alerts.at(slot) else { continue };
@@ -340,6 +349,7 @@ impl Engine {
                 self.delivery.outbox.touched.insert(stored.id);
             }
         }
+
         self.revision += u64::from(counts(stranding.fallback) != before);
         if !newly_stranded.is_empty() {
             self.delivery.flush_stranded(&newly_stranded, before.0 == 0, now);

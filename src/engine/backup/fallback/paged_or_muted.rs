@@ -21,6 +21,7 @@ impl Stranding<'_> {
         if self.fallback.forced_until.is_some() || previous.is_some_and(Spared::is_copied_mute) {
             return None;
         }
+
         let too_old_at = self.fallback.unaccepted_push(stored.id);
         match self.fallback.evidence.mark(stored.id)? {
             Mark::Paged(_) | Mark::PagedOrMuted | Mark::NoFailureSeen(_) => {

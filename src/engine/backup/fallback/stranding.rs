@@ -83,6 +83,7 @@ impl Stranding<'_> {
             self.fallback.forget(id);
             return false;
         }
+
         let bystanders = match &self.followed {
             Some(followed) => followed.bystanders(&alert.labels),
             None => Vec::new(),
@@ -93,10 +94,12 @@ impl Stranding<'_> {
             self.fallback.set_covered(id);
             return false;
         }
+
         if let Some(reason) = self.reason_to_spare(stored, &bystanders) {
             self.fallback.set_spared(id, reason);
             return false;
         }
+
         let remind_from = self.remind_from(stored, cover);
         self.fallback.set_stranded(id, remind_from)
     }
@@ -113,6 +116,7 @@ impl Stranding<'_> {
         if self.fallback.overdue.contains(stored.id) {
             return None;
         }
+
         if !self.fallback.is_stranded(stored.id) {
             let (path, policy) = (self.direct, self.policy);
             let direct =
@@ -128,6 +132,7 @@ impl Stranding<'_> {
                 return Some(wait);
             }
         }
+
         self.copied_mute(stored).or_else(|| self.group_wait(stored))
     }
 

@@ -87,18 +87,21 @@ impl Engine {
         if fallback.is_stranded(id) {
             return self.backup_of_stranded(now, id, facts);
         }
+
         // A request may be in flight.
         if let sent @ (AtBackup::Paged(..) | AtBackup::Due(_)) =
             self.backup_after_end(id, now, &facts.backup)
         {
             return sent;
         }
+
         if matches!(facts.route, PageRoute::NoOne(_)) {
             return self.copied_mute(now, id).map_or(AtBackup::Idle, AtBackup::Held);
         }
         if facts.pagers.iter().all(|at| at.evidence == PageEvidence::Logged) {
             return AtBackup::Idle;
         }
+
         let is_unwatched = fallback.spared.all().contains_key(&id)
             || self.acceptances.are_all_failing(&self.ledger)
             || facts.pagers.iter().any(|at| at.stage == PageStage::NotAccepted)
@@ -110,10 +113,12 @@ impl Engine {
         if lockout == Some(Lockout::Shown) {
             return AtBackup::LockedOut;
         }
+
         let told = told(&self.members(id));
         if !told.is_empty() {
             return AtBackup::OpenIncident(told);
         }
+
         if lockout != Some(Lockout::No) {
             return AtBackup::Idle;
         }
@@ -205,6 +210,7 @@ impl Engine {
         if mark == Some(Mark::Muted) || (fallback.is_confirmed(id) && !is_spared) {
             return None;
         }
+
         // A running Alertmanager gets a skipped alert with its next push.
         if !(is_spared
             || fallback.is_undecided(id)
@@ -212,6 +218,7 @@ impl Engine {
         {
             return None;
         }
+
         let waits = facts.pagers.iter().filter(|_| self.followed.is_some()).map(|at| at.group_wait);
         let alert = &self.alerts.get_by_id(id)?.alert;
         let group_wait = waits.min().unwrap_or_default();
@@ -220,6 +227,7 @@ impl Engine {
         if stranded_at >= waited_at {
             return Some(stranded_at);
         }
+
         // A shorter wait is left to the backup's group, which may have waited already.
         let own = RouteTimers::own(self.delivery.plan.as_ref()?, &alert.labels)?;
         (group_wait > own.group_wait).then_some(waited_at)

@@ -96,8 +96,10 @@ impl Engine {
                 (span, routed.unwrap_or_default())
             }
         };
+
         facts.phase = FiringPhase::Firing;
         facts.backup = self.backup_while_firing(now, id, &facts);
+
         let Some(open) = &mut self.delivery.outcomes else { return };
         let facts = open.share(facts);
         open.all.insert(key, OpenFiring { span, facts: Arc::clone(&facts) });
@@ -182,11 +184,13 @@ impl Engine {
         } else {
             touched.into_iter().flat_map(|id| open.of(id)).map(|(key, _)| *key).collect()
         };
+
         for key in keys {
             let id = key.alert();
             let (Some(old), Some(stored)) = (self.open(key), self.alerts.get_by_id(id)) else {
                 continue;
             };
+
             let backup = match old.span.ended_at {
                 Some(at) => self.backup_after_end(id, at, &old.facts.backup),
                 None if self.delivery.grace.is_firing(&stored.alert, now) => {
@@ -198,6 +202,7 @@ impl Engine {
                     continue;
                 }
             };
+
             if backup != old.facts.backup {
                 self.set_facts(now, key, FiringFacts { backup, ..FiringFacts::clone(&old.facts) });
             }

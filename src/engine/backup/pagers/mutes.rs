@@ -109,12 +109,14 @@ impl CopiedMutes {
             // During a rollout, an Alertmanager that would not page has nothing to mute.
             copies.retain(|(.., routes)| !routes.is_empty());
         }
+
         let mut found = None;
         for (plan, inhibitor, routes) in copies {
             if let Some((_, source)) = inhibitor.muted_by(plan, received, now, &mut Vec::new()) {
                 found = Some(CopiedMute::Inhibition(source.name().into()));
                 continue;
             }
+
             // A configuration that was not understood may have another route to a pager.
             if routes.is_empty() || !entry.is_understood() {
                 return None;

@@ -102,6 +102,7 @@ impl Paging {
             .iter()
             .map(|rules| PagingEntry { rules: rules.clone(), copy: copies.of(rules, configured) });
         let mut paging = Self { flags, entries: entries.collect(), ..Self::default() };
+
         let has_pager = !paging.pagers().is_empty();
         if paging.flags.pagers.are_followed() {
             let has_matched = copies.matched.as_deref() == paging.pagers_source();
@@ -117,6 +118,7 @@ impl Paging {
             paging.matches_nothing = has_integration && !has_pager;
             paging.finds_misrouted = !paging.matches_nothing;
         }
+
         paging
     }
 
@@ -215,6 +217,7 @@ impl Paging {
         if self.is_exempt(labels) {
             return Pages::No(NoPage::Exempt);
         }
+
         let receiving = self.receiving(labels);
         if receiving.iter().any(|(entry, received)| self.reaches_pager(entry, received)) {
             return Pages::Routed;
@@ -222,6 +225,7 @@ impl Paging {
         if receiving.is_empty() && !self.entries.is_empty() {
             return Pages::No(NoPage::Dropped);
         }
+
         let is_known =
             !receiving.is_empty() && receiving.iter().all(|(entry, _)| entry.is_understood());
         if receiving
@@ -231,10 +235,12 @@ impl Paging {
             let is_certain = is_known && self.finds_misrouted;
             return if is_certain { Pages::Misrouted } else { Pages::InOutage };
         }
+
         let is_uncertain = !is_known || self.matches_nothing;
         if is_uncertain && (self.flags.must_page.is_empty() || self.must_page(labels)) {
             return Pages::InOutage;
         }
+
         let mut all =
             receiving.iter().flat_map(|(entry, received)| routes(entry.plans(), received));
         if is_known && all.all(|(plan, route)| plan.discards(route)) {

@@ -40,10 +40,12 @@ impl LocalDelivery {
     pub(in crate::engine::dispatch) fn escalate_due(&mut self, source: GroupSlot, now: Timestamp) {
         let Some(group) = self.dispatcher.group(source) else { return };
         let Some(clocks) = &group.clocks else { return };
+
         // These two rule out most rules without a pass over the alerts.
         let oldest = clocks.started.iter().map(|(_, started)| *started).min().unwrap_or(now);
         let all = group.receiver.all();
         let is_delivered = group.members.iter().all(|member| member.has_paged(all));
+
         let mut next = Timestamp::MAX;
         if let Some((plan, route_index)) = self.source_route(source)
             && let Some(route) = plan.routes.get(route_index)
@@ -63,6 +65,7 @@ impl LocalDelivery {
                 next = next.min(later.unwrap_or(next));
             }
         }
+
         self.dispatcher.schedule_escalation(source, (next < Timestamp::MAX).then_some(next));
     }
 
@@ -187,6 +190,7 @@ impl LocalDelivery {
         let (Some(group), Some(rule)) = (self.dispatcher.group_mut(source), rule) else {
             return (due, next);
         };
+
         if rule.when == EscalateWhen::Acknowledged {
             return (self.acknowledged_alerts(source, route, now), None);
         }
@@ -195,6 +199,7 @@ impl LocalDelivery {
             // A peer may have delivered it.
             group.mark_logged(&self.nflog);
         }
+
         for (member, at) in group.deadlines(route) {
             if at > now {
                 next = next.into_iter().chain([at]).min();
@@ -214,6 +219,7 @@ impl LocalDelivery {
         else {
             return;
         };
+
         let members = group
             .members
             .iter()
@@ -226,6 +232,7 @@ impl LocalDelivery {
         let entries = integrations.filter_map(|(id, _)| self.nflog.get(&key, id));
         let logged: HashSet<u64> =
             entries.flat_map(|entry| Receipts::open_in(entry, &key, &self.firings)).collect();
+
         let ids = members
             .filter(|member| logged.contains(&member.hash))
             .map(|member| member.id)
@@ -262,6 +269,7 @@ impl LocalDelivery {
         let labels = group.labels.clone();
         let found = self.dispatcher.find(route_index, &labels);
         let derived = found.and_then(|slot| self.dispatcher.group(slot));
+
         let new: Vec<GroupMember> = ids
             .iter()
             .copied()
@@ -275,6 +283,7 @@ impl LocalDelivery {
         if new.is_empty() && !is_due_again {
             return None;
         }
+
         let slot = found.or_else(|| self.dispatcher.create(plan, route_index, labels))?;
         for GroupMember { id, alert, .. } in new {
             let firing = self.derived_firing((source, slot), id, now)?;
@@ -282,6 +291,7 @@ impl LocalDelivery {
             self.dispatcher.group_mut(slot)?.set_firing(id, firing);
             self.dispatcher.add_unrouted(id, slot);
         }
+
         self.dispatcher.schedule(slot, Some(now));
         Some(slot)
     }

@@ -26,12 +26,14 @@ impl LocalDelivery {
         });
         let members: Vec<(GroupSlot, AlertId)> = members.collect();
         let slots: BTreeSet<GroupSlot> = members.iter().map(|(slot, _)| *slot).collect();
+
         let peer_timeout =
             self.plan.as_ref().map(|plan| plan.options().peer_timeout).unwrap_or_default();
         let unseen = self.unseen_groups(&members);
         // An alert that is stranded as it arrives may be followed by a source that inhibits it.
         let awaits_sources =
             self.follows_pagers() && alerts.iter().all(|(_, alert)| alert.updated_at == now);
+
         for slot in slots {
             self.hurry_resolve(slot, now);
             if let Some(mut at) = self.early_flush(slot, awaits_sources, now) {
@@ -47,6 +49,7 @@ impl LocalDelivery {
                 self.dispatcher.change_flush(slot, |flush| reschedule_wait(flush, until));
             }
         }
+
         members.into_iter().for_each(|(slot, id)| self.report_wait(slot, id, now));
     }
 

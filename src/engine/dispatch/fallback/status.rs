@@ -62,6 +62,7 @@ impl LocalDelivery {
         if fallback.stranded().len() == 0 {
             return Some(StrandedCounts::default());
         }
+
         let mut all = BTreeSet::new();
         let mut paging = BTreeSet::new();
         let mut served = BTreeSet::new();
@@ -75,6 +76,7 @@ impl LocalDelivery {
                 if !group.receiver.integrations.is_empty() || fallback.overdue.contains(id) {
                     paging.insert(id);
                 }
+
                 let is_acknowledged = member.firing.is_acknowledged(id, &self.silences, now);
                 if !member.told().is_empty()
                     || member.muted_by != 0
@@ -85,6 +87,7 @@ impl LocalDelivery {
                 }
             }
         }
+
         Some(StrandedCounts { all: all.len(), unreached: paging.difference(&served).count() })
     }
 

@@ -49,6 +49,7 @@ impl Outbox {
         if member.orphaned || now <= self.reports.after {
             return;
         }
+
         let covering = silences.acknowledgements(member.id, now).filter(|silence| {
             (firing.began_at..silence.ends_at).contains(&silence.starts_at)
                 && grace.is_firing(&member.alert, silence.starts_at)

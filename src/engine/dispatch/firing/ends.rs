@@ -109,6 +109,7 @@ impl Firings {
         let (alert, ended_at) = (&member.alert, self.end_in(&group.key, member.hash));
         let ongoing = GroupFiring::ongoing(alert);
         let due_since = |at| GroupFiring { began_at: now, due_since: at, ..GroupFiring::default() };
+
         let firing = match previous {
             _ if !self.old_rules().allow_tracking_firings() => {
                 GroupFiring { began_at: ongoing.began_at, ..member.firing }
@@ -132,6 +133,7 @@ impl Firings {
                 None => return,
             },
         };
+
         group.set_firing(id, firing);
     }
 

@@ -22,8 +22,10 @@ impl Firings {
         if !self.old_rules().allow_tracking_firings() || !group.kind().is_routed() {
             return firing;
         }
+
         firing.make_due(self.end_in(&group.key, member.hash).unwrap_or_default());
         let acknowledgements = || silences.acknowledgements(member.id, now);
+
         // A peer that notified the alert before it arrived here vouches for its `startsAt`.
         let earliest = GroupFiring::ongoing(&member.alert).began_at.max(firing.due_since);
         if acknowledgements()
@@ -36,6 +38,7 @@ impl Firings {
             firing.began_at = earliest;
         }
         firing.began_at = firing.began_at.max(self.last_end(member.hash).unwrap_or_default());
+
         if !firing.is_acknowledged(member.id, silences, now) {
             let ends = acknowledgements().map(|silence| end_for(&firing, silence));
             firing.make_due(ends.max().filter(|end| *end > self.tracked_since).unwrap_or_default());

@@ -23,12 +23,14 @@ pub(super) fn deduplicate_run(
         run.state = RunState::Done(true);
         return;
     }
+
     let entry = context.nflog.query(&context.group.key, &run.integration);
     run.logged_at = entry.as_ref().map(|entry| entry.timestamp).unwrap_or_default();
     let receipts = Receipts::new(run.bit, run.send_resolved, entry);
     receipts.classify_restored(batch, context);
     hide_unescalated(run.bit, batch, context);
     receipts.record_proven(batch, context);
+
     run.reason = NotificationReason::None;
     match dedup(run, &receipts, batch, context) {
         Decision::Notify(reason) => {

@@ -82,15 +82,18 @@ fn start(flush: &mut Flush, context: &mut FlushContext<'_>) {
     if settle(flush, context).is_break() {
         return;
     }
+
     context.group.marker = GroupMarker::default();
     for stage in BEFORE_WAIT {
         if flush.batch.has_unmuted() {
             stage(&mut flush.batch, context);
         }
     }
+
     record_muted(&mut flush.batch, context);
     update_firings(&flush.batch, context);
     update_clocks(&flush.batch, context);
+
     if flush.batch.has_unmuted() {
         let integrations = (0..).zip(&context.group.receiver.integrations);
         flush.runs = integrations
@@ -102,6 +105,7 @@ fn start(flush: &mut Flush, context: &mut FlushContext<'_>) {
             }
         }
     }
+
     if wait(flush, context).is_continue() {
         notify(flush, context);
     }

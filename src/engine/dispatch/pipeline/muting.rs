@@ -63,6 +63,7 @@ fn report_muted(batch: &FlushBatch, context: &mut FlushContext<'_>) {
     if detail == ReportLevel::Nothing {
         return;
     }
+
     let mut muted: Vec<(Suppression, Vec<MutedAlert>)> = Vec::new();
     for alert in &batch.alerts {
         let by = match &alert.muted_by {
@@ -75,6 +76,7 @@ fn report_muted(batch: &FlushBatch, context: &mut FlushContext<'_>) {
             }
             by => by.as_ref(),
         };
+
         let key = by.map_or(0, MutedBy::key);
         let Some(member) = context.group.member_mut(alert.id) else { continue };
         let is_new = std::mem::replace(&mut member.muted_by, key) != key;
@@ -82,12 +84,14 @@ fn report_muted(batch: &FlushBatch, context: &mut FlushContext<'_>) {
         if !is_new && detail < ReportLevel::Everything {
             continue;
         }
+
         let dropped = MutedAlert { alert: Arc::clone(&alert.alert), by, is_new };
         match muted.iter_mut().find(|(known, _)| *known == reason) {
             Some((_, alerts)) => alerts.push(dropped),
             None => muted.push((reason, vec![dropped])),
         }
     }
+
     let group = context.group.origin();
     for (reason, alerts) in muted {
         let report = Report::Muted { group: group.clone(), reason, alerts };

@@ -37,14 +37,17 @@ pub(super) fn start(
         withhold(run, batch, context);
         return;
     }
+
     context.counts_of(&run.integration).notifications += 1;
     if run.alerts(batch).next().is_none() {
         return attempt(run, index, batch, context);
     }
+
     mark_attempted(run.bit, batch, context);
     if context.scheduler.old_rules().allow_shared_scheduling() {
         begin_ticket(run, batch, context);
     }
+
     if !run.ticket.is_limited
         && context.outbox.has_capacity(&run.integration, context.plan.options().max_requests)
     {
@@ -111,6 +114,7 @@ pub(super) fn attempt(
         let receiver_data = run.receiver_data.clone();
         return set_notifies(run, NotifiedBy::Us, receiver_data, batch, context);
     }
+
     if run.attempts == 0 {
         run.delivery = context.outbox.new_delivery();
         report_sent(run, batch, context);
@@ -119,6 +123,7 @@ pub(super) fn attempt(
             batch.deadline = batch.deadline.max(context.now + flush_timeout(&batch.options));
         }
     }
+
     run.attempts += 1;
     run.started = context.now;
     run.state = RunState::InFlight;
@@ -126,6 +131,7 @@ pub(super) fn attempt(
     context.scheduler.started(run);
     run.ticket.is_new = false;
     run.ticket.place = Some(last_place(context));
+
     let notification = notification(run, batch, context);
     context.outbox.send(notification, context.slot, index);
     report(run, RequestStatus::InFlight, batch, context);
@@ -190,17 +196,22 @@ pub(super) fn attempt_ended(
     run.ticket.is_limited =
         outcome.rate_limit().is_some() && context.scheduler.old_rules().allow_shared_scheduling();
     let retry_at = run.back_off(&outcome, now);
+
     let (error, reason, unconfirmed) = match outcome {
         DeliveryOutcome::Delivered(data) => return succeed(run, data, batch, context),
         DeliveryOutcome::Retry { error, reason, unconfirmed, .. }
         | DeliveryOutcome::Failed { error, reason, unconfirmed } => (error, reason, unconfirmed),
     };
+
     if unconfirmed {
         run.set_unconfirmed();
     }
     context.touch(batch);
     let is_new_error = run.last_error.as_ref().is_none_or(|(last, _)| *last != error);
     run.last_error = Some((error.clone(), reason));
+
+    // The receiver may have accepted each unconfirmed attempt, so more retries could repeat the
+    // resolve.
     let is_abandoned = unconfirmed && run.attempts >= MAX_UNCONFIRMED_RESOLVES && is_resolve;
     let retry_at = if may_retry && !is_abandoned { retry_at } else { None };
     let status = RequestStatus::Failed {
@@ -210,6 +221,7 @@ pub(super) fn attempt_ended(
         unconfirmed: run.unconfirmed,
     };
     report(run, status, batch, context);
+
     let Some(retry_at) = retry_at else { return fail(run, context) };
     run.state = RunState::BackOff(retry_at);
     if is_new_error {
@@ -260,6 +272,7 @@ pub(super) fn time_out(flush: &mut Flush, context: &mut FlushContext<'_>) {
                 context.outbox.cancel(run.delivery);
                 continue;
             }
+
             context.outbox.forget(run.delivery);
             run.set_unconfirmed();
             let error = "no response in time".to_owned();
@@ -276,6 +289,7 @@ pub(super) fn time_out(flush: &mut Flush, context: &mut FlushContext<'_>) {
                 RequestStatus::Failed { error, reason, is_retried: false, unconfirmed: true };
             report(run, status, &flush.batch, context);
         }
+
         if matches!(run.state, RunState::Queued(_)) {
             let error = if run.ticket.is_limited {
                 "other notifications used up the receiver's rate limit"
@@ -287,6 +301,7 @@ pub(super) fn time_out(flush: &mut Flush, context: &mut FlushContext<'_>) {
         }
         fail(run, context);
     }
+
     flush.phase = Phase::Cancelled;
     flush.batch.deadline = now + CANCEL_GRACE;
 }
@@ -307,6 +322,7 @@ fn report(
     if !context.outbox.reports.is_enabled() {
         return;
     }
+
     let with_events = context.outbox.reports.with_events;
     let muted = batch.alerts.iter().filter(|alert| with_events && alert.muted.is_some());
     let request = Box::new(NotifyRequest {

@@ -78,12 +78,14 @@ pub(super) fn finish_run(
     if by_peer {
         report_peer(run, batch, context);
     }
+
     for alert in batch.alerts.iter_mut().filter(|alert| alert.muted.is_none()) {
         let is_firing = alert.firing_for.contains(run.bit);
         let is_resolved = alert.resolved_for.contains(run.bit);
         if let Some(member) = context.group.member_mut(alert.id) {
             member.record_told(run.bit, alert, was_sent);
         }
+
         let outcome = if is_resolved && !run.send_resolved {
             ChangeOutcome::Suppressed(Suppression::SendResolved)
         } else if by_peer {
@@ -94,6 +96,7 @@ pub(super) fn finish_run(
         } else {
             outcome
         };
+
         let decided = alert.decidable() & IntegrationSet::single(run.bit);
         record_outcome(context.balance, outcome, decided);
         alert.pending -= decided;

@@ -65,10 +65,12 @@ pub(super) fn refresh_batch(batch: &mut FlushBatch, kept: &[u64], context: &mut 
         if is_kept || (resolved == alert.resolved && !is_confirmed) {
             continue;
         }
+
         let evidence = (context.fallback, &*context.firings, &*context.nflog);
         if resolved && is_held(context.group, member, evidence, now) {
             continue;
         }
+
         let Some(member) = context.group.member_mut(alert.id) else { continue };
         let pending = alert.pending;
         member.supersede(pending & member.pending, !alert.resolved, failing, context.balance);

@@ -89,6 +89,7 @@ pub(super) fn leave_out_muted(
     if !context.scheduler.old_rules().allow_reviewing_requests() {
         return true;
     }
+
     let FlushContext { plan, inhibitor, silences, now, .. } = context;
     let mut scratch = Vec::new();
     let mut muted_by = |alert: &FlushAlert| {
@@ -102,6 +103,7 @@ pub(super) fn leave_out_muted(
         }
     };
     let reasons: Vec<Option<Suppression>> = batch.firing(run.bit).map(&mut muted_by).collect();
+
     if reasons.iter().all(Option::is_some) {
         return reasons.is_empty();
     }
@@ -113,6 +115,7 @@ pub(super) fn leave_out_muted(
             return false;
         }
     }
+
     let alerts = batch.alerts.iter_mut();
     let firing = alerts.filter(|alert| alert.muted.is_none() && alert.firing_for.contains(run.bit));
     // A restored alert would leave its group if it fired for no integration.

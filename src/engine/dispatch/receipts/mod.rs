@@ -119,6 +119,7 @@ impl Receipts {
         if !may_miss {
             return Vec::new();
         }
+
         let mut missing: HashSet<u64> = entry.firing.iter().copied().collect();
         batch.alerts.iter().for_each(|alert| _ = missing.remove(&alert.hash));
         let mut awaited = Vec::new();
@@ -127,6 +128,7 @@ impl Receipts {
                 awaited.push(member.hash);
             }
         }
+
         if is_starting {
             let open = Self::open_in(entry, &group.key, firings);
             awaited.extend(open.filter(|hash| missing.remove(hash)));

@@ -75,6 +75,7 @@ impl IntegrationLane {
         fn set<T: Ord>(set: &mut BTreeSet<T>, item: T, is_added: bool) {
             _ = if is_added { set.insert(item) } else { set.remove(&item) };
         }
+
         self.unfinished = if is_added { self.unfinished + 1 } else { self.unfinished - 1 };
         let ticket = &run.ticket;
         match run.state {

@@ -115,9 +115,11 @@ impl Scheduler {
     pub(super) fn next(&mut self, outbox: &Outbox, limit: usize, now: Timestamp) -> Option<Step> {
         self.lanes.values_mut().for_each(|lane| lane.expire_pace(now));
         self.lanes.retain(|_, lane| !lane.is_idle());
+
         // Receivers often share a rate limit, so every lane pauses for an earlier peer.
         let urgent = self.lanes.values().filter_map(IntegrationLane::peer_is_urgent_until);
         let paused_until = urgent.max().unwrap_or(Timestamp::ZERO);
+
         let mut first = None;
         self.wake_at = None;
         for (integration, lane) in &self.lanes {
@@ -126,6 +128,7 @@ impl Scheduler {
                 Some((at, _)) => keep_least(&mut self.wake_at, at),
                 None => {}
             }
+
             let mut turn = lane.next_ready();
             match lane.next_paced(paused_until, now) {
                 Some((at, _)) if at > now => keep_least(&mut self.wake_at, at),
@@ -138,6 +141,7 @@ impl Scheduler {
                 keep_least(&mut first, turn);
             }
         }
+
         first.map(|(_, run)| Step::Start(run.slot, run.index))
     }
 

@@ -35,6 +35,7 @@ pub(super) fn take_store(state: &mut State) -> Snapshot {
             flags.push(if stored.phase == Change::Firing { V1_FIRING } else { V1_RESOLVED });
         }
     }
+
     let mut converted = Vec::new();
     for (stored, flags) in alerts {
         let mut progress = Vec::new();
@@ -49,6 +50,7 @@ pub(super) fn take_store(state: &mut State) -> Snapshot {
         }
         converted.push((stored, progress));
     }
+
     let updated = converted.iter().map(|(stored, _)| stored.alert.updated_at);
     Snapshot {
         version: VERSION,

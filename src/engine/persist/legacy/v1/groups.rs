@@ -107,6 +107,7 @@ pub(super) fn restore(
         grouped.extend(group.members.keys().copied());
         restore_group(engine, plan, group)?;
     }
+
     // In fallback mode version 1 grouped an alert only once it was about to notify it.
     let now = engine.polled_at;
     let mut alerts: Vec<_> =
@@ -116,6 +117,7 @@ pub(super) fn restore(
         let change = (!grouped.contains(&stored.id)).then_some(Change::Firing);
         engine.delivery.put(now, (slot, stored.id), &stored.alert, change);
     }
+
     // Finds the orphaned members and fills the inhibitor.
     engine.apply_stored_plan(now, Arc::clone(plan));
     Ok(())
@@ -130,6 +132,7 @@ fn restore_group(engine: &mut Engine, plan: &Plan, old: Group) -> Result<(), Dec
     let slot =
         delivery.dispatcher.create(plan, index, old.labels).ok_or(DecodeError::Invalid("route"))?;
     let Some(mut group) = delivery.dispatcher.remove(slot) else { return Ok(()) };
+
     if let Route::Removed { key, id, options } = old.route {
         let options: RouteOptions = serde_json::from_slice(&options)
             .map_err(|_malformed| DecodeError::Invalid("route options"))?;
@@ -141,6 +144,7 @@ fn restore_group(engine: &mut Engine, plan: &Plan, old: Group) -> Result<(), Dec
         group.route_id = id;
         group.options = Arc::new(options);
     }
+
     for (id, old) in old.members {
         let Some(stored) = alerts.get_by_id(id) else { continue };
         group.insert(id, &stored.alert, None, &mut delivery.balance);
@@ -151,6 +155,7 @@ fn restore_group(engine: &mut Engine, plan: &Plan, old: Group) -> Result<(), Dec
         member.firing = v3::firing(&stored.alert, member.notified);
         record_pending(&mut delivery.balance, member.pending);
     }
+
     group.unconfirmed_at = *polled_at;
     group.next_flush = group.admitted.then(|| old.next_flush.unwrap_or(*polled_at));
     delivery.dispatcher.insert(group);

@@ -67,6 +67,7 @@ impl Migration {
         engine.delivery.firings.suspend();
         engine.sweep(now);
         engine.polled_at = now;
+
         let mut replayed = Replayed { applied: 1, skipped: 0 };
         match record {
             Record::Alerts { path, entries } => {
@@ -102,6 +103,7 @@ impl Migration {
             }
             Record::Transient => {}
         }
+
         engine.delivery.drop_actions();
         Ok(replayed)
     }

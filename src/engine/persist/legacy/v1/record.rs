@@ -45,6 +45,7 @@ pub(super) fn decode(record: &[u8]) -> Result<(Timestamp, Record<'_>), DecodeErr
     reader.byte("version")?;
     let kind = reader.byte("kind")?;
     let now = reader.time("time")?;
+
     let notified = |(key, entry)| Record::Notified(key, entry);
     let record = match kind {
         1 => {

@@ -66,6 +66,7 @@ pub(super) struct Member {
 pub(super) fn decode(mut input: impl BufRead) -> Result<State, DecodeError> {
     input.consume(MAGIC.len() + 1);
     let mut state = State::default();
+
     while let Some((section, content)) = next_section(&mut input)? {
         let reader = &mut Reader::new(&content);
         match section {
