@@ -98,6 +98,7 @@ impl ClusterPeer {
             registry.register(Box::new(disabled_gauge()?))?;
             return Ok(None);
         }
+
         let tls = options.cluster.tls_config.as_deref().map(tls).transpose()?;
         let contact = contact_file(&options.storage_path);
         let context = PeerContext {
@@ -111,6 +112,7 @@ impl ClusterPeer {
         let mut peer_options = options.cluster.peer_options(&context)?;
         peer_options.metrics = Some(Metrics::new(registry)?);
         let peer = Peer::start(peer_options).await?;
+
         tracing::info!(
             component = "cluster",
             peer = peer.view().name,
@@ -125,6 +127,7 @@ impl ClusterPeer {
                  --cluster.listen-address="
             );
         }
+
         registry.register(Box::new(ClusterCollector::new(peer.clone())?))?;
         let view = peer.view();
         let address = view.members.iter().find(|(name, _)| *name == view.name);
@@ -171,6 +174,7 @@ impl ClusterPeer {
             let state = engine.shared_state().await.context("the engine has stopped")?;
             self.peer.restore(entries(&state)).await?;
         }
+
         let this = self.clone();
         Ok(AbortOnDropHandle::new(tokio::spawn(async move {
             let settling = async {

@@ -183,14 +183,17 @@ impl Daemon {
                  retried after the next startup"
             );
         }
+
         if let Some(peer) = cluster {
             peer.leave().await;
         }
         self.background.clear();
+
         drop(tokio::time::timeout(STATE_FILE_TIMEOUT, self.tests.stop()).await);
         if tokio::time::timeout(STATE_FILE_TIMEOUT, self.maintenance.write()).await.is_err() {
             tracing::error!(component = "state", "Timed out writing the silences and nflog files");
         }
+
         match tokio::time::timeout(SNAPSHOT_DEADLINE, engine.stop()).await {
             Ok(Some(Durability::Synced)) => tracing::info!(component = "journal", "Journal closed"),
             Ok(_) => {
@@ -203,6 +206,7 @@ impl Daemon {
                 tracing::error!(component = "journal", "Timed out closing the journal")
             }
         }
+
         drop(tokio::time::timeout(STATE_FILE_TIMEOUT, self.saving_expected_alerts).await);
         if let Some(history) = self.handle.history.clone() {
             // `stop` returns within a few seconds, even if the disk hangs.
@@ -354,6 +358,7 @@ fn start_engine(
     engine.measure_queries(metrics.nflog_queries(), metrics.silence_queries());
     let began = Instant::now();
     engine.set_budget(WorkBudget::timed(move || began.elapsed()));
+
     let (cluster, position_task) = handle.cluster.as_ref().map(ClusterPeer::watch_position).unzip();
     let expected_alerts = Monitor::new(expected_alert_states.borrow().clone());
     let deps = task::Dependencies {
@@ -373,6 +378,7 @@ fn start_engine(
         history: handle.history.clone(),
         events: handle.events.clone(),
     };
+
     task::start(deps, commands);
     position_task
 }
@@ -396,9 +402,11 @@ async fn recover(
     let storage = options.storage_path.clone();
     let has_history = options.history;
     let retention = options.retention;
+
     let recovered = tokio::task::spawn_blocking(move || {
         let recorded_until = history::recorded_until(&storage).filter(|_| has_history);
         let mut recovered = recovery::recover(files, journal, &limits, recorded_until)?;
+
         let mut merged = Vec::new();
         // A disk that has failed may also hang.
         if recovered.journal.status().is_durable() {
@@ -407,6 +415,7 @@ async fn recover(
         if !merged.is_empty() {
             recovered.journal.want_snapshot();
         }
+
         let files = with_disk_timeout(STATE_FILE_TIMEOUT, move || {
             log_denied_journal(&storage);
             SharedState::read(&storage)

@@ -36,6 +36,7 @@ impl Arrival {
                 }
             }
         }
+
         let is_settled = |started_at: Option<Timestamp>| {
             started_at.is_some_and(|at| setup.read_at.since(at) >= MIN_UPTIME)
         };

@@ -52,6 +52,7 @@ impl Suggestion {
         if needs_web_config {
             words.push(flag("web.config.file", "web.yml"));
         }
+
         words.push(flag("config.file", "fallback.yml"));
         words.push(flag("delivery.pagers", &pagers.to_string()));
         for selector in &options.must_page {
@@ -65,12 +66,14 @@ impl Suggestion {
         for name in &options.dead_mans_switches {
             words.push(flag("alerts.dead-mans-switch", name));
         }
+
         let needs_receiver_names =
             setup.alertmanagers.iter().any(|it| !it.is_clustered && shares_counters(it, pagers));
         let unclustered = setup.alertmanagers.iter().find(|it| !it.is_clustered);
         // The address that the audit reads may be a port-forward, so Prometheus's list comes first.
         let url = unclustered
             .map(|it| setup.listed.get(&it.url).or_else(|| setup.listed.last()).unwrap_or(&it.url));
+
         Self {
             cluster_listen_address: url
                 .map(|url| cluster_listen_address(Url::parse(url).ok().as_ref())),
@@ -104,6 +107,7 @@ pub(super) fn likely_pagers(
     if options.pagers.is_some() && !paging.matches_nothing() {
         return options.pagers.clone();
     }
+
     let rules = rules.iter().filter(|rule| !paging.is_exempt(&rule.labels.iter().collect()));
     let known = rules.clone().flat_map(|rule| &rule.receivers);
     let mut kinds = BTreeSet::from_iter(known.flat_map(|receiver| &receiver.integrations));
@@ -112,6 +116,7 @@ pub(super) fn likely_pagers(
     if kinds.is_empty() {
         kinds.extend(possible.clone());
     }
+
     let is_on_call = |kind: &&String| Purpose::of(kind) == Purpose::OnCall;
     let mut items = Vec::new();
     if kinds.iter().any(is_on_call) {
@@ -127,6 +132,7 @@ pub(super) fn likely_pagers(
             items.clear();
         }
     }
+
     // The check would at once ask for these.
     kinds.extend(possible.filter(is_on_call));
     items.extend(kinds.into_iter().map(|kind| PagerList::item_for_type(kind)));

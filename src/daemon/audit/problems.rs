@@ -35,6 +35,7 @@ pub(super) fn find(
             common::unmatched_selectors(paging, &setup.rules, None),
         );
     }
+
     if !watched.is_empty() {
         problems.add_findings(Kind::PagersFlag, watched.findings());
         problems.check_routing(router, rules, setup.firing.as_deref().unwrap_or_default());
@@ -51,6 +52,7 @@ pub(super) fn find(
                        Add one to Alertmanager's configuration.";
         problems.add(Level::Error, Kind::NoIntegrations, message);
     }
+
     for rule in rules {
         if let Some(error) = &rule.evaluation_error {
             problems.add_failing_rule(&rule.name, error);
@@ -59,6 +61,7 @@ pub(super) fn find(
     for (name, error) in setup.failed_recordings.iter().flatten() {
         problems.add_failing_recording(name, error);
     }
+
     problems.check_queue(setup);
     problems.check_reloads(setup);
     problems.check_long_mutes(setup, paging, rules);
@@ -77,11 +80,13 @@ impl Problems {
                 self.add_lost_rule(&rule.name, &(rule.outcome, problem.cause.clone()));
             }
         }
+
         for alert in firing {
             if let Some(error) = router.alert_error(&alert.labels) {
                 self.add_lost_alert(&alert.labels, &error);
             }
         }
+
         for rule in others {
             let Some(problem) = rule.problem.as_ref().filter(|_| !self.is_lost(&rule.name)) else {
                 continue;
@@ -191,6 +196,7 @@ impl Problems {
             *failed += counts.given_up.values().copied().map(u128::from).sum::<u128>();
             *delivered += u128::from(counts.requests.saturating_sub(counts.failed_requests));
         }
+
         for (series, (requests, failed, delivered)) in totals {
             let to = series.receiver.as_ref().map(|name| format!(" to {name}")).unwrap_or_default();
             let kind = &series.kind;
@@ -201,6 +207,7 @@ impl Problems {
                 }
                 _ => continue,
             };
+
             // A reload resets the series that name their receiver.
             let since =
                 if to.is_empty() { "Alertmanager started" } else { "Alertmanager's last reload" };
@@ -214,6 +221,7 @@ impl Problems {
         let firing = setup.firing.as_ref().err().map(|error| error.at(&setup.url));
         let silences = read().find_map(|it| Some(it.silences.as_ref().err()?.at(&it.url)));
         let counters = read().find_map(|it| Some(it.counters.as_ref().err()?.at(&it.url)));
+
         let mut gaps = Vec::new();
         gaps.extend(setup.unreadable.iter().map(|(url, error)| ("an Alertmanager", error.at(url))));
         gaps.extend(firing.map(|error| ("the firing alerts", error)));
@@ -228,9 +236,11 @@ impl Problems {
         gaps.extend(
             setup.list_error.iter().map(|error| ("Prometheus's list", error.at(&setup.url))),
         );
+
         for (what, error) in gaps {
             self.add(Level::Warning, Kind::Incomplete, format!("Cannot read {what}: {error}."));
         }
+
         if read().any(|it| {
             !it.is_clustered
                 && it.counters.as_ref().is_err_and(|it| it.kind == ReadErrorKind::NotFound)

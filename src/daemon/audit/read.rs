@@ -83,6 +83,7 @@ impl AuditedSetup {
             .context("--prometheus.http.config.file")?;
         let client = client.at(client.root().await);
         let failed = |error: ReadError| prometheus_error(options, &client, &error);
+
         let settings = match client.settings().await {
             Ok(settings) => Some(Arc::new(settings)),
             Err(error) if error.kind == ReadErrorKind::NotFound => None,
@@ -90,10 +91,12 @@ impl AuditedSetup {
         };
         let other =
             Client::new(url, options.http_config.as_deref()).context("--http.config.file")?;
+
         // This comes first, because it waits for a Prometheus that is starting.
         let listed = read_list(&client).await;
         let relabeling = settings.clone().unwrap_or_default();
         let rules = client.rules(Arc::clone(&relabeling), Arc::default()).await.map_err(failed)?;
+
         let urls = match &listed {
             _ if !options.alertmanager_urls.is_empty() => {
                 options.alertmanager_urls.iter().map(|url| base(url.as_str())).collect()
@@ -105,6 +108,7 @@ impl AuditedSetup {
             }
             Err(error) => return Err(failed(error.clone())),
         };
+
         let targets = listed.clone().unwrap_or_default();
         // The credentials are only for the Alertmanagers that the audit reads.
         let asker = if urls == targets { other.clone() } else { Client::new(url, None)? };
@@ -115,6 +119,7 @@ impl AuditedSetup {
             client.failed_recordings(),
             read_redirects(&asker, &targets, &relabeling),
         );
+
         let (server, read_at) = (server.unwrap_or_default(), clock::now());
         let alerts = firing.as_deref().unwrap_or_default();
         let mut setup = Self {
@@ -137,6 +142,7 @@ impl AuditedSetup {
             alertmanagers: Vec::new(),
             unreadable: Vec::new(),
         };
+
         setup.read_alertmanagers(&other, &urls).await?;
         if setup.alertmanagers.is_empty() && !urls.is_empty() {
             return Err(alertmanager_error(options, &setup));
@@ -219,11 +225,13 @@ async fn read_alertmanager(
         Err(error) => return Err(error),
     };
     let plan = status.plan.map_err(|error| ReadError::not_understood(STATUS, &error))?;
+
     let (silences, counters, has_samples) = tokio::join!(
         client.read("/api/v2/silences", decode_silences),
         client.read("/metrics", |body| Ok(parse_counters(&String::from_utf8_lossy(body)))),
         samples::look_up(&client, &samples),
     );
+
     Ok(Some(Alertmanager {
         url: client.base,
         plan,
@@ -275,6 +283,7 @@ fn alertmanager_error(options: &AuditOptions, setup: &AuditedSetup) -> anyhow::E
         lines.push(common::redirected(url, redirect).sentences());
         return anyhow!(lines.join("\n"));
     }
+
     let fix = match error.kind {
         ReadErrorKind::Denied | ReadErrorKind::WebPage if options.http_config.is_some() => {
             "Correct the credentials or the CA in --http.config.file."
@@ -291,6 +300,7 @@ fn alertmanager_error(options: &AuditOptions, setup: &AuditedSetup) -> anyhow::E
         }
         _ => PASS_A_URL,
     };
+
     lines.extend(common::push_errors(&setup.failed_targets).map(|it| it.sentences()));
     lines.push(fix.to_owned());
     if matches!(error.kind, ReadErrorKind::NotFound | ReadErrorKind::Invalid) {

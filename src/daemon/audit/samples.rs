@@ -37,6 +37,7 @@ pub(super) fn pick(
     let unknown = Settings::default();
     let pushing =
         rules.iter().filter(|it| it.must_push(settings.unwrap_or(&unknown), server, PUSH_PERIOD));
+
     let mut samples = Vec::new();
     for rule in pushing.take(MAX_CANDIDATES) {
         let Some(sent) = &rule.labels else { continue };
@@ -44,6 +45,7 @@ pub(super) fn pick(
             sent.known.iter().all(|(name, value)| alert.labels.get(name) == Some(value))
         });
         let Some(oldest) = alerts.clone().min_by_key(|alert| alert.active_at) else { continue };
+
         let age = now.since(oldest.active_at.unwrap_or(now));
         let sample = Sample {
             rule: rule.name.clone(),
@@ -52,6 +54,7 @@ pub(super) fn pick(
         };
         samples.push((sample, alerts.count()));
     }
+
     samples.sort_by_key(|(sample, alerts)| (!sample.is_due, *alerts));
     samples.into_iter().take(MAX_SAMPLES).map(|(sample, _)| sample).collect()
 }

@@ -47,9 +47,11 @@ pub(super) fn alertmanager_findings(
     if let Some(finding) = followed.and_then(unusable_list) {
         return vec![finding];
     }
+
     let link = Link { forwarding, observed, followed, is_fallback };
     let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
     let mut findings: Vec<Finding> = entries.flat_map(|entry| link.entry(entry)).collect();
+
     // Forwarding keeps the Alertmanagers of an earlier list for a while, which proves nothing.
     match followed.or_else(|| observed.filter(|it| it.list == List::Empty)).map(|it| it.listed) {
         Some(Listed::None) if forwarding.active.is_empty() => {
@@ -65,6 +67,7 @@ pub(super) fn alertmanager_findings(
         ),
         Some(Listed::Some) | None => {}
     }
+
     findings.extend(observed.and_then(|it| other_push_errors(it, forwarding)));
     if observed.is_some_and(Observation::leaks_relabeling) {
         findings.push(Finding::warning(
@@ -74,6 +77,7 @@ pub(super) fn alertmanager_findings(
              from tocsin's prometheus.yml.",
         ));
     }
+
     if let Some(error) = followed.and_then(|observed| observed.settings_error.as_ref()) {
         findings.push(Finding::warning(
             format!("tocsin uses an earlier copy of Prometheus's {}", error.message),
@@ -107,6 +111,7 @@ fn unusable_list(observed: &Observation) -> Option<Finding> {
         let fix = format!("Check that this is your rule engine's port. If so: {PASS_A_FILE}");
         return Some(Finding::failed(message, &fix));
     }
+
     if observed.relabels_per_entry() {
         return Some(Finding::failed(
             "an entry in Prometheus's alerting.alertmanagers has its own alert_relabel_configs, so \
@@ -115,12 +120,14 @@ fn unusable_list(observed: &Observation) -> Option<Finding> {
              or later, copy each Alertmanager's entry into a prometheus.yml for --config.file.",
         ));
     }
+
     if let Some([first, other]) = &observed.separate_pair {
         return Some(Finding::failed(
             format!("{first} and {other} are in separate clusters"),
             "Join them, or pass a prometheus.yml with an entry for each cluster.",
         ));
     }
+
     match &observed.settings_error {
         Some(error) if !observed.has_settings() => Some(Finding::unknown(
             format!("cannot read Prometheus's {}", error.message),
@@ -157,6 +164,7 @@ impl Link<'_> {
         if members.is_empty() {
             return vec![self.none_discovered(entry)];
         }
+
         let accepting = members.iter().filter(|queue| self.forwarding.is_accepting(queue)).count();
         let is_locked_out = self.observed.is_some_and(|observed| {
             members.iter().any(|queue| observed.locked_out.contains(&queue.alertmanager))
@@ -169,6 +177,7 @@ impl Link<'_> {
                 findings.push(finding.about(Subject::Alertmanager { url, error }));
             }
         }
+
         if accepting > 0 {
             let finding = Finding::ok(format!("{accepting} of {} accept alerts", members.len()));
             findings.push(finding.about(Subject::WorkingMembers));
@@ -220,6 +229,7 @@ impl Link<'_> {
         let reason = queue.last_response.as_ref().and_then(|last| last.reason);
         let is_rejected = reason.is_some_and(needs_credentials);
         let is_unproven = accepting == 0 && self.followed.is_some_and(|it| !it.is_proven);
+
         let redirected = self.redirected(queue);
         let message = redirected.as_ref().map_or(message, |it| it.message.clone());
         let fix = if let Some(redirected) = &redirected {
@@ -235,6 +245,7 @@ impl Link<'_> {
         } else {
             "Check that it runs at this address, with this scheme and these credentials."
         };
+
         if accepting > 0 {
             Finding::warning(message, fix)
         } else if !self.is_fallback {

@@ -137,10 +137,12 @@ impl Confirmation {
                 startups.insert(one.started_at);
             }
         }
+
         self.startups.retain(|_, startups| {
             startups.retain(|at| now.since(*at) < STARTUP_WINDOW);
             !startups.is_empty()
         });
+
         let restarting = self.startups.iter().filter(|(_, all)| all.len() >= MAX_STARTUPS);
         let findings = restarting.map(|(url, startups)| {
             let startups = Vec::from_iter(startups.iter().copied());
@@ -148,6 +150,7 @@ impl Confirmation {
                 let last = run[MAX_STARTUPS - 1];
                 last.since(run[0]) <= loop_window && now.since(last) < loop_window
             });
+
             let message = format!("{url} has started {} times within an hour", startups.len());
             let fix =
                 "Restarts delay the backup's pages. Find the cause in its log, or add a replica.";
@@ -206,6 +209,7 @@ fn unknown_alerts(summary: &Summary, paging: &Paging) -> Vec<Gap> {
         (paging.flags().pagers.flag().is_some() || paging.must_page(labels))
             && !paging.is_exempt(labels)
     };
+
     let mut gaps = Vec::new();
     for reason in &summary.other_reasons {
         let is_affected = |known: &model::Confirmation| {
@@ -218,6 +222,7 @@ fn unknown_alerts(summary: &Summary, paging: &Paging) -> Vec<Gap> {
         let mut alerts = summary.states.iter();
         let affects_a_page =
             alerts.any(|(labels, states)| states.iter().any(is_affected) && is_promised(labels));
+
         let message = format!("firing alerts cannot be confirmed: {reason}");
         let finding = if affects_a_page && !summary.health.unlisted.contains(reason) {
             Finding::failed(message, "")
@@ -278,6 +283,7 @@ impl WatchedRoutes<'_> {
                                 && normal_deadline(&it.options, fallback_after) < deadline
                         })
                 };
+
                 if deadline > LONG_DEADLINE
                     && self.contains(plan, index)
                     && !always_shares_alerts(plan, index, &is_faster)
@@ -286,6 +292,7 @@ impl WatchedRoutes<'_> {
                 }
             }
         }
+
         let (deadline, route) = slow.pop_last()?;
         let others = match slow.len() {
             0 => String::new(),

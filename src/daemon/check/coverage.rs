@@ -61,9 +61,11 @@ impl RuleCoverage {
         {
             return old;
         }
+
         let judge = Judge { paging: &facts.paging, fallback };
         let selectors = &judge.paging.flags().must_page;
         let mut standing: Vec<_> = selectors.iter().filter_map(|it| gap(judge, it)).collect();
+
         let mut tally = Tally::default();
         let mut problems = Problems::default();
         if let Some((_, rules)) = facts.rules.known() {
@@ -80,12 +82,14 @@ impl RuleCoverage {
                     problems.check_mutes(&mutes, judge.paging, &rule.name, &labels.known);
                 }
             }
+
             for (name, error) in &tally.failing {
                 problems.add_failing_rule(name, error);
             }
             standing.extend(common::unmatched_selectors(judge.paging, rules, relabeling));
             standing.extend(rule_findings(&tally, judge.paging));
         }
+
         Self {
             paging: Arc::clone(&facts.paging),
             fallback: Arc::clone(fallback),
@@ -106,6 +110,7 @@ impl RuleCoverage {
         let mut problems = self.problems.clone();
         let mut unprotected =
             BTreeSet::from_iter(self.tally.unprotected.iter().map(String::as_str));
+
         for labels in &facts.firing {
             let name = labels.get("alertname").unwrap_or("an unnamed alert");
             let result = old.remove(labels).unwrap_or_else(|| {
@@ -117,6 +122,7 @@ impl RuleCoverage {
                     inhibitor: inhibitor.map(str::to_owned),
                 }
             });
+
             if result.fate == Fate::Unprotected {
                 unprotected.insert(name);
             }
@@ -130,6 +136,7 @@ impl RuleCoverage {
             }
             self.fates.insert(labels.clone(), result);
         }
+
         let mut findings = Vec::from_iter(unprotected_finding(&unprotected, judge.paging));
         findings.extend(problem_findings(problems, judge.paging));
         findings
@@ -139,6 +146,7 @@ impl RuleCoverage {
         let mut findings = self.alert_findings(facts);
         let judge = Judge { paging: &self.paging, fallback: &self.fallback };
         findings.extend(self.standing.iter().cloned());
+
         if judge.in_fallback(&facts.silent) == Fate::Unprotected {
             let alert = format_label_set(&facts.silent);
             findings.push(Finding::failed(
@@ -148,6 +156,7 @@ impl RuleCoverage {
                 &format!("Add a route for alertname=\"{RULE_ENGINE_SILENT}\" to fallback.yml."),
             ));
         }
+
         if let Some(summary) = &facts.confirmation
             && summary.counts.misrouted > 0
         {
@@ -156,6 +165,7 @@ impl RuleCoverage {
             findings
                 .push(Finding::warning(message, "See `tocsin explain`.").risking(Risk::NoPager));
         }
+
         match &facts.rules {
             Rules::NotPolled => findings.push(
                 Finding::warning(
@@ -222,6 +232,7 @@ fn rule_findings(tally: &Tally, paging: &Paging) -> Vec<Finding> {
         findings.push(Finding::failed("Prometheus cannot evaluate any rule that pages", ""));
     }
     findings.extend(evidence_finding(tally));
+
     let warning = |names: &BTreeSet<String>, what: &str, fix: &str| {
         (!names.is_empty())
             .then(|| Finding::warning(format!("{what} {}", list(names.clone())), fix))
@@ -241,12 +252,14 @@ fn rule_findings(tally: &Tally, paging: &Paging) -> Vec<Finding> {
         "Write it as in --delivery.must-page.",
     );
     findings.extend(miscased.map(|it| it.risking(Risk::NoPager)));
+
     if paging.flags().pagers.flag().is_none() {
         let fix = "Name your pagers with --delivery.pagers, such as pagerduty.";
         findings.extend(warning(&tally.chats, "chat counts as a pager:", fix));
         let needless = "an outage would page for rules that Alertmanager discards:";
         findings.extend(warning(&tally.needless, needless, fix));
     }
+
     let Tally { rules, paging: pages, undetermined, .. } = *tally;
     findings.push(Finding::ok(match (pages, undetermined) {
         (_, 0) => format!("{pages} of {rules} rules page"),

@@ -67,13 +67,16 @@ impl Handle {
             let unknown = receiver.map(|name| DrillError::UnknownReceiver(name.to_owned()));
             return Err(unknown.unwrap_or(DrillError::NoReceiver));
         }
+
         let permit = Arc::clone(&self.check.drill).try_acquire_owned();
         let permit = permit.map_err(|_taken| DrillError::Running)?;
         // Not registered: tests stay out of the notification metrics.
         let metrics = Metrics::new(SeriesLabels::default());
         let metrics = Arc::new(metrics.map_err(|error| DrillError::Internal(error.to_string()))?);
+
         // A delivery counts only for settings that a check has seen before it.
         self.check(false).await;
+
         let mut tests = JoinSet::new();
         for integration in tested {
             let test =
@@ -87,12 +90,14 @@ impl Handle {
             };
             tests.spawn(test.run(RESOLVE_DELAY.min(self.check.poll_interval)));
         }
+
         // The resolves are sent even if the client goes away.
         let finished = tokio::spawn(async move { (tests.join_all().await, permit).0 });
         // A drill usually follows a change to Prometheus's list, and its verdict ends the setup.
         if let Some(prometheus) = &self.prometheus {
             prometheus.settle().await;
         }
+
         let finished = finished.await.map_err(|error| DrillError::Internal(error.to_string()))?;
         let mut results: Vec<DrillResult> = finished.into_iter().flatten().collect();
         results.sort_by(|one, other| one.integration.cmp(&other.integration));

@@ -30,6 +30,7 @@ pub(super) fn of_pagers(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
         );
         findings.push(finding.about(Subject::FailingPager(name)));
     }
+
     let uncertain = health.failing.iter().filter(|it| it.is_uncertain);
     if let Some(first) = uncertain.clone().min_by_key(|it| it.since) {
         let pagers = list(uncertain.map(|it| integration_name(&it.pager)));
@@ -39,6 +40,7 @@ pub(super) fn of_pagers(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
             "Alertmanager's log names the receiver. The next success clears this warning.",
         ));
     }
+
     for (url, series) in &health.failing_replicas {
         let (what, url) = (notifications_of(series), ui_url(url));
         findings.push(Finding::warning(
@@ -66,6 +68,7 @@ pub(super) fn of_counters(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
         }
         findings.push(finding);
     }
+
     if !health.sharing.is_empty() {
         let pagers = list(health.sharing.iter().map(integration_name).collect::<BTreeSet<_>>());
         findings.push(Finding::warning(

@@ -128,6 +128,8 @@ impl<'a> RuleJudge<'a> {
         if self.paging.is_exempt(known) {
             return Spread::default();
         }
+
+        // An entry's relabeling reads a label whose value is unknown, so any route is possible.
         if self.entry_inputs.iter().any(|name| known.get(name).is_none()) {
             return Spread {
                 may_reach_pager: true,
@@ -136,6 +138,7 @@ impl<'a> RuleJudge<'a> {
                 depends_on_relabeling: true,
             };
         }
+
         let mut spread = Spread::default();
         let paging = self.paging;
         let triggers = if paging.flags().pagers.are_followed() {
@@ -143,6 +146,7 @@ impl<'a> RuleJudge<'a> {
         } else {
             &[]
         };
+
         for (entry, pagers) in paging.entries().iter().zip(&self.pagers) {
             let Some(received) = entry.receives(known) else { continue };
             let is_trigger = matches_any(triggers, known);
@@ -154,6 +158,7 @@ impl<'a> RuleJudge<'a> {
                 spread.may_page = true;
                 spread.always_pages |= must_page == Some(true);
             }
+
             for (plan, pagers) in entry.plans().iter().zip(pagers) {
                 let pages = |route: usize| {
                     pagers[route]

@@ -17,10 +17,12 @@ pub(super) fn sentence(lapses: &[(Arc<Alert>, Arc<FiringFacts>)]) -> Option<Stri
             by_facts.entry(facts).or_default().push(alert);
         }
     }
+
     let mut by_reason = BTreeMap::<_, Vec<_>>::new();
     for (facts, alerts) in by_facts {
         by_reason.entry(facts.judge().worded()).or_default().extend(alerts);
     }
+
     let mut sentences = Vec::new();
     for (worded, alerts) in by_reason.iter().take(MAX_REASONS) {
         let newest = alerts.iter().max_by_key(|alert| (alert.starts_at, alert.name()))?;
@@ -30,6 +32,7 @@ pub(super) fn sentence(lapses: &[(Arc<Alert>, Arc<FiringFacts>)]) -> Option<Stri
             others => format!("{name} and {others} more: {}", worded.reason),
         });
     }
+
     if by_reason.len() > MAX_REASONS {
         sentences.push("`tocsin report` has the other alerts.".to_owned());
     }

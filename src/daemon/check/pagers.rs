@@ -41,6 +41,7 @@ impl PagerRecords {
         if summary.read_at.is_none() {
             return;
         }
+
         let millis = now.unix_millis();
         let muted = muted_names(summary, paging);
         let mut old = std::mem::take(&mut self.results);
@@ -53,11 +54,13 @@ impl PagerRecords {
                 self.results.insert(id.name(), results);
             }
         }
+
         // Only a configuration that was read shows that a pager has left it.
         let entries = paging.entries();
         if entries.is_empty() || entries.iter().any(|entry| !entry.is_understood()) {
             self.results.extend(old);
         }
+
         self.muted_since.retain(|name, _| muted.contains(name.as_str()));
         for name in muted.into_iter().take(MAX_MUTED_NAMES) {
             self.muted_since.entry(name.to_owned()).or_insert(millis);

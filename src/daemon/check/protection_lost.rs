@@ -68,6 +68,7 @@ impl Loss {
             }
             return;
         }
+
         if self.raised.is_some() {
             self.resend_in = self.resend_in.saturating_sub(elapsed);
             if !self.resend_in.is_zero() {
@@ -76,6 +77,7 @@ impl Loss {
         } else if !is_due || !may_raise(daemon) {
             return;
         }
+
         self.resend_in = scaled(RESEND_PERIOD, options.prometheus_interval);
         let raised = self
             .raised

@@ -139,12 +139,14 @@ impl Receivers<'_> {
         if let Err(problem) = &integration.settings {
             return Finding::failed(format!("{name} is unusable: {problem}"), "");
         }
+
         let rejected_resolve = counts.last_failure.as_ref().filter(|it| it.is_rejected_resolve());
         if let Some(streak) = &counts.failure_streak
             && rejected_resolve.is_none()
         {
             return Finding::failed(format!("{name} is failing: {}", streak.error), REPAIR);
         }
+
         let delivered = |at| Finding::ok(format!("{name} delivered {}", ago(self.now, at)));
         let Some(versions) = versions else {
             if let Some(failure) = rejected_resolve
@@ -155,16 +157,19 @@ impl Receivers<'_> {
             let idle = || Finding::ok(format!("{name} has not failed"));
             return counts.succeeded_at.map_or_else(idle, delivered);
         };
+
         let failure = counts.last_failure.as_ref().map(|failure| self.failure(&name, failure));
         if let Some(finding) = &failure
             && finding.status == LinkStatus::Failed
         {
             return finding.clone();
         }
+
         let Some(at) = counts.succeeded_at else {
             let finding = Finding::unknown(format!("{name} has never delivered"), DRILL);
             return if self.was_protected { finding.keeping_heartbeat() } else { finding };
         };
+
         let proven = versions.get(&id.name()).filter(|it| it.settings.has_delivered_at(at));
         let Some(version) = proven else {
             let message = format!("{name} is not yet proven with its present settings");

@@ -68,11 +68,13 @@ impl<'a> Class<'a> {
                 Some(true) => true,
                 None => false,
             };
+
             let mut miss = self.search(plan, at, is_wanted, routes);
             if !may_match_none && continuing.is_none() {
                 // Every alert that gets here has been served already.
                 miss = None;
             }
+
             may_match_none &= !is_certain;
             match (child.continues, is_certain) {
                 (true, true) => continuing = miss,
@@ -81,6 +83,7 @@ impl<'a> Class<'a> {
                 (false, false) => stopped = stopped.or(miss),
             }
         }
+
         if may_match_none {
             routes.insert(index);
             if !is_wanted(index) {

@@ -48,11 +48,13 @@ pub(super) fn findings(
             "Free space on Prometheus's disk, or repair it. Its log has the error.",
         ));
     }
+
     let link = polled(observed, address, now);
     if link.status.passes() {
         findings.extend(missing_pushes(daemon, observed, now));
     }
     findings.push(link);
+
     if observed.ready.is_ok() {
         findings.extend(observed.failed_reload.map(common::failed_reload));
         findings.extend(observed.overflowed_capacity.map(common::dropped_alerts));
@@ -101,10 +103,12 @@ fn polled(observed: &Observation, address: Option<SocketAddr>, now: Timestamp) -
         let fix = "Check the database that it queries, such as vmalert's -datasource.url.";
         return Finding::failed(format!("all its rules fail: {error}"), fix);
     }
+
     let target = observed.own_target();
     if observed.lists_tocsin() == Some(false) {
         return not_listed(observed, address);
     }
+
     let fix = match observed.list {
         _ if address.is_none() => NO_TCP,
         List::Unsupported => NO_LIST,
@@ -116,6 +120,7 @@ fn polled(observed: &Observation, address: Option<SocketAddr>, now: Timestamp) -
     {
         return Finding::failed(format!("{} is firing, but no push arrives", expected.rule), fix);
     }
+
     if observed.has_pushed() && !observed.has_untried_target() {
         return Finding::ok(match observed.last_push_at {
             Some(at) => format!("ready, and last pushed {}", ago(now, at)),
@@ -128,6 +133,7 @@ fn polled(observed: &Observation, address: Option<SocketAddr>, now: Timestamp) -
             &format!("Firing alerts are resent about once a minute. If none arrives: {fix}"),
         );
     }
+
     match target {
         Some(target) if observed.list != List::Unsupported => idle(observed, &target),
         _ => Finding::unknown(

@@ -52,6 +52,7 @@ pub(super) fn open_listener(
     let address = listeners.iter().find(|address| !address.ip().to_canonical().is_loopback())?;
     let mut entries = file?.alerting.alertmanagers.iter();
     entries.find(|entry| entry.http_client.has_credentials() || entry.sigv4.is_some())?;
+
     // With an invalid file, the server keeps its last settings.
     let web = options
         .web_config_file
@@ -65,6 +66,7 @@ pub(super) fn open_listener(
     {
         return None;
     }
+
     Some(Finding::warning(
         format!(
             "anyone who reaches {address} can push and silence with tocsin's credentials for Alertmanager"
@@ -91,6 +93,7 @@ pub(super) fn alertmanager_warnings(daemon: &Handle, queues: &[QueueView]) -> Ve
             findings.push(Finding::warning(format!("{}: {warning}", queue.alertmanager), ""));
         }
     }
+
     if let Some(summary) = daemon.confirmation() {
         findings.extend(summary.has_failed_reload.then(|| common::failed_reload("Alertmanager")));
         let (peers, listed) = (summary.peers, summary.logs.len());
@@ -104,6 +107,7 @@ pub(super) fn alertmanager_warnings(daemon: &Handle, queues: &[QueueView]) -> Ve
             ));
         }
     }
+
     findings.extend(discovery(daemon));
     // During an outage, these would only repeat it.
     if queues.iter().any(|queue| !queue.failing) {

@@ -77,6 +77,7 @@ impl Tally {
         } else if pages {
             self.paging += 1;
         }
+
         let must_page = judge.paging.must_page(known);
         match fate {
             Fate::Unprotected if is_determined => self.unprotected.extend([name.clone()]),
@@ -85,10 +86,12 @@ impl Tally {
             Fate::Timed if !must_page => self.timed.extend([name.clone()]),
             _ => {}
         }
+
         let error = rule.repeated_error();
         if pages && let Some(error) = error {
             self.failing.insert((name.clone(), error.to_owned()));
         }
+
         if must_page {
             self.add_must_page(judge, known);
         } else if flags.must_page.iter().any(|it| matches_in_lower_case(it, known)) {
@@ -99,9 +102,12 @@ impl Tally {
         {
             self.needless.insert(name.clone());
         }
+
+        // tocsin's own rules do not show that the user's alerts are protected.
         if name.starts_with(OWN_RULES) {
             return;
         }
+
         if matches!(fate, Fate::Protected | Fate::Timed) {
             self.users.protected += 1;
             self.users.working += usize::from(error.is_none());

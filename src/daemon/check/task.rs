@@ -93,6 +93,7 @@ impl CheckTask {
         for mistake in flags::mistakes(options) {
             tracing::warn!(component = "configuration", "{mistake}");
         }
+
         let gauges = Instruments(registry).gauges(
             "tocsin_protected",
             "1 if `tocsin check` passes. It is expected to with --prometheus.url, \
@@ -115,11 +116,12 @@ impl CheckTask {
             )?,
             rule_table: TableCache::default(),
             rejected: RejectedPushes::default(),
-command_pushes: Pushes::default(),
+            command_pushes: Pushes::default(),
             drill: Arc::new(Semaphore::new(1)),
             drilled: Arc::default(),
             poll_interval: options.prometheus_interval,
         };
+
         let heartbeat = Heartbeat::new(options)?;
         Ok((
             handle,
@@ -134,17 +136,20 @@ command_pushes: Pushes::default(),
         let evidence: CheckMemory = file.load("a drill is needed again").await.unwrap_or_default();
         let (stored, changes) = watch::channel(evidence.clone());
         tokio::spawn(file.save_changes(changes));
+
         let mut checker = Checker::new(self.options.clone(), evidence);
         let interval = self.options.prometheus_interval.min(self.options.confirm_interval);
         let interval = interval.clamp(MIN_INTERVAL, MAX_INTERVAL);
         let mut waiting = Vec::new();
         let mut previous: Option<Arc<Verdict>> = None;
         let mut checked_at = Instant::now();
+
         loop {
             let Some((verdict, returned)) = self.compute(&daemon, checker).await else {
                 return daemon.check.gauge.set(0);
             };
             checker = returned;
+
             daemon.check.gauge.set(verdict.protected.into());
             for (risk, reason) in Risk::ALL {
                 daemon.check.risks.with_label_values(&[reason]).set(verdict.has_risk(risk).into());
@@ -153,6 +158,7 @@ command_pushes: Pushes::default(),
             if let Some(heartbeat) = &mut self.heartbeat {
                 heartbeat.follow(&verdict, &daemon.prepared.borrow());
             }
+
             // A suspended process was not running.
             let elapsed = checked_at.elapsed().min(interval * 2);
             checked_at = Instant::now();
@@ -160,14 +166,18 @@ command_pushes: Pushes::default(),
             let is_chore =
                 checker.evidence.loss.is_chore(&verdict, self.options.prometheus_interval);
             daemon.check.untested.set(is_chore.into());
+
             if *stored.borrow() != checker.evidence {
                 stored.send_replace(checker.evidence.clone());
             }
+
             let verdict = Arc::new(verdict);
             for reply in waiting.drain(..) {
                 drop(oneshot::Sender::send(reply, Arc::clone(&verdict)));
             }
             previous = Some(verdict);
+
+            // A request ends the wait early, and gets a verdict that was computed after it arrived.
             drop(timeout(interval, self.requests.recv_many(&mut waiting, MAX_WAITING)).await);
         }
     }
@@ -186,6 +196,7 @@ command_pushes: Pushes::default(),
             let condition = Condition::of(&self.options, &facts.prepared);
             facts.observed.heartbeat.push(heartbeat.finding(condition, facts.now));
         }
+
         let (handle, listeners) = (Arc::clone(daemon), Arc::clone(&self.listeners));
         let mut job = spawn_blocking(move || {
             facts.read_files(&handle, &checker.options);
@@ -203,9 +214,11 @@ command_pushes: Pushes::default(),
             facts.observed.configuration.extend(open);
             (checker.verdict(&facts), checker)
         });
+
         if let Ok(done) = timeout(MAX_INTERVAL, &mut job).await {
             return done.ok();
         }
+
         // A secret file may be on a disk that hangs.
         daemon.check.gauge.set(0);
         daemon.check.untested.set(0);
@@ -223,12 +236,14 @@ fn log_changes(previous: Option<&Verdict>, verdict: &Verdict) {
             );
         }
     }
+
     let was_protected = previous.is_some_and(|it| it.protected);
     if verdict.protected && !was_protected {
         tracing::info!(component = "check", "Protected");
     } else if was_protected && !verdict.protected {
         tracing::warn!(component = "check", reason = verdict.summary, "Not protected");
     }
+
     if verdict.lapse.as_ref() != previous.and_then(|it| it.lapse.as_ref()) {
         match &verdict.lapse {
             Some(status) => tracing::warn!(

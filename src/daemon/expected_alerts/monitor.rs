@@ -99,6 +99,7 @@ impl Monitor {
             };
             self.states.insert(entry.name.clone(), state);
         }
+
         resolved.extend(old.values().map(|state| state.resolve(now)));
         self.entries = entries.to_vec();
         self.resend_at = now;

@@ -60,6 +60,7 @@ impl Handle {
                 self.pushes.record(alert);
             }
         }
+
         let push = Arc::new(push);
         let mut last = None;
         let mut rejected = 0;
@@ -74,6 +75,7 @@ impl Handle {
             last = result.position.or(last);
             rejected += result.rejected;
         }
+
         if let Some(position) = last {
             // The alerts are accepted even if the disk has failed and they are only in memory.
             self.journal.durable(position).await;

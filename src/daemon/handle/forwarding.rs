@@ -101,10 +101,12 @@ impl Handle {
     pub(crate) async fn queues(&self) -> Queues {
         let (queues, view) = tokio::join!(self.manager.queues(), self.engine.forwarding());
         let view = view.unwrap_or_default();
+
         // When an entry loses its last Alertmanager, the changes stay pending for the next one.
         let is_discovered = |url: &str| queues.iter().any(|queue| queue.alertmanager == url);
         let waiting = view.balances.iter().filter(|(to, _)| !is_discovered(&to.url));
         let undiscovered = waiting.map(|(_, balance)| balance.pending).sum();
+
         let reload = self.reloader.status();
         let dropped = &self.manager.alertmanagers().dropped;
         Queues {

@@ -65,20 +65,25 @@ impl Handle {
                 "unknown: the engine did not respond in time".to_owned(),
             )];
         };
+
         let receivers = view.failing().map(|failing| ("receivers".to_owned(), failing));
         let delivered = view.last_delivered.line().map(|line| printable_line(&line));
         let receivers =
             receivers.into_iter().chain(delivered.map(|line| ("last delivered".to_owned(), line)));
+
         let unapplied = tokio::time::timeout(ENGINE_TIMEOUT, self.silence_warnings()).await;
         let silences = self.upstream.warnings().into_iter().chain(unapplied.unwrap_or_default());
         let silences = silences.map(|warning| ("silences".to_owned(), warning));
+
         let is_active = self.engine.notifying() == DeliveryRole::Fallback;
         let fallback = view.fallback(is_active).map(|state| ("fallback".to_owned(), state));
+
         let confirmation = self.confirmation();
         let counts = confirmation.as_ref().map(|summary| &summary.counts);
         let alerts = ("alerts".to_owned(), view.missed.describe(counts));
         let lines = confirmation.map(|summary| summary.lines()).unwrap_or_default();
         let confirmation = lines.into_iter().map(|line| ("confirmation".to_owned(), line));
+
         let forwarding = self.forwarding_problems().await.into_iter();
         forwarding
             .chain(confirmation)

@@ -13,9 +13,11 @@ impl Handle {
         let asked = Instant::now();
         let _permit = self.metrics_lock.acquire().await;
         let began = Instant::now();
+        // Concurrent scrapes share an update, provided that it began after they arrived.
         if *self.metrics_updated_at.lock().unwrap_or_else(PoisonError::into_inner) >= Some(asked) {
             return;
         }
+
         if let Some(stats) = self.engine.stats().await {
             self.metrics.set_engine(&stats);
             self.delivery_metrics.set(&stats);
@@ -25,6 +27,7 @@ impl Handle {
             let is_locked_out = !prometheus.observed.borrow().locked_out.is_empty();
             self.metrics.locked_out.set(i64::from(is_locked_out));
         }
+
         self.metrics.set_expected_alerts(&self.expected_alerts.borrow());
         self.metrics.set_unreadable(&self.unreadable.borrow());
         self.metrics.journal.set(&self.journal.status(), &self.journal.stats());
@@ -34,6 +37,7 @@ impl Handle {
         self.metrics.update_log();
         self.metrics.reload.set(&self.reloader.status());
         self.metrics.set_ready(self.ready.load(Ordering::Acquire));
+
         *self.metrics_updated_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(began);
     }
 }

@@ -128,6 +128,7 @@ impl Tester {
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
             ticks
         });
+
         loop {
             tokio::select! {
                 () = stopping.cancelled() => return self.review().await,

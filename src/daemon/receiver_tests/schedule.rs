@@ -85,21 +85,25 @@ impl Schedule {
             self.0.insert(name.to_owned(), State::default());
         }
         let state = self.0.get_mut(name).filter(|state| !state.is_in_flight)?;
+
         let millis = now.unix_millis();
         // The clock may have been set back.
         state.began_at = state.began_at.min(millis);
         state.attempted_at = state.attempted_at.min(millis);
+
         state.pending.take_if(|step| *step == Step::Resolved && !send_resolved);
         if test.is_none() && !state.is_open() {
             self.0.remove(name);
             return None;
         }
+
         let every = test.map_or(Duration::MAX, |test| test.every);
         let has_passed =
             |since, time| since == 0 || now.since(Timestamp::from_unix_millis(since)) >= time;
         let is_scheduled = !state.is_open() && has_passed(state.began_at, every);
         let pending = state.pending.filter(|_| has_passed(state.attempted_at, state.delay(every)));
         let wants_firing = is_scheduled || pending == Some(Step::Firing);
+
         let step = match test.filter(|test| wants_firing && is_active(test)) {
             Some(test) => {
                 if is_scheduled {
@@ -113,6 +117,7 @@ impl Schedule {
             }
             None => pending.filter(|step| *step == Step::Resolved)?,
         };
+
         state.attempted_at = millis;
         state.is_in_flight = true;
         Some((step, state.labels.iter().collect()))

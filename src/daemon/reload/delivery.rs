@@ -82,6 +82,7 @@ pub(crate) fn subscribe(
     let name = OnceLock::new();
     let switch = Arc::<DeliverySwitch>::default();
     let subscribed = (switch.publish.subscribe(), Arc::clone(&switch));
+
     coordinator.subscribe(move |config: &Arc<Config>| {
         let entries = || {
             let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
@@ -107,6 +108,7 @@ pub(crate) fn subscribe(
                 PreparedDelivery { rules: Rules::of(config, prepared.plan.clone()), ..prepared }
             }
         };
+
         let templates = prepared.context.as_ref().map(|context| &context.templates);
         let warnings = warnings::collect(&options, config, templates, &prepared.integrations);
         let prepared = Arc::new(PreparedDelivery {
@@ -117,6 +119,7 @@ pub(crate) fn subscribe(
             ..prepared
         });
         let unproven = prepared.unproven()?.map(Arc::new);
+
         let switch = Arc::clone(&switch);
         let config = Arc::clone(config);
         let forwards = config.forwards();
@@ -157,6 +160,7 @@ fn prepare(
         clock: clock::now,
         allow_exec,
     });
+
     let mut integrations = Vec::new();
     let mut unrouted = Vec::new();
     config.tocsin.iter().for_each(|file| definition.extend(file));
@@ -172,6 +176,7 @@ fn prepare(
             definition.receivers.retain(|known| *known.name != *receiver.name);
         }
     }
+
     Ok(PreparedDelivery {
         plan: Some(Arc::new(Plan::new(definition)?)),
         integrations,

@@ -21,6 +21,7 @@ pub(crate) fn check(reference: &FileReference) -> Vec<Warning> {
             format!("{key}: {pattern} matches no file; create one or correct the pattern");
         return vec![Warning::at(WarningCode::MissingFile, &reference.position, message)];
     }
+
     let warnings = paths.iter().filter_map(|path| {
         let (code, problem) = match std::fs::metadata(path) {
             Err(error) if reference.in_working_directory => {

@@ -74,11 +74,15 @@ async fn run(
             () = next_sighup(&mut hangups) => (None, Vec::new()),
             changed = changed(&mut watcher) => (None, changed),
         };
+
+        // The watcher is updated before the reload, so that an edit during the reload triggers
+        // another one.
         if let Some(watcher) = &mut watcher {
             watcher.mark_read();
         }
         let result = reload(&mut coordinator, watcher.as_mut(), &changed);
         publish.send_replace(Arc::new(coordinator.status().clone()));
+
         if let Some(request) = request {
             // The client may have gone.
             drop(request.send(result));

@@ -89,12 +89,14 @@ fn rules_on_absent_labels(entry: &AlertmanagerConfig) -> Vec<(usize, &str)> {
             SdConfig::Dns(_) | SdConfig::Kubernetes(_) | SdConfig::Consul(_) => {}
         }
     }
+
     let mut found = Vec::new();
     for (index, rule) in entry.relabel_configs.configured().0.iter().enumerate() {
         let mut labels = rule.source_labels.iter().flatten().map(|name| &**name);
         if labels.clone().all(|name| !name.starts_with("__") && !known.contains(name)) {
             found.extend(labels.next().map(|name| (index, name)));
         }
+
         // After these, any label may exist.
         if rule.action == Some(RelabelAction::LabelMap) || rule.target_label.contains('$') {
             break;

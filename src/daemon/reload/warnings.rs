@@ -27,6 +27,7 @@ pub(super) fn collect(
     }
     let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
     warnings.extend(entries.flat_map(target_rules::check));
+
     if let Some((file, templates)) = config.alertmanager.as_deref().zip(templates) {
         let mut checker = Checker {
             warnings: &mut warnings,
@@ -38,6 +39,7 @@ pub(super) fn collect(
         integrations.iter().for_each(|integration| checker.integration(integration));
         checker.template_files(file, templates);
     }
+
     warnings.iter_mut().for_each(|warning| warning.message = config.redact(&warning.message));
     if !config.delivers() {
         let code = WarningCode::NoDelivery;

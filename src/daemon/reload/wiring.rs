@@ -61,6 +61,7 @@ impl Wiring {
         .with_matcher_mode(options.features.matcher_mode)
         .with_default_prometheus(implied)
         .with_expand_env(options.expand_env);
+
         if let Some(file) = options.web_config_file.clone() {
             // The server reads this file itself. Reading it here makes a reload report its errors.
             coordinator.subscribe(move |_config| {
@@ -69,6 +70,7 @@ impl Wiring {
             });
         }
         logs::subscribe(&mut coordinator, options);
+
         let id: Arc<str> = Arc::from(uuid::Uuid::new_v4().to_string());
         let rules = intake_rules::subscribe(
             &mut coordinator,
@@ -81,6 +83,7 @@ impl Wiring {
         let external_url = ExternalUrl::new(external_url, options, &listeners);
         let (delivery, delivery_switch) =
             delivery::subscribe(&mut coordinator, options.clone(), external_url);
+
         let manager = forward::Manager::new(
             forward_options(options, Arc::clone(&id), listeners.clone()),
             Arc::new(ForwardStore {
@@ -93,6 +96,7 @@ impl Wiring {
         let (discovery_manager, discovery, targets) =
             discovery::Manager::new(discovery::Metrics::new(registry)?);
         subscribe_forwarding(&mut coordinator, &manager, &discovery_manager, listeners, options);
+
         Ok(Self {
             id,
             coordinator,
@@ -145,6 +149,7 @@ fn subscribe_forwarding(
         let notifier = notifier.clone();
         Ok(Box::new(move || notifier.apply_config(forward::Prepared { sets })))
     });
+
     let discovery = discovery.clone();
     coordinator.subscribe(move |config: &Arc<Config>| {
         let sets =
@@ -189,12 +194,14 @@ fn check_static_targets(
                 {
                     return Err(ConfigError::at(&group.position, error.to_string()));
                 }
+
                 let urls = found.active;
                 has_others |= urls.iter().any(|url| !is_own(url, listeners));
                 own = own.or_else(|| urls.first().map(|url| (url.clone(), &group.position)));
             }
         }
     }
+
     own.filter(|_| !has_others).map_or(Ok(()), |(url, position)| {
         Err(ConfigError::at(
             position,

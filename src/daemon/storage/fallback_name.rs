@@ -53,13 +53,16 @@ fn choose(options: &Options) -> Arc<str> {
     if let Some(name) = &options.fallback_name {
         return Arc::clone(name);
     }
+    // The peers of a cluster must agree on the name, or each would open its own incidents.
     if options.cluster.is_enabled() {
         return parse(&options.cluster.label).unwrap_or_else(|_empty| Arc::from(CLUSTER_DEFAULT));
     }
+
     let host: String =
         host_name().unwrap_or_else(|| "tocsin".to_owned()).chars().take(64).collect();
     let random: String = std::iter::repeat_with(|| fastrand::digit(36)).take(4).collect();
     let new: Arc<str> = Arc::from(format!("{host}-{random}"));
+
     let path = options.storage_path.join(FILE);
     let candidate = Arc::clone(&new);
     let stored = with_disk_timeout(DISK_TIMEOUT, move || {
@@ -67,6 +70,7 @@ fn choose(options: &Options) -> Arc<str> {
     });
     let stored =
         stored.and_then(|stored| stored.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())));
+
     stored.unwrap_or_else(|err| {
         tracing::warn!(
             component = "delivery",

@@ -30,6 +30,7 @@ impl Maintenance {
         if self.daemon.engine.delivery().await.is_none() {
             return;
         }
+
         let Some(state) = self.daemon.engine.shared_state().await else { return };
         let storage = self.storage.clone();
         let written = tokio::task::spawn_blocking(move || {
@@ -37,6 +38,7 @@ impl Maintenance {
             [state.write_silences(&storage, now), state.write_log(&storage, now)]
         });
         let Ok(written) = written.await else { return };
+
         for (file, written) in ["silences", "nflog"].into_iter().zip(written) {
             if let Err(error) = &written {
                 let consequence = if self.daemon.journal.status().is_durable() {

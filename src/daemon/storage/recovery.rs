@@ -42,6 +42,7 @@ pub fn recover(
             Loader::new(limits.clone())
         }
     };
+
     let has_migrated = loader.has_migrated();
     let mut engine = loader.finish();
     engine.report_after(Timestamp::ZERO);
@@ -50,6 +51,7 @@ pub fn recover(
         tracing::info!(component = "journal", "Journal migrated from an older format");
         journal.want_snapshot();
     }
+
     tracing::info!(
         component = "journal",
         alerts = engine.alerts().len(),
@@ -77,12 +79,14 @@ impl Replay {
         let restored = restore(recovery, limits, &mut first_error)?;
         let mut is_read = restored.is_some();
         let mut loader = restored.unwrap_or_else(|| Loader::new(limits.clone()));
+
         let engine = loader.engine();
         self.recorded_until.take_if(|until| *until < engine.ran_until());
         if let Some(at) = self.recorded_until {
             engine.set_report_level(ReportLevel::Changes);
             engine.report_after(at);
         }
+
         while let Some((position, record)) = recovery.next_record() {
             match loader.replay(record) {
                 Ok(replayed) => {
@@ -107,6 +111,7 @@ impl Replay {
                 }
             }
         }
+
         first_error.filter(|_| !is_read).map_or(Ok(loader), Err)
     }
 }

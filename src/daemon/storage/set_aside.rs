@@ -33,6 +33,7 @@ pub fn merge_set_aside(
             }
         }
     }
+
     // The first version of an alert wins, so the newest journal goes first.
     readable.sort_by_key(|(_, old)| std::cmp::Reverse(old.ran_until()));
     for (aside, old) in &readable {

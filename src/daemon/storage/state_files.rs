@@ -132,6 +132,7 @@ fn read<T>(path: &Path, decode: impl Fn(&Bytes) -> Result<T, StateError>) -> Vec
             return Vec::new();
         }
     };
+
     let mut read = Vec::new();
     let mut damage = None;
     for entry in statepb::entries(data.clone()) {
@@ -140,7 +141,9 @@ fn read<T>(path: &Path, decode: impl Fn(&Bytes) -> Result<T, StateError>) -> Vec
             Err(error) => damage = Some(error),
         }
     }
+
     if let Some(error) = damage {
+        // The next write replaces the file, so the damaged version is kept as a copy.
         let aside = damaged_name(path, &data);
         let kept = fs::copy(path, &aside);
         tracing::error!(

@@ -114,6 +114,7 @@ impl DeliveryMetrics {
         for (name, help) in ALWAYS_ZERO {
             instruments.counter(name, help)?;
         }
+
         Ok(Self {
             alertname_limit: instruments.gauge(
                 "alertmanager_alerts_per_alert_limit",
@@ -199,6 +200,7 @@ impl DeliveryMetrics {
                 self.alerts.with_label_values(&[state.as_str()]).set(gauge_value(count));
             }
         }
+
         self.alertname_limit.set(gauge_value(engine.per_alertname_limit));
         set_counter(&self.limited, counters.limited);
         let inhibitor = stats.pipeline.inhibitor_writes;
@@ -208,6 +210,7 @@ impl DeliveryMetrics {
         }
         let seconds = counters.processing_time.as_secs_f64();
         self.processing.advance_to(&[], counters.processed, seconds);
+
         self.groups.set(gauge_value(stats.groups));
         self.stranded.set(gauge_value(stats.stranded.unwrap_or_default().all));
         match stats.stranded {
@@ -219,6 +222,7 @@ impl DeliveryMetrics {
         for (outcome, count) in &stats.outcomes {
             set_counter(&self.outcomes.with_label_values(&[outcome.name()]), *count);
         }
+
         set_counter(&self.group_limit_reached, stats.pipeline.group_limit_reached);
         self.receivers.set(gauge_value(stats.receivers));
         self.integrations.set(gauge_value(stats.integrations));
@@ -227,6 +231,7 @@ impl DeliveryMetrics {
             let count = stats.pipeline.suppressed.get(&suppression).copied().unwrap_or_default();
             set_counter(&self.suppressed.with_label_values(&[reason]), count);
         }
+
         if stats.running {
             self.by_integration.set(&stats.pipeline.integrations);
         }
@@ -350,6 +355,7 @@ impl IntegrationMetrics {
         if self.labels == SeriesLabels::Integration {
             sums.extend(KINDS.iter().map(|kind| (vec![kind.name], IntegrationCounts::default())));
         }
+
         for (id, counts) in counts {
             let sum = sums.entry(self.labels.values(id)).or_default();
             sum.notifications += counts.notifications;
@@ -360,6 +366,7 @@ impl IntegrationMetrics {
                 *sum.failed.entry(*reason).or_default() += count;
             }
         }
+
         for (mut labels, sum) in sums {
             set_counter(&self.notifications.with_label_values(&labels), sum.notifications);
             set_counter(&self.requests.with_label_values(&labels), sum.requests);
@@ -386,6 +393,7 @@ impl StateMetrics {
             name("query_duration_seconds"),
             format!("Latency of lookups in the {what}."),
         );
+
         Ok(Self {
             snapshot_size: Instruments(registry).gauge(
                 &name("snapshot_size_bytes"),

@@ -41,6 +41,7 @@ impl LateResendLog {
                 self.ended.remove(id);
                 continue;
             }
+
             if self.ended.len() >= MAX_ENDED && !self.ended.contains_key(id) {
                 // Real resolves would crowd out the suspects.
                 self.ended.retain(|_, ended| (1..MIN_ADVANCES).contains(&ended.advances));
@@ -48,6 +49,7 @@ impl LateResendLog {
                     self.ended.clear();
                 }
             }
+
             let first =
                 || Ended { starts_at: alert.starts_at, ends_at: alert.ends_at, advances: 0 };
             let ended = self.ended.entry(*id).or_insert_with(first);

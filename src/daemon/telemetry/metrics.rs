@@ -70,6 +70,7 @@ impl DaemonMetrics {
         let instruments = Instruments(registry);
         registry.register(Box::new(ProcessMetrics::new()?))?;
         register_build_info(instruments)?;
+
         Ok(Self {
             journal: JournalMetrics::new(instruments)?,
             store: StoreMetrics::new(instruments)?,
@@ -312,6 +313,7 @@ impl JournalMetrics {
         for (part, bytes) in sizes {
             self.bytes.with_label_values(&[part]).set(i64::try_from(bytes).unwrap_or(i64::MAX));
         }
+
         let totals = [
             ("appended", stats.appended),
             ("not_kept", stats.discarded),
@@ -327,6 +329,7 @@ impl JournalMetrics {
         for (event, total) in totals {
             set_counter(&self.totals.with_label_values(&[event]), total);
         }
+
         self.snapshot_seconds.set(stats.snapshot_duration.as_secs_f64());
     }
 }

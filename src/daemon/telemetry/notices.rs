@@ -85,6 +85,7 @@ pub(crate) fn log_fallback_page(page: &Notification) {
         return;
     }
     let Some(alert) = page.leading_alert() else { return };
+
     let kind = if page.is_resolved(alert) { "resolve" } else { "page" };
     let trigger = match page.reason {
         NotificationReason::FirstNotification | NotificationReason::NewAlertsAdded => {
@@ -93,6 +94,7 @@ pub(crate) fn log_fallback_page(page: &Notification) {
         NotificationReason::RepeatIntervalElapsed => "a repeat, or an outage's one reminder",
         reason => reason.as_str(),
     };
+
     tracing::info!(
         component = "delivery",
         receiver = %page.integration.receiver,

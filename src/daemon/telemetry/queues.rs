@@ -64,9 +64,11 @@ impl MissedAlerts {
         if unknown > 0 {
             parts.push(format!("{unknown} forwarded, but cannot be confirmed"));
         }
+
         if parts.is_empty() {
             parts.push("none missed".to_owned());
         }
+
         if self.refused > 0 {
             parts.push(format!(
                 "{} rejected by every Alertmanager: see `tocsin rejected`",
@@ -275,6 +277,7 @@ impl ForwardingView {
                 let streak: Option<&FailureStreak> = counts()
                     .filter_map(|counts| counts.failure_streak.as_ref())
                     .min_by_key(|streak| streak.since);
+
                 ReceiverView {
                     name: Arc::clone(&receiver.name),
                     integrations: receiver
@@ -322,6 +325,7 @@ impl ForwardingView {
         for outcome in ChangeOutcome::ALL {
             *outcomes.entry(outcome.name().to_owned()).or_default() += sum.count(outcome);
         }
+
         let rejected = self.rejected.iter().filter(|(alert, _)| is_this_one(&alert.destination));
         let rejected = rejected.map(|(alert, firing)| RejectedView {
             labels: alert.labels.iter().map(|(name, value)| (name.into(), value.into())).collect(),
@@ -331,6 +335,7 @@ impl ForwardingView {
             times: alert.times,
         });
         let rejected: Vec<_> = rejected.collect();
+
         AlertmanagerView {
             queue,
             accepted: sum.accepted,

@@ -99,6 +99,7 @@ impl DeliveryStats {
             log_misses: delivery.nflog().not_found,
             ..Self::default()
         };
+
         if let Some(plan) = delivery.plan() {
             let mut routed: Vec<_> =
                 plan.routes.iter().map(|route| &route.options.receiver).collect();
@@ -109,6 +110,7 @@ impl DeliveryStats {
             stats.integrations = receivers.map(|receiver| receiver.integrations.len()).sum();
             stats.inhibit_rules = plan.inhibit_rules.len();
             stats.broken_escalation_rules = plan.broken_escalations().count();
+
             // A series that starts at 0 lets `increase` see the first escalation.
             for rule in plan.escalations() {
                 stats

@@ -26,6 +26,7 @@ impl EngineTask {
         }
         self.report();
         self.report_previews(now);
+
         let mut missed = Vec::new();
         while let Some(action) = self.deps.engine.next_action() {
             match action {
@@ -56,11 +57,13 @@ impl EngineTask {
                 Action::LogMissed(alert, facts) => missed.push((alert, facts)),
             }
         }
+
         if self.last_ran >= self.next_unnoticed_log && notices::log_unnoticed(&mut self.deps.engine)
         {
             self.next_unnoticed_log = self.last_ran + UNNOTICED_LOG_INTERVAL;
         }
         notices::log_missed(&missed);
+
         self.publish_changes();
         self.silent.send_if_modified(|known| {
             let silent: Vec<_> = self.deps.engine.silent_rule_engines().collect();
@@ -68,6 +71,7 @@ impl EngineTask {
         });
         let notifying = self.deps.engine.delivery().role();
         self.notifying.send_if_modified(|known| std::mem::replace(known, notifying) != notifying);
+
         // The wait after a clock gap pauses the fallback without ending it.
         let stranded = self.deps.engine.delivery().stranded();
         let is_fallback = notifying == DeliveryRole::Fallback || (self.is_fallback && stranded > 0);

@@ -25,17 +25,20 @@ impl EngineTask {
         self.counters.processing_time += began.elapsed();
         self.counters.processed += handled.accepted.len() as u64;
         self.count_limited(handled.limited);
+
         if let Some(resend) = &handled.late_resend {
             self.late_resends.record(&push.sender, resend);
         }
         self.late_resends.record_ended(&push.sender, &handled.accepted, now);
         debug_log::received(&handled.accepted, now);
+
         // Poll now, so that a notification that is already due shares this push's fsync instead of
         // waiting for a timer and a second one.
         self.deps.engine.poll(now);
         let records = [handled.record, self.deps.engine.record_requests()].into_iter().flatten();
         let position = records.map(|record| self.deps.journal.append(record)).max();
         self.deps.manager.send(handled.accepted.iter().map(|state| state.id).collect());
+
         let changed = handled.accepted.iter().filter(|state| state.change.is_some());
         self.push = Some(Arc::new(push.restricted_to(changed.map(|state| &*state.alert))));
         self.report();

@@ -24,6 +24,7 @@ impl EngineTask {
             _ => {}
         }
         self.handle_at(now, Event::Delivery(DeliveryEvent::ReceiversReloaded));
+
         if let Some(entries) = &prepared.confirmed_entries {
             self.deps.engine.track_acceptances(entries);
         } else if let Some(changes) = self.deps.engine.forget_overdue() {
@@ -35,11 +36,13 @@ impl EngineTask {
         }
         let fallback_after = prepared.plan.as_ref().and_then(|plan| plan.options().fallback_after);
         self.deps.manager.set_probe_interval(fallback_after.map(probe_interval));
+
         // Earlier decisions must be recorded with the old rules' positions.
         self.report();
         self.rule_positions = prepared.rules.clone();
         self.counters.configurations += 1;
         self.deps.engine.note(now, Report::Configured);
+
         let event_recorder = prepared.file.as_ref().and_then(|file| file.event_recorder.as_ref());
         match &self.deps.events {
             Some(events) => events.apply_config(event_recorder),
@@ -49,15 +52,18 @@ impl EngineTask {
             ),
             None => {}
         }
+
         let expected = prepared.tocsin.as_ref().map_or(&[][..], |file| &file.expected_alerts);
         let resolved = self.deps.expected_alerts.configure(now, expected);
         self.publish_expected_alerts();
         self.raise_missing_alerts(now, resolved);
+
         if prepared.is_shadow() {
             // A shadow gets no integrations, so it cannot send even if the engine asked it to.
             self.deps.runner.apply([], |_| false);
             return;
         }
+
         // A receiver that has lost its route may still have resolves to send.
         let in_use = self.deps.engine.delivery().integrations_in_use();
         let unrouted =

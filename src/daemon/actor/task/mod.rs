@@ -97,12 +97,14 @@ pub(crate) fn start(deps: Dependencies, mailbox: Mailbox) {
         rule_positions: Rules::default(),
         changes: mailbox.changes,
     };
+
     let is_recorded = task.deps.history.is_some() || task.deps.events.is_some();
     let recorded = if is_recorded { ReportLevel::Changes } else { ReportLevel::Nothing };
     task.deps.engine.set_report_level(recorded.max(debug_log::detail()));
     if task.deps.events.is_some() {
         task.deps.engine.report_events();
     }
+
     tokio::spawn(task.run(mailbox.commands));
 }
 
@@ -138,6 +140,7 @@ struct EngineTask {
 impl EngineTask {
     async fn run(mut self, mut commands: mpsc::Receiver<Command>) {
         self.handle_startup();
+
         // Moving a timer is cheaper than replacing it, which takes a lock and may wake a thread.
         let mut timer = pin!(tokio::time::sleep_until(Instant::now()));
         loop {
@@ -146,11 +149,13 @@ impl EngineTask {
             if self.is_snapshot_due() {
                 self.snapshot();
             }
+
             if self.deps.runner.is_empty()
                 && let Some(drained) = self.drained.take()
             {
                 let _gone = drained.send(());
             }
+
             timer.as_mut().reset(Instant::now() + self.time_to_next_timer());
             self.clock.set_idle();
             tokio::select! {
@@ -241,6 +246,7 @@ impl EngineTask {
             let now = self.now();
             self.apply(now);
         }
+
         let now = self.now();
         // Sending a reply fails only if the client has gone.
         match command {

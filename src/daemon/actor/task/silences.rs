@@ -28,6 +28,7 @@ impl EngineTask {
                 message,
             );
         }
+
         // An edit creates a new silence, because the old one may expire upstream before the
         // handover.
         silence.id = SmolStr::default();
@@ -38,10 +39,12 @@ impl EngineTask {
         };
         let mut result = self.change_silence(now, Event::SilenceSet { silence, new_id }, message);
         let Ok(id) = &result.id else { return result };
+
         self.deps.upstream.edits.record(old.as_deref(), self.silence(id).as_deref(), now);
         if let Some(event) = old.as_ref().and_then(|old| self.inherited_owners(old, id)) {
             result.position = self.change_silence(now, event, message).position.or(result.position);
         }
+
         if let Some(old) = old.filter(|old| old.state_at(now) != SilenceState::Expired) {
             let silence = Box::new(alertmanagers::superseded(&old, now));
             let expires_at = now
@@ -54,6 +57,7 @@ impl EngineTask {
             let event = Event::Delivery(DeliveryEvent::PeerSilence { silence, expires_at });
             result.position = self.change_silence(now, event, message).position.or(result.position);
         }
+
         result
     }
 

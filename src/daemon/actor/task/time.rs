@@ -39,8 +39,10 @@ impl EngineTask {
             deps.expected_alerts.resume(now);
             record(&deps.journal, deps.engine.handle(now, Event::Delivery(step)));
         });
+
         // The clock may have been set back.
         self.snapshot_at = self.snapshot_at.min(now);
+
         if let Some(peers) = self.deps.broadcaster.as_ref().filter(|_| had_gap) {
             peers.rejoin();
             // A wait that the gap interrupted continues, or a process that only runs for seconds at
@@ -53,6 +55,7 @@ impl EngineTask {
         } else if self.caught_up_at.take_if(|at| *at <= Instant::now()).is_some() {
             self.cluster_changed(now);
         }
+
         now
     }
 

@@ -156,6 +156,7 @@ impl Client {
         let mut request = Request::new(Method::POST, url, self.timeout);
         request.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
         request.body = body.map_err(|error| CreateError::Rejected(error.to_string()))?.into();
+
         let response = self
             .http
             .send(request)
@@ -165,9 +166,11 @@ impl Client {
         if body["silenceID"].is_string() {
             return Ok(());
         }
+
         let text: String =
             String::from_utf8_lossy(&response.body).trim().chars().take(MAX_ERROR_CHARS).collect();
         let error = format!("{}: {text}", response.status_text());
+        // After a 5xx, the silence may exist: a proxy can fail after it has passed the request on.
         Err(if response.status.is_server_error() {
             CreateError::Unknown(error)
         } else {

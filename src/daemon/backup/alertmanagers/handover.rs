@@ -50,11 +50,13 @@ impl Upstream {
         let Some(view) = self.engine.delivery().await.filter(|_| listing.notifies) else {
             return false;
         };
+
         let now = clock::now();
         let wanted = self.wanted_by(client, &view).await;
         let is_wanted = |id: &str| wanted.contains(id);
         self.edits.adopt_expiries(&listing.silences);
         let mut plan = self.edits.lock().plan(&client.url, &listing.silences, is_wanted, now);
+
         let mut errors = Vec::new();
         for silence in &plan.create {
             if !self.create(client, silence, &mut errors).await {
@@ -64,6 +66,7 @@ impl Upstream {
                 break;
             }
         }
+
         for id in &plan.expire {
             match client.expire_silence(id).await {
                 Ok(()) => {
@@ -87,6 +90,7 @@ impl Upstream {
                 }
             }
         }
+
         // Waiting for a copy does not show that the last failure is over.
         if !(errors.is_empty() && plan.is_waiting) {
             self.handover_errors().insert(Arc::clone(&client.url), errors);
@@ -129,6 +133,7 @@ impl Upstream {
             );
             return true;
         };
+
         let (CreateError::Rejected(err) | CreateError::Unknown(err)) = &error;
         errors.push(not_handed_over(client, &silence.id, err));
         self.warn(
@@ -137,6 +142,7 @@ impl Upstream {
             err,
             "Cannot hand a silence over to the Alertmanager; create it there",
         );
+
         let is_rejected = matches!(error, CreateError::Rejected(_));
         if is_rejected {
             self.edits.lock().rejected(&client.url, &silence.id);

@@ -242,12 +242,16 @@ impl Handover {
             if !is_wanted(&new.id) {
                 continue;
             }
+
             let found = self.find_copy(edit, new, listed);
             let progress = self.progress.entry(new.id.clone()).or_default();
             if let Some(found) = found {
                 progress.insert(url.to_owned(), found);
                 continue;
             }
+
+            // Only the first attempt creates the copy at once. After that, a missing copy gets
+            // `ARRIVAL_TIME` to arrive by gossip, because a second request would duplicate it.
             let is_first = self.attempted.insert(new.id.clone());
             let missing_since = match progress.remove(url) {
                 Some(Progress::MissingSince(since)) => Some(since.min(now)),
@@ -265,6 +269,7 @@ impl Handover {
                 }
             }
         }
+
         // A silence stays until its replacement is there.
         if !plan.is_waiting {
             let obsolete =
@@ -321,6 +326,7 @@ impl Handover {
                 || self.is_changed_copy(theirs, new)
                 || makes_it_redundant(theirs)
         };
+
         let best = listed
             .iter()
             .filter(is_copy)

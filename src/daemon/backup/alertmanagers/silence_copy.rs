@@ -37,6 +37,7 @@ impl Upstream {
             let is_active = |url: &Arc<str>| active.iter().any(|to| to.url == *url);
             self.poll_errors().retain(|url, _| is_active(url));
             self.handover_errors().retain(|url, _| is_active(url));
+
             for destination in &active {
                 pollers.entry(destination.clone()).or_insert_with(|| {
                     let poller = Poller {
@@ -53,6 +54,7 @@ impl Upstream {
                     )
                 });
             }
+
             let (destination, lost) = tokio::select! {
                 Ok(()) = discovered.changed() => continue,
                 Ok((destination, status)) = statuses.recv() => {
@@ -61,6 +63,7 @@ impl Upstream {
                 }
                 Some(report) = reports.recv() => report,
             };
+
             if let Some((_, last)) = pollers.get_mut(&destination) {
                 *last = lost;
             }

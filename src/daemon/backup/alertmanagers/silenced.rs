@@ -64,8 +64,12 @@ impl UpstreamSilences {
                     continue;
                 }
             };
+
             let new = silences.into_iter().filter(|silence| listed.insert(silence.id.clone()));
             merged.silences.extend(new.map(|silence| (Arc::clone(&url), silence)));
+
+            // An alert counts as muted only if every Alertmanager that responded mutes it, because
+            // any other one would still notify.
             if let Some(mut before) = everywhere {
                 muted.retain(|alert, silences| {
                     let Some(others) = before.remove(alert) else { return false };
@@ -77,6 +81,7 @@ impl UpstreamSilences {
             }
             everywhere = Some(muted);
         }
+
         Self { muted: everywhere.unwrap_or_default(), ..merged }
     }
 }

@@ -321,6 +321,7 @@ impl Client {
             active_at: Option<String>,
             labels: BTreeMap<String, String>,
         }
+
         let convert = move |list: List| {
             let rules = settings.intake_rules();
             let firing = list.alerts.iter().flatten().filter(|alert| alert.state == "firing");

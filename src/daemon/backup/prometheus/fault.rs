@@ -29,18 +29,23 @@ impl Fault {
     /// `is_pushing` means that a push has arrived since the previous poll.
     pub(super) fn find(observed: &Observation, is_pushing: bool) -> Option<Self> {
         let state = &observed.state;
+        // A URL that has never been ready is more likely a wrong setup than an outage.
         if state.ready_url != observed.url {
             return None;
         }
+
         if observed.stores_no_samples() {
             return Some(Self::StoresNoSamples);
         }
         if observed.list == List::Empty && state.has_listed_tocsin {
             return Some(Self::ListsNothing);
         }
+
+        // The faults above count even while pushes arrive. A push disproves the ones below.
         if is_pushing {
             return None;
         }
+
         if let Some(error) = observed.read_error() {
             // An idle Prometheus with a new password is no outage.
             if error.kind == ReadErrorKind::Denied && !state.has_timed_out {
@@ -79,6 +84,7 @@ impl Fault {
                 ("stores no samples", "Writes to its WAL fail. Check its disk.".to_owned())
             }
         };
+
         let after = format_duration(after);
         LabelSet::from_iter([
             ("summary", format!("Prometheus at {url} {problem}")),

@@ -35,6 +35,7 @@ impl Lacking {
         if names.is_empty() || !daemon.rules.borrow().relabel.is_empty() {
             return BTreeSet::new();
         }
+
         let read = daemon.engine.read(move |state| {
             for stored in state.engine.alerts().iter() {
                 if !stored.alert.is_resolved_at(state.now) {
@@ -44,6 +45,7 @@ impl Lacking {
             names
         });
         let mut lacking = read.await.unwrap_or_default();
+
         lacking.retain(|name| {
             let since = before.get(name).copied().unwrap_or_else(Instant::now);
             self.0.insert(name.clone(), since);

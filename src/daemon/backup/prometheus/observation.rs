@@ -141,6 +141,8 @@ pub(crate) struct Observation {
 impl Observation {
     /// The state before the first poll.
     pub(super) fn restored(url: &str, has_http_config: bool, mut state: State) -> Self {
+        // What tocsin learned about one Prometheus does not apply after `--prometheus.url` has
+        // changed.
         if state.ready_url != url {
             state.has_list = false;
             state.has_listed_tocsin = false;
@@ -150,6 +152,7 @@ impl Observation {
             state.is_sender_certain = false;
             state.stalled_at = None;
         }
+
         Self {
             url: url.to_owned(),
             has_http_config,

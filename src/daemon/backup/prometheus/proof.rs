@@ -136,6 +136,7 @@ impl Proof {
         if state.has_accepted || !state.is_adopted {
             return state.has_accepted;
         }
+
         let mut failures = Vec::new();
         let mut urls: Vec<&str> = state.targets.alertmanagers().collect();
         for QueueView { alertmanager, last_response, .. } in queues {
@@ -150,6 +151,7 @@ impl Proof {
                 state.has_accepted = true;
             }
         }
+
         state.has_accepted || self.is_outage(&urls, &failures, rising, now)
     }
 

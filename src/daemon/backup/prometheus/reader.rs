@@ -115,10 +115,12 @@ impl Reader {
             self.firing_since = None;
             return false;
         }
+
         let now = Instant::now();
         if has_returned {
             self.read_settings_at = now;
         }
+
         // The settings are read after the list, so they are at least as new as a new target.
         let has_new_target = self.read_list().await;
         let mut reload = Reload::None;
@@ -128,6 +130,7 @@ impl Reader {
         if now >= self.overflow_ends_at {
             self.observed.overflowed_capacity = None;
         }
+
         let has_failed = self.observed.settings_error.is_some();
         let may_be_stale = has_failed || reload == Reload::Unknown;
         if reload == Reload::Happened
@@ -137,6 +140,7 @@ impl Reader {
         {
             self.read_settings().await;
         }
+
         if matches!(self.observed.list, List::Empty | List::Read) {
             self.identify_targets(own_id, statuses, is_asked).await;
             if !self.observed.state.targets.has_alertmanager_among(&self.listed) {
@@ -146,6 +150,7 @@ impl Reader {
             }
             self.update_targets();
         }
+
         let are_rules_new = has_returned || reload == Reload::Happened;
         if !are_rules_new && !is_asked && now < self.read_rules_at {
             return false;
@@ -214,6 +219,7 @@ impl Reader {
             self.read_metrics_at = self.after(LARGE_METRICS_PERIOD);
             return Reload::Unknown;
         }
+
         self.observed.metrics_error = match &read {
             Err(error) if error.kind != ReadErrorKind::NotFound => Some(error.clone()),
             _ => None,
@@ -224,12 +230,14 @@ impl Reader {
             Err(ReadError { kind: ReadErrorKind::Other, .. }) => return Reload::Unknown,
             Err(_) => Metrics::default(),
         };
+
         let previous = self.metrics.as_ref();
         if self.observed.metrics_error.is_none() {
             let state = &mut self.observed.state;
             state.stalled_at = metrics.stalled_at(previous, state.stalled_at);
         }
         self.proof.record(metrics.notifications.as_ref(), clock::now());
+
         let reload = if metrics.config_loaded_at.is_none() {
             Reload::Unknown
         } else if metrics.config_loaded_at != previous.and_then(|it| it.config_loaded_at) {
@@ -239,12 +247,14 @@ impl Reader {
         } else {
             Reload::None
         };
+
         self.observed.failed_reload = metrics.failed_reload;
         self.observed.version = metrics.version;
         if previous.is_some_and(|previous| self.overflow.update(previous, &metrics)) {
             self.observed.overflowed_capacity = metrics.queue_capacity;
             self.overflow_ends_at = self.after(OVERFLOW_RETENTION);
         }
+
         // After a failed write, the next read shows whether samples are still stored.
         let has_failed =
             previous.is_some_and(|it| it.wal_writes_failed < metrics.wal_writes_failed);
@@ -286,6 +296,7 @@ impl Reader {
         if is_due {
             self.identify_at = self.after(IDENTIFY_PERIOD);
         }
+
         let mut requests = JoinSet::new();
         for url in &self.listed {
             if is_due
@@ -304,6 +315,7 @@ impl Reader {
                 requests.spawn(async move { (client.identify(&url, &own_id).await, url) });
             }
         }
+
         for (response, url) in requests.join_all().await {
             let is_own_address = is_own(&url, &self.listeners);
             self.observed.state.targets.identify(url, response, is_own_address);

@@ -57,9 +57,11 @@ impl Outage {
                 self.alive_at = clock::now();
             }
         }
+
         if observed.list == List::Unsupported && (is_pushing || observed.resend_due_at.is_none()) {
             observed.resend_due_at = resend_due_at(daemon, observed).await;
         }
+
         let limit = scaled(SILENCE_DELAY, self.interval);
         // Counting a missing push only from then on leaves the other faults their whole delay.
         let is_early = observed.may_resend_after(clock::now() + limit);
@@ -74,11 +76,13 @@ impl Outage {
             }
             return;
         };
+
         let now = Instant::now();
         let elapsed = now - self.fault_at.replace(now).unwrap_or(now);
         // A suspended process was not running.
         let silent_for = observed.state.silent_for + elapsed.min(self.interval * 2);
         observed.state.silent_for = silent_for.min(limit);
+
         if silent_for >= limit && now >= self.resend_at {
             self.resend_at = now + scaled(RESEND_PERIOD, self.interval);
             let fault = self.fault_to_name(fault);

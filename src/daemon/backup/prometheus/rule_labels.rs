@@ -52,6 +52,7 @@ impl RuleLabels {
         for name in &self.templated {
             labels.set(name, TEMPLATED);
         }
+
         let mut may_be_dropped = self.may_be_dropped;
         for (config, rule) in configs.configured().0.iter().zip(configs.rules()) {
             match config.action {
@@ -68,6 +69,7 @@ impl RuleLabels {
                 _ => labels.set(&config.target_label, TEMPLATED),
             }
         }
+
         Some(Self::from_builder(&labels, may_be_dropped))
     }
 

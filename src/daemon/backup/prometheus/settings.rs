@@ -84,6 +84,7 @@ impl Settings {
         if !file["global"].is_object() {
             return Err("not a Prometheus configuration".to_owned());
         }
+
         let mut labels = file["global"]["external_labels"].take();
         for (_, value) in labels.as_object_mut().into_iter().flatten() {
             // Prometheus has already expanded the variables.
@@ -91,6 +92,7 @@ impl Settings {
                 *text = text.replace('$', "$$");
             }
         }
+
         let alerting = &file["alerting"];
         let mut relabeling_entries = Vec::new();
         let mut entries = Vec::new();
@@ -103,6 +105,7 @@ impl Settings {
                 relabeling_entries.push(json!({ "alert_relabel_configs": rules }));
             }
         }
+
         let text = json!({
             "global": { "external_labels": labels },
             "alerting": {

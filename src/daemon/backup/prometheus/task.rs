@@ -90,10 +90,12 @@ impl PrometheusTask {
         let Some(url) = &options.prometheus_url else { return Ok(None) };
         let http_config = options.prometheus_http_config.as_deref();
         let client = Client::new(url, http_config)?;
+
         let path = options.storage_path.join("prometheus.json");
         let file = JsonFile::new(path, "prometheus", "Prometheus's list of Alertmanagers");
         let state: State = file.load("waiting for Prometheus").await.unwrap_or_default();
         let observed = Observation::restored(&client.base, http_config.is_some(), state);
+
         let interval = options.prometheus_interval;
         Ok(Some(Self {
             observed: watch::Sender::new(observed.clone()),

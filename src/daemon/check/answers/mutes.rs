@@ -103,6 +103,7 @@ impl Mutes {
                 else {
                     continue;
                 };
+
                 let (source, target) = (Labels::OfAlert(&source), view(&target));
                 let mut rules = entry.plans().iter().flat_map(|plan| &plan.inhibit_rules);
                 if rules.any(|rule| {

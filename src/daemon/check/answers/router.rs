@@ -175,6 +175,7 @@ impl<'a> Router<'a> {
         if !paging.is_understood() {
             return (RuleOutcome::Unknown, None);
         }
+
         let must_page = paging.must_page(known) && !paging.is_exempt(known);
         if must_page && !spread.may_reach_pager {
             if routed.is_empty() {
@@ -191,6 +192,7 @@ impl<'a> Router<'a> {
                 );
             }
         }
+
         let may_page = spread.may_page && paging.flags().pagers.flag().is_some();
         if routed.iter().any(Routed::notifies) {
             let outcome = match (may_page, spread.always_pages) {
@@ -200,6 +202,7 @@ impl<'a> Router<'a> {
             };
             return warning(outcome, routed.iter().find_map(Routed::misspelled_severity));
         }
+
         if paging.is_quiet(known) {
             return (RuleOutcome::NotNotified, None);
         }
@@ -207,6 +210,7 @@ impl<'a> Router<'a> {
         if spread.depends_on_relabeling {
             return (uncertain, None);
         }
+
         let Some(lost) = routed.iter().find(|one| !one.is_discarded()) else {
             let cause = routed.iter().find_map(|one| one.suspicious_discard(must_page));
             let cause = cause.or_else(|| routed.iter().find_map(Routed::misspelled_severity));

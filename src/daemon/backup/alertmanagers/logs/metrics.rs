@@ -59,6 +59,7 @@ impl Metrics {
                 Histogram::with_opts(latency.buckets(LATENCY_BUCKETS.to_vec()))?,
             )?,
         };
+
         metrics.set(&Summary::default(), &Summary::default());
         Ok(metrics)
     }

@@ -86,16 +86,19 @@ impl ClusterPort {
                 "check its --cluster.advertise-address",
             )));
         };
+
         if let Some(retry) = self.retry.take_if(|retry| retry.is_finished())
             && let Ok(pulled) = retry.await
         {
             drop(self.record(pulled));
         }
+
         let pull = pull_any(url, Arc::clone(reader), member.name.clone(), advertised, self.known);
         let Some(failure) = self.failure.clone() else {
             let pulled = pull.await;
             return self.record(pulled);
         };
+
         if self.retry.is_none() {
             let mut retry = AbortOnDropHandle::new(tokio::spawn(pull));
             if let Ok(joined) = tokio::time::timeout(RETRY_WAIT, &mut retry).await {
@@ -152,6 +155,7 @@ async fn pull_any(
     };
     let mut candidates = candidates(&on_host, advertised);
     candidates.sort_by_key(|(_, address)| Some(*address) != known);
+
     let mut failures = Vec::new();
     for (origin, address) in candidates {
         let (error, fix) = match reader.pull(address).await {
@@ -162,6 +166,7 @@ async fn pull_any(
         };
         failures.push(FailedPull { origin, address, error, fix });
     }
+
     let web_port = url.and_then(|url| url.port_or_known_default());
     Err(reason(failures, web_port == Some(advertised.port())))
 }

@@ -49,6 +49,7 @@ impl Source {
             self.reloaded_at = None;
             return Err(status_failed(refreshed.err().as_deref().unwrap_or("no response yet")));
         };
+
         let mut plans = std::mem::take(&mut self.plans);
         let (status, plans) = blocking(move || (Status::parse(&body, &mut plans), plans)).await?;
         self.plans = plans;
@@ -56,6 +57,7 @@ impl Source {
         self.cluster_name = status.member.as_ref().map(|member| member.name.clone());
         self.peers = status.peers;
         self.has_failed_reload = counters.iter().any(|it| it.has_failed_reload);
+
         // The previous process's counters would pass for new failures.
         if self.started_at.replace(status.started_at).is_some_and(|at| at != status.started_at) {
             counters = counters::read(client).await;
@@ -66,6 +68,7 @@ impl Source {
         {
             recount = counters::read(client).await.ok();
         }
+
         let state = self.read_state(client, reader, &status).await;
         if let Err(reason) = state.as_ref().map_err(NoLog::reason)
             && let Err(unreadable) = &counters
@@ -79,6 +82,7 @@ impl Source {
             let fix = format!("let tocsin read /metrics, or {}. {UNSUPPORTED}", reason.fix());
             return Err(UnknownReason::new(cause, &fix));
         }
+
         let Status { started_at, plan, reports_time_mutes, .. } = status;
         Ok(Reading {
             started_at,

@@ -54,6 +54,7 @@ impl Summary {
             other_reasons.remove(&**reason);
             logs.insert(Arc::clone(url), Some(reason.clone()));
         }
+
         Self {
             read_at: Some(read_at),
             counts: decision.counts,
@@ -154,6 +155,7 @@ impl Summary {
             {
                 continue;
             }
+
             match (by_counters, reason) {
                 (Some(NoLog::ClusteringOff(_)), _) => tracing::info!(
                     component = "confirmation",
@@ -191,6 +193,7 @@ impl Summary {
                 "Alertmanager's pager {is} failing. See Alertmanager's log, and `tocsin check`"
             );
         }
+
         for was in before.health.failing.iter().filter(|it| !self.is_failing(&it.pager)) {
             if self.paging.is_pager(&was.pager) && self.is_routed(&was.pager) {
                 let has = if was.is_uncertain { "may have" } else { "has" };
@@ -201,6 +204,7 @@ impl Summary {
                 );
             }
         }
+
         for failing in &self.health.failing_series {
             if before.health.failing_series.iter().all(|was| was.series != failing.series) {
                 tracing::warn!(
@@ -212,6 +216,7 @@ impl Summary {
                 );
             }
         }
+
         for (url, series) in
             self.health.failing_replicas.difference(&before.health.failing_replicas)
         {

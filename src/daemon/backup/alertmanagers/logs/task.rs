@@ -54,6 +54,7 @@ impl ConfirmTask {
         if !options.confirm {
             return Ok(None);
         }
+
         let tls = options.cluster.tls_config.as_deref().map(cluster::tls).transpose()?;
         let reader = StateReader::new(&options.cluster.label, tls, options.cluster.tcp_timeout())?;
         Ok(Some(Self {
@@ -82,10 +83,12 @@ impl ConfirmTask {
         for (pager, since) in missed_pages::load(&self.storage).await {
             confirmer.recall_failing(pager, since);
         }
+
         // Reading as soon as there is an Alertmanager shows a wrong setup at once.
         let mut active = self.engine.active();
         let discovered = async { active.wait_for(|active| !active.is_empty()).await.is_ok() };
         let _waited = tokio::time::timeout(self.interval, discovered).await;
+
         loop {
             let began = Instant::now();
             let _waiting = self.upstream.rounds.take();
@@ -100,6 +103,7 @@ impl ConfirmTask {
                     confirmer
                 }
             };
+
             tokio::select! {
                 () = self.next_round(began, confirmer.urgent_from()) => {}
                 () = self.upstream.rounds.requested() => {}
