@@ -94,6 +94,7 @@ impl ApiMetrics {
             "alertmanager_http_concurrency_limit_exceeded_total",
             "GET requests rejected because --web.get-concurrency was reached.",
         );
+
         Ok(Self {
             alertmanager: AlertmanagerMetrics::new(registry)?,
             connections: instruments.gauge("tocsin_http_connections", "Open HTTP connections.")?,
@@ -162,8 +163,10 @@ impl ApiMetrics {
             Method::PUT => "put",
             Method::DELETE => "delete",
             Method::OPTIONS => "options",
+            // Clients can invent methods, so the others share one label value.
             _ => "other",
         };
+
         self.requests.with_label_values(&[handler, method, status.as_str()]).inc();
         self.durations.with_label_values(&[handler]).observe(took.as_secs_f64());
         if route.is_some() {

@@ -104,10 +104,12 @@ impl Api {
         if has_cors && cors::is_preflight(&method, request.headers()) {
             return self.config.origins.preflight(request.headers());
         }
+
         let origin = request.headers().get(ORIGIN).cloned();
         let forwarding_path = tocsin_path(request.headers());
         let accepts_gzip = accepts_gzip(&request);
         let rejection = found.ok().and_then(|_route| self.config.origins.check(&request));
+
         let mut response = match found {
             Ok(_) if let Some(err) = &rejection => {
                 let client = request.extensions().get().copied();
@@ -141,6 +143,7 @@ impl Api {
             ),
             Err(NoRoute::NotFound) => response::text(StatusCode::NOT_FOUND, "404 page not found\n"),
         };
+
         if has_cors {
             response = self.config.origins.allow(response::no_store(response), origin.as_ref());
         }
@@ -153,6 +156,7 @@ impl Api {
                 response.headers_mut().insert(HeaderName::from_static(TOCSIN_PATH), path);
             }
         }
+
         let size = if in_api_v2 { None } else { response.body().size_hint().exact() };
         self.config.metrics.observe(
             found.ok(),
@@ -178,6 +182,7 @@ impl Api {
         } else {
             None
         };
+
         let handled = self.dispatch(route, request);
         let response = if timeout.is_zero() {
             handled.await
@@ -187,7 +192,9 @@ impl Api {
                 Err(_elapsed) => get_limit::timed_out(*timeout),
             }
         };
+
         match permit {
+            // The response may be streamed, so it holds the permit until it is dropped.
             Some(permit) => response::with_guard(response, permit),
             None => response,
         }
@@ -233,6 +240,7 @@ impl Api {
         {
             return rejection;
         }
+
         let (query, mode) = (uri.query(), intake.mode());
         match route {
             Route::Root if accepts_html(headers) => {
@@ -386,6 +394,7 @@ async fn serve_connection(
             std::future::pending::<()>().await;
         }
     };
+
     metrics.connections.inc();
     // Poll requests first, so that one that has just arrived is seen before any timeout.
     let ended = tokio::select! {
@@ -399,6 +408,7 @@ async fn serve_connection(
         () = header_timeout => Err("timed out waiting for the first request".into()),
     };
     metrics.connections.dec();
+
     if let Err(error) = ended {
         if error.downcast_ref().is_some_and(hyper::Error::is_parse) {
             let err = format!("{error}; does the client use HTTPS on a port without TLS?");
@@ -421,6 +431,7 @@ async fn serve_requests(
     let peer = connection.peer();
     connection.first_bytes().await?;
     let connection = web.handshake(connection).await?;
+
     let service = service_fn(|mut request: Request<Incoming>| {
         let api = Arc::clone(&api);
         let web = Arc::clone(&web);
@@ -434,6 +445,7 @@ async fn serve_requests(
             request.extensions_mut().insert(Arc::clone(&exchange));
             request.extensions_mut().insert(peer);
             uppercase_method(request.method_mut());
+
             let is_http1 = request.version() <= Version::HTTP_11;
             let mut response = handle_guarded(&api, &web, request, peer).await;
             if response.status() == StatusCode::UNAUTHORIZED {
@@ -446,6 +458,7 @@ async fn serve_requests(
             Ok::<_, Infallible>(response::with_guard(response, monitor.track_response()))
         }
     });
+
     let mut builder = auto::Builder::new(TokioExecutor::new());
     builder.http1().timer(TokioTimer::new()).header_read_timeout(IDLE_TIMEOUT);
     let http2 = &mut builder.http2();
@@ -453,6 +466,7 @@ async fn serve_requests(
         .timer(TokioTimer::new())
         .keep_alive_interval(Some(HEADER_TIMEOUT))
         .max_concurrent_streams(MAX_HTTP2_STREAMS);
+
     let connection = ClientStream::new(connection, monitor.clone());
     let serving = builder.serve_connection(TokioIo::new(connection), service);
     let mut serving = pin!(serving);

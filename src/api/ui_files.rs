@@ -89,6 +89,7 @@ impl UiFiles {
             }
             return response;
         }
+
         let version = self.version().await;
         let Some(page) = version.get("index.html") else { return not_found() };
         let modules = version.initial_modules().into_iter();
@@ -101,6 +102,7 @@ impl UiFiles {
             .replace("PRELOAD", &modules.map(preload).collect::<Vec<_>>().join("\n"))
             // Last, because the settings contain a user name.
             .replace("SETTINGS", &format!("{settings}{mode}"));
+
         let response = with_etag(headers, "text/html; charset=utf-8", page.into());
         let mut response = with_headers(with_headers(response, &COMMON_HEADERS), &PAGE_HEADERS);
         response.headers_mut().append(VARY, HeaderValue::from_static("Accept"));

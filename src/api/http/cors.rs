@@ -66,9 +66,11 @@ impl Origins {
         let is_read = matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS);
         let site = text("sec-fetch-site");
         let origin = text(ORIGIN.as_str());
+        // A request without either header does not come from a browser.
         if is_read || (site.is_none() && origin.is_none()) {
             return None;
         }
+
         let origin = origin.unwrap_or("another site");
         let authority = request.uri().authority().map(|authority| authority.as_str());
         let host = authority.or_else(|| text(HOST.as_str())).unwrap_or_default();
@@ -76,11 +78,13 @@ impl Origins {
             origin.split_once("://").is_some_and(|(_, page)| page.eq_ignore_ascii_case(host));
         let is_external = self.external.as_deref() == Some(origin);
         let is_allowed = self.allows(headers.get(ORIGIN));
+
         // Behind a proxy the web UI can have any origin, so only other allowed origins are exempt.
         if self.is_ui_read_only && (is_external || is_host || !is_allowed) {
             let why = "The web UI is read-only (--web.page=read-only). Use amtool or the API.";
             return Some(why.to_owned());
         }
+
         match site {
             _ if is_external || is_allowed => None,
             Some("same-origin" | "none") => None,

@@ -100,6 +100,7 @@ impl BodyLimits {
         if content_length > self.max_bytes {
             return Err(BodyError::TooLarge { limit: self.max_bytes });
         }
+
         let mut reservation = self.budget.reserve();
         // A large body gets one block only when it is complete, because the allocator reuses the
         // address space of large blocks poorly.
@@ -116,11 +117,13 @@ impl BodyLimits {
             let Some(frame) = frame.map_err(|_elapsed| BodyError::Timeout(timeout))? else { break };
             let frame = frame.map_err(|error| BodyError::Broken(error.to_string()))?;
             let Ok(data) = frame.into_data() else { continue };
+
             size += data.len();
             if size > self.max_bytes {
                 return Err(BodyError::TooLarge { limit: self.max_bytes });
             }
             reservation.grow(data.len())?;
+
             if bytes.is_empty() {
                 // Trust `Content-Length` only up to four times what has arrived.
                 bytes.reserve(content_length.min(4 * data.len()));
@@ -128,15 +131,18 @@ impl BodyLimits {
                 segments.push(std::mem::replace(&mut bytes, Vec::with_capacity(SMALL_BODY_BYTES)));
             }
             bytes.extend_from_slice(&data);
+
             if size > SMALL_BODY_BYTES {
                 tokio::time::sleep_until(reservation.throttle(data.len())).await;
             }
         }
+
         reservation.complete()?;
         if !segments.is_empty() {
             segments.push(bytes);
             bytes = segments.concat();
         }
+
         if let Some(exchange) = exchange {
             exchange.mark_complete();
         }

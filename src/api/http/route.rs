@@ -151,6 +151,7 @@ pub fn route(method: &Method, path: &str) -> Result<Route, NoRoute> {
         // go-openapi ignores a trailing slash.
         return api_v2(method, rest.strip_suffix('/').unwrap_or(rest));
     }
+
     let read = |route| {
         if matches!(*method, Method::GET | Method::HEAD) {
             Ok(route)
@@ -158,6 +159,7 @@ pub fn route(method: &Method, path: &str) -> Result<Route, NoRoute> {
             Err(NoRoute::Method("GET"))
         }
     };
+
     match path {
         "/" => read(Route::Root),
         "/-/healthy" => read(Route::Healthy),

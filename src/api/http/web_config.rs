@@ -69,6 +69,7 @@ impl WebConfig {
     async fn settings(&self) -> Arc<WebSettings> {
         let current = || self.current.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(file) = &self.file else { return Arc::clone(&current().settings) };
+
         let check = || {
             let path = file.clone();
             self.rereader.run(FLAG, move || version(&path))
@@ -76,16 +77,19 @@ impl WebConfig {
         let Some(version) = check().await.filter(|version| *version != current().version) else {
             return Arc::clone(&current().settings);
         };
+
         let path = file.clone();
         let read = self.rereader.run(FLAG, move || WebSettings::read(Some(&path))).await;
         let before = Arc::clone(&current().settings);
         let Some(read) = read else { return before };
+
         if read.as_ref().is_ok_and(|settings| settings.is_less_secure_than(&before)) {
             tokio::time::sleep(SETTLE_TIME).await;
             if check().await != Some(version) {
                 return before;
             }
         }
+
         let mut current = current();
         let is_new = std::mem::replace(&mut current.version, version) != version;
         match read {
@@ -138,6 +142,7 @@ impl WebConfig {
             refusals::log("Rejected a request over the rate limit", Some(peer), &err);
             return response::text(StatusCode::TOO_MANY_REQUESTS, "Too Many Requests\n");
         }
+
         let from = match peer {
             Peer::Tcp(address) => address.ip().to_string(),
             Peer::Unix { uid, .. } => uid.to_string(),
@@ -155,6 +160,7 @@ impl WebConfig {
                     response::with_header(response, WWW_AUTHENTICATE, "Basic")
                 }
             };
+
         for (name, value) in &settings.headers {
             response.headers_mut().insert(name, value.clone());
         }

@@ -30,6 +30,7 @@ pub(crate) async fn list(
 ) -> Response {
     let Some(table) = tables.loader(daemon).await else { return *shutting_down() };
     let key = format!("acknowledgements {}", query.unwrap_or_default());
+
     let result = run_filter_query(Query::new(query), move |query| {
         let table = table();
         let selection = Selection::read(&query, mode)?;
@@ -41,6 +42,7 @@ pub(crate) async fn list(
             } else {
                 selection.find(&table)?
             };
+
             if let Some(wanted) = query.last("fingerprint") {
                 let wanted: HashSet<Fingerprint> = wanted.split(',').flat_map(str::parse).collect();
                 found.retain(|index| {
@@ -56,6 +58,7 @@ pub(crate) async fn list(
             if let Some(row) = text("row") {
                 found = in_row(&table, &found, text("group"), row);
             }
+
             Ok(render(&table, &found, states.is_some()).to_string().into())
         })
     });
@@ -70,14 +73,17 @@ fn render(table: &AlertTable, found: &[usize], covers_all: bool) -> Value {
         "tocsin" if covered == found.len() && !found.is_empty() => "fallback",
         who => who,
     };
+
     // A muted alert was in no notification, so acknowledging one must not cover it.
     let is_open = |index: &usize| table.entries[*index].state == AlertState::Firing;
     let open: Vec<usize> = found.iter().copied().filter(is_open).collect();
+
     let mut listed = found.to_vec();
     listed.sort_by_key(|index| {
         (is_covered(*index), table.entries[*index].state, table.entries[*index].severity)
     });
     listed.truncate(MAX_LISTED_ALERTS);
+
     json!({
         "notifies": notifies,
         "count": found.len(),

@@ -192,6 +192,7 @@ impl AlertTable {
         let known = indexes_in(before.map_or(&[], |before| &before.live.alerts), &live.alerts);
         let memberships = memberships(&live);
         let id_at = |index: usize| memberships.get(index).map(|(id, ..)| *id);
+
         let mut rows = RowBuilder::new(&live.groups);
         let mut end = 0;
         let mut entries = Vec::with_capacity(live.alerts.len());
@@ -203,6 +204,7 @@ impl AlertTable {
                 end += 1;
             }
             let groups = || memberships[begin..end].iter().map(|(_, group, _)| *group as usize);
+
             let targets =
                 live.targets(alert, before.map(|(before, entry)| (&*before.live, &entry.targets)));
             let held = live.mute_reason_with_targets(alert, &targets).or_else(|| {
@@ -214,6 +216,7 @@ impl AlertTable {
                 && muted_in_all(groups().map(|group| muted[group].as_ref())).is_some();
             let states =
                 confirmation.as_ref().map_or(&[][..], |it| it.states.of(&alert.alert.labels));
+
             entries.push(Entry {
                 state: match &held {
                     Some(MuteReason::Silenced(_)) => AlertState::Silenced,
@@ -234,6 +237,7 @@ impl AlertTable {
                 memberships: begin..end,
             });
         }
+
         let rows = rows.rows;
         let facets = Facets::of(&live.alerts, before.map(|before| &before.facets), &known);
         Self {

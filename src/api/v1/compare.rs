@@ -27,6 +27,7 @@ pub(crate) async fn get(
     // Wait first, so that waiting requests hold no snapshot.
     let permit = SUMMARIES.acquire().await;
     let Some(sources) = sources(daemon).await else { return *shutting_down() };
+
     let is_shadow = sources.rules.plan().is_some_and(|plan| plan.options().shadow);
     let Some(margin) = margin.filter(|_| is_shadow && sources.rules.forwards()) else {
         return without_evidence(
@@ -43,6 +44,7 @@ pub(crate) async fn get(
     let Some(history) = sources.history.clone() else {
         return without_evidence("The history is disabled (--history.enabled=false).");
     };
+
     let (query, unreceived) = (Query::new(query), daemon.unreceived());
     let result = run_with_permit(permit, move || {
         let since = time(&query, "since")?.unwrap_or(sources.now - DEFAULT_PERIOD);

@@ -52,6 +52,7 @@ where
         Ok(body) => body,
         Err(error) => return *error_response(error.status(), &error.to_string()),
     };
+
     let Some(live) = daemon.live().await else { return *shutting_down() };
     let history = daemon.history().cloned();
     let result = run_query(move || {
@@ -64,6 +65,7 @@ where
         let file =
             AlertmanagerFile::parse_untrusted(Path::new("alertmanager.yml"), &preview.config, mode);
         let file = file.map_err(|error| bad(&error))?;
+
         let Some(delivery) = &live.delivery else {
             return Err(error_response(
                 StatusCode::NOT_FOUND,
@@ -74,10 +76,12 @@ where
         let notices = &file.remarks.warnings;
         let after = Plan::new(PlanDefinition::from_config(&file, before.options().clone()));
         let after = after.map_err(|error| bad(&error))?;
+
         let mut report = compare(before, &after, &live, history.as_ref())?;
         report["warnings"] = notices.iter().map(ToString::to_string).collect();
         Ok(report.to_string())
     });
+
     match result.await {
         Ok(body) => response::json(StatusCode::OK, body),
         Err(rejection) => *rejection,
@@ -97,6 +101,7 @@ fn compare(
         known.insert(alert.fingerprint());
         comparison.add(alert.fingerprint(), &alert.labels);
     }
+
     if let Some(history) = history {
         let visited = history.visit_since(live.at - DAY, |fingerprint, labels| {
             if !known.contains(&fingerprint) {
@@ -105,6 +110,7 @@ fn compare(
         });
         visited.map_err(|error| history_error(&error))?;
     }
+
     if comparison.started.elapsed() > MATCH_TIMEOUT {
         return Err(error_response(
             StatusCode::BAD_REQUEST,

@@ -49,6 +49,7 @@ pub(crate) async fn get(
         has_peers: has_peers(daemon),
         has_failed_peers: daemon.has_failed_peers(),
     };
+
     let fingerprint =
         uri.path().rsplit_once("/explain/").map(|(_, fingerprint)| fingerprint.to_owned());
     let result = run_filter_query(Query::new(uri.query()), move |query| {
@@ -67,6 +68,7 @@ pub(crate) async fn get(
         Ok((Err(error), matchers, zone)) => return failure(daemon, error, &matchers, &zone).await,
         Err(rejection) => return *rejection,
     };
+
     let asked = evidence.alertmanagers_to_ask();
     let acceptors: Vec<Arc<str>> = evidence.accepted_by().into_iter().map(Arc::from).collect();
     let (statuses, silences) = tokio::join!(

@@ -74,9 +74,11 @@ impl Facets {
         for (column, known) in columns.iter_mut().zip(known.iter().flatten()) {
             column.values = Arc::clone(&known.values);
         }
+
         let mut by_name: Vec<(Box<str>, usize)> =
             columns.iter().zip(0..).map(|(column, number)| (column.name.clone(), number)).collect();
         by_name.sort_unstable();
+
         let mut next = 0;
         while let Some(alert) = alerts.get(next) {
             if let (Some(known), Some(index)) = (&known, indexes[next]) {
@@ -91,6 +93,7 @@ impl Facets {
                 next += length;
                 continue;
             }
+
             let mut numbers = [NONE; MAX_FACETS];
             let mut rest = by_name.iter().peekable();
             for (name, value) in &alert.alert.labels {

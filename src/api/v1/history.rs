@@ -80,17 +80,20 @@ pub(super) fn find(
         limit: number(query, "limit")?,
         hours_from: (hours > 0).then(|| this_hour(clock::now()) - HOUR * (hours - 1)),
     };
+
     let gaps = history.gaps().map_err(|error| history_error(&error))?;
     let found = history.search(&search).map_err(|error| history_error(&error))?;
     if let Some(receiver) = search.receiver.as_ref().filter(|_| found.counts.is_empty()) {
         check_receiver(live, alertmanager_plans, receiver)
             .map_err(|error| error_response(StatusCode::BAD_REQUEST, &error.to_string()))?;
     }
+
     let with_labels = query.boolean("labels", false);
     let events: Vec<Value> = found.entries.iter().map(|entry| event(entry, with_labels)).collect();
     let mut body = json!({
         "counts": found.counts, "events": events, "more": found.more, "notifies": who_notifies(live),
     });
+
     let others = match alertmanager_plans {
         _ if has_peers => OtherSenders::Peers,
         [] => OtherSenders::None,
@@ -104,6 +107,7 @@ pub(super) fn find(
         notes.push(TOO_MANY_FIRINGS.to_owned());
     }
     body["notes"] = json!(notes);
+
     if let Some(from) = search.hours_from {
         let hour = |hour| {
             let entries = found.hours.get(&u64::from(hour)).copied().unwrap_or_default();
@@ -169,6 +173,7 @@ pub(super) fn event(entry: &SearchEntry, with_labels: bool) -> Value {
         "warnings": entry.warnings,
         "unconfirmed": entry.unconfirmed,
     });
+
     let Position { rule, file, line } = Position::of(&entry.rule);
     let optional = [
         ("rule", json!(rule)),
@@ -186,6 +191,7 @@ pub(super) fn event(entry: &SearchEntry, with_labels: bool) -> Value {
     for (name, value) in optional.into_iter().filter(|(_, value)| !value.is_null()) {
         event[name] = value;
     }
+
     if entry.fallback {
         event["fallback"] = json!(true);
         if !entry.cause.is_empty() {

@@ -45,6 +45,7 @@ fn to_json(detail: &NotificationDetail) -> Value {
             [times.starts_at, times.accepted_at].map(Timestamp::to_rfc3339_millis);
         json!({ "labels": labels, "startsAt": starts_at, "from": from, "to": to })
     });
+
     let notifications = detail.notifications.iter().map(|notification| {
         // A notification refers to its alerts by their indexes in the `alerts` array.
         let alerts: HashSet<_> = notification.alerts.iter().collect();
@@ -66,6 +67,7 @@ fn to_json(detail: &NotificationDetail) -> Value {
             "resolved": indexes(false),
         })
     });
+
     let (acknowledgements, silences): (Vec<_>, Vec<_>) =
         detail.silences.iter().partition(|silence| silence.is_acknowledgement());
     json!({

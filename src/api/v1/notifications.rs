@@ -124,6 +124,7 @@ pub(super) fn notifications(table: &AlertTable, indexes: &[usize]) -> Vec<Notifi
             add_confirmations(&mut upstream, table.confirmations(alert), alert.facts.as_deref());
         }
     }
+
     let upstream = upstream.into_iter().map(|line| (true, line));
     let all = upstream.chain(own.into_iter().map(|line| (false, line)));
     let lines = all.map(|(upstream, ((state, name), summary))| {
@@ -137,6 +138,7 @@ pub(super) fn notifications(table: &AlertTable, indexes: &[usize]) -> Vec<Notifi
             summary,
         }
     });
+
     let mut lines: Vec<_> = lines.collect();
     lines.sort_by_key(|line| line.state);
     lines
@@ -166,6 +168,7 @@ fn add_confirmations(
     lines.dedup_by(|((state, name), _), ((kept, other), _)| {
         name == other && (*state != LineState::Notified || state == kept)
     });
+
     for &((state, name), one @ Confirmation { subject, state: found, .. }) in &lines {
         let summary = count(summaries, state, name);
         let is_split = lines.iter().any(|((other, same), _)| *same == name && *other != state);
@@ -175,6 +178,7 @@ fn add_confirmations(
             summary.integration = Some(id.kind.to_string());
             summary.index = Some(id.index);
         }
+
         match found {
             ConfirmationState::Confirmed { at } => summary.at = summary.at.max(Some(*at)),
             ConfirmationState::Unknown(reason) => summary.error = Some(Arc::clone(reason)),
@@ -249,11 +253,13 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
         }
         _ => {}
     }
+
     if let Some(acknowledgement) = &entry.acknowledgement {
         let summary =
             count(summaries, LineState::Acknowledged, acknowledgement.created_by.as_str());
         summary.at = summary.at.max(Some(acknowledgement.starts_at));
     }
+
     let delivery = table.live.delivery.as_ref();
     let is_fallback = delivery.is_some_and(|it| it.plan().options().is_fallback());
     let mut is_forwarded = delivery.is_none() || alert.is_covered;
@@ -301,6 +307,7 @@ fn add_receiver(
     if kind == LineState::Sent {
         return true;
     }
+
     let summary = count(summaries, kind, Arc::clone(&group.options.receiver));
     summary.at = summary.at.max(at);
     summary.next = [summary.next, next].into_iter().flatten().min();

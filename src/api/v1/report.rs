@@ -30,6 +30,7 @@ pub(crate) async fn get(
     let Some(live) = daemon.live().await else { return *shutting_down() };
     let plans = daemon.alertmanager_plans();
     let (pagers, paging) = (pagers(daemon), daemon.paging());
+
     let result = run_with_permit(SUMMARIES.acquire().await, move || {
         let now = clock::now();
         let until = time(&query, "until")?.map_or(now, |until| until.min(now));
@@ -39,6 +40,7 @@ pub(crate) async fn get(
             let why = "the period is empty: since must be before until, and in the past";
             return Err(error_response(StatusCode::BAD_REQUEST, why));
         }
+
         // The response names the zone, so a client sees if its own was unknown.
         let zone = Zone::named(query.last("tz"));
         let receiver = query.last("receiver").filter(|name| !name.is_empty());
@@ -62,12 +64,14 @@ pub(crate) async fn get(
             alertmanagers,
             has_peers,
         };
+
         let mut report = report(&history, &request).map_err(|error| history_error(&error))?;
         // A receiver that has been removed may still have pages, so this is only a note.
         let unknown = receiver.and_then(|name| check_receiver(&live, &plans, name).err());
         report.notes.extend(unknown.map(|error| error.to_string()));
         Ok(json!(report))
     });
+
     match result.await {
         Ok(report) => response::json(StatusCode::OK, format!("{report}\n")),
         Err(rejection) => *rejection,

@@ -24,6 +24,7 @@ pub(crate) async fn show(
             "No alertmanager.yml is loaded, so there are no routes.",
         );
     }
+
     let paging = daemon.paging().filter(|paging| paging.flags().pagers.regex().is_some());
     let query = Query::new(query);
     let result = run_query(move || {
@@ -95,6 +96,7 @@ fn tree(plan: &Plan, index: usize, paging: Option<&Paging>) -> Value {
         "activeTimeIntervals": options.active_time_intervals,
         "routes": route.children.iter().map(|child| tree(plan, *child, paging)).collect::<Vec<_>>(),
     });
+
     if let Some(paging) = paging {
         json["pager"] = json!(paging.has_pager(plan, index));
     }

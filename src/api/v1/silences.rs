@@ -41,6 +41,7 @@ pub(crate) async fn silenced(
                     *alerts.entry(&silence.id).or_default() += 1;
                 }
             }
+
             let mut body = json!({ "alerts": alerts });
             if let Some(upstream) = &table.upstream {
                 body["upstream"] = upstream.silences.iter().map(upstream_silence).collect();
@@ -87,6 +88,7 @@ pub(crate) async fn preview(
         let selection = Selection::read(&query, mode)?;
         let found =
             if selection.matchers.is_empty() { Vec::new() } else { selection.find(&table)? };
+
         let sample = found.iter().take(MAX_PREVIEW_ALERTS).map(|index| {
             let alert = &table.live.alerts[*index].alert;
             json!({
@@ -96,6 +98,7 @@ pub(crate) async fn preview(
                 "labels": alert.labels,
             })
         });
+
         // A tocsin that only forwards has no silences of its own.
         let is_upstream = table.live.delivery.is_none();
         let elsewhere = table.live.alertmanagers.iter().filter(|_| is_upstream);

@@ -161,12 +161,14 @@ fn render(
     let gaps = history.gaps()?;
     let request = TimelineRequest { slots, now, strips, unmuted, pagers };
     let Timeline { began_at, strips } = history.timeline(&request)?;
+
     let mut recorded_since = began_at.unwrap_or(now).max(slots.since);
     for gap in gaps {
         if let Gap::Removed(before) = gap {
             recorded_since = recorded_since.max(before);
         }
     }
+
     let mut groups: BTreeMap<String, Strip> = BTreeMap::new();
     let mut alerts: BTreeMap<String, Strip> = BTreeMap::new();
     for (subject, strip) in subjects.into_iter().zip(strips) {
@@ -175,6 +177,7 @@ fn render(
             Subject::Alert(fingerprint) => alerts.insert(fingerprint.to_string(), strip),
         };
     }
+
     Ok(json!({
         "since": slots.since.to_rfc3339_millis(),
         "until": (slots.since + PERIOD).to_rfc3339_millis(),

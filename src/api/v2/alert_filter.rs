@@ -45,6 +45,7 @@ impl AlertFilter {
         let matchers = query.matchers("receiver_matchers", mode, &mut budget).map_err(|error| {
             bad_request(&format!("failed to parse receiver_matchers param: {error}"))
         })?;
+
         let all = file.map(|file| file.receivers.as_slice()).unwrap_or_default().iter();
         let named = receiver.map(|receiver| {
             let names = all.clone().map(|receiver| receiver.name.clone());
@@ -56,6 +57,7 @@ impl AlertFilter {
             });
             wanted.map(|receiver| receiver.name.clone()).collect()
         });
+
         Ok(Self {
             active: query.boolean("active", true),
             silenced: query.boolean("silenced", true),

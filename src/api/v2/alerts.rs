@@ -40,6 +40,7 @@ pub async fn list_from(
         Ok(selected) => selected,
         Err(rejection) => return *rejection,
     };
+
     let mut alerts = alerts.into_iter();
     stream::list(std::iter::from_fn(move || ListedAlert::next(&mut alerts)), move |listed, json| {
         let receivers =

@@ -68,6 +68,7 @@ pub async fn list_from(
             let right = &right.group;
             left.labels.compare(&right.labels).then_with(|| left.receiver.cmp(&right.receiver))
         });
+
         let receivers = receivers(&listed);
         if !query.boolean("muted", true) {
             listed.retain(|listed| listed.muted_by.is_empty());
@@ -125,6 +126,7 @@ fn stream_groups(
             json.extend_from_slice(end);
             return ControlFlow::Break(());
         };
+
         if let Some(alert) = ListedAlert::next(alerts) {
             json.extend_from_slice(std::mem::replace(&mut before_alert, ",").as_bytes());
             let receivers = receivers
@@ -133,6 +135,7 @@ fn stream_groups(
             alert.push(&alert.view.status(Some(&delivery), now), receivers, muted_by, json);
             return ControlFlow::Continue(());
         }
+
         json.extend_from_slice(br#"],"labels":"#);
         push_labels(&group.labels, json);
         json.extend_from_slice(br#","receiver":"#);
@@ -140,6 +143,7 @@ fn stream_groups(
         json.extend_from_slice(br#","routeLabels":"#);
         push_json(&route_labels(group), json);
         json.push(b'}');
+
         before_alert = r#",{"alerts":["#;
         rest.next();
         ControlFlow::Continue(())

@@ -76,6 +76,7 @@ impl Intake {
                 Rejection::of_request(status, reason, body),
             );
         };
+
         let not_acceptable = response::check_accept(request.headers());
         let path = tocsin_path(request.headers());
         let push = PushOrigin::from_sender(&client);
@@ -87,6 +88,7 @@ impl Intake {
                 return api.error(error.status(), &error.to_string());
             }
         };
+
         // API v2 checks `Accept` only if the request has no body.
         if let Some(rejection) = not_acceptable
             && api == PushApi::V2
@@ -97,6 +99,7 @@ impl Intake {
         if looped {
             return reject_loop(api, metrics, &path);
         }
+
         let now = clock::now();
         let rules = Arc::clone(&self.rules.borrow());
         let timeout = daemon.resolve_timeout();
@@ -110,6 +113,9 @@ impl Intake {
                 return response;
             }
         };
+
+        // Dropping the body releases its share of the memory budget before the wait for the
+        // journal.
         drop(body);
         daemon.record_dropped(std::mem::take(&mut batch.dropped), &rules, now);
         self.store(api, daemon, metrics, &client, batch, path).await

@@ -35,6 +35,7 @@ impl ListedAlert {
         let fingerprint = self.fingerprint;
         let alert = &self.view.alert;
         let AlertStatus { silenced_by, inhibited_by } = status;
+
         json.extend_from_slice(br#"{"annotations":"#);
         push_labels(&alert.annotations, json);
         json.extend_from_slice(br#","endsAt":""#);
@@ -48,6 +49,7 @@ impl ListedAlert {
         }
         json.extend_from_slice(br#"],"startsAt":""#);
         json.extend_from_slice(&alert.starts_at.rfc3339_millis());
+
         json.extend_from_slice(br#"","status":{"inhibitedBy":"#);
         push_json(inhibited_by, json);
         json.extend_from_slice(br#","mutedBy":"#);
@@ -60,6 +62,7 @@ impl ListedAlert {
         } else {
             br#","state":"suppressed""#
         });
+
         json.extend_from_slice(br#"},"updatedAt":""#);
         json.extend_from_slice(&alert.updated_at.rfc3339_millis());
         json.push(b'"');

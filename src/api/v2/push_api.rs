@@ -31,6 +31,7 @@ impl PushApi {
             let response = self.error(StatusCode::SERVICE_UNAVAILABLE, message);
             response::with_header(response, RETRY_AFTER, seconds)
         };
+
         match pushed {
             PushOutcome::Full(rejected) => retry_later(
                 &format!("the alert store is full: {rejected} new alerts were rejected"),

@@ -44,6 +44,7 @@ pub async fn list_from(
         Ok(read) => read,
         Err(rejection) => return *rejection,
     };
+
     let states: Vec<SilenceState> =
         [SilenceState::Active, SilenceState::Pending, SilenceState::Expired]
             .into_iter()
@@ -52,6 +53,7 @@ pub async fn list_from(
     if states.is_empty() {
         return response::json(StatusCode::OK, "[]\n");
     }
+
     let wanted = SilenceQuery {
         ids: None,
         matchers: matchers.iter().map(SilenceMatcher::from).collect(),
@@ -93,6 +95,7 @@ pub(crate) async fn post(
     if let Some(rejection) = response::check_content_type(request.headers()) {
         return rejection;
     }
+
     let not_acceptable = response::check_accept(request.headers());
     let body = match limits.at_most(MAX_BODY_BYTES).read(request).await {
         Ok(body) => body,
@@ -102,9 +105,11 @@ pub(crate) async fn post(
     if let Some(rejection) = not_acceptable.filter(|_| body.as_ref().is_empty()) {
         return rejection;
     }
+
     if daemon.alertmanager_config().is_none() {
         return response::no_alertmanager_config();
     }
+
     let mut silence = match run_sized(body.as_ref().len(), || decode_silence(body.as_ref())) {
         Ok(silence) => silence,
         Err(error) => return response::undecodable(&error),

@@ -102,6 +102,7 @@ pub(super) fn render(
             listed.push(*index);
         }
     }
+
     let rows = Rows::of(table, &listed, options.group.as_deref());
     let (rows, more) = rows.most_urgent(table, &listed, options.limit);
     let mut bytes = 0;
@@ -115,6 +116,7 @@ pub(super) fn render(
     });
     let groups: Vec<_> =
         fit.map(|(labels, alerts)| row_json(table, labels.clone(), alerts, options)).collect();
+
     let shown = GroupsJson {
         counts,
         facets: table.facets.count(&listed, options.expand.as_deref()),
@@ -130,6 +132,7 @@ pub(super) fn render(
         durable,
         unreadable: unreadable(table),
     };
+
     let mut json = Vec::new();
     push_json(&shown, &mut json);
     json.into()
@@ -144,6 +147,7 @@ fn row_json<'a>(
     let key = row_key(&labels);
     let open = (options.open.as_ref() == Some(&key)).then(|| page(table, indexes, options.offset));
     let listed = &indexes[open.clone().unwrap_or_else(|| 0..indexes.len().min(MAX_ALERTS_PER_ROW))];
+
     let first = indexes.first().copied().unwrap_or_default();
     let since = indexes
         .iter()
@@ -153,6 +157,7 @@ fn row_json<'a>(
     let sample = listed.iter().chain(indexes.iter().step_by(indexes.len() / SAMPLE_SIZE + 1));
     let common_labels =
         if indexes.len() > 1 { table.common_labels(sample) } else { LabelSet::default() };
+
     RowJson {
         key,
         labels,

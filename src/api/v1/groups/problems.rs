@@ -49,18 +49,21 @@ pub(super) fn problems(table: &AlertTable, failing: &ForwardingFailures) -> Vec<
     for url in &failing.alertmanagers {
         *rejected.entry(url).or_default() += pending.get(&**url).copied().unwrap_or_default();
     }
+
     let alertmanagers = rejected.into_iter().map(|(url, pending)| Problem {
         name: host(url).to_owned(),
         pending,
         alertmanager: true,
         discovery: false,
     });
+
     let discovery = failing.discovery.then(|| Problem {
         name: DISCOVERY_NAME.to_owned(),
         pending: alerts.len(),
         alertmanager: false,
         discovery: true,
     });
+
     let mut receivers: BTreeMap<&str, usize> = BTreeMap::new();
     for group in &table.live.groups {
         let Some((alert, member)) = table.live.members(group).next() else { continue };
@@ -76,5 +79,6 @@ pub(super) fn problems(table: &AlertTable, failing: &ForwardingFailures) -> Vec<
         pending,
         ..Problem::default()
     });
+
     receivers.chain(discovery).chain(alertmanagers).collect()
 }

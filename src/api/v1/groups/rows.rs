@@ -127,15 +127,18 @@ impl Rows {
                 index,
             )
         };
+
         let mut first: Vec<Option<Rank>> = vec![None; self.labels.len()];
         for (row, index) in self.of.iter().zip(listed) {
             let rank = rank(*index);
             first[*row] = Some(first[*row].map_or(rank, |first| first.min(rank)));
         }
+
         let mut order: Vec<usize> = (0..first.len()).collect();
         order.sort_unstable_by_key(|row| first[*row]);
         let more = order.len().saturating_sub(limit);
         order.truncate(limit);
+
         let mut position_of = vec![usize::MAX; self.labels.len()];
         order.iter().enumerate().for_each(|(index, row)| position_of[*row] = index);
         let mut rows: Vec<_> =
