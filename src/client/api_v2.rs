@@ -268,12 +268,14 @@ impl ApiV2 {
                 .insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
         }
         request.body = body;
+
         let (method, url) = (request.method.clone(), Box::new(without_credentials(&request.url)));
         let response = self.http.0.send(request).await.map_err(|source| ApiError::Send {
             method,
             url,
             source,
         })?;
+
         if response.truncated {
             return Err(unexpected(
                 operation,

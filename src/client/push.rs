@@ -121,6 +121,7 @@ impl Client {
         let generator_url = Arc::from(generator_url);
         let mut due: Vec<&mut Alert> =
             alerts.iter_mut().filter(|alert| alert.is_due(at, resend_delay)).collect();
+
         let mut rejection = None;
         for batch in due.chunks_mut(self.options.batch_size.max(1)) {
             let sent =
@@ -132,11 +133,13 @@ impl Client {
                 }
                 Err(error @ PushError::Unavailable { .. }) => return Err(error),
             }
+
             for alert in batch {
                 alert.last_sent_at = at;
                 alert.valid_until = valid_until;
             }
         }
+
         rejection.map_or(Ok(due.len()), Err)
     }
 
