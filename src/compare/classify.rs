@@ -146,6 +146,7 @@ impl<'a> Case<'a> {
             let last = self.states().last();
             last.is_some_and(|last| !matches!(last.state, Some(State::Unknown(_))))
         };
+
         match self.last_state(target).and_then(|record| record.state.as_ref()) {
             Some(State::Unknown(_)) if self.has_state(target) || !is_routed_elsewhere() => {
                 Class::Unknown

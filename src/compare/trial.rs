@@ -46,6 +46,7 @@ pub(super) fn findings<'a>(
     for firing in &period.firings {
         by_alert.entry(hash_labels(&firing.0)).or_default().push(firing);
     }
+
     let mut findings = Vec::new();
     for (alert, firings) in by_alert {
         let records = period.records.get(&alert).map_or(&[][..], Vec::as_slice);
@@ -58,6 +59,7 @@ pub(super) fn findings<'a>(
             let next = firings.get(index + 1).map(|(_, next)| start_of(next, Some(end)));
             let (before_next, _) = records.split_at(next.map_or(records.len(), position));
             let (earlier, records) = before_next.split_at(position(start).min(before_next.len()));
+
             let case = Case {
                 period: start..end,
                 previous_end: previous_end.replace(end),
@@ -68,6 +70,7 @@ pub(super) fn findings<'a>(
                 causes,
                 gaps,
             };
+
             let targets = case.targets().into_iter().filter(|_| start >= window.start);
             findings.extend(targets.map(|target| {
                 let class = case.classify(target);
@@ -77,6 +80,7 @@ pub(super) fn findings<'a>(
             }));
         }
     }
+
     findings.sort_by_key(|finding| (finding.firing.accepted_at, finding.labels.as_packed()));
     findings
 }
