@@ -92,6 +92,7 @@ impl RecordedPeriod {
             previous: (began_at <= previous_since && !is_missing(previous_since, since))
                 .then_some(previous_since..since),
         };
+
         let seen_from =
             [true_since(delivers, request, configs), confirming_since(request, activity)];
         let seen_from = seen_from.into_iter().flatten().min();
@@ -104,8 +105,10 @@ impl RecordedPeriod {
             previous: (alerts.previous.clone())
                 .filter(|_| seen_from.is_some_and(|from| from <= previous_since)),
         };
+
         let forwarding = true_since(Rules::forwards, request, configs);
         let forwarding = forwarding.map(|from| alerts.since(from)).unwrap_or_default();
+
         let starts = [
             (began_at > previous_since).then_some(("The history begins at", began_at)),
             (seen_from.filter(|from| *from > began_at.max(previous_since)))

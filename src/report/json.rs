@@ -40,6 +40,7 @@ pub(super) fn render(
     if !request.scope.matchers.as_slice().is_empty() {
         notes.push(format!("Only the alerts that match {} count.", request.scope.matchers));
     }
+
     let sent = delivered(activity, &Pagers::All);
     let all = count_pages(request, activity, &sent, &pages);
     let mut report = Report {
@@ -52,12 +53,14 @@ pub(super) fn render(
         ..Report::default()
     };
     (report.totals.pages, report.more.pages) = (all.totals.pages, all.more);
+
     add_escalations(&mut report, &sent, &pages);
     add_fallback_pages(&mut report, activity, &sent, &pages);
     if request.pagers.regex().is_some() {
         let sent = delivered(activity, &request.pagers);
         report.paging = Some(count_pages(request, activity, &sent, &pages));
     }
+
     if let Some(paging) = &request.scope.paging {
         let firings = activity.paged_firings(paging, request.until).filter_map(|firing| {
             let must_page = activity.must_page.contains(&firing.alert);
@@ -68,6 +71,7 @@ pub(super) fn render(
         add_outcome_totals(&mut report, &all, &alerts);
         add_should_have_paged(&mut report, activity, &all, &alerts);
     }
+
     add_problems(&mut report, request, activity, &pages);
     add_outages(&mut report, request, outages);
     add_unnotified(&mut report, request, activity, &pages);
@@ -105,6 +109,7 @@ fn count_pages(
         listed.dedup();
         listed.drain(..).for_each(|name| names.add(name, period));
     }
+
     let totals = PageTotal { pages: periods.pair(receivers.total()) };
     let named = |(name, counts)| Named { name: shown(name), pages: periods.pair(counts) };
     let (receivers, more_receivers) = first(MAX_ROWS, receivers.ranked(), named);
@@ -158,6 +163,7 @@ fn add_should_have_paged(
             muted.add(alertname(activity, paged.firing.alert), CURRENT);
             continue;
         }
+
         let is_undue = paged.outcome == PageOutcome::NoPageDue;
         let minute =
             (paged.got <= Got::Backup && !is_undue).then(|| Reverse(paged.at.unix_seconds() / 60));
@@ -167,12 +173,14 @@ fn add_should_have_paged(
         rows.entry(key).or_default().push(paged);
     }
     note_muted(report, muted);
+
     let example = |paged: &&Paged| Example {
         labels: labels(activity, paged.firing.alert),
         starts_at: paged.firing.times.starts_at.to_rfc3339_millis(),
     };
     let time =
         |paged: Option<&&Paged>| paged.map(|it| it.at.to_rfc3339_millis()).unwrap_or_default();
+
     let (rows, more) = first(MAX_PAGED_ROWS, Vec::from_iter(rows), |(key, firings)| {
         let (_, got, _, name, worded, receivers) = key;
         let examples = firings.iter().take(if got == Got::Pager { 0 } else { MAX_EXAMPLES });

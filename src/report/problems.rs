@@ -43,6 +43,7 @@ pub(super) fn find(activity: &Activity) -> Vec<Problem<'_>> {
     let mut pending: HashMap<Key<'_>, Pending> = HashMap::new();
     let mut problems = BTreeMap::new();
     let own = own_pages(records, &starts);
+
     let mut add = |page: Pending, (.., alert, starts_at): Key<'_>, delay: Option<Duration>| {
         let record = &records[page.first];
         let new = Problem {
@@ -63,6 +64,7 @@ pub(super) fn find(activity: &Activity) -> Vec<Problem<'_>> {
         problem.may_have_arrived |=
             page.may_have_arrived && !activity.is_certainly_unsent(record, alert, starts_at);
     };
+
     for (index, record) in records.iter().enumerate() {
         if let Some(trouble) = &record.trouble {
             for key in trouble.new_alerts.iter().filter_map(|alert| starts.key(record, *alert)) {
@@ -70,6 +72,7 @@ pub(super) fn find(activity: &Activity) -> Vec<Problem<'_>> {
                 pending.entry(key).or_insert(new).may_have_arrived |= trouble.may_have_arrived;
             }
         }
+
         let Some(delivered_at) = record.delivered_at else { continue };
         for &alert in &record.firing {
             let key = starts.key(record, alert);
@@ -82,6 +85,8 @@ pub(super) fn find(activity: &Activity) -> Vec<Problem<'_>> {
             }
         }
     }
+
+    // A page that is still pending was never delivered.
     for (key, page) in pending {
         add(page, key, None);
     }

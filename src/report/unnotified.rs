@@ -18,6 +18,7 @@ pub(super) fn find(
     if activity.observed.is_empty() {
         return Vec::new();
     }
+
     let by_arrival: BTreeMap<_, _> = (activity.firings.iter())
         .map(|(alert, times)| ((*alert, times.accepted_at), times))
         .collect();
@@ -25,6 +26,7 @@ pub(super) fn find(
     let firing_at = |alert: u64, at: Timestamp| {
         by_arrival.range((alert, Timestamp::ZERO)..=(alert, at)).next_back().map(|(key, _)| *key)
     };
+
     for one in &activity.observed {
         let Some(firing) = firing_at(one.alert, one.at) else { continue };
         let receivers = firings.entry(firing).or_default();
@@ -35,6 +37,7 @@ pub(super) fn find(
             *last = (one.outcome, one.at);
         }
     }
+
     // What the fallback has paged for did reach a person.
     let own = activity.notifications.iter().filter(|record| !record.is_upstream());
     for record in own.filter(|record| record.delivered_at.is_some()) {
@@ -42,6 +45,7 @@ pub(super) fn find(
             firings.remove(&firing);
         }
     }
+
     let found = firings.into_iter().filter_map(|(key @ (alert, _), receivers)| {
         let (times, must_page) = (by_arrival.get(&key)?, activity.must_page.contains(&alert));
         let has_ended = times.resolved_at.is_some();
