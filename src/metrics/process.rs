@@ -55,9 +55,11 @@ fn readings() -> [Reading; 10] {
     let field = |number: usize| fields.get(number - 3)?.parse::<f64>().ok();
     let ticks = clock_ticks_per_second() as f64;
     let seconds = |number| Some(field(number)? / ticks);
+
     let limit = |resource: Resource| resource.get_soft().ok().map(|limit| limit as f64);
     let files = read_dir("/proc/self/fd").ok().map(|files| files.count() as f64);
     let [received, sent] = network();
+
     [
         (
             "process_cpu_seconds_total",
