@@ -75,6 +75,8 @@ let (name, schema) = identify("webhook", &config.name, unnamed);
             }
             Target::Stdout => io::stdout().write_all(&line()),
         };
+
+        // Only a change of health is logged, so that a broken output does not log once per event.
         match (&written, self.is_healthy) {
             (Err(err), true) => {
                 tracing::error!(component = "eventrecorder", output = self.name, %err, "Failed to write event");
@@ -88,6 +90,7 @@ let (name, schema) = identify("webhook", &config.name, unnamed);
             }
             _ => {}
         }
+
         self.is_healthy = written.is_ok();
         self.is_healthy
     }

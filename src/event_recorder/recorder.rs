@@ -135,6 +135,7 @@ impl Writer {
                     drop(old.close());
                 }
             }
+
             match item {
                 Item::Report { at, report, plan, position } => {
                     self.position = position;
@@ -158,6 +159,7 @@ impl Writer {
                     return;
                 }
             }
+
             self.metrics.queue_length.dec();
         }
     }

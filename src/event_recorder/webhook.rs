@@ -112,6 +112,7 @@ impl Server {
         let timeout = self.config.timeout.unwrap_or(Duration::from_secs(10));
         let attempts = self.config.max_retries.unwrap_or(3);
         let mut backoff = self.config.retry_backoff.unwrap_or(Duration::from_millis(500));
+
         for attempt in 1..=attempts {
             let response =
                 self.client.post(&self.url, body.clone(), "application/json", timeout).await;
@@ -120,6 +121,7 @@ impl Server {
                 Ok(response) => response.status_text(),
                 Err(error) => error.to_string(),
             };
+
             tracing::warn!(
                 component = "eventrecorder",
                 attempt,
@@ -131,6 +133,7 @@ impl Server {
                 backoff = backoff.saturating_mul(2);
             }
         }
+
         tracing::error!(
             component = "eventrecorder",
             attempts,
