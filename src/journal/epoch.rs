@@ -38,6 +38,7 @@ impl<'a> Epoch<'a> {
         let mut entries: Vec<_> =
             entries.filter_map(|entry| Some((FileKind::parse(&entry.name)?, entry))).collect();
         entries.sort_by_key(|((kind, position), _)| (*position, *kind));
+
         let new = |after, snapshot_bytes| Self {
             files,
             after,
@@ -46,6 +47,7 @@ impl<'a> Epoch<'a> {
             written: SystemTime::UNIX_EPOCH,
         };
         let (mut all, mut last) = (Vec::new(), new(0, 0));
+
         for ((kind, position), entry) in entries {
             match kind {
                 FileKind::Snapshot => {
@@ -76,6 +78,7 @@ impl<'a> Epoch<'a> {
             if matches!(header, FileHeader::Newer(_)) {
                 return Err(unreadable());
             }
+
             loop {
                 match reader.step() {
                     Step::Frame { position, payload, .. } if position == last + 1 => {

@@ -135,6 +135,7 @@ impl Reader {
                 self.read_errors += 1;
                 continue;
             };
+
             let length = range.len();
             match memchr::memmem::find(&self.window[range], &MARK) {
                 Some(found) => {
@@ -164,6 +165,7 @@ impl Reader {
         if length as u64 > rest {
             return Ok(None);
         }
+
         let in_window = at
             .checked_sub(self.window_at)
             .and_then(|start| usize::try_from(start).ok())
@@ -171,6 +173,7 @@ impl Reader {
         if let Some(start) = in_window {
             return Ok(Some(start..start + length));
         }
+
         let size = usize::try_from(rest).unwrap_or(usize::MAX).min(length.max(READ_CHUNK_BYTES));
         self.window.clear();
         self.window.resize(size, 0);

@@ -85,6 +85,7 @@ impl Journal {
             log_bytes: 0,
             files,
         };
+
         for entry in entries {
             match FileKind::parse(&entry.name) {
                 Some((FileKind::Log, first)) => recovery.segments.push(first),
@@ -104,6 +105,7 @@ impl Journal {
         }
         recovery.segments.sort_unstable();
         recovery.snapshots.sort_unstable();
+
         match recovery.find_newer_format().or_else(|| recovery.find_denied()) {
             Some(reason) => recovery.set_aside_all(&reason),
             None => recovery.choose_snapshot(),
@@ -220,6 +222,7 @@ impl Recovery {
     /// [`Error::Thread`].
     pub fn finish(mut self) -> Result<(Journal, Recovered), Error> {
         while self.advance().is_some() {}
+
         // Even an unreadable file shows, by its name, that positions up to its own were assigned.
         let assigned = self
             .damaged
@@ -229,6 +232,7 @@ impl Recovery {
             .max();
         self.report.last = Position(self.last.max(assigned.unwrap_or(0)));
         self.report.damaged = self.damaged.iter().cloned().collect();
+
         if !self.damaged.is_empty() || self.report.missing > 0 {
             tracing::error!(
                 component = "journal",
@@ -237,6 +241,7 @@ impl Recovery {
                 "The journal is damaged; recovered the readable records and kept the files as *.damaged"
             );
         }
+
         let start = InitialState {
             files: self.files,
             options: self.options,
@@ -317,6 +322,7 @@ impl Recovery {
                 self.open_next()?;
                 continue;
             };
+
             let (first, at) = (*first, reader.at());
             match reader.step() {
                 Step::Frame { kind: FrameKind::Commit | FrameKind::Record, position, payload } => {
@@ -330,6 +336,8 @@ impl Recovery {
                 }
                 Step::Frame { .. } => {}
                 Step::Broken { at, .. } => {
+                    // A crash can tear only the last commit of the newest segment. A broken frame
+                    // anywhere else is damage.
                     if self.next == self.segments.len() && !reader.commit_follows() {
                         self.cut(first, at);
                     } else {
@@ -360,12 +368,14 @@ impl Recovery {
         let first = *self.segments.get(self.next)?;
         self.next += 1;
         let name = FileKind::Log.name(first);
+
         // A segment is named after its first position, so any gap before that is missing records.
         let broken = self.broken_end.take();
         if first > self.last + 1 {
             self.skip_to(first, broken);
             self.last = first - 1;
         }
+
         let opened =
             self.files.open(&name).and_then(|input| Reader::new(input, FileKind::Log, first));
         match opened {
@@ -402,6 +412,7 @@ impl Recovery {
         let name = FileKind::Log.name(first);
         let bytes = self.current.take().map_or(0, |(_, reader)| reader.end() - at);
         self.report.cut_bytes += bytes;
+
         let cut: io::Result<()> = self.files.truncate(&name, at);
         match cut {
             Ok(()) => {

@@ -65,12 +65,14 @@ impl Shared {
         state.last += 1;
         state.stats.appended += 1;
         let position = state.last;
+
         let is_writable =
             matches!(state.phase, Phase::Writing | Phase::Repairing) && !state.closing;
         if !is_writable {
             state.stats.discarded += 1;
             return position;
         }
+
         let bytes = state.queued_bytes.saturating_add(payload.len());
         if bytes > self.options.buffer_bytes || payload.len() > super::frame::MAX_PAYLOAD_BYTES {
             state.stats.discarded += 1;
@@ -79,6 +81,7 @@ impl Shared {
             self.mark_not_durable(&mut state, reason);
             return position;
         }
+
         let first = state.queue.is_empty();
         let wake = mem::take(&mut state.writer_sleeps) || (urgent && !state.urgent);
         state.queue.push(Record { position, payload });
@@ -90,6 +93,7 @@ impl Shared {
                 self.watchdog.notify_one();
             }
         }
+
         drop(state);
         if wake {
             self.work.notify_one();
@@ -163,6 +167,7 @@ impl Shared {
             if state.phase == Phase::Broken && !state.closing {
                 return Task::Probe;
             }
+
             let wait = state.wait(self.options.commit_delay);
             if wait == Some(Duration::ZERO) {
                 return state.take();
@@ -170,6 +175,7 @@ impl Shared {
             if state.closing {
                 return Task::Stop;
             }
+
             let until_probe =
                 state.slow_at.map(|at| self.options.probe.max.saturating_sub(at.elapsed()));
             let wait = wait.or_else(|| idle_timeout.take());
@@ -178,6 +184,7 @@ impl Shared {
                 self.watchdog.notify_one();
                 return Task::Measure;
             }
+
             state.writer_sleeps = wait.is_none();
             state = match wait.or(until_probe) {
                 None => self.work.wait(state).unwrap_or_else(PoisonError::into_inner),
@@ -280,6 +287,8 @@ impl Shared {
                 state.stats.snapshot_bytes = bytes;
                 state.stats.snapshot_duration = duration;
                 state.stats.log_bytes = state.stats.log_bytes.saturating_sub(replaced);
+                // The log must reach twice the snapshot's size first, which limits the write
+                // amplification of a large state.
                 state.wanted_at = self.options.snapshot_log_bytes.max(bytes.saturating_mul(2));
                 state.pending_work.snapshot_written = true;
                 self.progress
@@ -296,6 +305,7 @@ impl Shared {
                     state.stats.log_bytes.saturating_add(self.options.snapshot_log_bytes);
             }
         }
+
         drop(state);
         self.work.notify_one();
     }
@@ -379,6 +389,7 @@ impl Shared {
         if state.phase == Phase::Closed {
             return;
         }
+
         let dropped = state.discard_queue();
         state.stats.discarded += dropped;
         if !state.closing {
@@ -386,6 +397,7 @@ impl Shared {
         }
         state.phase = Phase::Broken;
         state.slow_at = None;
+
         let before = self.status.borrow().clone();
         if !matches!(before, Status::NotDurable { .. }) {
             tracing::error!(
@@ -395,6 +407,7 @@ impl Shared {
                 "Accepted alerts are kept in memory only until the disk works again"
             );
         }
+
         let since = match before {
             Status::NotDurable { since, .. } | Status::Slow { since, .. } => since,
             Status::Durable | Status::Closed => Instant::now().into(),

@@ -119,6 +119,7 @@ impl State {
             damaged_files: start.damaged.len() as u64,
             ..Stats::default()
         };
+
         Self {
             last: start.last,
             phase: Phase::Writing,

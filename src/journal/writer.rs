@@ -74,11 +74,13 @@ impl Writer {
         if let Some(reason) = start.write_error {
             shared.fail(reason, 0);
         }
+
         let watched = Arc::clone(&shared);
         thread::Builder::new()
             .name("journal-watch".to_owned())
             .spawn(move || watched.watch())
             .map_err(Error::Thread)?;
+
         let spawned = thread::Builder::new().name("journal".to_owned()).spawn(move || writer.run());
         if let Err(err) = spawned {
             shared.closed();
@@ -128,27 +130,32 @@ impl Writer {
     fn commit(&mut self, records: &[Record]) -> Result<(), String> {
         let (Some(first), Some(last)) = (records.first(), records.last()) else { return Ok(()) };
         self.check_space(records.iter().map(|record| record.payload.len() as u64).sum())?;
+
         self.segment.take_if(|segment| segment.bytes >= self.shared.options.segment_bytes);
         let mut segment = match self.segment.take() {
             Some(segment) => segment,
             None => self.begin_segment(first.position)?,
         };
+
         self.buffer.clear();
         let mut kind = FrameKind::Commit;
         for record in records {
             push_frame(&mut self.buffer, segment.first, kind, record.position, &record.payload);
             kind = FrameKind::Record;
         }
+
         let name = FileKind::Log.name(segment.first);
         segment.file.prepare(self.buffer.len());
         self.check_io("write", &name, segment.file.append(&self.buffer))?;
         self.check_sync("sync", &name, segment.file.sync())?;
+
         let bytes = self.buffer.len() as u64;
         segment.bytes += bytes;
         self.segment = Some(segment);
         if self.buffer.capacity() > MAX_IDLE_BUFFER_BYTES {
             self.buffer = Vec::new();
         }
+
         self.shared.committed(last.position, records.len() as u64, bytes);
         Ok(())
     }
@@ -360,6 +367,7 @@ impl Writer {
         if self.lock.is_none() || self.unread_reason.is_some() {
             return;
         }
+
         let Ok(entries) = self.shared.files.list() else { return };
         let mut bytes: u64 = entries.iter().map(|entry| entry.bytes).sum();
         for name in select(&entries) {
@@ -381,6 +389,7 @@ impl Writer {
                 }
             }
         }
+
         self.shared.set_disk_bytes(bytes);
     }
 
