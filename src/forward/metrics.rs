@@ -43,6 +43,7 @@ impl Metrics {
         let counter =
             |name, help| register(registry, CounterVec::new(Opts::new(name, help), label)?);
         let gauge = |name, help| instruments.floats(name, help, label);
+
         Ok(Self {
             sent: counter(
                 "prometheus_notifications_sent_total",

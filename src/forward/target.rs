@@ -47,12 +47,14 @@ pub struct GroupTargets {
 pub fn alertmanagers_from_group(group: &TargetGroup, config: &SetConfig) -> GroupTargets {
     let path = post_path(&config.path_prefix);
     let defaults = [(SCHEME, &*config.scheme), (ALERTS_PATH, path.as_str())];
+
     let mut urls = GroupTargets::default();
     for target in &group.targets {
         let inherited = group.labels.iter().filter(|(name, _)| target.get(name).is_none());
         let mut builder = LabelSetBuilder::new(target);
         defaults.into_iter().chain(inherited).for_each(|(name, value)| builder.set(name, value));
         let original_url = push_url(&builder.build());
+
         match relabel_builder(&config.relabel_configs, &mut builder) {
             None => {
                 let target = builder.build();
@@ -66,6 +68,7 @@ pub fn alertmanagers_from_group(group: &TargetGroup, config: &SetConfig) -> Grou
             }
         }
     }
+
     if urls.errors.iter().any(|error| matches!(error, AddressError::Url(_))) {
         urls.active.clear();
     }
