@@ -85,6 +85,7 @@ pub(crate) fn one_per_page<'a, T>(
         let PagePart { integration, sender, .. } = describe(part);
         (integration, sender)
     };
+
     parts.sort_by_cached_key(|part| (content(part), describe(part).at));
     let mut pages = Vec::new();
     for mut rest in parts.chunk_by(|one, other| content(one) == content(other)) {
@@ -92,6 +93,7 @@ pub(crate) fn one_per_page<'a, T>(
             let end = describe(first).at + MAX_SPREAD;
             let (flush, later) = rest.split_at(rest.partition_point(|it| describe(it).at <= end));
             rest = later;
+
             // As many pages as the busiest integration got.
             let before = pages.len();
             for (index, part) in flush.iter().enumerate() {

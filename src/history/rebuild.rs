@@ -27,6 +27,7 @@ pub fn replay_journal(
     let since =
         SystemTime::UNIX_EPOCH + Duration::from_secs(since.unix_seconds().try_into().unwrap_or(0));
     let disk = Disk::in_storage(storage);
+
     let mut replayed = Vec::new();
     let mut wants_more = true;
     for stretch in Epoch::all(&disk)?.iter().filter(|stretch| stretch.written >= since) {
@@ -36,6 +37,7 @@ pub fn replay_journal(
         let Some(mut engine) = restore(stretch, max_bytes) else { continue };
         engine.set_report_level(ReportLevel::Changes);
         let mut from = engine.ran_until();
+
         // A running tocsin may delete a file in the meantime. Replay then skips the rest of it.
         drop(stretch.records(|record| {
             if engine.replay(record).is_err() {
@@ -47,6 +49,7 @@ pub fn replay_journal(
             wants_more = on_record(&mut engine);
             wants_more && engine.alerts().bytes() <= max_bytes
         }));
+
         // Version 1 records cannot be replayed, because this engine decides differently from the
         // one that wrote them.
         if !engine.ran_until().is_zero() {

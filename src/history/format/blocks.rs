@@ -213,10 +213,12 @@ pub(crate) fn firings(
         let id = block.get(0)?;
         let mut number = 0;
         for change in block.get_ref(1)?.as_blob()?.as_chunks().0.iter().map(DecodedChange::new) {
+            // `number` locates a firing's texts in its block, so it counts the skipped firings too.
             number += u32::from(change.is_firing);
             if change.at() > until || !is_wanted(change.alert) {
                 continue;
             }
+
             let known = last.get(&change.alert).map(|index| &mut firings[*index]);
             if !change.is_firing {
                 if let Some(known) = known {
@@ -224,6 +226,7 @@ pub(crate) fn firings(
                 }
                 continue;
             }
+
             let starts_at = change.since.min(change.received_at);
             let times = RecordedFiring {
                 starts_at: timestamp(starts_at),
@@ -235,6 +238,7 @@ pub(crate) fn firings(
             };
             let lacks_start = change.kind == ChangeKind::StillFiring as u8;
             let span = Span { alert: change.alert, times, lacks_start, texts: (id, number - 1) };
+
             if let Some(known) = known {
                 if span.continues(&known.times) {
                     (known.times.resolved_at, known.times.timed_out) = (None, false);
@@ -243,10 +247,12 @@ pub(crate) fn firings(
                 // No resolve was recorded, so the previous firing ends where this one starts.
                 known.times.resolved_at.get_or_insert(span.times.accepted_at);
             }
+
             last.insert(change.alert, firings.len());
             firings.push(span);
         }
     }
+
     firings.iter_mut().for_each(|span| order_times(&mut span.times));
     Ok(firings)
 }
@@ -319,6 +325,7 @@ pub(crate) fn visit_back<E: From<rusqlite::Error>>(
             .map_err(rusqlite::Error::from)?
             .as_chunks::<CHANGE_BYTES>()
             .0;
+
         let is_firing =
             |bytes: &&[u8; CHANGE_BYTES]| ChangeKind::is_firing(bytes[CHANGE_BYTES - 1]);
         let mut number = changes.iter().filter(is_firing).count() as u32;

@@ -135,6 +135,7 @@ impl LastFacts {
         let mut found = Self { firings: firings.collect(), rows: HashMap::new() };
         found.firings.sort_unstable();
         found.firings.dedup();
+
         lists::visit(connection, TABLE, *period.start(), |item, alerts| {
             for (alert, _) in alerts.iter().filter(|_| item.at <= *period.end()) {
                 if let Some(index) = found.index((alert, item.target))
@@ -144,6 +145,7 @@ impl LastFacts {
                 }
             }
         })?;
+
         let mut query = connection.prepare("SELECT facts FROM facts WHERE id = ?")?;
         for &(_, _, id, _) in &found.firings {
             if id != 0 && !found.rows.contains_key(&id) {

@@ -83,12 +83,14 @@ pub(crate) fn open(path: &Path) -> Result<Connection, FileError> {
     {
         return Err(error);
     }
+
     // Create the file with mode 0600, which SQLite copies to its `-wal` and `-shm` files. If this
     // fails, SQLite reports the error.
     drop(OpenOptions::new().append(true).create(true).mode(0o600).open(path));
     let mut connection = Connection::open(path)?;
     connection.busy_timeout(BUSY_TIMEOUT)?;
     require_supported(&connection, path)?;
+
     // These settings are permanent, and must be set before the first table is created.
     connection.pragma_update(None, "page_size", PAGE_BYTES)?;
     connection.pragma_update(None, "auto_vacuum", "INCREMENTAL")?;
@@ -101,6 +103,7 @@ pub(crate) fn open(path: &Path) -> Result<Connection, FileError> {
     connection.pragma_update(None, "journal_size_limit", WAL_BYTES)?;
     // Checkpoint well below that size. Overwriting the log is cheaper than truncating and growing it.
     connection.pragma_update(None, "wal_autocheckpoint", WAL_BYTES / 2 / PAGE_BYTES)?;
+
     schema::migrate(&mut connection)?;
     Ok(connection)
 }

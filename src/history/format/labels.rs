@@ -32,11 +32,14 @@ impl LabelsWriter {
         let last = self.last.insert(name, (self.count, labels.clone()));
         let (back, last) =
             last.as_ref().map_or((0, ""), |(index, last)| (self.count - index, last.as_packed()));
+
         let text = labels.as_packed().as_bytes();
         let last = last.as_bytes();
+        // Each search compares whole 8-byte chunks first, and then single bytes.
         let start =
             common_prefix(text.as_chunks::<8>().0.iter(), last.as_chunks::<8>().0.iter()) * 8;
         let start = start + common_prefix(text[start..].iter(), last[start..].iter());
+
         let rest = &text[start..];
         let last = &last[start..];
         let end = common_prefix(
@@ -44,8 +47,10 @@ impl LabelsWriter {
             last.as_rchunks::<8>().1.iter().rev(),
         ) * 8;
         let end = end + common_prefix(rest.iter().rev().skip(end), last.iter().rev().skip(end));
+
         let [start, end] = [start, end].map(|length| u16::try_from(length).unwrap_or(u16::MAX));
         let between = &text[start.into()..text.len() - usize::from(end)];
+
         let mut header = [0; HEADER_BYTES];
         header[..2].copy_from_slice(&back.to_le_bytes());
         header[2..4].copy_from_slice(&start.to_le_bytes());

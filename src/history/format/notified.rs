@@ -44,6 +44,7 @@ pub(crate) fn visit(
     // Retention keeps a list until all its items have expired, so some may refer to deleted rows.
     let oldest = connection.query_row("SELECT min(id) FROM notifications", [], |row| row.get(0))?;
     let Some(oldest): Option<u32> = oldest else { return Ok(()) };
+
     let mut updates: HashedMap<(NotificationOutcome, bool)> = HashedMap::default();
     lists::visit(connection, TABLE, since, |item, alerts| {
         let outcome =

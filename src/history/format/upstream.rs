@@ -53,6 +53,7 @@ pub(crate) fn confirmation(row: &Row<'_>) -> rusqlite::Result<Option<Confirmatio
     let accepted_at =
         row.get::<_, Option<i64>>("unconfirmed_at")?.map_or(Timestamp::ZERO, timestamp);
     let text = |column: &str| row.get::<_, String>(column);
+
     let state = match row.get("outcome")? {
         Stored::UpstreamWaiting => State::Waiting { accepted_at, deadline: time("failed_at")? },
         Stored::UpstreamOverdue => State::Overdue { accepted_at, deadline: time("failed_at")? },
@@ -69,6 +70,7 @@ pub(crate) fn confirmation(row: &Row<'_>) -> rusqlite::Result<Option<Confirmatio
         Stored::UpstreamUnknown => State::Unknown(text("reason")?.into()),
         _ => return Ok(None),
     };
+
     // For a mute, the column has its cause.
     let requests_failed = !matches!(state, State::Muted(_)) && text("cause")? == REQUESTS_FAILED;
     let (url, by_counters) = (text("file")?.into(), text("rule")? == BY_COUNTERS);

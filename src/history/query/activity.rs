@@ -135,6 +135,7 @@ impl History {
         let connection = self.open()?;
         // One snapshot for all queries. Closing the connection ends it.
         connection.execute_batch("BEGIN")?;
+
         let (mut activity, limit) = (Activity::default(), self.query_bytes.min(MAX_BYTES));
         if !activity.read_firings(&connection, period, scope, limit)?
             || (scope.paging.is_some() && !activity.read_decisions(&connection, period, limit)?)
@@ -142,6 +143,7 @@ impl History {
         {
             return Ok(None);
         }
+
         activity.began_at = schema::began_at(&connection)?;
         let first = "SELECT since, min(at), alert FROM acknowledged GROUP BY alert, since";
         let mut query = connection.prepare(first)?;
@@ -233,6 +235,7 @@ impl Activity {
         let (mut bytes, mut error) = (self.bytes, None);
         let receiver = scope.receiver.as_deref().map(notified::receiver_hash);
         let pagers = scope.paging.as_ref().map(|paging| &paging.flags().pagers);
+
         notified::visit(connection, millis(*period.start() - MARGIN), |entry, alerts| {
             let (at, outcome) = (timestamp(entry.at), entry.outcome);
             if outcome == NotificationOutcome::UpstreamUnknown {
@@ -240,12 +243,14 @@ impl Activity {
             } else if outcome.is_confirmation() {
                 self.confirmed_since = Some(at);
             }
+
             if bytes > limit || error.is_some() || receiver.is_some_and(|it| it != entry.receiver) {
                 return;
             }
             if scope.alert.is_some_and(|only| alerts.iter().all(|(alert, _)| alert != only)) {
                 return;
             }
+
             if outcome.is_upstream() {
                 match Observed::read(connection, entry, pagers) {
                     Ok(shared) => bytes += self.observe(&shared, &alerts),
@@ -255,6 +260,7 @@ impl Activity {
                 self.muted.extend(firing(&alerts).map(|alert| (alert, at)));
                 bytes += MUTE_BYTES * firing(&alerts).count();
             }
+
             if !outcome.is_page() || at > *period.end() + MARGIN {
                 return;
             }
@@ -269,9 +275,11 @@ impl Activity {
                 Err(failure) => error = Some(failure),
             }
         })?;
+
         self.observed.reverse();
         self.observed.sort_by_key(|one| one.at);
         self.notifications.reverse();
+
         let missed = self.missed_pages(scope.receiver.as_deref());
         bytes += missed.iter().map(ActivityRecord::bytes).sum::<usize>();
         self.notifications.extend(missed);
@@ -410,6 +418,7 @@ fn record(
     if why == RECEIVER_TEST || escalated_when == Some(EscalateWhen::Acknowledged.as_str()) {
         return Ok(None);
     }
+
     let is_resolve = why == SomeAlertsResolved.as_str() || why == AllAlertsResolved.as_str();
     let has_failed = entry.outcome.is_undelivered();
     let answered_at = row.get::<_, Option<i64>>(2)?.unwrap_or(entry.at);
@@ -428,6 +437,7 @@ fn record(
         escalation: None,
         trouble: None,
     };
+
     let is_truncated = row.get_ref(5)?.as_blob_or_null()?.is_some();
     let is_troubled =
         is_truncated || record.delivered_at.is_none_or(|at| at.since(record.at) > slow);
@@ -474,10 +484,12 @@ impl ActivityRecord {
             let reason = || row.get::<_, String>("reason");
             row.get::<_, Option<String>>("last_error")?.map_or_else(reason, Ok)?
         };
+
         let new = NewAlerts::of(row)?;
         // Older rows do not say which alerts were new.
         let may_be_new = !self.is_resolve && !self.is_repeat;
         let is_new = |alert: &u64| new.contains(*alert, true).unwrap_or(may_be_new);
+
         let (omitted, listed): (Vec<u64>, Vec<u64>) =
             self.firing.iter().copied().partition(|alert| omitted.contains(alert));
         self.trouble = Some(Box::new(Trouble {

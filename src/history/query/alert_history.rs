@@ -121,6 +121,7 @@ fn scan(connection: &Connection, alerts: &[u64], until: i64) -> rusqlite::Result
     for span in blocks::firings(connection, |alert| all.contains_key(&alert), until)? {
         all.entry(span.alert).or_default().firings.push(span);
     }
+
     if until < i64::MAX {
         for span in blocks::firings(connection, |alert| all.contains_key(&alert), i64::MAX)? {
             if millis(span.times.accepted_at) > until {
@@ -128,6 +129,7 @@ fn scan(connection: &Connection, alerts: &[u64], until: i64) -> rusqlite::Result
             }
         }
     }
+
     let earliest = all.values().map(Found::earlier_since).min().unwrap_or(i64::MAX);
     notified::visit(connection, earliest, |entry, alerts| {
         for (alert, firing) in alerts.iter().filter(|_| entry.at <= until) {
@@ -140,6 +142,7 @@ fn scan(connection: &Connection, alerts: &[u64], until: i64) -> rusqlite::Result
             list.push((entry, firing));
         }
     })?;
+
     collect(connection, forwarded::TABLE, &mut all, until, |found| &mut found.forwards)?;
     collect(connection, decisions::TABLE, &mut all, until, |found| &mut found.decisions)?;
     add_facts(connection, &mut all, earliest, until)?;
@@ -202,6 +205,7 @@ fn load(
     let Some(newest) = firings.last() else {
         return Ok(AlertHistory { next_firing: *next_firing, ..AlertHistory::default() });
     };
+
     let content = ContentReader::new(connection).get(newest.texts)?;
     let (notifications, skipped) = notifications(connection, labels, &found.own, until)?;
     Ok(AlertHistory {
@@ -262,6 +266,7 @@ fn first_of_each_result(
     let mut checked_after_delivery: HashMap<u32, usize> = HashMap::new();
     let mut seen = HashSet::new();
     let mut firsts = Vec::new();
+
     for &(entry, firing) in entries.iter().rev() {
         if let Some(checked) = checked_after_delivery.get_mut(&entry.receiver) {
             *checked += 1;
@@ -269,6 +274,7 @@ fn first_of_each_result(
                 continue;
             }
         }
+
         let read = |row: &Row<'_>| -> rusqlite::Result<(String, bool, bool)> {
             Ok((row.get(0)?, row.get(1)?, details::is_omitted(row, alert)?))
         };
@@ -277,6 +283,7 @@ fn first_of_each_result(
         else {
             continue;
         };
+
         if entry.outcome.is_completed() && firing && !omitted {
             checked_after_delivery.entry(entry.receiver).or_default();
         }
@@ -293,6 +300,7 @@ fn record(row: &Row<'_>, labels: &LabelSet, firing: bool) -> rusqlite::Result<No
     let answered_at: Option<i64> = row.get("answered_at")?;
     let outcome: NotificationOutcome = row.get("outcome")?;
     let is_retried: bool = row.get("retried")?;
+
     Ok(NotificationRecord {
         flushed_at,
         at: answered_at.map_or(flushed_at, timestamp),
@@ -330,11 +338,13 @@ fn as_of(
     if millis(record.at) <= until {
         return Ok(Some(record));
     }
+
     let time = |column| row.get::<_, Option<i64>>(column);
     let had_last_started = time("duration")?.is_none_or(|took| millis(record.at) - took <= until);
     if record.attempts <= 1 && !had_last_started {
         return Ok(None);
     }
+
     // Schema 9 has neither time, so assume the earliest.
     let earliest = |happened: bool| happened.then(|| millis(record.flushed_at));
     let failed_at = time("failed_at")?.or_else(|| earliest(record.attempts > 1));
@@ -346,6 +356,7 @@ fn as_of(
         warnings: Vec::new(),
         ..record
     };
+
     let Some(failed_at) = failed_at.filter(|at| *at <= until) else {
         return Ok(Some(NotificationRecord {
             at: then.flushed_at,
@@ -357,6 +368,7 @@ fn as_of(
             ..then
         }));
     };
+
     let reason = match then.outcome {
         NotificationOutcome::Failed => then.reason.clone(),
         _ if then.last_error.is_empty() => "the error was not kept".to_owned(),

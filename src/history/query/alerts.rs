@@ -124,6 +124,7 @@ pub(super) fn searched(
 ) -> Result<HashedMap<()>, HistoryError> {
     let mut found = HashedMap::default();
     let text = text.to_lowercase();
+
     visit(connection, (i64::MIN, until), labels, |last, labels, texts| {
         let has_text = |value: &str| value.to_lowercase().contains(&text);
         // Few alerts contain the text at all, so check the packed form before the individual
@@ -164,6 +165,7 @@ pub(crate) fn visit(
     let mut visited = 0_u32;
     let mut texts = ContentReader::with_prefilter(connection, Prefilter::of(labels));
     let mut seen: HashedMap<()> = HashedMap::default();
+
     blocks::visit_back(connection, |change| {
         // Skip a resolve at or after `from`, so that the scan reaches the firing that it ended.
         if change.at > until
@@ -172,10 +174,12 @@ pub(crate) fn visit(
         {
             return Ok(());
         }
+
         visited += 1;
         if visited.is_multiple_of(1000) && started.elapsed() > SEARCH_TIMEOUT {
             return Err(HistoryError::Timeout);
         }
+
         let Some(location) = change.texts else {
             seen.insert(change.alert, ());
             return Ok(());

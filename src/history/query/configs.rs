@@ -32,6 +32,7 @@ impl History {
         let mut list = connection.prepare("SELECT id, at, digest FROM plans ORDER BY id DESC")?;
         let all = list.query_map([], |row| <(i64, i64, i64)>::try_from(row))?;
         let all = all.collect::<rusqlite::Result<Vec<_>>>()?;
+
         let mut periods = Vec::new();
         for &(id, at, digest) in all.iter().filter(|(_, at, _)| *at <= millis(until)) {
             let rules = if digest == running.digest() {
@@ -46,6 +47,7 @@ impl History {
                 break;
             }
         }
+
         let [first_at, last_at] =
             [all.last(), all.first()].map(|row| row.map(|(_, at, _)| timestamp(*at)));
         Ok(ConfigHistory { periods, first_at, last_at })

@@ -39,6 +39,7 @@ impl EarlierPages {
             let outcomes = [NotificationOutcome::Notified, NotificationOutcome::UpstreamNotified];
             (*firing && outcomes.contains(&entry.outcome)).then_some(entry)
         });
+
         let (mut pages, mut unresolved) = (Vec::new(), Vec::new());
         for entry in delivered.by_ref().take(MAX_PAGES) {
             let read = |row: &Row<'_>| {
@@ -50,6 +51,7 @@ impl EarlierPages {
             let Some(page) = query.query_row([entry.id], read).optional()?.flatten() else {
                 continue;
             };
+
             let mut later = entries.iter().take_while(|(other, _)| other.id != entry.id);
             let is_resolved =
                 later.any(|(other, firing)| !firing && other.receiver == entry.receiver);
@@ -58,6 +60,8 @@ impl EarlierPages {
             }
             pages.push(page);
         }
+
+        // If pages remain unread, the result is complete only after the newest of them.
         let since = timestamp(delivered.next().map_or(since, |unread| unread.at + 1));
         Ok(Self { pages, unresolved, since })
     }

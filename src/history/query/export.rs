@@ -126,12 +126,14 @@ fn copy_firings(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
     )?;
     let mut put_firing =
         transaction.prepare("INSERT INTO firings VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)")?;
+
     let mut texts = ContentReader::new(transaction);
     for span in blocks::firings(transaction, |_| true, i64::MAX)? {
         let content = texts.get(span.texts)?;
         let times = span.times;
         let alert = span.alert.cast_signed();
         let name = content.labels.get("alertname").unwrap_or_default();
+
         put_alert.execute(params![
             alert,
             Fingerprint::of(&content.labels).to_string(),
@@ -139,6 +141,7 @@ fn copy_firings(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
             json(&content.labels),
             summary(&content.annotations)
         ])?;
+
         put_firing.execute(params![
             alert,
             name,
@@ -189,6 +192,7 @@ fn copy_notified_alerts(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
 fn copy_forwarded(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
     let rejections = forwarded::rejections(transaction)?;
     let mut put = transaction.prepare("INSERT INTO forwarded VALUES (?, ?, ?, ?, ?, ?)")?;
+
     let mut written = Ok(0);
     lists::visit(
         transaction,

@@ -75,6 +75,7 @@ fn entries(
     let mut found: HashedMap<Vec<IndexEntry>> = HashedMap::default();
     let starts = firings.values().flatten().map(|firing| firing.start);
     let Some(since) = starts.min().map(millis) else { return Ok(found) };
+
     let mut count = 0;
     notified::visit(connection, since, |entry, alerts| {
         if is_mute(entry.outcome) && count <= limit {
@@ -87,6 +88,7 @@ fn entries(
     if found.is_empty() {
         return Ok(found);
     }
+
     notified::visit(connection, since, |entry, alerts| {
         if ends_mute(entry.outcome) && count <= limit {
             for (alert, _) in alerts.iter().filter(|(_, firing)| *firing) {
@@ -100,6 +102,7 @@ fn entries(
     if count > limit {
         return Err(HistoryError::TooManyEvents);
     }
+
     for entries in found.values_mut() {
         entries.sort_by_key(|entry| (entry.at, entry.id));
     }
@@ -115,6 +118,7 @@ fn within(
     let first = entries.partition_point(|entry| entry.at < millis(firing.start));
     let entries = &entries[first..];
     let entries = &entries[..entries.partition_point(|entry| entry.at <= millis(firing.end))];
+
     let whole_alert = receiver_hash("");
     // Until when each receiver is muted.
     let mut receivers: BTreeMap<u32, Timestamp> = BTreeMap::new();
@@ -126,6 +130,7 @@ fn within(
         }
         receivers.remove(&whole_alert);
         receivers.insert(entry.receiver, muted_until(connection, entry)?);
+
         let start = timestamp(entry.at);
         let next = entries.get(index + 1).map_or(firing.end, |next| timestamp(next.at));
         let end = receivers.values().copied().fold(next, Timestamp::min);

@@ -40,6 +40,7 @@ pub(super) fn add_names(
     wanted: Option<&HashedMap<()>>,
 ) -> rusqlite::Result<()> {
     let Some(since) = entries.iter().map(|entry| millis(entry.at)).min() else { return Ok(()) };
+
     // The alert of a receiver test is not recorded, and a search for it would read every change.
     let recorded = entries.iter().filter(|entry| entry.why != RECEIVER_TEST);
     let mut alerts: HashedMap<Vec<(u64, bool)>> =
@@ -49,10 +50,12 @@ pub(super) fn add_names(
             alerts.extend(listed.iter());
         }
     })?;
+
     let firings = entries.iter().flat_map(|entry| &entry.firings);
     let all = alerts.values().flatten().map(|(alert, _)| alert).chain(firings);
     let labels = labels_of(connection, all.copied())?;
     let find_labels = |alert: u64| labels.get(&alert).and_then(Option::as_ref);
+
     for entry in entries {
         let mut listed = alerts.remove(&entry.id.cast_unsigned()).unwrap_or_default();
         listed.extend(entry.firings.iter().map(|alert| (*alert, true)));
@@ -70,6 +73,7 @@ pub(super) fn add_names(
                 ..AlertName::default()
             });
         }
+
         entry.labels = find_labels(entry.alert).cloned();
         if let Some(labels) = entry.labels.as_ref().filter(|_| !entry.firings.is_empty()) {
             let name = labels.get("alertname").unwrap_or_default();

@@ -46,6 +46,7 @@ impl FiringRows<'_> {
             ..FiringFacts::default()
         };
         let mut facts = present.unwrap_or_else(no_pager);
+
         let group_wait = facts.pagers.iter().map(|at| at.group_wait).min().unwrap_or_default();
         let pagers = self.pagers(group_wait);
         if facts.route == PageRoute::Exempt {
@@ -67,12 +68,14 @@ impl FiringRows<'_> {
         } else {
             facts.pagers.iter_mut().for_each(|at| self.without_state(at));
         }
+
         let lasted = self.times.resolved_at.unwrap_or(until).since(self.times.began());
         for at in &mut facts.pagers {
             if lasted <= group_wait && at.obstacle <= Some(Obstacle::Outage) {
                 at.stage = PageStage::GroupWait;
             }
         }
+
         if self.times.resolved_at.is_some() {
             facts.phase = FiringPhase::Read;
         }

@@ -105,6 +105,7 @@ impl<'a> Firings<'a> {
             .chain(at_pagers.map(|one| one.alert))
             .chain(own().flat_map(|record| record.counted()));
         let mut all = Self(alerts.map(|alert| (alert, Vec::with_capacity(1))).collect());
+
         let not_forwarded: HashSet<_> = activity.not_forwarded.iter().collect();
         for &(alert, times) in &activity.firings {
             let Some(firings) = all.0.get_mut(&alert) else { continue };
@@ -121,6 +122,7 @@ impl<'a> Firings<'a> {
                 }
             }
         }
+
         for one in &activity.observed {
             all.update(one.alert, one.at, |firing| firing.observed.push(one));
         }

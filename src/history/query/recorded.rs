@@ -176,6 +176,7 @@ impl HistoryReader {
              FROM firings JOIN alerts ON alerts.id = alert \
              WHERE accepted_at <= ?2 AND (resolved_at IS NULL OR resolved_at >= ?1)",
         )?;
+
         let firings = query.query_map([since, until], |row| {
             let labels: BTreeMap<String, String> =
                 serde_json::from_str(&row.get::<_, String>(0)?).unwrap_or_default();
@@ -224,6 +225,7 @@ impl HistoryReader {
              WHERE id >= ?1 AND id <= ?2 AND at >= ?3 \
              AND (?4 OR integration != '' AND outcome NOT GLOB 'alertmanager_*') ORDER BY at, id",
         )?;
+
         let first = id.or_else(|| alerts.keys().copied().min()).unwrap_or(i64::MAX);
         let rows =
             query.query_map((first, id.unwrap_or(i64::MAX), since, id.is_some()), |row| {

@@ -170,12 +170,14 @@ fn find(history: &History, search: &Search) -> Result<SearchResult, HistoryError
     let since = search.since.map_or(i64::MIN, millis);
     let until = search.until.map_or(i64::MAX, millis);
     let hours_from = search.hours_from.map_or(i64::MAX, millis);
+
     // An alert that fired after `until` cannot be in a notification from before it.
     let fired_until = if search.hours_from.is_some() { i64::MAX } else { until };
     let is_any = search.labels.is_empty() && search.text.is_empty();
     let wanted =
         (!is_any).then(|| alerts::searched(connection, &search.labels, &search.text, fired_until));
     let wanted = wanted.transpose()?;
+
     let limit = search.limit.unwrap_or(DEFAULT_LIMIT).min(MAX_LIMIT);
     let (mut counts, mut hours) = ([0; NotificationOutcome::ALL.len()], BTreeMap::new());
     let mut newest = NewestRows::new(limit + EXTRA_ROWS);
@@ -189,6 +191,7 @@ fn find(history: &History, search: &Search) -> Result<SearchResult, HistoryError
         }
         is_listed && is_in_period
     };
+
     notified::visit(connection, since.min(hours_from), |entry, alerts| {
         let is_wanted = receiver.is_none_or(|receiver| entry.receiver == receiver)
             && (entry.has_failed || entry.outcome.is_overdue() || !search.only_failures)
@@ -203,17 +206,20 @@ fn find(history: &History, search: &Search) -> Result<SearchResult, HistoryError
             newest.push((entry.at, entry.id, has_firing_match));
         }
     })?;
+
     let (mut entries, shown) = page(connection, newest, limit)?;
     let judged = outcomes::entries(connection, search, since.min(hours_from), wanted.as_ref())?;
     let unforwarded = history.unforwarded(search, wanted.as_ref())?;
     let lacks_unforwarded = unforwarded.is_none();
     let derived = judged.into_iter().chain(unforwarded.unwrap_or_default());
     entries.extend(derived.filter(|it| tally(it.outcome, millis(it.at), it.count)));
+
     entries.sort_by_key(|entry| Reverse(entry.at));
     let more = matches.saturating_sub(shown) + entries.len().saturating_sub(limit) as u64;
     entries.truncate(limit);
     add_names(connection, &mut entries, wanted.as_ref())?;
     name_reminders(connection, &mut entries)?;
+
     let count = |outcome: NotificationOutcome| counts[outcome as usize];
     let is_unconfirmed = count(NotificationOutcome::UpstreamWaiting) > 0
         && count(NotificationOutcome::UpstreamConfirmed) == 0;
@@ -317,6 +323,7 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
     let at = row.get("at")?;
     // A peer's notification has no response time, and `at` is when it was sent.
     let answered_at = row.get::<_, Option<i64>>("answered_at")?.unwrap_or(at);
+
     Ok(SearchEntry {
         id: row.get("id")?,
         at: timestamp(at),

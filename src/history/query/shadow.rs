@@ -61,11 +61,13 @@ impl History {
         let connection = self.open()?;
         // One snapshot for all queries. Closing the connection ends it.
         connection.execute_batch("BEGIN")?;
+
         let started_at = started_at(&connection, since)?.unwrap_or(now);
         let (limit, mut bytes) = (self.query_bytes.min(MAX_BYTES), 0);
         let Some(records) = records(&connection, since, limit, &mut bytes)? else {
             return Ok(None);
         };
+
         let period = (millis(since), millis(now));
         let spans = blocks::firings_between(&connection, period, (limit - bytes) / FIRING_BYTES)?;
         let mut firings = Vec::new();
@@ -78,6 +80,7 @@ impl History {
             firings.push(firing);
         }
         firings.sort_by_key(|(_, times)| times.received_at[0]);
+
         let silences = HistoryReader::of(connection).silences()?;
         Ok(Some(ShadowPeriod { started_at, firings, records, silences }))
     }
@@ -117,6 +120,7 @@ fn records(
     if *bytes > limit {
         return Ok(None);
     }
+
     listed.sort_unstable_by_key(|(at, id, _)| (*at, *id));
     let mut query = connection.prepare("SELECT * FROM notifications WHERE id = ?")?;
     let mut records = Records::default();

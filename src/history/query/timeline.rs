@@ -167,22 +167,26 @@ impl History {
         let connection = self.open()?;
         let snapshot = connection.unchecked_transaction()?;
         let limit = (self.query_bytes / EVENT_BYTES).min(MAX_EVENTS);
+
         let mut strips_of: HashedMap<Vec<usize>> = HashedMap::default();
         for (index, alerts) in request.strips.iter().enumerate() {
             for alert in alerts {
                 strips_of.entry(*alert).or_default().push(index);
             }
         }
+
         let period = (millis(request.slots.since), millis(request.now));
         let is_wanted = |alert| strips_of.contains_key(&alert);
         let spans = blocks::some_firings_between(&snapshot, is_wanted, period, limit)?;
         if spans.len() > limit {
             return Err(HistoryError::TooManyEvents);
         }
+
         let judged = Judged::read(&snapshot, &spans, period.0)?;
         let firings = firings(spans, request.now);
         let muted = muted_periods::read(&snapshot, &firings, &request.unmuted, request.now, limit)?;
         let marks = marks(&snapshot, request, &strips_of, &firings, &judged, limit)?;
+
         let slots = request.slots;
         let mut strips = Vec::new();
         for (index, alerts) in request.strips.iter().enumerate() {
@@ -193,12 +197,14 @@ impl History {
                 pages: count_pages(slots, marks.get(&(index, false))),
                 missed: count_pages(slots, marks.get(&(index, true))),
             };
+
             for periods in alerts.iter().filter_map(|alert| firings.get(alert)) {
                 slots.count_once(&mut strip.firing, periods);
                 for slot in periods.iter().filter_map(|period| slots.of(period.start)) {
                     strip.started[slot] += 1;
                 }
             }
+
             let failures = alerts.iter().filter_map(|alert| judged.failures.get(alert));
             // The firings of a storm are judged together, and count as one page.
             for slot in
@@ -206,11 +212,13 @@ impl History {
             {
                 strip.missed[slot] += 1;
             }
+
             for periods in alerts.iter().filter_map(|alert| muted.get(alert)) {
                 slots.count_once(&mut strip.muted, periods);
             }
             strips.push(strip);
         }
+
         Ok(Timeline { began_at: schema::began_at(&snapshot)?, strips })
     }
 }
@@ -297,11 +305,13 @@ fn marks_of(
     let mut query = connection.prepare_cached(
         "SELECT why, receiver, integration, escalated_when, omitted FROM notifications WHERE id = ?",
     )?;
+
     let marks = query.query_row([entry.id], |row| {
         let mut marks = BTreeMap::new();
         if row.get_ref(3)?.as_str_or_null()? == Some(EscalateWhen::Acknowledged.as_str()) {
             return Ok(marks);
         }
+
         let sender = Sender::of(entry.outcome, row.get_ref(0)?.as_str()?);
         let (receiver, integration) = (row.get_ref(1)?.as_str()?, row.get_ref(2)?.as_str()?);
         let omitted = details::omitted(row)?;

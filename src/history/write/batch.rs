@@ -31,16 +31,19 @@ impl RowWriter<'_> {
                 self.write_event(event)?;
             }
         }
+
         self.write_upstream(events)?;
         let recorded = events.iter().flatten().flat_map(|event| match &event.report {
             Report::Facts(all) => &all[..],
             _ => &[],
         });
         self.cache.facts.write(self.transaction, &Vec::from_iter(recorded))?;
+
         self.cache.block.write(self.transaction)?;
         self.cache.notified.write(self.transaction)?;
         self.cache.forwarded.write(self.transaction)?;
         self.cache.decisions.write(self.transaction)?;
+
         // These events are not timed by the engine, and are not in the journal. They must not
         // advance the recovery point.
         let last = events.iter().flatten().rfind(|event| {

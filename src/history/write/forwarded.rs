@@ -30,6 +30,7 @@ impl RowWriter<'_> {
                 }
                 _ => 0,
             };
+
             let item = (*outcome, rejection);
             let alert = (hash_labels(&alert.labels), *change == Change::Firing);
             match items.iter_mut().find(|(other, _)| *other == item) {
@@ -37,6 +38,7 @@ impl RowWriter<'_> {
                 None => items.push((item, vec![alert])),
             }
         }
+
         items.iter().try_for_each(|((outcome, rejection), alerts)| {
             self.put_forwarded(event.at, &to.url, *outcome, *rejection, alerts)
         })

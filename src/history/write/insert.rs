@@ -98,6 +98,7 @@ impl<'a> RowWriter<'a> {
         if let (RequestStatus::Withheld, Some(receipt)) = (answer, &event.receipt) {
             return self.add_warnings(request, &receipt.warnings);
         }
+
         let is_first = request.attempts == 1 && *answer == RequestStatus::InFlight;
         let known = self.cache.open.get(&request.delivery.0).copied();
         let known = match known {
@@ -109,6 +110,7 @@ impl<'a> RowWriter<'a> {
         if let Some(id) = known.filter(|_| *answer == RequestStatus::InFlight) {
             return self.record_retry(id, request);
         }
+
         let row = NotificationRow::of(event, request, answer);
         let id = if let Some(id) = known {
             self.update(event.at, id, &row)?;
@@ -116,6 +118,7 @@ impl<'a> RowWriter<'a> {
         } else {
             self.insert(request.flushed_at, &row, &flagged_alerts(request))?
         };
+
         match answer {
             RequestStatus::Accepted
             | RequestStatus::Withheld
@@ -158,6 +161,7 @@ impl<'a> RowWriter<'a> {
             row.failure.and_then(details::encode_failure),
             id,
         ])?;
+
         self.add_to_index(at, id, ("", row.outcome), &[])
     }
 
@@ -221,10 +225,12 @@ impl<'a> RowWriter<'a> {
             self.ensure_recorded(*key, alert, at)?;
         }
         self.last.forget(&keys, row.receiver);
+
         let new = row.added.indexes(alerts);
         let leading = leading_index(new.as_deref());
         let first = alerts.get(leading).map(|(alert, _)| *alert);
         let group = row.group_labels.zip(first);
+
         let mut insert = self.transaction.prepare_cached(
             "INSERT INTO notifications (at, outcome, receiver, integration, alert, fingerprint, name, \
              summary, alerts, why, fallback, reason, unconfirmed, retried, answered_at, duration, \
@@ -271,6 +277,7 @@ impl<'a> RowWriter<'a> {
             new.as_ref().and_then(|new| details::encode_new_alerts(new, &keys)),
             row.failure.and_then(details::encode_failure),
         ])?;
+
         self.add_to_index(at, id, (row.receiver, row.outcome), &keys)?;
         Ok(id)
     }
@@ -318,9 +325,11 @@ impl<'a> RowWriter<'a> {
         // A silence holds only strings and numbers, so serializing cannot fail.
         let definition =
             serde_json::to_string(&Silence { wire: None, ..silence.clone() }).unwrap_or_default();
+
         let mut version =
             self.transaction.prepare_cached("INSERT INTO silence_versions VALUES (?, ?)")?;
         version.execute(params![millis(at), definition])?;
+
         insert
             .execute(params![
                 &*silence.id,

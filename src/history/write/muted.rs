@@ -48,6 +48,7 @@ impl RowWriter<'_> {
             let (_, alerts) = by_cause.entry(key).or_insert_with(|| (row, Vec::new()));
             alerts.push((&*muted.alert, !muted.alert.is_resolved_at(event.at)));
         }
+
         for (row, alerts) in by_cause.into_values() {
             let mut new = Vec::new();
             for (alert, firing) in alerts {
@@ -88,6 +89,7 @@ fn row<'a>(
         group_labels: Some(&group.labels),
         ..NotificationRow::default()
     };
+
     match by {
         MutedBy::Silence(silence) => NotificationRow {
             outcome: NotificationOutcome::Silenced,

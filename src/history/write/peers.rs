@@ -21,10 +21,12 @@ impl RowWriter<'_> {
         let PeerNotification { at, peer, group, integration, alerts } = notification;
         let which = peer.as_ref().map(|peer| format!(": {peer}")).unwrap_or_default();
         let alerts = alerts.iter().map(|alert| (&**alert, !alert.is_resolved_at(event.at)));
+
         // The peer's rule engine may have fired first. Queries ignore rows older than the alert, so
         // such alerts get a separate row at their start time.
         let (mut late, known): (Vec<_>, Vec<_>) =
             alerts.partition(|(alert, _)| alert.starts_at > *at);
+
         let to = xxh64(integration.to_string().as_bytes(), 0);
         let mut is_new = |alert: &Alert| {
             self.cache.by_peers.insert(hash_labels(&alert.labels) ^ to, millis(*at))
@@ -36,6 +38,7 @@ impl RowWriter<'_> {
         for (alert, _) in &known {
             is_new(alert);
         }
+
         let began =
             late.iter().map(|(alert, _)| alert.starts_at).max().unwrap_or(*at).min(event.at);
         for (alerts, at, when) in [(known, *at, ""), (late, began, ", before it fired here")] {

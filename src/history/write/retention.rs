@@ -135,6 +135,7 @@ fn remove_some(
             .execute(&statement, [cutoff])
             .inspect(|&count| has_more |= count as u64 == limit)
     };
+
     // There is no index on time, so the scan ends at the first row just after the cutoff. A much
     // later one may have a wrong time. Always keep the last row, or SQLite would reuse its ID.
     let notifications = format!(
@@ -145,12 +146,14 @@ fn remove_some(
     let removed = remove("notifications", &notifications, cutoff, rows)?
         + remove("forwarded", "forwarded WHERE until < ?1", cutoff, pages)?
         + remove("notified", "notified WHERE until < ?1", cutoff, pages)?;
+
     // Firings outlive their notifications, so a gap must tell readers that those were removed.
     let old_gaps = "DELETE FROM gaps WHERE at <= ?1 AND (?2 OR cause != ?3)";
     transaction.execute(old_gaps, (cutoff, removed > 0, gaps::REMOVED))?;
     if removed > 0 {
         gaps::write(&transaction, gaps::REMOVED, [0, cutoff], 0)?;
     }
+
     let earlier = cutoff.saturating_sub(grace);
     for (table, selection, cutoff, limit) in [
         ("silences", "silences WHERE ends_at < ?1", cutoff, rows),
@@ -171,6 +174,7 @@ fn remove_some(
     ] {
         remove(table, selection, cutoff, limit)?;
     }
+
     for statement in [
         // The last configuration before the cutoff was still in use at that time.
         "DELETE FROM configurations WHERE at < (SELECT max(at) FROM configurations WHERE at < ?1)",
@@ -178,6 +182,7 @@ fn remove_some(
     ] {
         transaction.execute(statement, [cutoff])?;
     }
+
     transaction.commit()?;
     Ok(has_more)
 }

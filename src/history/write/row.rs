@@ -103,6 +103,7 @@ impl<'a> NotificationRow<'a> {
             warnings: receipt.map(|receipt| &receipt.warnings[..]).unwrap_or_default(),
             ..Self::default()
         };
+
         match status {
             RequestStatus::InFlight => {
                 Self { reason: "on its way".to_owned(), answered_at: None, ..row }

@@ -76,6 +76,7 @@ impl RowWriter<'_> {
         if alerts.is_empty() {
             return Ok(());
         }
+
         let subject = Subject::Integration(entry.integration.clone());
         let outcome = if alerts.iter().any(|(_, fires)| *fires) {
             NotificationOutcome::UpstreamNotified
@@ -87,6 +88,7 @@ impl RowWriter<'_> {
             false => "not sent, because of send_resolved: false",
         };
         let cause = entry.resolved.first().map_or("", |_| upstream::resolves(entry.sends_resolved));
+
         let row = NotificationRow {
             outcome,
             reason: reason.to_owned(),
@@ -118,6 +120,7 @@ impl RowWriter<'_> {
                 if is_known {
                     continue;
                 }
+
                 let row = state_row(new);
                 let mut times = [row.unconfirmed_at, row.deadline, row.answered_at];
                 if let Some(deadline) = new.state.missed_deadline() {
@@ -127,11 +130,13 @@ impl RowWriter<'_> {
                         times = *first_times;
                     }
                 }
+
                 let state = (row.outcome as u8, times, row.reason.clone(), row.cause.clone());
                 let shared = rows.entry((alert.name(), &new.subject, &new.url, state));
                 shared.or_insert_with(|| (at, row, Vec::new())).2.push((alert, true));
             }
         }
+
         rows.values().try_for_each(|(at, row, alerts)| self.insert(*at, row, alerts).map(drop))
     }
 }
@@ -178,6 +183,7 @@ fn state_row(confirmation: &Confirmation) -> NotificationRow<'_> {
         ) => row.cause = cause.to_string(),
         State::NoIntegrations | State::Unknown(_) => {}
     }
+
     row.reason = match state {
         State::NoFailureSeen { .. } => "Alertmanager's counters show no lasting failure".to_owned(),
         State::Waiting { .. } if *by_counters => "the deadline has not passed".to_owned(),
@@ -199,6 +205,7 @@ fn state_row(confirmation: &Confirmation) -> NotificationRow<'_> {
         State::NoIntegrations => "Alertmanager's receiver has no integrations".to_owned(),
         State::Unknown(reason) => reason.to_string(),
     };
+
     if *by_counters {
         upstream::BY_COUNTERS.clone_into(&mut row.rule.to_mut().text);
     }
@@ -240,6 +247,7 @@ fn last_states(connection: &Connection, changes: &[Changed<'_>]) -> rusqlite::Re
     let Some(since) = starts.min() else { return Ok(last) };
     let wanted: HashedMap<()> =
         changes.iter().map(|(_, alert, _)| (hash_labels(&alert.labels), ())).collect();
+
     let mut rows = Vec::new();
     notified::visit(connection, millis(since), |entry, alerts| {
         if entry.outcome.is_confirmation() {
@@ -247,6 +255,7 @@ fn last_states(connection: &Connection, changes: &[Changed<'_>]) -> rusqlite::Re
             rows.extend(alerts.map(|(alert, _)| (entry, alert)));
         }
     })?;
+
     let mut query = connection.prepare_cached("SELECT * FROM notifications WHERE id = ?")?;
     for row in rows.chunk_by(|one, other| one.0.id == other.0.id) {
         let Some((entry, _)) = row.first() else { continue };

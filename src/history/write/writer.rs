@@ -74,6 +74,7 @@ impl Writer {
             bytes: settings.retention_bytes,
             checked_at: 0,
         };
+
         Self {
             path,
             retention,
@@ -158,6 +159,7 @@ impl Writer {
 
     fn write(&mut self, events: &mut Batch, dropped: u64) -> Result<(), FileError> {
         let Err(error) = self.write_once(events, dropped) else { return Ok(()) };
+
         if error.is_damage() {
             self.disconnect();
             let aside = file::set_aside(&self.path)?;
@@ -184,6 +186,7 @@ impl Writer {
         } else {
             return Err(error);
         }
+
         self.write_once(events, dropped)
     }
 
@@ -287,6 +290,7 @@ impl Writer {
             // The dropped events came after all the queued ones.
             let last = part.iter().flatten().next_back().map(|event| event.at);
             let size = part.iter().map(Vec::len).sum::<usize>();
+
             match self.transact(part, last, if is_last { dropped } else { 0 }) {
                 // Earlier transactions may have used up the limit, or the volume may have filled.
                 Err(error) if error.is_full() && !is_measured => {
@@ -305,6 +309,7 @@ impl Writer {
                 }
                 written => written?,
             }
+
             events.drain(..count);
             if is_last {
                 return Ok(());
@@ -348,6 +353,7 @@ impl Writer {
         if events.iter().all(Vec::is_empty) && dropped == 0 {
             return Ok(());
         }
+
         let open = self.cache.open.clone();
         let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
         if dropped > 0 {
@@ -355,12 +361,14 @@ impl Writer {
             let period = [since.unwrap_or(now), now].map(millis);
             gaps::write(&transaction, gaps::DROPPED, period, dropped)?;
         }
+
         let written = RowWriter::new(&transaction, &mut self.cache).write_batch(events);
         if let Err(error) = written.and_then(|()| transaction.commit()) {
             // Forget the rows that were rolled back.
             self.cache = RowCache::new(open);
             return Err(error.into());
         }
+
         self.cache.alerts.clear_above(MAX_KNOWN_ALERTS);
         if self.cache.by_peers.len() > MAX_PEER_NOTIFICATIONS {
             self.cache.by_peers.clear();
