@@ -51,12 +51,14 @@ impl Confirmations {
             resolves.find(|record| record.at <= firing.accepted_at).map(|record| record.at)
         });
         let counts = |at: Timestamp| closed_at.is_none_or(|closed_at| at > closed_at);
+
         let mut found = Self::default();
         for record in &upstream.notifications {
             if record.firing && counts(record.at) {
                 found.add_notified(&record.integration, record.at);
             }
         }
+
         let mut misrouted_at = Timestamp::MAX;
         for (at, new) in upstream.states.iter().rev().filter(|(at, _)| counts(*at)) {
             // Only a reload gives the alert another receiver, and the pager's state ends with it.
@@ -66,6 +68,7 @@ impl Confirmations {
             {
                 found.states.retain(|old| old.subject != ConfirmationSubject::Pager);
             }
+
             // An alert has either one state for all of it, or one for each integration.
             let is_whole = |one: &Confirmation| one.subject == ConfirmationSubject::Alert;
             found

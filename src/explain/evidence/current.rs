@@ -146,6 +146,7 @@ impl CurrentState {
             }));
             group_mutes.push(mute);
         }
+
         let escalations = live.next_escalations(alert).into_iter().filter(|next| {
             receiver.is_none_or(|name| name == &*next.rule.from || name == &*next.rule.to)
         });
@@ -153,6 +154,7 @@ impl CurrentState {
             let all = live.at_alertmanagers(alert);
             all.filter(|(_, status)| *status == wanted).map(|(url, _)| Arc::clone(url)).collect()
         };
+
         Self {
             alert: Arc::clone(&alert.alert),
             starts_at: alert.starts_at,

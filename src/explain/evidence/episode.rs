@@ -26,6 +26,7 @@ pub(super) fn reconcile(
         }
         return;
     };
+
     let starts_at = current.alert.starts_at;
     if !last.includes_start(starts_at) && starts_at <= live.at {
         last.resolved_at.get_or_insert(starts_at);
@@ -39,6 +40,7 @@ pub(super) fn reconcile(
         past.earlier.since = starts_at;
         past.upstream = UpstreamHistory::default();
     }
+
     // The engine attributes a peer's early notification to this firing. If the previous firing had
     // not ended by then, it belongs to that one.
     let previous_end = past.firings.get(1).and_then(|previous| previous.resolved_at);

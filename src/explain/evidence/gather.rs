@@ -36,13 +36,16 @@ pub(crate) fn gather(
     sources: &Sources,
     question: &Question<'_>,
 ) -> Result<AlertEvidence, ExplainError> {
+    // The history is written in the background, so its newest events may still be queued.
     if let Some(history) = &sources.history {
         history.flush();
     }
+
     let gaps = read(sources, History::gaps)?;
     let Some((labels, others)) = find(sources, question)? else {
         return Err(absence(sources, question, &gaps)?.into());
     };
+
     let judged = if question.verbose { MAX_VERBOSE_VERDICTS } else { MAX_VERDICTS };
     let all = others.iter().take(judged).map(|other| &other.labels);
     let all: Vec<&LabelSet> = std::iter::once(&labels).chain(all).collect();
@@ -53,6 +56,7 @@ pub(crate) fn gather(
         let evidence = of_alert(sources, question, labels, past, &gaps)?;
         evidence.map(|evidence| narrow(evidence, sources, question)).transpose()
     });
+
     let Some(mut evidence) = found.next().transpose()?.flatten() else {
         return Err(absence(sources, question, &gaps)?.into());
     };
@@ -61,6 +65,7 @@ pub(crate) fn gather(
     {
         return Err(absence.into());
     }
+
     evidence.other_evidence = found.filter_map(Result::transpose).collect::<Result<_, _>>()?;
     evidence.others = others;
     let silences = sources.live.delivery.iter().flat_map(|view| view.silences().iter());
@@ -71,12 +76,14 @@ pub(crate) fn gather(
     if evidence.facts.is_none() {
         evidence.facts = older_facts(sources, &evidence)?;
     }
+
     if question.verbose {
         let firing = possible_inhibitors(sources, &evidence)?;
         let is_recorded = evidence.config.is_recorded;
         let unmatched = is_recorded.then(|| evidence.config.routing.unmatched(&labels, &firing));
         evidence.unmatched = Some(unmatched.unwrap_or_default());
     }
+
     let dropped = last_dropped(sources, question, evidence.began.min(evidence.at - DROP_LOOKBACK))?;
     match (dropped.first(), evidence.ended()) {
         // The drop is the newer event, so it is the answer.
@@ -98,6 +105,7 @@ fn narrow(
     let mut errors = std::mem::take(&mut evidence.alertmanagers.errors);
     errors.retain(|url, _| !evidence.is_dropped_for(url));
     evidence.alertmanagers.errors = errors;
+
     let end = evidence.ended().unwrap_or(evidence.at);
     let mut outages = read(sources, |history| history.outages(evidence.began, end, MAX_OUTAGES))?;
     outages.retain_mut(|outage| {
@@ -109,9 +117,11 @@ fn narrow(
         !is_gone && !evidence.is_dropped_for(&outage.url)
     });
     evidence.alertmanagers.outages = outages;
+
     if let Some(receiver) = question.receiver {
         restrict_to(&mut evidence, sources, receiver)?;
     }
+
     let states = sources.confirmations.as_ref().map(|all| all.of(evidence.labels()).to_vec());
     evidence.add_confirmations(states);
     if question.at.is_none() {
@@ -195,6 +205,7 @@ fn of_alert(
         facts = alert.and_then(|alert| alert.facts.clone());
         reconcile(live, labels, current.as_mut(), &mut past);
     }
+
     let content = match (&current, past.alert.take()) {
         (Some(current), recorded) => AlertContent {
             origin: recorded.unwrap_or_default().origin,
@@ -203,6 +214,7 @@ fn of_alert(
         (None, Some(recorded)) => recorded,
         (None, None) => return Ok(None),
     };
+
     let began = began(&past, current.as_ref(), at);
     let ended = past.firings.first().and_then(|firing| firing.resolved_at);
     let end = ended.filter(|_| current.is_none()).unwrap_or(at);
@@ -210,6 +222,7 @@ fn of_alert(
     let routed_at = past.firings.first().map_or(end, |firing| end.max(firing.accepted_at));
     let configs = read(sources, |history| history.configs(began, routed_at, &sources.rules))?;
     let gaps = gaps.iter().filter(|gap| gap.touches(began, end) || gap.touches(at, at));
+
     Ok(Some(AlertEvidence {
         at,
         began,

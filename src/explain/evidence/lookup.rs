@@ -80,6 +80,7 @@ fn by_matchers(
             }
         }
     }
+
     if at.is_none() {
         let delivered = sources.live.known();
         for live in &sources.live.alerts {
@@ -96,6 +97,7 @@ fn by_matchers(
             }
         }
     }
+
     let mut matches: Vec<Match> = found
         .into_iter()
         .map(|(labels, (starts_at, urgency))| Match { labels, starts_at, urgency })
@@ -139,10 +141,12 @@ pub(super) fn absence(
         let has_alertmanagers = sources.rules.forwards();
         return Ok(Absence::Dropped { dropped, fired_until: None, has_alertmanagers });
     }
+
     let selector = question.fingerprint.map_or_else(|| question.matchers.to_string(), String::from);
     if let Some(labels) = same_name(sources, &question.matchers).filter(|_| question.at.is_none()) {
         return Ok(Absence::OtherLabels { selector, labels: labels.clone(), is_firing: true });
     }
+
     let Some(history) = &sources.history else { return Ok(Absence::HistoryDisabled { selector }) };
     let at = question.at.unwrap_or(sources.now);
     let gap = gaps.iter().find(|gap| gap.touches(at, at)).cloned();
@@ -156,11 +160,13 @@ pub(super) fn absence(
             return Ok(Absence::TooEarly { asked: at, labels, arrived: next.accepted_at });
         }
     }
+
     if gap.is_none()
         && let Some(labels) = nearest_labels(history, question)?
     {
         return Ok(Absence::OtherLabels { selector, labels, is_firing: false });
     }
+
     let rejected = history.unreadable_push(at - REJECTION_LOOKBACK)?;
     let pushes = sources.live.alerts.iter().map(|live| live.alert.updated_at);
     let last_push = pushes.chain(history.last_change()?).max().filter(|_| question.at.is_none());

@@ -35,6 +35,7 @@ pub(super) fn add<'a>(
             && silence.starts_at <= end + START_LOOKAHEAD
             && silence.ends_at + EXPIRY_LOOKBACK > began
     });
+
     for silence in candidates {
         let miss = match failing_matcher(silence, labels) {
             _ if silence.is_acknowledgement() => missed_acknowledgement(silence, labels, began),
@@ -48,6 +49,7 @@ pub(super) fn add<'a>(
             }
             _ => None,
         };
+
         let is_new = found.iter().all(|known| known.silence.id != silence.id);
         if let Some((matcher, is_distant)) = miss.filter(|_| is_new) {
             found.push(NearMiss { silence: Arc::clone(silence), matcher, is_distant });

@@ -70,6 +70,7 @@ impl Routing {
         let Some(plan) = rules.plan() else {
             return Self { rules: rules.clone(), mode: Mode::Never, routes: Vec::new() };
         };
+
         let routes = plan.routes.matching(labels).into_iter().filter_map(|index| {
             let route = plan.routes.get(index)?;
             let options = Arc::clone(&route.options);
@@ -81,6 +82,7 @@ impl Routing {
                     None => escalations.push(rule),
                 }
             }
+
             let integrations = &plan.receiver(&options.receiver)?.integrations;
             Some(MatchedRoute {
                 path: rules.path(index),
@@ -92,6 +94,7 @@ impl Routing {
                 options,
             })
         });
+
         let mode = match plan.options() {
             options if options.shadow => Mode::Shadow,
             options if options.is_fallback() => Mode::Fallback,

@@ -28,6 +28,7 @@ pub(super) fn causes<'a>(
     if let Some(delivery) = delivery(evidence, false) {
         return (Cause::Delivered(delivery), confirmation::shadow_mute(evidence));
     }
+
     let upstream = confirmation::kind(evidence);
     if let Some(delivery) = delivery(evidence, true) {
         return match upstream.filter(|kind| confirmation::is_conclusive(*kind)) {
@@ -35,12 +36,14 @@ pub(super) fn causes<'a>(
             None => (Cause::Withheld(delivery), None),
         };
     }
+
     let mut local = local(evidence, failures);
     if evidence.is_routed_elsewhere()
         && let Some(unrouted) = local.take_if(|local| matches!(local, Cause::NotRouted(_)))
     {
         return (unrouted, None);
     }
+
     // The fallback's copy of a silence stands in for Alertmanagers that do not respond.
     let is_unanswered = matches!(upstream, None | Some(Kind::Unknown))
         && evidence.alertmanagers.statuses.is_empty();
@@ -50,6 +53,7 @@ pub(super) fn causes<'a>(
     {
         return (muted, None);
     }
+
     if let Some(forwarded) = at_alertmanagers(evidence, upstream) {
         let mode = evidence.config.routing.mode;
         let shows_both = mode == Mode::Shadow && upstream.is_some();
@@ -64,6 +68,7 @@ pub(super) fn causes<'a>(
         };
         return (forwarded, local.filter(is_relevant));
     }
+
     let is_covered = evidence.current.as_ref().is_some_and(|current| current.is_covered);
     let cause = if is_covered {
         not_forwarded(evidence).or(local)
@@ -255,15 +260,18 @@ fn not_forwarded(evidence: &AlertEvidence) -> Option<Cause<'_>> {
         };
         return Some(Cause::NotAccepted { urls, error: error.map(String::as_str), fallback });
     }
+
     if let Some(record) = evidence.forwarded(ChangeOutcome::Rejected).next() {
         return Some(Cause::RejectedUpstream { url: &record.url, error: &record.reason });
     }
     if let Some((url, error)) = evidence.current.as_ref().and_then(|now| now.rejection.as_ref()) {
         return Some(Cause::RejectedUpstream { url, error });
     }
+
     if are_missing && (current.is_some() || !kept_for.is_empty()) {
         return Some(Cause::NoAlertmanager);
     }
+
     let dropped = evidence.forwarded(ChangeOutcome::Suppressed(Suppression::Relabel)).next()?;
     // A drop is not the cause if the alert is meant for another entry.
     let discovered = &evidence.alertmanagers.discovered;
@@ -334,6 +342,7 @@ pub(super) fn deciding_rule(
     let of_escalation = |from: &str, file: &str, line| {
         Some((RuleKind::Escalation, Rule { text: from.to_owned(), file: file.to_owned(), line }))
     };
+
     let (kind, rule) = match cause {
         Cause::NotEscalated(found) => {
             return of_escalation(&found.rule.from, &found.rule.file, found.rule.line);
@@ -374,5 +383,6 @@ pub(super) fn deciding_rule(
         | Cause::NotYet => (RuleKind::Route, route_to(None)?),
         _ => return None,
     };
+
     (*rule != Rule::default()).then(|| (kind, rule.clone()))
 }

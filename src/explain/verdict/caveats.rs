@@ -98,6 +98,7 @@ pub(super) fn is_resolve_only(evidence: &AlertEvidence, cause: &Cause<'_>) -> bo
 fn after_delivery<'a>(evidence: &'a AlertEvidence, delivery: &Delivery<'a>) -> Vec<Caveat<'a>> {
     let mut caveats = resolves::caveats(evidence, delivery);
     caveats.extend(mutes(evidence, delivery));
+
     let is_named = |caveat: &Caveat<'_>| {
         matches!(
             caveat,
@@ -107,6 +108,7 @@ fn after_delivery<'a>(evidence: &'a AlertEvidence, delivery: &Delivery<'a>) -> V
     };
     let muted_later = evidence.last_mute().filter(|_| !caveats.iter().any(is_named));
     let muted_later = muted_later.filter(|mute| !is_named_upstream(evidence, mute));
+
     let may_be_duplicate = |first: &&NotificationRecord| {
         let mut records = evidence.while_firing();
         records
@@ -115,11 +117,13 @@ fn after_delivery<'a>(evidence: &'a AlertEvidence, delivery: &Delivery<'a>) -> V
     caveats.extend(
         delivery.firsts.iter().copied().find(may_be_duplicate).map(Caveat::PossibleDuplicate),
     );
+
     caveats.extend(ended_before(evidence));
     caveats.extend(warnings(delivery));
     caveats.extend(received_late(evidence));
     caveats.extend(delivery.first.and_then(|first| delay(evidence, first)));
     caveats.extend(delivery.first.and_then(|first| also_forwarded(evidence, first)));
+
     if let Some(current) = &evidence.current {
         let mut pending = current.receivers(|status| {
             matches!(status, NotifyStatus::Pending { .. } | NotifyStatus::Queued)
@@ -140,6 +144,7 @@ fn after_delivery<'a>(evidence: &'a AlertEvidence, delivery: &Delivery<'a>) -> V
             });
         }
     }
+
     caveats.extend(muted_later.map(|mute| Caveat::Muted(MuteEffect::Later, mute)));
     caveats
 }
@@ -241,6 +246,7 @@ fn forward_pending(evidence: &AlertEvidence) -> Option<Caveat<'_>> {
         });
         urls
     };
+
     let error = urls.iter().find_map(|url| alertmanagers.errors.get(*url)).map(String::as_str);
     let is_resolve = evidence.is_resolve_only()
         || (evidence.current.is_none() && !evidence.accepted_by().is_empty());

@@ -23,6 +23,7 @@ pub(super) fn unconfirmed(evidence: &AlertEvidence) -> Vec<&Confirmation> {
             .any(|(id, _)| evidence.following.pagers.contains(&id.receiver, &id.kind)),
         _ => false,
     };
+
     let states = all.states.iter().filter(|one| match one.state {
         State::Confirmed { .. } => false,
         State::Waiting { .. } | State::NoFailureSeen { .. } | State::Unknown(_) => {
@@ -36,6 +37,7 @@ pub(super) fn unconfirmed(evidence: &AlertEvidence) -> Vec<&Confirmation> {
         }
         _ => true,
     });
+
     let mut states: Vec<_> = states.collect();
     states.sort_by_key(|one| {
         (one.state.missed_deadline().is_none(), one.state.precedence(), &one.subject)
@@ -112,6 +114,7 @@ pub(super) fn missed_by_shadow<'a>(
     if evidence.config.routing.mode != Mode::Shadow {
         return Vec::new();
     }
+
     let mut receivers: Vec<&str> = match (cause, local) {
         (Cause::Upstream(_), _) => {
             evidence.confirmations.notified.iter().map(|(id, _)| &*id.receiver).collect()
@@ -121,6 +124,7 @@ pub(super) fn missed_by_shadow<'a>(
         }
         _ => Vec::new(),
     };
+
     let is_withheld = |name: &str| matches!(local, Some(Cause::Withheld(own)) if own.targets.iter().any(|(to, _)| *to == name));
     let unmuted = evidence.current.iter().filter(|current| current.mute.is_none());
     let waiting: Vec<&str> = unmuted

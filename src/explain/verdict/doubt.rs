@@ -15,6 +15,7 @@ pub(super) fn doubt<'a>(evidence: &'a AlertEvidence, cause: &Cause<'_>) -> Optio
     if let Some(gap) = stall.filter(|_| evidence.current.is_none()) {
         return Some(Doubt::Gap(gap));
     }
+
     let forwards = evidence.config.routing.rules.forwards();
     let notifies = matches!(evidence.config.routing.mode, Mode::Always | Mode::Fallback);
     match cause {

@@ -49,10 +49,12 @@ fn hold<'a>(evidence: &'a AlertEvidence, route: &MatchedRoute, rule: &'a Escalat
             return if has_alert { Hold::Delivered } else { Hold::Truncated };
         }
     }
+
     let end = evidence.ended().unwrap_or(evidence.at);
     if evidence.config.routing.rules.plan().is_some_and(|plan| !plan.is_active(rule, end)) {
         return Hold::Inactive;
     }
+
     let mut active = evidence.silences.iter().filter(|silence| silence.ends_at >= end);
     let ack = active.find(|silence| silence.is_acknowledgement());
     match (ack, rule.when == EscalateWhen::Acknowledged) {
@@ -60,6 +62,7 @@ fn hold<'a>(evidence: &'a AlertEvidence, route: &MatchedRoute, rule: &'a Escalat
         (None, true) => return Hold::NotAcknowledged,
         _ => {}
     }
+
     let Some(current) = &evidence.current else {
         let mute = sent_to(evidence, &rule.from).next().and_then(|last| evidence.mute_of(last));
         return match mute.filter(|mute| mute.until.is_none_or(|until| until >= end)) {
@@ -68,6 +71,7 @@ fn hold<'a>(evidence: &'a AlertEvidence, route: &MatchedRoute, rule: &'a Escalat
             None => Hold::NotDue(None),
         };
     };
+
     let next = current.escalations.iter().find(|next| *next.rule == *rule);
     match &current.mute {
         Some(mute) => Hold::Muted(mute.clone()),

@@ -54,6 +54,7 @@ fn recorded_failure<'a>(
             finished.find(|record| record.firing && (has_failed(record) || record.omitted))?;
         (latest, if latest.omitted { Impact::Truncated } else { Impact::Missed })
     };
+
     let streak = records.iter().filter(|other| other.target() == target && other.at <= record.at);
     let streak = streak.take_while(|other| has_failed(other) && other.firing == record.firing);
     let unmuted = evidence.current.iter().filter(|current| current.mute.is_none());

@@ -28,12 +28,14 @@ pub(super) fn decide(evidence: &AlertEvidence) -> Verdict<'_> {
     {
         cause = Cause::NoEvidence;
     }
+
     let mut caveats = caveats::caveats(evidence, &cause);
     caveats.extend(obsolete.into_iter().map(Caveat::FailedBeforeReload));
     let rule = cause::deciding_rule(evidence, local.as_ref().unwrap_or(&cause), &failures);
     if matches!((&cause, &local), (Cause::Delivered(_), Some(Cause::Muted(_)))) {
         caveats.retain(|caveat| !matches!(caveat, Caveat::Muted(MuteEffect::Later, _)));
     }
+
     Verdict {
         missed_by_shadow: confirmation::missed_by_shadow(evidence, &cause, local.as_ref()),
         awaits_pager: confirmation::awaits_pager(evidence),

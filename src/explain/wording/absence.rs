@@ -114,6 +114,7 @@ fn not_recorded(missing: &NotRecorded, rule: Option<&RuleEvidence>, zone: &Zone)
         None => format!("No alert {selector} {arrived}, or its history has expired."),
     }];
     parts.extend(rejected.as_ref().map(|rejected| dropped_sentence(rejected, zone)));
+
     if let Some(rule) = rule {
         parts.extend(rule_sentences(rule, zone));
     } else if gap.is_none() {
@@ -122,6 +123,7 @@ fn not_recorded(missing: &NotRecorded, rule: Option<&RuleEvidence>, zone: &Zone)
             parts.push("A rule pushes its alert only once its `for` has elapsed.".to_owned());
         }
     }
+
     if !similar.is_empty() {
         parts.push(format!("Did you mean {}?", similar.join(" or ")));
     }
@@ -157,6 +159,7 @@ fn rule_sentences(rule: &RuleEvidence, zone: &Zone) -> Vec<String> {
             return vec![sentence(&format!("tocsin cannot read Prometheus's rules: {error}"))];
         }
     }];
+
     if rule.omits_tocsin {
         parts.push("Prometheus does not send alerts to tocsin: run tocsin check.".into());
     } else if let RuleStatus::Firing { may_be_dropped } = rule.status {
@@ -166,6 +169,7 @@ fn rule_sentences(rule: &RuleEvidence, zone: &Zone) -> Vec<String> {
             "If the alert does not arrive within a minute, run tocsin check.".into()
         });
     }
+
     parts.extend(rule.answers.iter().flat_map(|answer| answer.sentences()));
     if rule.age > MAX_RULE_AGE {
         parts.push(format!("tocsin last read the rules {} ago.", seconds(rule.age)));

@@ -131,6 +131,7 @@ impl Sentences<'_> {
         else {
             return String::new();
         };
+
         if deadline.is_zero() && !accepted_at.is_zero() {
             return "The alert was already overdue or misrouted, in an earlier firing or on an earlier \
                     route. That lasts until one of --delivery.pagers is seen to work.".to_owned();
@@ -138,6 +139,7 @@ impl Sentences<'_> {
         if deadline.is_zero() {
             return "The deadline had passed before tocsin restarted.".to_owned();
         }
+
         let accepted = if accepted_at.is_zero() {
             "before tocsin started".to_owned()
         } else if accepted_at.since(self.evidence.began) > LATE_ACCEPTANCE {
@@ -221,6 +223,7 @@ impl Sentences<'_> {
         } else {
             format!("Alertmanager's log showed no notification to {to}.")
         };
+
         let was_overdue = self.evidence.confirmations.overdue_at.is_some();
         if was_overdue || self.verdict.is_by_fallback() {
             // Its end is not what kept the fallback from paging.
@@ -238,6 +241,7 @@ impl Sentences<'_> {
     fn state(&self, one: &Confirmation, resolve: Option<Resolve>, to: &str) -> String {
         let is_now = self.verdict.is_firing_now;
         let [is, has] = if is_now { ["is", "has"] } else { ["was", "had"] };
+
         match (&one.state, self.evidence.ended()) {
             (State::Waiting { deadline, .. }, Some(end)) => {
                 self.ended_waiting(one, resolve, [end, *deadline], to)

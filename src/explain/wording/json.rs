@@ -36,9 +36,11 @@ pub(crate) fn render(evidence: &AlertEvidence, zone: &Zone) -> Explanation {
             verdict: found.map(|evidence| summary(evidence, &decide(evidence), zone)),
         }
     });
+
     let routing = &evidence.config.routing;
     let steps = distinct(routing.routes.iter().flat_map(|route| &route.path));
     let integration = |one| upstream_events::integration_state(one, evidence.facts.as_deref());
+
     Explanation {
         alert: response::Alert {
             fingerprint: Fingerprint::of(evidence.labels()).to_string(),
@@ -121,6 +123,7 @@ fn whole_verdict(
         Caveat::Warning(record, text) => Some(warning(record, text)),
         _ => None,
     });
+
     let mut whole = response::Verdict {
         answer: Answer { summary: summary(evidence, verdict, zone), answer: verdict.answer() },
         partial: verdict.is_partial(),
@@ -131,6 +134,7 @@ fn whole_verdict(
         warnings: warnings.collect(),
         ..response::Verdict::default()
     };
+
     if let Some((kind, rule)) = &verdict.rule {
         whole.rule.decided_by = Some(decided_by(*kind, rule));
         whole.rule.position = Position::of(rule);
@@ -238,9 +242,11 @@ fn notes(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Vec<St
             && !verdict.caveats.iter().any(|it| matches!(it, Caveat::Downtime(said) if said == gap))
     });
     let mut notes = gap_notes(gaps.into_iter(), zone);
+
     let is_silenced = matches!(verdict.kind(), Kind::Silenced);
     let near_misses = evidence.near_misses.iter().filter(|_| !is_silenced);
     notes.extend(near_misses.map(|miss| period::near_miss(evidence, miss, zone)));
+
     if evidence.missing.has_peers && matches!(verdict.cause, Cause::Delivered(_)) {
         notes.push(
             "Repeats that a cluster peer sent are missing here; run explain there too.".to_owned(),
@@ -249,6 +255,7 @@ fn notes(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Vec<St
     if evidence.missing.has_failed_peers {
         notes.push("A cluster peer is unreachable now. If it runs, it notifies too.".to_owned());
     }
+
     if evidence.current.as_ref().is_some_and(|now| now.is_restored && now.restored_until.is_none())
     {
         notes.push(
@@ -256,6 +263,7 @@ fn notes(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Vec<St
                 .to_owned(),
         );
     }
+
     if let Some((at, receivers)) = &evidence.config.rerouted {
         let to = if receivers.is_empty() { "no receiver".to_owned() } else { list(receivers) };
         let at = zone.date_time(*at);
@@ -276,10 +284,12 @@ fn notes(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Vec<St
             "The escalation rule at {file}:{line} is disabled, because there is no receiver {to}."
         )
     }));
+
     let is_said = matches!(doubt, Some(Doubt::ConfigNotRecorded));
     if !evidence.config.is_recorded && !is_said && !evidence.config.routing.routes.is_empty() {
         notes.push("The routes of that time were not recorded.".to_owned());
     }
+
     if let Some(next) = evidence.past.next_firing {
         let (at, later) = (zone.date_time(next.accepted_at), next.accepted_at.since(evidence.at));
         notes.push(format!("The alert fired again {} later, at {at}.", seconds(later)));

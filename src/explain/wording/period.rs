@@ -91,11 +91,13 @@ impl Sentences<'_> {
             let names = list(&Vec::from_iter(counts(&pages).into_keys()));
             return format!("An earlier firing paged {names} at {last}.");
         }
+
         let pages = evidence.pages();
         let counts = counts(&pages);
         if counts.values().all(|count| *count == 1) {
             return self.flapping();
         }
+
         let repeated =
             Vec::from_iter(counts.iter().map(|(name, count)| format!("{count} to {name}")));
         let is_exact = evidence.past.skipped == 0
@@ -167,6 +169,7 @@ pub(super) fn near_miss(evidence: &AlertEvidence, miss: &NearMiss, zone: &Zone) 
     } else {
         format!("The silence {} by {by}", silence.id)
     };
+
     let Some(matcher) = matcher else {
         if silence.is_acknowledgement() {
             return format!("{name} covered an earlier firing. The alert has fired again since.");
@@ -180,6 +183,7 @@ pub(super) fn near_miss(evidence: &AlertEvidence, miss: &NearMiss, zone: &Zone) 
         let before = seconds(evidence.began.since(silence.ends_at));
         return format!("{name} matches, but ended {before} before the alert started.");
     };
+
     let found = evidence.labels().get(&matcher.name).map_or_else(
         || "no such label".to_owned(),
         |value| quote(&*truncate_for_display(value)).to_string(),

@@ -17,6 +17,7 @@ pub(super) fn phrase(
         None => key.to_owned(),
     };
     let flags = evidence.config.routing.rules.plan().map(|plan| plan.options());
+
     match reason {
         Reason::GroupWait => timer("group_wait", options.map(|route| route.group_wait)),
         Reason::GroupInterval => timer("group_interval", options.map(|route| route.group_interval)),
@@ -88,6 +89,7 @@ pub(super) fn sent(evidence: &AlertEvidence, record: &NotificationRecord) -> Opt
     if let Some(reason) = evidence.sent_because(record) {
         return Some(phrase(evidence, reason, None));
     }
+
     let is = |reason: NotificationReason| record.why == reason.as_str();
     let mut before = evidence.while_firing().filter(|other| {
         other.flushed_at < record.flushed_at
@@ -97,6 +99,7 @@ pub(super) fn sent(evidence: &AlertEvidence, record: &NotificationRecord) -> Opt
     let old_group = before.next().and_then(|other| other.group_labels.as_ref());
     let new_group =
         record.group_labels.as_ref().filter(|new| old_group.is_some_and(|old| old != *new));
+
     Some(match (record.is_new, new_group) {
         (Some(true), Some(group)) => format!("new in the group {}", format_label_set(group)),
         (Some(true), None) if is(NotificationReason::NewAlertsAdded) => {

@@ -51,6 +51,7 @@ impl Sentences<'_> {
         let doubt = doubt.as_ref().map(|doubt| self.doubt(doubt));
         let upstream = self.upstream();
         let place = self.local_place(&upstream);
+
         let mut parts = Vec::new();
         if self.verdict.unforwarded == Some(Unforwarded::Waiting) {
             parts.push("tocsin has stored the alert, and is retrying.".to_owned());
@@ -62,6 +63,7 @@ impl Sentences<'_> {
         if place == LocalPlace::First {
             parts.extend(self.local(place));
         }
+
         match cause {
             Cause::Delivered(delivery) => parts.extend(self.delivered(delivery, upstream)),
             _ if is_doubt_first => {
@@ -87,16 +89,19 @@ impl Sentences<'_> {
                 parts.extend(upstream.others);
             }
         }
+
         if place == LocalPlace::Last {
             parts.extend(self.local(place));
         }
         if !is_doubt_first {
             parts.extend(doubt);
         }
+
         parts.extend(caveats.iter().map(|caveat| self.caveat(caveat)));
         parts.extend([self.missing_resolves(), self.failed_requests(), self.deadlines()]);
         parts.extend(self.evidence.facts.as_ref().map(|facts| facts.judge().words()));
         parts.extend([self.before_interruption(), self.period()]);
+
         parts.retain(|part| !part.is_empty());
         parts
     }
@@ -388,6 +393,7 @@ impl Sentences<'_> {
             }
             Hold::Resolved => "it ended first".to_owned(),
         };
+
         let has = if self.verdict.is_firing_now { "has not" } else { "had not" };
         let rule = rule.condition();
         sentence(&format!("The alert {has} escalated from {from} to {to} ({rule}): {why}"))
@@ -406,6 +412,7 @@ impl Sentences<'_> {
             if groups.iter().any(|(_, names)| names.contains(&name)) {
                 continue;
             }
+
             let first =
                 delivery.firsts.iter().find(|first| first.target() == (receiver, integration));
             let how = first.map_or_else(
@@ -417,6 +424,7 @@ impl Sentences<'_> {
                 None => groups.push((how, vec![name])),
             }
         }
+
         let (listed, others) = groups.split_at(groups.len().min(MAX_DELAYS));
         let mut parts: Vec<String> = Vec::new();
         for (how, names) in listed {
@@ -427,6 +435,7 @@ impl Sentences<'_> {
             };
             parts.push(who + how);
         }
+
         let others: usize = others.iter().map(|(_, names)| names.len()).sum();
         parts.extend((others > 0).then(|| format!("{others} more later")));
         parts.join(", and ") + "."
@@ -586,6 +595,7 @@ pub(super) fn failure(failure: &Failure<'_>) -> String {
     let attempts =
         attempts(failure.attempts).map(|text| format!(" after {text}")).unwrap_or_default();
     let is_unconfirmed = failure.record.is_some_and(|record| record.unconfirmed);
+
     sentence(&match failure.impact {
         Impact::Missed if is_unconfirmed => {
             format!("The notification to {name} may have arrived{attempts}: {error}")

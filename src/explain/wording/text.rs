@@ -23,6 +23,7 @@ fn label(kind: Kind, verdict: Option<&Verdict<'_>>) -> &'static str {
     let cause = verdict.map(|verdict| &verdict.cause);
     let progress = verdict.and_then(|verdict| verdict.progress);
     let is_waiting = verdict.iter().flat_map(|it| &it.failures).all(|it| it.is_rate_limited);
+
     match kind {
         Kind::Notified if verdict.is_some_and(Verdict::is_held_upstream) => "PARTIAL",
         Kind::Notified if verdict.is_some_and(Verdict::is_by_fallback) => "FALLBACK",

@@ -47,6 +47,7 @@ pub(super) fn next(evidence: &AlertEvidence) -> Vec<Next> {
     let is_shadow = evidence.config.routing.mode == Mode::Shadow;
     let current = evidence.current.as_ref().filter(|current| current.mute.is_none() && !is_shadow);
     let Some(current) = current else { return Vec::new() };
+
     let expiry = if current.statuses.is_empty() {
         "Time out in tocsin, unless its sender resends it"
     } else if current
@@ -59,6 +60,7 @@ pub(super) fn next(evidence: &AlertEvidence) -> Vec<Next> {
         "Resolve, unless its sender resends it"
     };
     let mut next = Vec::from_iter(current.restored_until.map(|at| (at, expiry.to_owned())));
+
     for found in &current.statuses {
         let name = &found.receiver;
         let (at, text) = match found.status {
@@ -89,6 +91,7 @@ pub(super) fn next(evidence: &AlertEvidence) -> Vec<Next> {
         };
         next.extend(at.map(|at| (at, text)));
     }
+
     next.extend(current.escalations.iter().map(|next| {
         let Escalation { to, when, file, line, .. } = &*next.rule;
         let unless = match when {
@@ -98,6 +101,7 @@ pub(super) fn next(evidence: &AlertEvidence) -> Vec<Next> {
         };
         (next.at, format!("Escalate to {to} unless {unless} ({file}:{line})"))
     }));
+
     next.sort();
     next.dedup();
     next.into_iter().map(|(at, text)| Next { at: at.to_rfc3339_millis(), text }).collect()
@@ -224,6 +228,7 @@ fn reloads(evidence: &AlertEvidence) -> Vec<Event> {
             )
         };
         let is_regrouped = group_by(new) != group_by(old);
+
         let [new, old] = [new, old].map(|routing| match routing.receivers() {
             receivers if receivers.is_empty() => "no receiver".to_owned(),
             receivers => list(&receivers),
@@ -324,10 +329,12 @@ fn notification(
         }
         muted => (muted.as_str(), capitalize(&record.reason)),
     };
+
     let why = reasons::sent(evidence, record).filter(|_| record.outcome.is_completed());
     let (at, mut event) =
         event(record.at, kind, &text, &detail(evidence, record, why.as_deref(), repeats, zone));
     event.why = why;
+
     match record.outcome {
         NotificationOutcome::Silenced => event.silence = Some(record.cause.clone()),
         NotificationOutcome::Inhibited => event.alert = Some(record.cause.clone()),
@@ -354,6 +361,7 @@ fn detail(
     if record.integration.is_empty() {
         return if record.comment.is_empty() { &record.rule.text } else { &record.comment }.clone();
     }
+
     let is_long_success = record.outcome.is_delivered()
         && !record.is_by_peer()
         && record.reason.chars().count() > MAX_RESPONSE_CHARS;
@@ -375,6 +383,7 @@ fn detail(
         let late = failed.last().map(|first| seconds(record.at.since(first.flushed_at)));
         parts.extend(late.map(|late| format!("{late} after the first attempt")));
     }
+
     if repeats > 0 {
         parts.push(format!("identical failures not shown: {repeats}"));
     }
@@ -405,6 +414,7 @@ fn forwarded(evidence: &AlertEvidence, record: &ForwardRecord) -> Event {
         Some(pending) => format!("Accepted {} after tocsin received it", seconds(pending)),
         None => "Accepted".to_owned(),
     };
+
     let to = host(&record.url);
     let (sent, not_sent) =
         if record.firing { ("Sent", "Not sent") } else { ("Resolve sent", "Resolve not sent") };
@@ -421,6 +431,7 @@ fn forwarded(evidence: &AlertEvidence, record: &ForwardRecord) -> Event {
             ("failed", format!("{not_sent} to {to}"), format!("{} {}", other.name(), record.reason))
         }
     };
+
     let (at, mut event) = event(record.at, kind, &text, detail.trim());
     event.position = Position::of(&record.rule);
     (at, event)

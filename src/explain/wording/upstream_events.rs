@@ -42,6 +42,7 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
             format!("{}: in the cluster's log, read from {}{why}", id.short_name(), host(url));
         event(at, "notified", &text, &detail)
     };
+
     let logged = upstream.notifications.iter().enumerate();
     let sent = logged.filter(|(_, one)| one.firing || one.sent_resolves != Some(false));
     let sent = sent.filter(|(_, one)| is_wanted(&one.integration.receiver)).map(|(index, one)| {
@@ -50,6 +51,7 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
     });
     let states = upstream.states.iter().filter_map(|(seen_at, one)| {
         let (to, at) = (one.subject.to_string(), host(&one.url));
+
         let state = |kind: &str, text: &str, detail: &str| {
             let detail = if receiver_of(&one.subject).is_none() {
                 detail.to_owned()
@@ -59,6 +61,7 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
             let at = if at.is_empty() { "Alertmanager" } else { at };
             event(*seen_at, kind, &format!("{text} at {at}"), &detail)
         };
+
         let event = match (&one.state, &one.subject) {
             _ if !receiver_of(&one.subject).is_none_or(is_wanted) => return None,
             // A later log entry is among the notifications.
@@ -94,6 +97,7 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
         };
         Some((event, &one.url))
     });
+
     let with_url = |((at, mut event), url): (Event, &Arc<str>)| {
         event.alertmanager = Some(url.to_string());
         (at, event)
@@ -135,6 +139,7 @@ pub(super) fn integration_state(
         integration: one.subject.integration().map(IntegrationId::short_name),
         ..IntegrationState::default()
     };
+
     let known = |at: &Timestamp| (!at.is_zero()).then(|| at.to_rfc3339_millis());
     match &one.state {
         State::Waiting { accepted_at, deadline }
