@@ -5,7 +5,7 @@
 //!         cargo test --bench against_alertmanager -- instructions
 //!
 //! [`LIMITS`] apply to the binary of `.ci/run --release`. If `TOCSIN_BEFORE` names another binary,
-//! they are derived from that one's counts instead. `docs/dev/performance.md` describes the method.
+//! they are derived from that one's counts instead. `docs/dev/benchmarks.md` describes the method.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -90,7 +90,7 @@ async fn the_gauge_shows_a_failing_receiver_until_it_recovers() {
 async fn the_outgoing_heartbeat_stops_while_a_receiver_fails() {
     let oncall = Sink::start().await;
     let switch = Sink::start().await;
-    let page = include_str!("../../../docs/replacing-alertmanager/heartbeats.md");
+    let page = include_str!("../../../docs/heartbeats.md");
     let recipe = page.split("```yaml\n").last().unwrap().split("```").next().unwrap();
     let recipe = recipe
         .replace("https://pager.example.org", &format!("http://{}", oncall.address()))
