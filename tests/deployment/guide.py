@@ -1,4 +1,4 @@
-"""Turns each recipe of a guide into a shell function, by the rules for code blocks in CONTRIBUTING.md."""
+"""Turns each recipe of a guide into a shell function, by the rules for code blocks in docs/dev/testing.md."""
 
 import re
 import shlex

@@ -1,5 +1,5 @@
 //! Follows the setup guides word for word, from top to bottom, in the private namespaces that
-//! `sandbox.sh` prepares. `CONTRIBUTING.md` explains how each kind of code block is treated.
+//! `sandbox.sh` prepares. `docs/dev/testing.md` says how each kind of code block is treated.
 
 use std::path::Path;
 use std::process::Stdio;

@@ -1,5 +1,5 @@
 //! Differential tests: the same scripts of alerts, silences and reloads must give the same
-//! notifications and API responses from tocsin as from Alertmanager. `docs/dev/differential.md`
+//! notifications and API responses from tocsin as from Alertmanager. `docs/dev/testing.md`
 //! explains how to run them and renew the recordings.
 
 mod generator;

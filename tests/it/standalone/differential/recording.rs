@@ -27,7 +27,7 @@ pub(super) fn write(script: &Script, transcript: &Transcript) {
 /// script's summary.
 pub(super) fn read(script: &Script) -> Result<Transcript, String> {
     let name = &script.name;
-    let advice = "Renew it as docs/dev/differential.md describes.";
+    let advice = "Renew it as docs/dev/testing.md describes.";
     let text = std::fs::read_to_string(path(script))
         .map_err(|error| format!("{name}: cannot read the recording: {error}. {advice}"))?;
     let mut lines = text.lines();
