@@ -110,11 +110,6 @@ async fn the_demo_exits_after_notifying_and_leaves_no_files() {
         assert!(stdout_text.contains(arrived), "{arrived:?} is not in {stdout_text}");
     }
     assert!(!stdout_text.contains(" explain ShopDown"), "its server is gone: {stdout_text}");
-    let readme = crate::docs::markdown::Page::read("README.md").blocks;
-    let mut from_demo = readme.iter().skip_while(|block| block.text != "cargo demo\n");
-    for shown in from_demo.nth(1).expect("the demo's output").text.split(['\n', '…']) {
-        assert!(stdout_text.contains(shown), "the README's {shown:?} is not in {stdout_text}");
-    }
     assert_eq!(std::fs::read_dir(temporary.path()).expect("a directory").count(), 0);
 
     // `--write` saves the demo's config files, and does not overwrite them.

@@ -10,8 +10,6 @@ package=${ALERTMANAGER%/usr/bin/*}
 unit=prometheus-alertmanager
 service_user=65534
 tocsin_pid=''
-servers=()
-replaces_server=true
 service_pid=''
 prometheus_pid=''
 timers=(--delivery.confirm-interval=1s)
@@ -92,19 +90,11 @@ stop() {
 tocsin() {
   [[ $1 == --* ]] || { command tocsin "$@"; return; }
   [[ $* != *--delivery.@(confirm|pagers)* ]] || set -- "$@" "${timers[@]}"
-  if $replaces_server && [ -n "$tocsin_pid" ]; then stop "$tocsin_pid"; fi
+  [ -z "$tocsin_pid" ] || stop "$tocsin_pid"
   : >"$work/tocsin.log"
   /usr/local/bin/tocsin "$@" 2>>"$work/tocsin.log" &
   tocsin_pid=$!
-  $replaces_server || servers+=("$tocsin_pid")
   retry grep -q 'Server is ready' "$work/tocsin.log"
-}
-
-# Stops the servers that run side by side. It fails if one has already exited.
-press_ctrl_c() {
-  local server
-  for server in "${servers[@]}"; do stop "$server"; done
-  servers=()
 }
 
 sudo() {
@@ -304,29 +294,20 @@ without_root() {
 # The walkthrough leaves no files behind.
 after_notifier() { rmdir /var/lib/home; }
 
-# Points the Alertmanagers' pager at the receiver's path $1.
-set_pager_path() {
-  sed -i "/pagerduty_configs/s|org/[a-z]*|org/$1|" paging.yml
-  curl --fail -X POST alertmanager-{0,1}:9093/-/reload
-}
-
-# Succeeds if the pager got the action $1 for the README's job.
-pager_got() { grep -q "\"event_action\":\"$1\".*ExportFailed" "$work/webhook.log"; }
-
+# For the backup's command, the README leaves Prometheus's list and fallback.yml to the guide.
 before_readme() {
-  with_prometheus
-  set_pager_path pager
-  PATH=$ROOT/examples:$PATH
-  replaces_server=false
+  with_tocsin_listed
+  before_notifier
+  cp examples/compose/tocsin/fallback.yml .
   read -ra timers <<<"$SHORT_TIMERS"
 }
 
 after_readme() {
+  after_notifier
+  tocsin check --drill --wait=2m
   [ "$(notifications_of TocsinTestNotification)" = 2 ]
-  retry pager_got resolve
 
-  # The last server does both jobs.
-  set_pager_path revoked
+  # This server does both jobs.
   tocsin alert add ImportFailed severity=critical --start=-1m
   retry shows alertmanager-0:9093/api/v2/alerts ImportFailed
   retry paged ImportFailed 'on-call (pagerduty)'

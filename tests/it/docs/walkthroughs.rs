@@ -38,12 +38,6 @@ fn console_script(text: &str) -> String {
 fn script(page: &Page) -> String {
     let steps = page.blocks.iter().map(|block| match block.language.as_str() {
         "yaml" | "ini" => format!("save {} {}\n", quote(file_name(block)), quote(&block.text)),
-        "bash" if block.introduction.contains("with Ctrl-C") => {
-            format!("press_ctrl_c\n{}", block.text)
-        }
-        "bash" if block.introduction.contains("After the page") => {
-            format!("retry pager_got trigger\n{}", block.text)
-        }
         "bash" => block.text.clone(),
         "console" => console_script(&block.text),
         // Build commands, and diagrams.
@@ -125,9 +119,11 @@ async fn the_notifier_works_without_root() {
 
 /// `.ci/run` runs the README's demo and test commands.
 #[tokio::test]
-#[ignore = "needs real peers"]
+#[ignore = "needs real peers, and `cargo build --example rule_engine`"]
 async fn the_readme_works() {
-    follow("readme", &["README.md"]).await;
+    let mut page = Page::read("README.md");
+    let backup = page.blocks.pop().expect("the backup's command").text;
+    run_in_sandbox("readme", &format!("without_root {}\n{backup}", quote(&script(&page)))).await;
 }
 
 #[tokio::test]

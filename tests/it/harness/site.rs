@@ -17,7 +17,7 @@ pub(crate) const FALLBACK_AFTER: Duration = Duration::from_secs(8);
 /// With these fields of its route, the backup is paged at once.
 pub(crate) const BACKUP_TIMERS: &str = "group_wait: 0s, group_interval: 1s";
 
-/// The README's fallback, which pages the sink's path `/fallback`. `timers` are fields of its route.
+/// The guide's fallback, which pages the sink's path `/fallback`. `timers` are fields of its route.
 pub(crate) fn backup(sink: &Sink, timers: &str) -> String {
     format!(
         "route: {{receiver: backup, group_by: [alertname], {timers}}}\n\

@@ -47,7 +47,7 @@ async fn start(release: Release, edit: impl Fn(String) -> String, rules: &str) -
     site
 }
 
-/// The README's recipe, after its drill.
+/// The guide's recipe, after its drill.
 pub(super) async fn recipe(flags: &[&str]) -> Site {
     let mut site = start(Release::Newest, |config| config, &disk_full(false)).await;
     start_listed(&mut site, prompt_backup, &[&[PAGERS], flags].concat()).await;

@@ -1,7 +1,7 @@
 //! The twin test: adding tocsin does not change whom Alertmanager pages.
 //!
 //! Each operation runs at two sites of real programs, with the same seeded traffic. One has the
-//! README's sidecar and the shipped rules. The pagers of both must receive the same, and the backup
+//! guide's sidecar and the shipped rules. The pagers of both must receive the same, and the backup
 //! nothing.
 
 mod long_vmalert;

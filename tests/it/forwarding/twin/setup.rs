@@ -145,11 +145,11 @@ receivers: [{{name: {receiver}, webhook_configs: [{{url: 'http://{sink}/backup?k
         config.to_string()
     }
 
-    /// The `timeout` of tocsin's entry in the README, or Prometheus's default. It is scaled only
+    /// The `timeout` of tocsin's entry in the guide, or Prometheus's default. It is scaled only
     /// where Prometheus's queue matters, because the disk is not.
     fn tocsin_timeout(&self) -> String {
         let pattern = Regex::new(r"(?m)^ +(?:- )?timeout: (\d+)s").expect("a regex");
-        let found = pattern.captures(include_str!("../../../../README.md"));
+        let found = pattern.captures(include_str!("../../../../docs/backup/README.md"));
         let seconds = found.map_or(10, |found| found[1].parse().expect("a number"));
         if self.warnings > 0 { self.timers.seconds(seconds) } else { format!("{seconds}s") }
     }
