@@ -12,13 +12,13 @@ use super::decision::{
 use super::entry::Entry;
 use super::facts::FactReader;
 use super::forwarded::{Forwarded, ForwardedEntry};
+use super::last_seen;
 use super::listing::answers::{ListedAlert, Purpose, Question};
-use super::marks;
 use super::pagers::{PagerRouting, Routing};
 use super::source::Reading;
 use super::unknown::UnknownReason;
 use crate::engine::backup::failing::summary::{FailingPager, FailingPagers};
-use crate::engine::backup::fallback::evidence::{Ends, EvidenceChanges};
+use crate::engine::backup::fallback::evidence::{EvidenceChanges, StaleEntryGuard};
 use crate::engine::backup::fallback::overdue::{EntryHash, OverdueChanges};
 use crate::engine::backup::pagers::copies::Copies;
 use crate::engine::backup::pagers::flags::PagingFlags;
@@ -48,9 +48,9 @@ pub struct Confirmer {
     routings: Vec<Routing>,
     configs: Configs,
     paging: Arc<Paging>,
-    ends: Ends,
+    stale_guard: StaleEntryGuard,
     /// What the fallback had stored when the round began, if there is one that confirms.
-    stored: Option<(Copies, Arc<Ends>)>,
+    stored: Option<(Copies, Arc<StaleEntryGuard>)>,
     stored_failing: FailingPagers,
     /// See [`Self::recall_failing`].
     recalled: Vec<FailingPager>,
@@ -75,7 +75,7 @@ impl Confirmer {
             routings: Vec::new(),
             configs: Configs::default(),
             paging: Arc::new(paging),
-            ends: Ends::default(),
+            stale_guard: StaleEntryGuard::default(),
             stored: None,
             stored_failing: FailingPagers::new(),
             recalled: Vec::new(),
@@ -111,7 +111,7 @@ impl Confirmer {
             // The clock was set back, so no remembered time holds.
             self.entries.clear();
             self.facts = FactReader::default();
-            self.ends = Ends::default();
+            self.stale_guard = StaleEntryGuard::default();
             (self.clock.running_since, self.clock.jumped_at) = (now, now);
         } else if !self.entries.is_empty() && forwarded.running_since > self.clock.running_since {
             self.clock.jumped_at = forwarded.running_since;
@@ -124,10 +124,10 @@ impl Confirmer {
 
         // Only the first round restores these. Later ones know at least what is stored.
         if self.stored.is_none()
-            && let Some((copies, ends)) = &forwarded.stored
+            && let Some((copies, stale_guard)) = &forwarded.stored
         {
             self.configs.copies = copies.clone();
-            self.ends = Ends::clone(ends);
+            self.stale_guard = StaleEntryGuard::clone(stale_guard);
         }
         self.stored = forwarded.stored;
         self.stored_failing = forwarded.failing;
@@ -186,7 +186,7 @@ impl Confirmer {
         let routings = self.entries.values_mut().map(|entry| entry.update_routing(self.clock));
         let before = std::mem::replace(&mut self.routings, routings.collect());
         let has_new_copy = self.update_paging();
-        self.update_ends();
+        self.update_stale_guard();
 
         let is_same = |(old, new): (&Routing, &Routing)| {
             (old.rules.set, &old.plans) == (new.rules.set, &new.plans)
@@ -197,7 +197,7 @@ impl Confirmer {
 
         let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
         for entry in self.entries.values_mut() {
-            entry.apply_logs(self.clock, pagers, is_reloaded, &mut self.ends);
+            entry.apply_logs(self.clock, pagers, is_reloaded, &mut self.stale_guard);
         }
         self.ask(Purpose::Paging)
     }
@@ -232,29 +232,29 @@ impl Confirmer {
         has_changed
     }
 
-    fn update_ends(&mut self) {
+    fn update_stale_guard(&mut self) {
         let mut known = HashSet::new();
         for (&set, entry) in &mut self.entries {
-            entry.logs.recall_replaced(set, &mut self.ends);
+            entry.logs.recall_replaced(set, &mut self.stale_guard);
             let firing = entry.alerts.values().map(|firing| firing.hash);
             let hashes = firing.chain(entry.logs.listed_as_firing());
-            known.extend(hashes.filter(|hash| self.ends.pauses.contains_key(hash)));
+            known.extend(hashes.filter(|hash| self.stale_guard.pauses.contains_key(hash)));
         }
 
         // A log that cannot be read may list any alert.
         if self.entries.values().all(Entry::has_read_every_log) {
-            self.ends.retain_pauses(&known);
+            self.stale_guard.retain_pauses(&known);
         }
-        self.ends.expire(&self.paging, self.clock);
+        self.stale_guard.expire(&self.paging, self.clock);
     }
 
     /// What the fallback has yet to store. `None` if that is nothing.
     fn evidence_changes(&self) -> Option<EvidenceChanges> {
-        let (copies, ends) = self.stored.as_ref()?;
+        let (copies, stale_guard) = self.stored.as_ref()?;
         let firings = self.entries.values().flat_map(|entry| entry.alerts.values());
         let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
-        let marks = marks::changes(firings.map(Box::as_ref), pagers);
-        let mut changes = EvidenceChanges { marks, ..EvidenceChanges::default() };
+        let last_seen = last_seen::changes(firings.map(Box::as_ref), pagers);
+        let mut changes = EvidenceChanges { last_seen, ..EvidenceChanges::default() };
 
         for (&set, entry) in &self.entries {
             for (&id, firing) in &entry.alerts {
@@ -276,7 +276,7 @@ impl Confirmer {
         if *copies != self.configs.copies {
             changes.copies = Some(self.configs.copies.clone());
         }
-        changes.compare_ends(ends, &self.ends);
+        changes.compare_stale_guard(stale_guard, &self.stale_guard);
         if changes == EvidenceChanges::default() { None } else { Some(changes) }
     }
 

@@ -8,18 +8,18 @@ use smol_str::SmolStr;
 use super::clock::Clock;
 use super::decision::{Decision, PagerHealth};
 use super::expectation::{Expectations, muted_routes, normal_deadline};
-use super::firing::{ForwardedFiring, Stage};
+use super::firing::{ForwardedFiring, RoundPass};
 use super::forwarded::ForwardedEntry;
 use super::groups::{Groups, OpenGroup};
 use super::listing::answers::{ListedAlert, Purpose, Question, alertname};
 use super::listing::copied_mutes::CopiedRules;
 use super::logs::Logs;
-use super::pagers::{Failure, PagerRouting, Routing};
+use super::pagers::{PagerRouting, ReadFailure, Routing};
 use super::round::Round;
 use super::source::{Reading, Source};
 use super::unknown::{NoLog, UnknownReason};
-use crate::engine::backup::failing::health::{EntryHealth, Routed};
-use crate::engine::backup::fallback::evidence::Ends;
+use crate::engine::backup::failing::health::{EntryHealth, RoutedIntegration};
+use crate::engine::backup::fallback::evidence::StaleEntryGuard;
 use crate::engine::report::Report;
 use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
 use crate::engine::routing::plan::Plan;
@@ -141,7 +141,7 @@ impl Entry {
     }
 
     /// Set if no Alertmanager can be read.
-    pub(super) fn failure(&self) -> Option<Failure> {
+    pub(super) fn failure(&self) -> Option<ReadFailure> {
         let url = self.url();
         match self.sources.get(&url) {
             Some(source) => Some((url, source.error.as_ref()?.text())),
@@ -168,7 +168,7 @@ impl Entry {
         clock: Clock,
         pagers: PagerRouting<'_>,
         is_reloaded: bool,
-        ends: &mut Ends,
+        stale_guard: &mut StaleEntryGuard,
     ) {
         let round = Round::new(&self.sources, clock);
         let muted_before =
@@ -180,10 +180,10 @@ impl Entry {
 
         for firing in self.alerts.values_mut() {
             let may_have_moved = firing.is_firing() && (is_reloaded || !firing.is_routed);
-            if may_have_moved || firing.subjects.is_empty() {
+            if may_have_moved || firing.deliveries.is_empty() {
                 firing.route(&self.plans, pagers, &mut self.expectations, &round);
             }
-            ends.track_pauses(firing, &round);
+            stale_guard.track_pauses(firing, &round);
         }
 
         // Without any log, the entries that confirm alerts would seem to have been replaced.
@@ -253,7 +253,7 @@ impl Entry {
     ) {
         self.report_reads(clock, decision);
 
-        let mut stage = Stage {
+        let mut pass = RoundPass {
             purpose,
             round: Round::new(&self.sources, clock),
             pagers,
@@ -264,7 +264,7 @@ impl Entry {
             entry_failure: self.failure(),
         };
         if purpose == Purpose::Paging {
-            self.prepare(&mut stage);
+            self.prepare(&mut pass);
             for firing in self.alerts.values_mut().filter(|firing| !firing.is_firing()) {
                 firing.states = Arc::default();
             }
@@ -275,18 +275,18 @@ impl Entry {
                 continue;
             }
 
-            let states = firing.conclude(&stage);
+            let states = firing.conclude(&pass);
             firing.report_changes(&states, decision);
             if *firing.states != *states {
                 firing.states = states.into();
             }
-            if let Some(due_at) = firing.due_at(&stage) {
+            if let Some(due_at) = firing.due_at(&pass) {
                 self.due_at = Some(self.due_at.unwrap_or(due_at).min(due_at));
             }
         }
 
         // An overdue alert counts against its pager only if no unread log could confirm it.
-        if purpose == Purpose::Paging && stage.round.has_logs() {
+        if purpose == Purpose::Paging && pass.round.has_logs() {
             self.note_overdue();
         }
     }
@@ -305,27 +305,28 @@ impl Entry {
     }
 
     /// Adds what takes a pass over all alerts, if the result can matter.
-    fn prepare(&self, stage: &mut Stage<'_>) {
+    fn prepare(&self, pass: &mut RoundPass<'_>) {
         let mut alerts = self.alerts.values();
         let needs_groups =
-            alerts.any(|it| it.subjects.iter().any(|at| it.may_expose_pager(at, stage)));
+            alerts.any(|it| it.deliveries.iter().any(|at| it.may_expose_pager(at, pass)));
 
         for (&id, firing) in &self.alerts {
             if needs_groups {
-                firing.occupy_groups(stage);
+                firing.occupy_groups(pass);
             }
             let has_timed_out = firing.forwarded.alert.timeout && !firing.forwarded.is_valid;
             if !self.unlisted.is_empty() && firing.is_firing() && !has_timed_out {
-                stage.copied.add_source(id, &firing.forwarded.alert, &firing.labels);
+                pass.copied.add_source(id, &firing.forwarded.alert, &firing.labels);
             }
         }
     }
 
     fn note_overdue(&mut self) {
-        for tracked in self.alerts.values().filter(|it| it.is_firing()).flat_map(|it| &it.subjects)
+        for delivery in
+            self.alerts.values().filter(|it| it.is_firing()).flat_map(|it| &it.deliveries)
         {
-            if let Some(pager) = tracked.expected.integration()
-                && tracked.suggests_failure()
+            if let Some(pager) = delivery.expected.integration()
+                && delivery.suggests_failure()
             {
                 self.health.note_overdue(pager);
             }
@@ -360,7 +361,7 @@ fn routed<'a>(
     logs: &Logs,
     pagers: PagerRouting<'_>,
     round: &Round<'_>,
-) -> BTreeMap<&'a IntegrationId, Routed> {
+) -> BTreeMap<&'a IntegrationId, RoutedIntegration> {
     let mut all = BTreeMap::new();
     for plan in plans {
         let statuses = round.sources.iter().map(|(_, source)| source.status.as_ref()).enumerate();
@@ -371,11 +372,11 @@ fn routed<'a>(
             let Some(receiver) = plan.receiver(&route.options.receiver) else { continue };
             let deadline = normal_deadline(&route.options, round.fallback_after);
             for (id, sends_resolved) in &receiver.integrations {
-                let known = all.entry(id).or_insert_with(|| Routed {
+                let known = all.entry(id).or_insert_with(|| RoutedIntegration {
                     is_pager: pagers.paging.is_pager(id),
                     sends_resolved: true,
                     deadline,
-                    logged_at: logs.deliveries.get(id).copied().unwrap_or_default(),
+                    logged_at: logs.last_deliveries.get(id).copied().unwrap_or_default(),
                     senders: BTreeSet::new(),
                 });
                 known.sends_resolved &= *sends_resolved;

@@ -7,22 +7,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::deadline::{DeadlineKind, delivery_time};
-use super::evidence::{Kind, Mention};
+use super::delivery::{ExpectedDelivery, ListingEvidence};
 use super::expectation::{Expectation, Expectations, expected};
 use super::forwarded::ForwardedAlert;
 use super::groups::Groups;
 use super::groups::schedule::Schedule;
 use super::listing::answers::Purpose;
 use super::listing::copied_mutes::CopiedRules;
-use super::pagers::{Failure, PagerRouting};
+use super::listing_summary::{ListingSummary, Unmuted};
+use super::log_evidence::{LogMention, MentionKind};
+use super::pagers::{PagerRouting, ReadFailure};
 use super::round::Round;
 use super::source::Finding;
 use super::state::Role;
-use super::survey::{Survey, Unmuted};
-use super::tracked::{Answer, Tracked};
 use crate::engine::backup::failing::health::{EntryHealth, IntegrationHealth};
-use crate::engine::backup::failing::without_log::Tally;
-use crate::engine::backup::fallback::evidence::{AtPager, Mark};
+use crate::engine::backup::failing::without_log::CountedResults;
+use crate::engine::backup::fallback::evidence::{AtPager, LastSeen};
 use crate::engine::dispatch::nflog::alert_hash;
 use crate::engine::routing::plan::Plan;
 use crate::model::{
@@ -55,14 +55,14 @@ pub(super) struct ForwardedFiring {
     /// Whether it has been routed since it began.
     pub(super) is_routed: bool,
     /// Sorted by subject. Empty until an Alertmanager's configuration is known.
-    pub(super) subjects: Box<[Tracked]>,
+    pub(super) deliveries: Box<[ExpectedDelivery]>,
     /// As of the last round.
     pub(super) states: Arc<[Confirmation]>,
 }
 
 /// What the alerts of an entry share once the questions with one purpose are answered.
 #[derive(Debug)]
-pub(super) struct Stage<'a> {
+pub(super) struct RoundPass<'a> {
     pub(super) purpose: Purpose,
     pub(super) round: Round<'a>,
     pub(super) pagers: PagerRouting<'a>,
@@ -72,7 +72,7 @@ pub(super) struct Stage<'a> {
     /// The push URL that stands for the entry.
     pub(super) entry_url: Arc<str>,
     /// Set if none of its Alertmanagers can be read.
-    pub(super) entry_failure: Option<Failure>,
+    pub(super) entry_failure: Option<ReadFailure>,
 }
 
 impl ForwardedFiring {
@@ -84,12 +84,12 @@ impl ForwardedFiring {
             labels,
             seen_firing_at: Timestamp::ZERO,
             pause: None,
-            is_routed_otherwise: forwarded.mark == Some(Mark::RoutedOtherwise),
+            is_routed_otherwise: forwarded.last_seen == Some(LastSeen::RoutedOtherwise),
             was_paged: false,
             is_unread: true,
             purpose: None,
             is_routed: false,
-            subjects: Box::default(),
+            deliveries: Box::default(),
             states: Arc::default(),
             forwarded,
         }
@@ -105,11 +105,11 @@ impl ForwardedFiring {
         }
 
         let ended_at = self.forwarded.alert.ends_at.min(alert.accepted_at);
-        let mut subjects = std::mem::take(&mut self.subjects);
-        for tracked in &mut subjects {
-            tracked.refire(ended_at, &alert, round);
+        let mut deliveries = std::mem::take(&mut self.deliveries);
+        for delivery in &mut deliveries {
+            delivery.refire(ended_at, &alert, round);
         }
-        *self = Self { subjects, ..Self::new(alert, self.labels.clone()) };
+        *self = Self { deliveries, ..Self::new(alert, self.labels.clone()) };
     }
 
     pub(super) fn is_firing(&self) -> bool {
@@ -131,11 +131,11 @@ impl ForwardedFiring {
         let is_misrouted = pagers.is_misrouted(plans, &self.labels, &self.forwarded.alert.labels);
         let expected = expected(plans, &self.labels, is_misrouted, shared, round.began_at);
         self.is_routed = true;
-        if self.subjects.iter().map(|tracked| &tracked.expected).eq(&expected) {
+        if self.deliveries.iter().map(|delivery| &delivery.expected).eq(&expected) {
             return;
         }
 
-        if self.subjects.is_empty() {
+        if self.deliveries.is_empty() {
             self.track_first_routes(expected, round);
             self.recall_page(pagers, round);
         } else {
@@ -154,20 +154,22 @@ impl ForwardedFiring {
         // restart would withdraw the fallback's page.
         let is_located = expected.iter().any(|it| stored_at(it).is_some_and(|at| at.is_overdue));
 
-        let mut subjects = Vec::with_capacity(expected.len());
+        let mut deliveries = Vec::with_capacity(expected.len());
         for expected in expected {
             let stored = stored_at(&expected);
             let is_overdue =
                 forwarded.is_overdue && (!is_located || stored.is_some_and(|it| it.is_overdue));
-            let mut tracked = Tracked::new(expected, forwarded.accepted_at, since, is_overdue);
+            let mut delivery =
+                ExpectedDelivery::new(expected, forwarded.accepted_at, since, is_overdue);
             if let Some(stored) = stored {
-                tracked.tally = stored.tally;
+                delivery.counted = stored.counted;
             } else {
-                tracked.tally.has_success = matches!(forwarded.mark, Some(Mark::NoFailureSeen(_)));
+                delivery.counted.has_success =
+                    matches!(forwarded.last_seen, Some(LastSeen::NoFailureSeen(_)));
             }
-            subjects.push(tracked);
+            deliveries.push(delivery);
         }
-        self.subjects = subjects.into();
+        self.deliveries = deliveries.into();
     }
 
     /// Replaces the subjects. Those that remain keep their evidence, and every deadline restarts.
@@ -175,26 +177,29 @@ impl ForwardedFiring {
         // A reload delivers nothing, so an overdue alert is overdue at its new subjects too.
         let is_overdue = self.is_overdue() == Some(true);
         let accepted_at = self.forwarded.accepted_at;
-        let mut old = std::mem::take(&mut self.subjects).into_vec();
+        let mut old = std::mem::take(&mut self.deliveries).into_vec();
 
-        let mut subjects = Vec::with_capacity(expected.len());
+        let mut deliveries = Vec::with_capacity(expected.len());
         for expected in expected {
             let known = old.iter().position(|old| old.expected.subject == expected.subject);
-            let mut tracked = match known {
+            let mut delivery = match known {
                 Some(position) => old.swap_remove(position),
-                None => {
-                    Tracked::new(Arc::clone(&expected), accepted_at, round.began_at, is_overdue)
-                }
+                None => ExpectedDelivery::new(
+                    Arc::clone(&expected),
+                    accepted_at,
+                    round.began_at,
+                    is_overdue,
+                ),
             };
-            tracked.reroute(expected, round);
-            subjects.push(tracked);
+            delivery.reroute(expected, round);
+            deliveries.push(delivery);
         }
-        self.subjects = subjects.into();
+        self.deliveries = deliveries.into();
     }
 
     /// Confirms a firing that was paged before tocsin's startup. The log may since have lost that.
     fn recall_page(&mut self, pagers: PagerRouting<'_>, round: &Round<'_>) {
-        let Some(Mark::Paged(at)) = self.forwarded.mark else { return };
+        let Some(LastSeen::Paged(at)) = self.forwarded.last_seen else { return };
         let accepted_at = self.forwarded.accepted_at;
         let is_restored = accepted_at.is_zero();
         // An earlier firing's page must not stand in for this one's.
@@ -203,11 +208,11 @@ impl ForwardedFiring {
         }
 
         let url = round.sources.first().map_or_else(Arc::default, |(url, _)| Arc::clone(url));
-        for tracked in &mut self.subjects {
+        for delivery in &mut self.deliveries {
             let labels = &self.forwarded.alert.labels;
-            if role(&tracked.expected.subject, labels, pagers) == Role::Pager {
-                let mention = Mention { url: Arc::clone(&url), at, kind: Kind::Notified };
-                tracked.observe(mention, true, accepted_at, round);
+            if role(&delivery.expected.subject, labels, pagers) == Role::Pager {
+                let mention = LogMention { url: Arc::clone(&url), at, kind: MentionKind::Notified };
+                delivery.observe(mention, true, accepted_at, round);
             }
         }
     }
@@ -219,11 +224,13 @@ impl ForwardedFiring {
         }
 
         let pushed_at = self.forwarded.alert.updated_at.max(self.forwarded.accepted_at);
-        self.subjects.iter().filter_map(Tracked::resolved_at).any(|at| at > pushed_at)
+        self.deliveries.iter().filter_map(ExpectedDelivery::resolved_at).any(|at| at > pushed_at)
     }
 
-    pub(super) fn at(&mut self, integration: &IntegrationId) -> Option<&mut Tracked> {
-        self.subjects.iter_mut().find(|tracked| tracked.expected.integration() == Some(integration))
+    pub(super) fn at(&mut self, integration: &IntegrationId) -> Option<&mut ExpectedDelivery> {
+        self.deliveries
+            .iter_mut()
+            .find(|delivery| delivery.expected.integration() == Some(integration))
     }
 
     /// Decides whether, and why, this round asks the Alertmanagers if they mute the alert.
@@ -234,13 +241,13 @@ impl ForwardedFiring {
         round: &Round<'_>,
     ) {
         self.purpose = None;
-        for tracked in &mut self.subjects {
-            tracked.prepare(&self.labels, health.of(tracked.expected.integration()), round);
-            if !tracked.is_asking {
+        for delivery in &mut self.deliveries {
+            delivery.prepare(&self.labels, health.of(delivery.expected.integration()), round);
+            if !delivery.is_asking {
                 continue;
             }
 
-            match role(&tracked.expected.subject, &self.forwarded.alert.labels, pagers) {
+            match role(&delivery.expected.subject, &self.forwarded.alert.labels, pagers) {
                 Role::Pager | Role::MissingPager => self.purpose = Some(Purpose::Paging),
                 Role::NotPager | Role::Nobody => {
                     self.purpose = self.purpose.or(Some(Purpose::Views))
@@ -250,83 +257,83 @@ impl ForwardedFiring {
     }
 
     /// When the counters could first show that a pager has failed to deliver it.
-    pub(super) fn due_at(&self, stage: &Stage<'_>) -> Option<Timestamp> {
+    pub(super) fn due_at(&self, pass: &RoundPass<'_>) -> Option<Timestamp> {
         let labels = &self.forwarded.alert.labels;
-        let due = self.subjects.iter().filter_map(|tracked| {
-            let at = tracked.due_at(&stage.round)?;
-            let id = tracked.expected.integration()?;
+        let due = self.deliveries.iter().filter_map(|delivery| {
+            let at = delivery.due_at(&pass.round)?;
+            let id = delivery.expected.integration()?;
             let is_watched =
-                stage.health.of(Some(id))?.is_counted() && stage.pagers.is_pager(id, labels);
+                pass.health.of(Some(id))?.is_counted() && pass.pagers.is_pager(id, labels);
             is_watched.then_some(at)
         });
         due.min()
     }
 
     /// The states once the questions with one purpose are answered.
-    pub(super) fn conclude(&mut self, stage: &Stage<'_>) -> Vec<Confirmation> {
-        self.was_paged |= self.forwarded.mark.is_some_and(Mark::counts_as_paged);
-        let mut states = Vec::with_capacity(self.subjects.len());
-        if self.subjects.is_empty()
-            && let Some((url, reason)) = stage.entry_failure.clone()
+    pub(super) fn conclude(&mut self, pass: &RoundPass<'_>) -> Vec<Confirmation> {
+        self.was_paged |= self.forwarded.last_seen.is_some_and(LastSeen::counts_as_paged);
+        let mut states = Vec::with_capacity(self.deliveries.len());
+        if self.deliveries.is_empty()
+            && let Some((url, reason)) = pass.entry_failure.clone()
         {
             let state = ConfirmationState::Unknown(reason);
             states.push(Confirmation::new(url, ConfirmationSubject::Alert, state));
         }
 
-        let sources = stage.round.sources.iter();
+        let sources = pass.round.sources.iter();
         let listed = sources.filter_map(|(_, it)| it.routes_otherwise(&self.labels, self.hash));
         self.is_routed_otherwise = listed.max().unwrap_or(self.is_routed_otherwise);
 
-        let mut subjects = std::mem::take(&mut self.subjects);
-        for tracked in &mut subjects {
-            let is_for_views = tracked.is_asking && self.purpose == Some(Purpose::Views);
+        let mut deliveries = std::mem::take(&mut self.deliveries);
+        for delivery in &mut deliveries {
+            let is_for_views = delivery.is_asking && self.purpose == Some(Purpose::Views);
             let purpose = if is_for_views { Purpose::Views } else { Purpose::Paging };
-            if purpose == stage.purpose {
-                states.push(self.advance(tracked, stage));
+            if purpose == pass.purpose {
+                states.push(self.advance(delivery, pass));
             } else {
                 // The other stage of the round advances it.
-                let subject = &tracked.expected.subject;
+                let subject = &delivery.expected.subject;
                 states.extend(self.states.iter().find(|it| it.subject == *subject).cloned());
             }
         }
-        self.subjects = subjects;
+        self.deliveries = deliveries;
         states
     }
 
     /// Ends the round for one subject.
-    fn advance(&mut self, tracked: &mut Tracked, stage: &Stage<'_>) -> Confirmation {
-        let subject = tracked.expected.subject.clone();
-        let role = role(&subject, &self.forwarded.alert.labels, stage.pagers);
+    fn advance(&mut self, delivery: &mut ExpectedDelivery, pass: &RoundPass<'_>) -> Confirmation {
+        let subject = delivery.expected.subject.clone();
+        let role = role(&subject, &self.forwarded.alert.labels, pass.pagers);
         let deadline_kind =
-            |it: &Tracked, listed: &Unmuted| self.deadline_kind(it, role, listed, stage);
-        let answer = tracked.is_asking.then(|| {
-            let survey = self.survey(&subject, stage);
+            |it: &ExpectedDelivery, listed: &Unmuted| self.deadline_kind(it, role, listed, pass);
+        let answer = delivery.is_asking.then(|| {
+            let summary = self.summarize_listings(&subject, pass);
             let receiver = subject.integration().map(|id| &*id.receiver);
-            let is_mute_stale = matches!(survey, Survey::Muted(_, UpstreamMute::Time(_)))
-                && stage.copied.mute(&self.labels, receiver, stage.round.began_at).is_none();
-            Answer {
-                survey,
+            let is_mute_stale = matches!(summary, ListingSummary::Muted(_, UpstreamMute::Time(_)))
+                && pass.copied.mute(&self.labels, receiver, pass.round.began_at).is_none();
+            ListingEvidence {
+                summary,
                 is_mute_stale,
                 resolved_for: self.resolved_for(),
                 deadline_kind: &deadline_kind,
             }
         });
 
-        let (state, url) = tracked.advance(role, &self.forwarded, answer, &stage.round);
+        let (state, url) = delivery.advance(role, &self.forwarded, answer, &pass.round);
         self.was_paged |=
             role == Role::Pager && matches!(state, ConfirmationState::Confirmed { .. });
 
-        let url = url.unwrap_or_else(|| Arc::clone(&stage.entry_url));
-        self.with_failures(Confirmation::new(url, subject, state), tracked, stage)
+        let url = url.unwrap_or_else(|| Arc::clone(&pass.entry_url));
+        self.with_failures(Confirmation::new(url, subject, state), delivery, pass)
     }
 
     /// Which deadline applies to an alert that no Alertmanager mutes.
     fn deadline_kind(
         &self,
-        tracked: &Tracked,
+        delivery: &ExpectedDelivery,
         role: Role,
         listed: &Unmuted,
-        stage: &Stage<'_>,
+        pass: &RoundPass<'_>,
     ) -> DeadlineKind {
         // A restarted Alertmanager may mute the alert as soon as it has it again.
         if listed.starts_at.is_none() && !self.forwarded.is_abandoned() {
@@ -334,8 +341,8 @@ impl ForwardedFiring {
         }
 
         match role {
-            Role::Pager if self.is_pager_failing(tracked, listed, stage) => {
-                DeadlineKind::FailingPager { noticed_at: stage.round.began_at }
+            Role::Pager if self.is_pager_failing(delivery, listed, pass) => {
+                DeadlineKind::FailingPager { noticed_at: pass.round.began_at }
             }
             Role::MissingPager => {
                 // A firing from before tocsin's startup may have been paged.
@@ -347,46 +354,51 @@ impl ForwardedFiring {
     }
 
     /// Returns true if the pager is known to fail, or this alert shows that it does.
-    fn is_pager_failing(&self, tracked: &Tracked, listed: &Unmuted, stage: &Stage<'_>) -> bool {
-        let Stage { groups, round, health, .. } = stage;
-        let expected = &*tracked.expected;
+    fn is_pager_failing(
+        &self,
+        delivery: &ExpectedDelivery,
+        listed: &Unmuted,
+        pass: &RoundPass<'_>,
+    ) -> bool {
+        let RoundPass { groups, round, health, .. } = pass;
+        let expected = &*delivery.expected;
         let Some(pager) = health.of(expected.integration()) else { return false };
 
         // The pager has worked while the alert waited, so an early page could be a duplicate.
-        if tracked.has_seen_delivery(pager, round) {
+        if delivery.has_seen_delivery(pager, round) {
             return false;
         }
-        if pager.is_failing() || self.has_missed_flush(tracked, pager, stage) {
+        if pager.is_failing() || self.has_missed_flush(delivery, pager, pass) {
             return true;
         }
 
         let accepted_at = self.forwarded.accepted_at;
-        self.may_expose_pager(tracked, stage)
+        self.may_expose_pager(delivery, pass)
             && groups.is_first_in_group(&self.labels, expected, accepted_at, listed, round)
     }
 
     /// Returns true if a suspect pager has not delivered the alert after its open group's flush.
     fn has_missed_flush(
         &self,
-        tracked: &Tracked,
+        delivery: &ExpectedDelivery,
         pager: &IntegrationHealth,
-        stage: &Stage<'_>,
+        pass: &RoundPass<'_>,
     ) -> bool {
-        let round = &stage.round;
+        let round = &pass.round;
         // A flush can be mispredicted, and a broken chat keeps a working pager suspect for weeks.
         if !pager.counts_only_pagers() || !round.has_logs() {
             return false;
         }
 
         // `failed_at` leaves out another pager's requests that succeeded on a retry.
-        let since = tracked.deadline.stored_start();
+        let since = delivery.deadline.stored_start();
         let has_failed = pager.suspected_at() > Some(since) && pager.failed_at > since;
         if !has_failed && !pager.may_have_stalled(since) {
             return false;
         }
 
-        let Some(id) = tracked.expected.integration() else { return false };
-        let Some((group, interval)) = stage.groups.open_group(&self.labels, id) else {
+        let Some(id) = delivery.expected.integration() else { return false };
+        let Some((group, interval)) = pass.groups.open_group(&self.labels, id) else {
             return false;
         };
         if group.schedule(self.fired_at, interval, pager, round) != Schedule::Known {
@@ -401,59 +413,74 @@ impl ForwardedFiring {
 
     /// Returns true if the pager is suspect, and the failure may be this alert's notification. If
     /// the alert is the first of its group, it then gets a failing pager's deadline.
-    pub(super) fn may_expose_pager(&self, tracked: &Tracked, stage: &Stage<'_>) -> bool {
-        let Some(pager) = stage.health.of(tracked.expected.integration()) else { return false };
+    pub(super) fn may_expose_pager(
+        &self,
+        delivery: &ExpectedDelivery,
+        pass: &RoundPass<'_>,
+    ) -> bool {
+        let Some(pager) = pass.health.of(delivery.expected.integration()) else { return false };
         let accepted_at = self.forwarded.accepted_at;
         let is_suspect = pager.suspected_at() > Some(accepted_at)
-            || pager.may_have_stalled(accepted_at + tracked.expected.group_wait);
-        !stage.round.by_counters
+            || pager.may_have_stalled(accepted_at + delivery.expected.group_wait);
+        !pass.round.by_counters
             && !pager.is_failing()
             && is_suspect
             && self.is_firing()
-            && tracked.is_waiting()
-            && !tracked.deadline.has_restarted(accepted_at, &stage.round)
+            && delivery.is_waiting()
+            && !delivery.deadline.has_restarted(accepted_at, &pass.round)
     }
 
     /// Notes until when the alert kept its groups alive, so that a later alert is not the first.
-    pub(super) fn occupy_groups(&self, stage: &mut Stage<'_>) {
-        for tracked in &self.subjects {
-            let Some(id) = tracked.expected.integration() else { continue };
-            if !stage.pagers.is_pager(id, &self.forwarded.alert.labels) {
+    pub(super) fn occupy_groups(&self, pass: &mut RoundPass<'_>) {
+        for delivery in &self.deliveries {
+            let Some(id) = delivery.expected.integration() else { continue };
+            if !pass.pagers.is_pager(id, &self.forwarded.alert.labels) {
                 continue;
             }
 
             let until = if self.is_firing() {
-                stage.round.began_at
-            } else if tracked.leaves_group_waiting(self.forwarded.alert.ends_at) {
+                pass.round.began_at
+            } else if delivery.leaves_group_waiting(self.forwarded.alert.ends_at) {
                 self.forwarded.alert.ends_at
             } else {
                 continue;
             };
-            stage.groups.occupy(&self.labels, id, tracked.in_group_since, until);
+            pass.groups.occupy(&self.labels, id, delivery.in_group_since, until);
         }
     }
 
-    fn survey(&self, subject: &ConfirmationSubject, stage: &Stage<'_>) -> Survey {
+    fn summarize_listings(
+        &self,
+        subject: &ConfirmationSubject,
+        pass: &RoundPass<'_>,
+    ) -> ListingSummary {
         let receiver = subject.integration().map(|id| &*id.receiver);
-        let copied = || self.copied_finding(subject, stage);
-        let mut survey = Survey::take(&self.labels, self.hash, receiver, copied, &stage.round);
+        let copied = || self.copied_finding(subject, pass);
+        let mut summary =
+            ListingSummary::of(&self.labels, self.hash, receiver, copied, &pass.round);
         if *subject == ConfirmationSubject::Pager
-            && let Some(other_entry) = stage.pagers.unknown_entry(&self.forwarded.alert.labels)
+            && let Some(other_entry) = pass.pagers.unknown_entry(&self.forwarded.alert.labels)
         {
-            survey.doubt(other_entry);
+            summary.doubt(other_entry);
         }
 
-        match survey {
+        match summary {
             // All Alertmanagers of the entry are down.
-            Survey::NoEvidence(None) => Survey::NoEvidence(stage.entry_failure.clone()),
-            survey => survey,
+            ListingSummary::NoEvidence(None) => {
+                ListingSummary::NoEvidence(pass.entry_failure.clone())
+            }
+            summary => summary,
         }
     }
 
     /// What the copied rules show, if they may stand in for a listing of the alert.
-    fn copied_finding(&self, subject: &ConfirmationSubject, stage: &Stage<'_>) -> Option<Finding> {
+    fn copied_finding(
+        &self,
+        subject: &ConfirmationSubject,
+        pass: &RoundPass<'_>,
+    ) -> Option<Finding> {
         // The copy cannot see another Prometheus's inhibitor, so it needs a reason for doubt.
-        let pager = stage.health.of(subject.integration());
+        let pager = pass.health.of(subject.integration());
         let has_failure = pager.is_some_and(|it| it.is_failing() || it.suspected_at().is_some());
         let is_misrouted = *subject == ConfirmationSubject::Pager;
         if !has_failure && !is_misrouted {
@@ -461,7 +488,7 @@ impl ForwardedFiring {
         }
 
         let receiver = subject.integration().map(|id| &*id.receiver);
-        if let Some(mute) = stage.copied.mute(&self.labels, receiver, stage.round.began_at) {
+        if let Some(mute) = pass.copied.mute(&self.labels, receiver, pass.round.began_at) {
             return Some(Finding::Muted(mute));
         }
         let starts_at = self.forwarded.alert.starts_at;
@@ -470,17 +497,17 @@ impl ForwardedFiring {
 
     /// What the fallback should store about its pagers. `None` while they are unknown.
     pub(super) fn to_store(&self, pagers: PagerRouting<'_>) -> Option<Box<[AtPager]>> {
-        if self.subjects.is_empty() {
+        if self.deliveries.is_empty() {
             return None;
         }
 
         let mut all = Vec::new();
-        for tracked in &self.subjects {
-            let Some(pager) = tracked.expected.integration() else { continue };
-            let (is_overdue, tally) = (tracked.is_overdue(), tracked.tally);
-            let has_state = is_overdue || tally != Tally::default();
+        for delivery in &self.deliveries {
+            let Some(pager) = delivery.expected.integration() else { continue };
+            let (is_overdue, counted) = (delivery.is_overdue(), delivery.counted);
+            let has_state = is_overdue || counted != CountedResults::default();
             if has_state && pagers.is_pager(pager, &self.forwarded.alert.labels) {
-                all.push(AtPager { pager: pager.clone(), is_overdue, tally });
+                all.push(AtPager { pager: pager.clone(), is_overdue, counted });
             }
         }
         Some(all.into())
@@ -488,7 +515,7 @@ impl ForwardedFiring {
 
     /// `None` while its receivers are unknown.
     pub(super) fn is_overdue(&self) -> Option<bool> {
-        if self.subjects.is_empty() {
+        if self.deliveries.is_empty() {
             return None;
         }
         Some(self.states.iter().any(|known| known.state.strands()))

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::acceptances::EntryAcceptances;
 use crate::engine::backup::failing::summary::FailingPagers;
-use crate::engine::backup::fallback::evidence::{AtPager, Ends, Mark};
+use crate::engine::backup::fallback::evidence::{AtPager, LastSeen, StaleEntryGuard};
 use crate::engine::backup::fallback::overdue::{EntryHash, OverdueChanges};
 use crate::engine::backup::outcome::open::{FiringKey, OpenFiring};
 use crate::engine::backup::pagers::copies::Copies;
@@ -26,7 +26,7 @@ pub struct Forwarded {
     /// What the fallback treats as overdue.
     pub(super) overdue: Vec<(AlertId, EntryHash)>,
     /// What the fallback has stored. `None` if there is none that confirms.
-    pub(super) stored: Option<(Copies, Arc<Ends>)>,
+    pub(super) stored: Option<(Copies, Arc<StaleEntryGuard>)>,
     pub(super) failing: FailingPagers,
     /// The firings whose facts can still change, sorted, each with its labels.
     pub(super) open: Vec<(FiringKey, OpenFiring, LabelSet)>,
@@ -58,7 +58,7 @@ pub(super) struct ForwardedAlert {
     /// Whether it has ended by an explicit resolve, or by a timeout that the fallback would report.
     pub(super) has_ended: bool,
     /// What the fallback has stored about the firing.
-    pub(super) mark: Option<Mark>,
+    pub(super) last_seen: Option<LastSeen>,
     pub(super) at_pagers: Arc<[AtPager]>,
 }
 
@@ -75,8 +75,8 @@ impl ForwardedAlert {
             return self.accepted_at;
         }
 
-        match self.mark {
-            Some(Mark::Waiting(since) | Mark::NoFailureSeen(since)) => since.min(startup),
+        match self.last_seen {
+            Some(LastSeen::Waiting(since) | LastSeen::NoFailureSeen(since)) => since.min(startup),
             _ => startup,
         }
     }
@@ -96,7 +96,7 @@ impl Engine {
             running_since: self.delivery.grace.started_at,
             entries: entries.map(|entry| self.forwarded_to(entry, now)).collect(),
             overdue: self.overdue().collect(),
-            stored: self.evidence().map(|it| (it.copies.clone(), Arc::clone(&it.ends))),
+            stored: self.evidence().map(|it| (it.copies.clone(), Arc::clone(&it.stale_guard))),
             failing: self.evidence().map(|it| it.failing.clone()).unwrap_or_default(),
         }
     }
@@ -177,7 +177,7 @@ impl Engine {
                 is_valid: now < stored.valid_until(),
                 is_awaited: self.is_awaited(stored),
                 has_ended,
-                mark: fallback.and_then(|fallback| fallback.evidence.mark(stored.id)),
+                last_seen: fallback.and_then(|fallback| fallback.evidence.last_seen(stored.id)),
                 at_pagers: at_pagers.cloned().unwrap_or_default(),
             });
         }

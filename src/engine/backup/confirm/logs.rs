@@ -5,13 +5,13 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::deadline;
-use super::evidence::{Kind, Mention, is_outdated};
 use super::expectation::group_labels;
 use super::firing::ForwardedFiring;
 use super::groups::LogActivity;
+use super::log_evidence::{LogMention, MentionKind, is_outdated};
 use super::round::Round;
 use super::unreceived::UnreceivedLog;
-use crate::engine::backup::fallback::evidence::Ends;
+use crate::engine::backup::fallback::evidence::StaleEntryGuard;
 use crate::engine::backup::fallback::overdue::EntryHash;
 use crate::engine::backup::pagers::paging::Paging;
 use crate::engine::dispatch::last_notification::LastNotification;
@@ -27,7 +27,7 @@ pub(super) struct Logs {
     /// The timestamp of each group's newest entry. A peer may still hold an older one.
     newest: HashMap<LogKey, Timestamp>,
     /// The timestamp of each integration's newest entry for a request that was really sent.
-    pub(super) deliveries: BTreeMap<IntegrationId, Timestamp>,
+    pub(super) last_deliveries: BTreeMap<IntegrationId, Timestamp>,
     /// Likewise, for one with a firing alert other than a dead man's switch.
     pub(super) last_pages: BTreeMap<IntegrationId, Timestamp>,
     pub(super) activity: LogActivity,
@@ -47,7 +47,7 @@ struct ReadEntry {
 }
 
 /// The alerts of an entry, sorted by their hash in the log. Relabelling can give two the same.
-struct Index<'a> {
+struct FiringsByHash<'a> {
     firings: Vec<&'a mut ForwardedFiring>,
 }
 
@@ -63,10 +63,10 @@ impl Logs {
         }
     }
 
-    /// Tells `ends` about this round's entries, and learns which of them were replaced long ago.
-    pub(super) fn recall_replaced(&mut self, set: EntryHash, ends: &mut Ends) {
+    /// Tells `stale_guard` about this round's entries, and learns which of them were replaced long ago.
+    pub(super) fn recall_replaced(&mut self, set: EntryHash, stale_guard: &mut StaleEntryGuard) {
         for (key, at) in self.read.keys() {
-            if let Some(replaced_at) = ends.replaced_at(set, key, *at) {
+            if let Some(replaced_at) = stale_guard.replaced_at(set, key, *at) {
                 self.newest.insert(key.clone(), replaced_at);
             }
         }
@@ -86,7 +86,7 @@ impl Logs {
         round: &Round<'_>,
     ) -> Vec<UpstreamNotification> {
         firings.sort_by_key(|firing| firing.hash);
-        let mut index = Index { firings };
+        let mut index = FiringsByHash { firings };
 
         let seen = std::mem::take(&mut self.newest);
         let read = std::mem::take(&mut self.read);
@@ -113,18 +113,18 @@ impl Logs {
 
         for firing in index.firings {
             firing.is_unread = false;
-            for tracked in &mut firing.subjects {
-                tracked.end_of_logs(round);
+            for delivery in &mut firing.deliveries {
+                delivery.end_of_logs(round);
             }
         }
         notifications
     }
 
-    /// Rebuilds `activity`, `deliveries` and `last_pages` from this round's entries.
+    /// Rebuilds `activity`, `last_deliveries` and `last_pages` from this round's entries.
     fn summarize(
         &mut self,
         read: &RoundEntries,
-        index: &Index<'_>,
+        index: &FiringsByHash<'_>,
         plans: &[Arc<Plan>],
         paging: &Paging,
     ) {
@@ -133,7 +133,7 @@ impl Logs {
         let switches: Vec<String> = switches.collect();
 
         self.last_pages.clear();
-        self.deliveries.clear();
+        self.last_deliveries.clear();
         self.activity = LogActivity::default();
         for ((key, at), (_, entry)) in read {
             // An Alertmanager acts on its own entry, even if a peer had a newer one.
@@ -141,7 +141,7 @@ impl Logs {
 
             // Without `send_resolved`, Alertmanager logs a resolve and sends nothing.
             if !entry.firing.is_empty() || sends_resolved(plans, &key.integration) {
-                let last = self.deliveries.entry(key.integration.clone()).or_default();
+                let last = self.last_deliveries.entry(key.integration.clone()).or_default();
                 *last = (*last).max(*at);
             }
 
@@ -154,7 +154,7 @@ impl Logs {
     }
 }
 
-impl Index<'_> {
+impl FiringsByHash<'_> {
     fn positions(&self, hash: u64) -> Range<usize> {
         self.firings.partition_point(|firing| firing.hash < hash)
             ..self.firings.partition_point(|firing| firing.hash <= hash)
@@ -200,19 +200,21 @@ impl Index<'_> {
             for position in self.positions(*hash) {
                 let firing = &mut *self.firings[position];
                 let kind = if !is_firing {
-                    Kind::Resolved
+                    MentionKind::Resolved
                 } else if at >= firing.fired_at {
-                    Kind::Notified
+                    MentionKind::Notified
                 } else {
-                    Kind::Earlier
+                    MentionKind::Earlier
                 };
                 let is_confirmed = observe(firing, &read, kind, round);
 
                 let is_unreported = read.is_new || firing.is_unread;
                 let is_news = match kind {
-                    Kind::Notified => is_unreported,
-                    Kind::Earlier | Kind::Outdated => is_confirmed && is_unreported,
-                    Kind::Resolved => read.is_new && at >= firing.fired_at.min(round.running_since),
+                    MentionKind::Notified => is_unreported,
+                    MentionKind::Earlier | MentionKind::Outdated => is_confirmed && is_unreported,
+                    MentionKind::Resolved => {
+                        read.is_new && at >= firing.fired_at.min(round.running_since)
+                    }
                 };
                 if is_news {
                     let list = if is_firing { &mut firing_alerts } else { &mut resolved_alerts };
@@ -224,8 +226,8 @@ impl Index<'_> {
 
         let first = &mut *self.firings[first_news?];
         let LogKey { group_key, integration } = read.key;
-        let tracked = first.at(&integration);
-        let sends_resolved = tracked.is_none_or(|tracked| tracked.expected.sends_resolved);
+        let delivery = first.at(&integration);
+        let sends_resolved = delivery.is_none_or(|delivery| delivery.expected.sends_resolved);
         Some(UpstreamNotification {
             url: read.url,
             at,
@@ -248,25 +250,25 @@ fn sends_resolved(plans: &[Arc<Plan>], integration: &IntegrationId) -> bool {
 fn observe(
     firing: &mut ForwardedFiring,
     read: &ReadEntry,
-    mut kind: Kind,
+    mut kind: MentionKind,
     round: &Round<'_>,
 ) -> bool {
     let (hash, resolved_for) = (firing.hash, firing.resolved_for());
     let is_before_pause = firing.pause.as_ref().is_some_and(|it| read.entry.timestamp < it.end);
     let accepted_at = firing.forwarded.accepted_at;
-    let Some(tracked) = firing.at(&read.key.integration) else { return false };
+    let Some(delivery) = firing.at(&read.key.integration) else { return false };
 
-    let length = deadline::length(&tracked.expected, round);
+    let length = deadline::length(&delivery.expected, round);
     let lists_others = read.entry.firing.iter().any(|other| *other != hash);
-    if kind == Kind::Earlier
+    if kind == MentionKind::Earlier
         && is_before_pause
-        && is_outdated(resolved_for, length, &tracked.expected, lists_others)
+        && is_outdated(resolved_for, length, &delivery.expected, lists_others)
     {
         // The old page must not confirm a new incident, or a lost page would go unnoticed.
-        kind = Kind::Outdated;
+        kind = MentionKind::Outdated;
     }
 
-    let mention = Mention { url: Arc::clone(&read.url), at: read.entry.timestamp, kind };
-    tracked.observe(mention, read.is_current, accepted_at, round);
-    tracked.is_confirmed(round)
+    let mention = LogMention { url: Arc::clone(&read.url), at: read.entry.timestamp, kind };
+    delivery.observe(mention, read.is_current, accepted_at, round);
+    delivery.is_confirmed(round)
 }

@@ -2,10 +2,10 @@
 //!
 //! The caller reads the Alertmanagers in rounds and passes what they report to a `Confirmer`. Its
 //! conclusions go to the engine, where the fallback acts on them and stores them for the next
-//! startup: the overdue alerts, and what `configs`, `marks` and `ends` keep.
+//! startup: the overdue alerts, and what `configs`, `last_seen` and `stale_entries` keep.
 //!
 //! A `Confirmer` has an `Entry` for each entry of `alertmanagers`. That has a `Source` for each
-//! Alertmanager, and a `ForwardedFiring` for each alert. A firing has one state machine, `Tracked`,
+//! Alertmanager, and a `ForwardedFiring` for each alert. A firing has one state machine, `ExpectedDelivery`,
 //! for each integration that should be notified of it.
 //!
 //! | Question | Module |
@@ -15,9 +15,9 @@
 //! | Which deadline applies to an alert? | `firing` |
 //! | Which alert shows that a shared series fails at its pager? | `groups` |
 //! | When do the counters stand in for the log? | `source` |
-//! | When does a log entry confirm a firing, even an entry that is older than it? | `evidence` |
+//! | When does a log entry confirm a firing, even an entry that is older than it? | `log_evidence` |
 //! | Which alerts are the Alertmanagers asked to list, even in a storm? | `listing` |
-//! | What do the Alertmanagers' lists of alerts show? | `survey` |
+//! | What do the Alertmanagers' lists of alerts show? | `listing_summary` |
 //! | Is the alert still firing? | `liveness` |
 //! | Which states does the history get? | `firing::reports` |
 //! | Which facts does its outcome rest on? | `facts` |
@@ -28,24 +28,24 @@ mod configs;
 mod confirmer;
 mod deadline;
 mod decision;
-mod ends;
+mod delivery;
 mod entry;
-mod evidence;
 mod expectation;
 mod facts;
 mod firing;
 mod forwarded;
 mod groups;
+mod last_seen;
 mod listing;
+mod listing_summary;
 mod liveness;
+mod log_evidence;
 mod logs;
-mod marks;
 mod pagers;
 mod round;
 mod source;
+mod stale_entries;
 mod state;
-mod survey;
-mod tracked;
 mod unknown;
 mod unreceived;
 

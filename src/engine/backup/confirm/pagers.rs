@@ -8,7 +8,7 @@ use crate::engine::routing::plan::Plan;
 use crate::model::{IntegrationId, LabelSet};
 
 /// An Alertmanager's push URL, and why it gives no evidence.
-pub(super) type Failure = (Arc<str>, Arc<str>);
+pub(super) type ReadFailure = (Arc<str>, Arc<str>);
 
 /// What is known in a round about where one entry sends alerts.
 #[derive(Debug)]
@@ -17,7 +17,7 @@ pub(super) struct Routing {
     /// As last read.
     pub(super) plans: Vec<Arc<Plan>>,
     /// Set if none of its Alertmanagers can be read.
-    pub(super) failure: Option<Failure>,
+    pub(super) failure: Option<ReadFailure>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -46,7 +46,7 @@ impl PagerRouting<'_> {
     }
 
     /// An entry that receives the alert and cannot be read. It may have a route to a pager.
-    pub(super) fn unknown_entry(&self, stored: &LabelSet) -> Option<&Failure> {
+    pub(super) fn unknown_entry(&self, stored: &LabelSet) -> Option<&ReadFailure> {
         let mut receiving = self.entries.iter().filter(|entry| !entry.rules.drops(stored));
         receiving.find_map(|entry| entry.failure.as_ref())
     }

@@ -15,8 +15,8 @@
 
 use std::sync::Arc;
 
-use super::evidence::Mention;
-use super::pagers::Failure;
+use super::log_evidence::LogMention;
+use super::pagers::ReadFailure;
 use crate::model::{ConfirmationState, Timestamp, UpstreamMute};
 
 /// What a subject is to the fallback. It decides which state a missed deadline leads to.
@@ -49,7 +49,7 @@ pub(super) enum DeadlineCheck {
     /// As `Missed`, but there is no log, and the counters show no failure that concerns the alert.
     NoFailureSeen,
     /// An Alertmanager gave no evidence, and that keeps tocsin from deciding.
-    Unknown(Failure),
+    Unknown(ReadFailure),
     /// Neither, or they were not asked.
     Open,
 }
@@ -60,7 +60,7 @@ pub(super) struct RoundFacts<'a> {
     pub(super) role: Role,
     pub(super) accepted_at: Timestamp,
     pub(super) deadline: Timestamp,
-    pub(super) confirmed_by: Option<&'a Mention>,
+    pub(super) confirmed_by: Option<&'a LogMention>,
     pub(super) mute: Option<&'a Mute>,
     pub(super) check: DeadlineCheck,
 }

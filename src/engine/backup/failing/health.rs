@@ -19,7 +19,7 @@ const RETRY_GAP: Duration = Duration::from_mins(2);
 
 /// An integration that a route leads to.
 #[derive(Debug)]
-pub(in crate::engine) struct Routed {
+pub(in crate::engine) struct RoutedIntegration {
     pub(in crate::engine) is_pager: bool,
     pub(in crate::engine) sends_resolved: bool,
     /// The longest normal deadline of its routes.
@@ -51,7 +51,7 @@ pub(in crate::engine) struct Reads<'a> {
 }
 
 impl Reads<'_> {
-    fn senders(&self, routed: &Routed) -> impl Iterator<Item = &Sender<'_>> {
+    fn senders(&self, routed: &RoutedIntegration) -> impl Iterator<Item = &Sender<'_>> {
         routed.senders.iter().filter_map(|index| self.alertmanagers.get(*index))
     }
 
@@ -60,7 +60,7 @@ impl Reads<'_> {
     fn failure(
         &self,
         id: &IntegrationId,
-        routed: &Routed,
+        routed: &RoutedIntegration,
         delivered_at: Timestamp,
     ) -> Option<SeriesFailure> {
         let (mut required, mut optional) = (Vec::new(), Vec::new());
@@ -79,7 +79,7 @@ impl Reads<'_> {
     }
 
     /// Returns true if every sender has had an unfinished notification since this time.
-    fn is_stalled(&self, id: &IntegrationId, routed: &Routed, since: Timestamp) -> bool {
+    fn is_stalled(&self, id: &IntegrationId, routed: &RoutedIntegration, since: Timestamp) -> bool {
         !routed.senders.is_empty()
             && self.senders(routed).all(|Sender { counters, .. }| {
                 counters.was_read_at(self.now)
@@ -104,7 +104,7 @@ pub(in crate::engine) struct IntegrationHealth {
     /// The first round in which one did.
     counted_since: Option<Timestamp>,
     is_pager: bool,
-    /// See [`Routed::senders`].
+    /// See [`RoutedIntegration::senders`].
     senders: BTreeSet<usize>,
     /// Whether another routed integration has the same series.
     pub(in crate::engine) is_sharing: bool,
@@ -177,7 +177,7 @@ impl IntegrationHealth {
         self.stalled_at >= Some(flushed_at)
     }
 
-    fn update_series(&mut self, id: &IntegrationId, routed: &Routed, reads: &Reads<'_>) {
+    fn update_series(&mut self, id: &IntegrationId, routed: &RoutedIntegration, reads: &Reads<'_>) {
         let counted: Vec<_> = reads.senders(routed).filter_map(|it| it.counters.of(id)).collect();
         // If only some Alertmanagers name receivers, the whole type sorts first.
         self.series = counted.iter().map(|(series, _)| *series).min().cloned();
@@ -220,7 +220,7 @@ impl IntegrationHealth {
         self.is_sharing = members.count > 1;
     }
 
-    fn update_pager(&mut self, id: &IntegrationId, routed: &Routed, reads: &Reads<'_>) {
+    fn update_pager(&mut self, id: &IntegrationId, routed: &RoutedIntegration, reads: &Reads<'_>) {
         self.delivered_at = self.delivered_at.max(routed.logged_at);
         // A peer's log is better evidence than a success that may be another receiver's.
         if reads.by_counters && !(self.is_sharing && reads.has_any_log) {
@@ -244,12 +244,12 @@ impl IntegrationHealth {
             }
         }
         if self.suspicion.is_some() && !(self.is_sharing && reads.has_any_log) {
-            self.blame(id, self.is_sharing);
+            self.set_failing(id, self.is_sharing);
         }
     }
 
     /// Makes a suspect pager a failing one.
-    fn blame(&mut self, id: &IntegrationId, is_uncertain: bool) {
+    fn set_failing(&mut self, id: &IntegrationId, is_uncertain: bool) {
         let Some(since) = self.suspected_at().or(self.stalled_at) else { return };
         let failing = self.failing.get_or_insert_with(|| FailingPager {
             pager: id.clone(),
@@ -280,7 +280,7 @@ impl EntryHealth {
 
     pub(in crate::engine) fn update(
         &mut self,
-        routed: &BTreeMap<&IntegrationId, Routed>,
+        routed: &BTreeMap<&IntegrationId, RoutedIntegration>,
         reads: &Reads<'_>,
     ) {
         self.0.retain(|id, _| routed.contains_key(id));
@@ -307,7 +307,7 @@ impl EntryHealth {
     /// The log shows that an alert is overdue at this pager.
     pub(in crate::engine) fn note_overdue(&mut self, pager: &IntegrationId) {
         if let Some(health) = self.0.get_mut(pager) {
-            health.blame(pager, false);
+            health.set_failing(pager, false);
         }
     }
 

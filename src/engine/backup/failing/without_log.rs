@@ -15,7 +15,7 @@ use crate::model::Timestamp;
 
 /// What the series has had while the alert was waiting.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::engine) struct Tally {
+pub(in crate::engine) struct CountedResults {
     pub(in crate::engine) has_success: bool,
     pub(in crate::engine) failures: Failures,
 }
@@ -31,7 +31,7 @@ pub(in crate::engine) enum Failures {
     Settled,
 }
 
-impl Tally {
+impl CountedResults {
     /// Counts from the last read before the alert began `waiting_since`.
     pub(in crate::engine) fn update(
         &mut self,

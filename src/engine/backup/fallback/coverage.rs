@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::evidence::{Mark, StoredEvidence};
+use super::evidence::{LastSeen, StoredEvidence};
 use super::overdue::{EntryHash, Overdue};
 use super::policy::{FallbackPolicy, probe_interval};
 use super::spared::{Spared, SparedAlerts};
@@ -107,7 +107,7 @@ impl FallbackState {
 
     /// Returns true if the Alertmanagers have paged for this firing.
     pub(crate) fn is_confirmed(&self, id: AlertId) -> bool {
-        self.evidence.mark(id).is_some_and(Mark::counts_as_paged)
+        self.evidence.last_seen(id).is_some_and(LastSeen::counts_as_paged)
     }
 
     /// When the oldest push that no Alertmanager has accepted becomes too old, if there is one.
@@ -222,7 +222,7 @@ impl FallbackState {
         // The clock that began when its Alertmanagers left goes on only if it is about to strand
         // the alert, or has. An alert that was paged, muted or had ended waits from this push.
         if self.spared.abandoned.remove(&id)
-            && (self.evidence.mark(id).is_some()
+            && (self.evidence.last_seen(id).is_some()
                 || !(self.is_undecided(id) || self.is_stranded(id)))
         {
             self.remove_unaccepted(id);

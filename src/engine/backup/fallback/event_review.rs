@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use super::awaited::{Page, Step};
-use super::evidence::Mark;
+use super::evidence::LastSeen;
 use crate::engine::backup::outcome::backup::Receipt;
 use crate::engine::backup::pagers::timers::RouteTimers;
 use crate::engine::engine::Engine;
@@ -151,7 +151,7 @@ impl Engine {
         };
         let has_failed = facts.pagers.iter().any(|at| at.obstacle.is_some())
             || self.acceptances.are_all_failing(&self.ledger);
-        let is_listed_as_muted = fallback.evidence.mark(stored.id) == Some(Mark::Muted);
+        let is_listed_as_muted = fallback.evidence.last_seen(stored.id) == Some(LastSeen::Muted);
         !has_failed && (is_listed_as_muted || self.is_muted_at(stored, stored.valid_until()))
     }
 

@@ -10,14 +10,14 @@ use serde::{Deserialize, Serialize};
 
 use super::overdue::EntryHash;
 use crate::engine::backup::failing::summary::FailingPagers;
-use crate::engine::backup::failing::without_log::Tally;
+use crate::engine::backup::failing::without_log::CountedResults;
 use crate::engine::backup::pagers::copies::Copies;
 use crate::engine::store::alerts::StoredAlert;
 use crate::model::{AlertId, IntegrationId, Timestamp};
 
 /// What the Alertmanagers last showed about a firing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::engine) enum Mark {
+pub(in crate::engine) enum LastSeen {
     /// Every pager has confirmed it, the first at this time.
     Paged(Timestamp),
     /// A pager has confirmed it, and the others mute it.
@@ -35,7 +35,7 @@ pub(in crate::engine) enum Mark {
     NoFailureSeen(Timestamp),
 }
 
-impl Mark {
+impl LastSeen {
     pub(in crate::engine) const fn counts_as_paged(self) -> bool {
         matches!(self, Self::Paged(_) | Self::PagedOrMuted | Self::NoFailureSeen(_))
     }
@@ -46,7 +46,7 @@ impl Mark {
 pub(in crate::engine) struct AtPager {
     pub(in crate::engine) pager: IntegrationId,
     pub(in crate::engine) is_overdue: bool,
-    pub(in crate::engine) tally: Tally,
+    pub(in crate::engine) counted: CountedResults,
 }
 
 /// When an alert did not fire.
@@ -60,7 +60,7 @@ pub(in crate::engine) struct Pauses {
 
 /// What keeps an old log entry from confirming a new firing. It outlasts the alerts in the store.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::engine) struct Ends {
+pub(in crate::engine) struct StaleEntryGuard {
     /// By the alert's hash in the log.
     pub(in crate::engine) pauses: BTreeMap<u64, Pauses>,
     /// By a hash of the log's key: the time of its newest entry. An Alertmanager that has crashed
@@ -71,8 +71,8 @@ pub(in crate::engine) struct Ends {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct StoredEvidence {
     pub(in crate::engine) copies: Copies,
-    pub(in crate::engine) marks: BTreeMap<AlertId, Mark>,
-    pub(in crate::engine) ends: Arc<Ends>,
+    pub(in crate::engine) last_seen: BTreeMap<AlertId, LastSeen>,
+    pub(in crate::engine) stale_guard: Arc<StaleEntryGuard>,
     /// Stored in a snapshot section of its own.
     #[serde(skip)]
     pub(in crate::engine) failing: FailingPagers,
@@ -87,7 +87,7 @@ pub struct EvidenceChanges {
     /// Set if a configuration has changed.
     pub(in crate::engine) copies: Option<Copies>,
     /// Each with the sequence number of its firing, which may have ended while the logs were read.
-    pub(in crate::engine) marks: Vec<(AlertId, u64, Option<Mark>)>,
+    pub(in crate::engine) last_seen: Vec<(AlertId, u64, Option<LastSeen>)>,
     pub(in crate::engine) pauses: Vec<(u64, Option<Pauses>)>,
     pub(in crate::engine) newest: Vec<(u64, Option<Timestamp>)>,
     /// Each with the sequence number of its firing.
@@ -96,17 +96,17 @@ pub struct EvidenceChanges {
 }
 
 impl StoredEvidence {
-    pub(in crate::engine) fn mark(&self, id: AlertId) -> Option<Mark> {
-        self.marks.get(&id).copied()
+    pub(in crate::engine) fn last_seen(&self, id: AlertId) -> Option<LastSeen> {
+        self.last_seen.get(&id).copied()
     }
 
     /// Returns true if a log lists the alert as resolved since its last push.
     pub(in crate::engine) fn has_ended(&self, stored: &StoredAlert) -> bool {
-        self.mark(stored.id) == Some(Mark::Ended(stored.alert.updated_at))
+        self.last_seen(stored.id) == Some(LastSeen::Ended(stored.alert.updated_at))
     }
 
-    pub(super) fn set_mark(&mut self, id: AlertId, mark: Option<Mark>) {
-        set(&mut self.marks, id, mark);
+    pub(super) fn set_last_seen(&mut self, id: AlertId, last_seen: Option<LastSeen>) {
+        set(&mut self.last_seen, id, last_seen);
     }
 
     pub(super) fn set_at_pagers(&mut self, id: AlertId, entry: EntryHash, all: &Arc<[AtPager]>) {
@@ -115,23 +115,27 @@ impl StoredEvidence {
 
     /// Forgets the alert's last firing.
     pub(super) fn forget(&mut self, id: AlertId) {
-        self.marks.remove(&id);
+        self.last_seen.remove(&id);
         self.at_pagers.extract_if((id, [0; 16])..=(id, [u8::MAX; 16]), |_, _| true).for_each(drop);
     }
 
-    pub(super) fn update_ends(&mut self, changes: &EvidenceChanges) {
+    pub(super) fn update_stale_guard(&mut self, changes: &EvidenceChanges) {
         for &(hash, pauses) in &changes.pauses {
-            set(&mut Arc::make_mut(&mut self.ends).pauses, hash, pauses);
+            set(&mut Arc::make_mut(&mut self.stale_guard).pauses, hash, pauses);
         }
         for &(hash, at) in &changes.newest {
-            set(&mut Arc::make_mut(&mut self.ends).newest, hash, at);
+            set(&mut Arc::make_mut(&mut self.stale_guard).newest, hash, at);
         }
     }
 }
 
 impl EvidenceChanges {
     /// Notes what turns the `stored` ends into the `current` ones.
-    pub(in crate::engine) fn compare_ends(&mut self, stored: &Ends, current: &Ends) {
+    pub(in crate::engine) fn compare_stale_guard(
+        &mut self,
+        stored: &StaleEntryGuard,
+        current: &StaleEntryGuard,
+    ) {
         self.pauses = difference(&stored.pauses, &current.pauses);
         self.newest = difference(&stored.newest, &current.newest);
     }

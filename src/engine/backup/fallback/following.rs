@@ -18,11 +18,11 @@ impl Engine {
 
     pub(in crate::engine) fn track_evidence(&mut self, now: Timestamp, changes: &EvidenceChanges) {
         let Some(fallback) = &mut self.delivery.fallback else { return };
-        fallback.evidence.update_ends(changes);
+        fallback.evidence.update_stale_guard(changes);
         let mut slots = Vec::new();
-        for &(id, firing, mark) in &changes.marks {
+        for &(id, firing, last_seen) in &changes.last_seen {
             if self.alerts.get_by_id(id).is_some_and(|stored| stored.changed.0 == firing) {
-                fallback.evidence.set_mark(id, mark);
+                fallback.evidence.set_last_seen(id, last_seen);
                 slots.extend(self.alerts.slot_of_id(id));
             }
         }

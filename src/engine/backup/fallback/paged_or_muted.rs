@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::evidence::Mark;
+use super::evidence::LastSeen;
 use super::spared::Spared;
 use super::stranding::Stranding;
 use crate::engine::store::alerts::StoredAlert;
@@ -23,8 +23,8 @@ impl Stranding<'_> {
         }
 
         let too_old_at = self.fallback.unaccepted_push(stored.id);
-        match self.fallback.evidence.mark(stored.id)? {
-            Mark::Paged(_) | Mark::PagedOrMuted | Mark::NoFailureSeen(_) => {
+        match self.fallback.evidence.last_seen(stored.id)? {
+            LastSeen::Paged(_) | LastSeen::PagedOrMuted | LastSeen::NoFailureSeen(_) => {
                 let validity = stored.alert.ends_at.since(stored.alert.updated_at);
                 let until = too_old_at.map(|at| at + validity.saturating_sub(self.policy.after));
                 if until.is_some_and(|until| until <= self.now) {
@@ -32,7 +32,7 @@ impl Stranding<'_> {
                 }
                 Some(Spared::AlreadyPaged { until })
             }
-            Mark::Muted => {
+            LastSeen::Muted => {
                 let limit = match previous {
                     Some(Spared::WasMuted { until }) => *until,
                     _ => self.now + MAX_MUTED_WAIT,
@@ -43,7 +43,7 @@ impl Stranding<'_> {
                 }
                 Some(Spared::WasMuted { until })
             }
-            Mark::Ended(_) | Mark::RoutedOtherwise | Mark::Waiting(_) => None,
+            LastSeen::Ended(_) | LastSeen::RoutedOtherwise | LastSeen::Waiting(_) => None,
         }
     }
 }

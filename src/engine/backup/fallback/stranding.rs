@@ -5,7 +5,7 @@
 
 use super::coverage::{Cover, FallbackState};
 use super::direct;
-use super::evidence::Mark;
+use super::evidence::LastSeen;
 use super::overdue::EntryHash;
 use super::policy::FallbackPolicy;
 use super::spared::Spared;
@@ -165,7 +165,7 @@ impl Stranding<'_> {
     }
 
     fn is_routed_otherwise(&self, stored: &StoredAlert) -> bool {
-        self.fallback.evidence.mark(stored.id) == Some(Mark::RoutedOtherwise)
+        self.fallback.evidence.last_seen(stored.id) == Some(LastSeen::RoutedOtherwise)
     }
 
     fn may_page(&self, stored: &StoredAlert) -> bool {

@@ -30,7 +30,7 @@ pub(crate) struct Batch {
     route: usize,
     count: u64,
     /// By alert name.
-    named: BTreeMap<String, Named>,
+    named: BTreeMap<String, FiringsOfName>,
     /// How many of `count` may have been delivered after all.
     #[serde(default, skip_serializing_if = "is_zero")]
     uncertain: u64,
@@ -38,7 +38,7 @@ pub(crate) struct Batch {
 
 /// The firings of one name, with the details of the first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Named {
+struct FiringsOfName {
     count: u64,
     labels: String,
     /// 0.9.0 stored the outcome's reason here, and no times.
@@ -55,7 +55,7 @@ impl Batch {
         firing.set("__starts_at", &miss.starts_at.to_rfc3339_millis());
 
         let name = short_line(miss.labels.get("alertname").unwrap_or("Unnamed alert"));
-        let named = Named {
+        let named = FiringsOfName {
             count: 1,
             labels: short_line(&describe_labels(miss.labels)),
             summary: short_line(miss.summary.trim()),
@@ -115,7 +115,7 @@ impl Batch {
     }
 }
 
-impl Named {
+impl FiringsOfName {
     /// Such as `DiskFull on db1 fired Jan 6 03:10 to 03:11 UTC: The disk is full`.
     fn line(&self, name: &str) -> String {
         let more = and_more(self.count.saturating_sub(1));

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::lockout::Lockout;
-use crate::engine::backup::fallback::evidence::Mark;
+use crate::engine::backup::fallback::evidence::LastSeen;
 use crate::engine::backup::pagers::mutes::{CopiedMute, muting_interval};
 use crate::engine::backup::pagers::timers::RouteTimers;
 use crate::engine::dispatch::group::AggregationGroup;
@@ -206,8 +206,8 @@ impl Engine {
         let fallback = self.delivery.fallback.as_ref()?;
         let is_spared = fallback.spared.all().contains_key(&id);
         // The wait of an alert that was paged or muted depends on its next push.
-        let mark = fallback.evidence.mark(id);
-        if mark == Some(Mark::Muted) || (fallback.is_confirmed(id) && !is_spared) {
+        let last_seen = fallback.evidence.last_seen(id);
+        if last_seen == Some(LastSeen::Muted) || (fallback.is_confirmed(id) && !is_spared) {
             return None;
         }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::engine::backup::fallback::evidence::Mark;
+use crate::engine::backup::fallback::evidence::LastSeen;
 use crate::engine::tests::sim::Answer;
 use crate::engine::tests::world::alert;
 use crate::engine::{Report, ReportLevel};
@@ -42,8 +42,9 @@ fn outage(is_storm_confirmed: bool, starts_at: Timestamp) -> World {
     let now = world.now();
     world.push(UNSEEN.map(|name| alert(name, "", (starts_at, until), now)).into());
     if is_storm_confirmed {
-        let marks = &mut world.sidecar.engine.delivery.fallback.as_mut().unwrap().evidence.marks;
-        marks.extend(storm.iter().map(|alert| (alert.id, Mark::Paged(START + secs(30)))));
+        let last_seen =
+            &mut world.sidecar.engine.delivery.fallback.as_mut().unwrap().evidence.last_seen;
+        last_seen.extend(storm.iter().map(|alert| (alert.id, LastSeen::Paged(START + secs(30)))));
         world.sidecar.checkpoint();
     }
     world.run_to_second(70);

@@ -6,9 +6,9 @@ use serde_json::json;
 
 use super::values::{self, at};
 use crate::engine::backup::failing::summary::{FailingPager, FailingPagers};
-use crate::engine::backup::failing::without_log::{Failures, Tally};
+use crate::engine::backup::failing::without_log::{CountedResults, Failures};
 use crate::engine::backup::fallback::evidence::{
-    AtPager, Ends, EvidenceChanges, Mark, Pauses, StoredEvidence,
+    AtPager, EvidenceChanges, LastSeen, Pauses, StaleEntryGuard, StoredEvidence,
 };
 use crate::engine::backup::fallback::spared::SparedAlerts;
 use crate::engine::backup::pagers::copies::{ConfigCopy, Copies};
@@ -16,17 +16,17 @@ use crate::engine::persist::codec::Writer;
 use crate::engine::{DirectPath, Spared};
 use crate::model::AlertId;
 
-/// How many kinds of mark 0.5.0 has. Its samples do not change.
-const RELEASED_MARKS: usize = 5;
+/// How many variants of `LastSeen` 0.5.0 has. Its samples do not change.
+const RELEASED_STATES: usize = 5;
 
 fn pauses() -> Pauses {
     Pauses { ended_at: Some(at(70)), earlier: Some((at(71), at(72))) }
 }
 
-fn marks() -> impl Iterator<Item = (AlertId, Mark)> {
-    let marks = variants!(Mark: Paged(at(73)), PagedOrMuted, Muted, Ended(at(74)), RoutedOtherwise,
+fn states() -> impl Iterator<Item = (AlertId, LastSeen)> {
+    let states = variants!(LastSeen: Paged(at(73)), PagedOrMuted, Muted, Ended(at(74)), RoutedOtherwise,
         Waiting(at(78)), NoFailureSeen(at(79)));
-    (1..).map(AlertId).zip(marks.into_iter().map(|(_, mark)| mark))
+    (1..).map(AlertId).zip(states.into_iter().map(|(_, state)| state))
 }
 
 fn copies() -> Copies {
@@ -39,7 +39,7 @@ fn copies() -> Copies {
 pub(super) fn changes() -> EvidenceChanges {
     EvidenceChanges {
         copies: Some(copies()),
-        marks: marks().take(RELEASED_MARKS).map(|(id, mark)| (id, 8, Some(mark))).collect(),
+        last_seen: states().take(RELEASED_STATES).map(|(id, state)| (id, 8, Some(state))).collect(),
         pauses: vec![(9, Some(pauses())), (10, None)],
         newest: vec![(11, Some(at(75))), (12, None)],
         at_pagers: Vec::new(),
@@ -47,14 +47,15 @@ pub(super) fn changes() -> EvidenceChanges {
 }
 
 pub(super) fn later_marks() -> EvidenceChanges {
-    let marks = marks().skip(RELEASED_MARKS).map(|(id, mark)| (id, 8, Some(mark))).collect();
-    EvidenceChanges { marks, ..EvidenceChanges::default() }
+    let last_seen =
+        states().skip(RELEASED_STATES).map(|(id, state)| (id, 8, Some(state))).collect();
+    EvidenceChanges { last_seen, ..EvidenceChanges::default() }
 }
 
 fn at_pagers() -> Arc<[AtPager]> {
     let at_pager = |(_, failures)| {
-        let tally = Tally { has_success: true, failures };
-        AtPager { pager: values::integration(), is_overdue: false, tally }
+        let counted = CountedResults { has_success: true, failures };
+        AtPager { pager: values::integration(), is_overdue: false, counted }
     };
     variants!(Failures: None, One(at(82)), Repeated, Settled).into_iter().map(at_pager).collect()
 }
@@ -80,11 +81,12 @@ pub(super) fn failing() -> FailingPagers {
 }
 
 pub(super) fn evidence() -> StoredEvidence {
-    let ends = Ends { pauses: [(9, pauses())].into(), newest: [(11, at(75))].into() };
+    let stale_guard =
+        StaleEntryGuard { pauses: [(9, pauses())].into(), newest: [(11, at(75))].into() };
     StoredEvidence {
         copies: copies(),
-        marks: marks().take(RELEASED_MARKS).collect(),
-        ends: Arc::new(ends),
+        last_seen: states().take(RELEASED_STATES).collect(),
+        stale_guard: Arc::new(stale_guard),
         failing: failing(),
         at_pagers: [((AlertId(3), [1; 16]), at_pagers())].into(),
     }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::watch::EntryRead;
+use super::continuity::EntryRead;
 use crate::engine::backup::confirm::groups::schedule::Schedule;
 use crate::engine::backup::failing::health::IntegrationHealth;
 use crate::model::{AlertId, PagerFacts, Timestamp};

@@ -3,21 +3,21 @@
 //! `stage`, `evidence` and `obstacle` each compute one fact from its old value and a `read`, and
 //! `update` puts them together.
 
-mod evidence;
+mod continuity;
 mod flushes;
 mod obstacle;
+mod page_evidence;
 mod read;
 mod stage;
 mod update;
-mod watch;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use smol_str::SmolStr;
 
+use self::continuity::{EntryRead, ReadContinuity};
 use self::read::PagerRead;
-use self::watch::{EntryRead, Watch};
 use super::clock::Clock;
 use super::entry::Entry;
 use crate::engine::backup::fallback::overdue::EntryHash;
@@ -32,7 +32,7 @@ use crate::model::{
 pub(super) struct FactReader {
     /// As the round began, sorted.
     pub(super) open: Vec<(FiringKey, OpenFiring, LabelSet)>,
-    watches: BTreeMap<EntryHash, Watch>,
+    continuity: BTreeMap<EntryHash, ReadContinuity>,
     /// Of the previous round.
     paging: Option<Arc<Paging>>,
     /// Whether it read a new configuration. A firing that arrived meanwhile has the old routes.
@@ -93,12 +93,12 @@ impl FactReader {
     ) -> BTreeMap<EntryHash, EntryRead<'a>> {
         let previous_at = self.read_at.max(clock.running_since);
         self.read_at = clock.began_at;
-        self.watches.retain(|set, _| entries.contains_key(set));
+        self.continuity.retain(|set, _| entries.contains_key(set));
 
         let mut reads = BTreeMap::new();
         for (&set, entry) in entries {
-            let watch = self.watches.entry(set).or_default();
-            reads.insert(set, watch.read(entry, clock, previous_at));
+            let continuity = self.continuity.entry(set).or_default();
+            reads.insert(set, continuity.read(entry, clock, previous_at));
         }
         reads
     }

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use super::continuity::EntryRead;
 use super::flushes::{self, Excused};
-use super::watch::EntryRead;
-use crate::engine::backup::confirm::tracked::Tracked;
+use crate::engine::backup::confirm::delivery::ExpectedDelivery;
 use crate::engine::backup::failing::health::IntegrationHealth;
-use crate::engine::backup::fallback::evidence::Mark;
+use crate::engine::backup::fallback::evidence::LastSeen;
 use crate::engine::backup::outcome::open::OpenFiring;
 use crate::engine::backup::pagers::paging::Paging;
 use crate::model::{
@@ -20,11 +20,11 @@ pub(super) struct PagerRead<'a> {
     pub(super) entry: &'a EntryRead<'a>,
     id: AlertId,
     pub(super) firing: &'a OpenFiring,
-    /// When the alert fired again. `tracked` is about its latest firing.
+    /// When the alert fired again. `delivery` is about its latest firing.
     next_at: Option<Timestamp>,
-    pub(super) tracked: Option<&'a Tracked>,
+    pub(super) delivery: Option<&'a ExpectedDelivery>,
     /// What was stored about it, until an Alertmanager has been read.
-    pub(super) mark: Option<Mark>,
+    pub(super) last_seen: Option<LastSeen>,
     /// `None` unless it fires, and the entry has accepted it.
     pub(super) state: Option<&'a Confirmation>,
     pub(super) health: Option<&'a IntegrationHealth>,
@@ -45,11 +45,11 @@ impl<'a> PagerRead<'a> {
         old: &'a PagerFacts,
     ) -> Option<Self> {
         let all = entries.iter().map(|&read| {
-            let (mut tracked, mut mark, mut state) = (None, None, None);
+            let (mut delivery, mut last_seen, mut state) = (None, None, None);
             if let Some(latest) = read.entry.alerts.get(&id) {
-                tracked = latest.subjects.iter().find(|it| it.expected.subject == old.pager);
-                if latest.subjects.is_empty() && next_at.is_none() {
-                    mark = latest.forwarded.mark;
+                delivery = latest.deliveries.iter().find(|it| it.expected.subject == old.pager);
+                if latest.deliveries.is_empty() && next_at.is_none() {
+                    last_seen = latest.forwarded.last_seen;
                 }
                 if firing.span.ended_at.is_none() {
                     state = latest.states.iter().find(|it| it.subject == old.pager);
@@ -62,8 +62,8 @@ impl<'a> PagerRead<'a> {
                 id,
                 firing,
                 next_at,
-                tracked,
-                mark,
+                delivery,
+                last_seen,
                 state,
                 health: read.entry.health.of(old.pager.integration()),
                 time_mute: None,
@@ -73,7 +73,7 @@ impl<'a> PagerRead<'a> {
         });
 
         all.max_by_key(|it| {
-            (it.tracked.map(Tracked::is_overdue), it.is_logged(), it.health.is_some())
+            (it.delivery.map(ExpectedDelivery::is_overdue), it.is_logged(), it.health.is_some())
         })
     }
 
@@ -113,8 +113,8 @@ impl<'a> PagerRead<'a> {
     }
 
     pub(super) fn is_logged(&self) -> bool {
-        let Some(tracked) = self.tracked else { return false };
-        let Some(entry) = tracked.confirmation(&self.entry.round) else { return false };
+        let Some(delivery) = self.delivery else { return false };
+        let Some(entry) = delivery.confirmation(&self.entry.round) else { return false };
 
         // An older entry counts only if this read shows it, up to the first one after the end.
         let takes_older =
@@ -149,7 +149,7 @@ impl<'a> PagerRead<'a> {
 
     /// When its group has certainly been flushed with it, unmuted.
     pub(super) fn flushed_by(&self) -> Timestamp {
-        let own = self.tracked.filter(|_| self.next_at.is_none());
+        let own = self.delivery.filter(|_| self.next_at.is_none());
         let since = own.map(|it| it.deadline.waiting_since).max(self.firing.span.accepted_at);
         since.unwrap_or(self.now) + self.old.group_wait.max(self.old.group_interval)
     }
@@ -189,8 +189,8 @@ impl<'a> PagerRead<'a> {
         let fired = self.firing.span.began_at..self.until();
 
         // A flush during a mute sends nothing. An obstacle may be from before the mute, though.
-        let own = self.tracked.filter(|_| self.next_at.is_none() && self.old.obstacle.is_none());
-        let unmuted_at = own.and_then(Tracked::unmuted_at).unwrap_or_default();
+        let own = self.delivery.filter(|_| self.next_at.is_none() && self.old.obstacle.is_none());
+        let unmuted_at = own.and_then(ExpectedDelivery::unmuted_at).unwrap_or_default();
         flushes::excused(self.entry, self.id, fired, unmuted_at, self.old, health)
             .unwrap_or_default()
     }

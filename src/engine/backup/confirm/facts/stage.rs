@@ -68,12 +68,12 @@ pub(super) fn with_failures(
     evidence: PageEvidence,
     obstacle: Option<Obstacle>,
 ) -> PageStage {
-    let (Some(tracked), Some(confirmation)) = (read.tracked, read.state) else { return reached };
+    let (Some(delivery), Some(confirmation)) = (read.delivery, read.state) else { return reached };
     if matches!(reached, PageStage::Muted(_)) {
         return reached;
     }
 
-    let will_miss = tracked.has_failing_pager() || read.old.pager == ConfirmationSubject::Pager;
+    let will_miss = delivery.has_failing_pager() || read.old.pager == ConfirmationSubject::Pager;
     let has_failed =
         obstacle == Some(Obstacle::FailedRequests) && evidence != PageEvidence::Success;
     match confirmation.state {
@@ -82,7 +82,7 @@ pub(super) fn with_failures(
         }
         // The deadline shortens if the pager turns out to be failing.
         ConfirmationState::Waiting { .. } if has_failed => PageStage::Failing { deadline: None },
-        ConfirmationState::NoFailureSeen { .. } if has_failed && !tracked.tally.is_settled() => {
+        ConfirmationState::NoFailureSeen { .. } if has_failed && !delivery.counted.is_settled() => {
             PageStage::Failing { deadline: None }
         }
         _ => reached,
@@ -98,13 +98,13 @@ fn overdue(read: &PagerRead<'_>) -> PageStage {
         }
         _ => (true, false),
     };
-    let (Some(tracked), Some(health)) = (read.tracked, read.health) else {
+    let (Some(delivery), Some(health)) = (read.delivery, read.health) else {
         return PageStage::Overdue { is_certain, has_failures };
     };
 
-    let has_own_failures = tracked.has_failing_pager() && !health.is_sharing;
+    let has_own_failures = delivery.has_failing_pager() && !health.is_sharing;
     PageStage::Overdue {
         is_certain: if round.by_counters { has_own_failures } else { is_certain },
-        has_failures: has_failures || tracked.has_seen_failure(health),
+        has_failures: has_failures || delivery.has_seen_failure(health),
     }
 }

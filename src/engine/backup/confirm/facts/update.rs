@@ -1,16 +1,16 @@
 //! The one place where a read assigns the facts at a pager.
 
 use super::read::PagerRead;
-use super::{evidence, obstacle, stage};
+use super::{obstacle, page_evidence, stage};
 use crate::model::{FiringFacts, FiringPhase, PageEvidence, PagerFacts};
 
 /// `earlier` is the alert's previous firing, while that is open.
 pub(super) fn updated(read: &PagerRead<'_>, earlier: Option<&FiringFacts>) -> PagerFacts {
     let old = read.old.clone();
-    let recorded = evidence::recorded(read);
+    let recorded = page_evidence::recorded(read);
     if read.firing.facts.phase == FiringPhase::Read {
         // Only a request that was still under way can change anything.
-        let evidence = evidence::after_end(read, recorded);
+        let evidence = page_evidence::after_end(read, recorded);
         return PagerFacts { evidence, obstacle: obstacle::after_end(read), ..old };
     }
     if recorded == PageEvidence::Logged {
@@ -19,10 +19,10 @@ pub(super) fn updated(read: &PagerRead<'_>, earlier: Option<&FiringFacts>) -> Pa
 
     let reached = stage::reached(read);
     let seen = obstacle::seen(read, &reached);
-    let watched = evidence::with_gaps(read, recorded, seen);
+    let watched = page_evidence::with_gaps(read, recorded, seen);
 
     let obstacle = obstacle::settled(read, &reached, watched, seen);
-    let evidence = evidence::with_counters(read, &reached, watched, obstacle, earlier);
+    let evidence = page_evidence::with_counters(read, &reached, watched, obstacle, earlier);
     let stage = stage::with_failures(read, reached, evidence, obstacle);
     PagerFacts { stage, evidence, obstacle, has_log: read.has_log(), ..old }
 }

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::{ForwardedFiring, Stage};
+use super::{ForwardedFiring, RoundPass};
 use crate::engine::backup::confirm::decision::Decision;
-use crate::engine::backup::confirm::tracked::Tracked;
+use crate::engine::backup::confirm::delivery::ExpectedDelivery;
 use crate::engine::report::Report;
 use crate::model::Confirmation;
 use crate::model::ConfirmationState::{Confirmed, Muted, NoFailureSeen, Waiting};
@@ -14,21 +14,21 @@ impl ForwardedFiring {
     pub(super) fn with_failures(
         &self,
         mut new: Confirmation,
-        tracked: &Tracked,
-        stage: &Stage<'_>,
+        delivery: &ExpectedDelivery,
+        pass: &RoundPass<'_>,
     ) -> Confirmation {
-        let Some(health) = stage.health.of(tracked.expected.integration()) else { return new };
-        let (round, old) = (&stage.round, self.states.iter().find(|it| it.subject == new.subject));
+        let Some(health) = pass.health.of(delivery.expected.integration()) else { return new };
+        let (round, old) = (&pass.round, self.states.iter().find(|it| it.subject == new.subject));
 
         match new.state {
             Waiting { .. } => {
                 new.requests_failed =
-                    tracked.has_failing_pager() && tracked.has_seen_failure(health);
+                    delivery.has_failing_pager() && delivery.has_seen_failure(health);
                 new.by_counters = round.by_counters;
             }
             Muted(_) => {
                 let arrived_at = self.forwarded.alert.starts_at.max(self.forwarded.accepted_at);
-                let due_at = arrived_at + tracked.expected.group_wait;
+                let due_at = arrived_at + delivery.expected.group_wait;
                 new.by_counters = match old.filter(|it| matches!(it.state, Muted(_))) {
                     Some(old) => old.by_counters,
                     None => round.by_counters && health.delivered_at >= due_at,
@@ -37,7 +37,7 @@ impl ForwardedFiring {
             _ if new.state.missed_deadline().is_some() => {
                 let old = old.filter(|it| it.state.missed_deadline().is_some());
                 new.requests_failed =
-                    tracked.has_seen_failure(health) || old.is_some_and(|it| it.requests_failed);
+                    delivery.has_seen_failure(health) || old.is_some_and(|it| it.requests_failed);
                 new.by_counters = round.by_counters
                     || (!round.has_logs() && old.is_some_and(|it| it.by_counters));
             }

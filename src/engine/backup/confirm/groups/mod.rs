@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::expectation::{Expectation, group_keys, routes};
+use super::listing_summary::Unmuted;
 use super::round::Round;
-use super::survey::Unmuted;
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::route::group_key;
 use crate::model::{IntegrationId, LabelSet, LogEntry, LogKey, Timestamp};

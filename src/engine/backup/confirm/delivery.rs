@@ -2,26 +2,26 @@
 //! [`state::next`] picks the state.
 //!
 //! A round reads the logs, and then asks about the alerts that they leave open. So
-//! [`Tracked::prepare`] decides whether to ask, and [`Tracked::advance`] takes the answer.
+//! [`ExpectedDelivery::prepare`] decides whether to ask, and [`ExpectedDelivery::advance`] takes the answer.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::deadline::{self, Deadline, DeadlineKind, Start};
-use super::evidence::{Kind, LogEvidence, Mention};
 use super::expectation::Expectation;
 use super::forwarded::ForwardedAlert;
+use super::listing_summary::{ListingSummary, Unmuted};
 use super::liveness::{Liveness, Presence};
+use super::log_evidence::{LogEvidence, LogMention, MentionKind};
 use super::round::Round;
 use super::state::{self, DeadlineCheck, Mute, Role, RoundFacts};
-use super::survey::{Survey, Unmuted};
 use crate::engine::backup::failing::health::IntegrationHealth;
-use crate::engine::backup::failing::without_log::{Failures, Tally};
+use crate::engine::backup::failing::without_log::{CountedResults, Failures};
 use crate::model::{ConfirmationState, ConfirmationSubject, LabelSet, Timestamp, UpstreamMute};
 
 /// Where an alert stands while no log entry confirms it.
 #[derive(Debug)]
-enum Standing {
+enum WaitState {
     Waiting,
     /// By the last reported mute, until the alert is listed without one.
     Muted(Box<Mute>),
@@ -33,13 +33,13 @@ enum Standing {
 }
 
 #[derive(Debug)]
-pub(super) struct Tracked {
+pub(super) struct ExpectedDelivery {
     pub(super) expected: Arc<Expectation>,
-    standing: Standing,
+    wait_state: WaitState,
     pub(super) deadline: Deadline,
-    pub(super) tally: Tally,
+    pub(super) counted: CountedResults,
     /// Whether it is too soon to settle the tally, because the baseline may hide its failure.
-    is_premature: bool,
+    may_hide_failure: bool,
     evidence: LogEvidence,
     presence: Presence,
     /// The acceptance of this firing, or of an earlier one whose group may have lasted until this one.
@@ -47,23 +47,23 @@ pub(super) struct Tracked {
     /// The last time at which it was certainly muted. The end of a mute can be noticed much later.
     muted_at: Timestamp,
     /// The first of the consecutive rounds in which no Alertmanager showed whether it is muted.
-    blind_since: Option<Timestamp>,
+    mute_unknown_since: Option<Timestamp>,
     /// Whether this round needs the Alertmanagers' lists of alerts.
     pub(super) is_asking: bool,
 }
 
 /// What the Alertmanagers listed in a round that asked about the alert.
-pub(super) struct Answer<'a> {
-    pub(super) survey: Survey,
+pub(super) struct ListingEvidence<'a> {
+    pub(super) summary: ListingSummary,
     /// Whether it shows a time interval that has ended, as it does until the group's next flush.
     pub(super) is_mute_stale: bool,
     /// How long the alert had paused before this firing.
     pub(super) resolved_for: Duration,
     /// Picks the deadline of an unmuted alert, which depends on when its mute ended.
-    pub(super) deadline_kind: &'a dyn Fn(&Tracked, &Unmuted) -> DeadlineKind,
+    pub(super) deadline_kind: &'a dyn Fn(&ExpectedDelivery, &Unmuted) -> DeadlineKind,
 }
 
-impl Tracked {
+impl ExpectedDelivery {
     /// The deadline counts from `since`.
     pub(super) fn new(
         expected: Arc<Expectation>,
@@ -73,15 +73,15 @@ impl Tracked {
     ) -> Self {
         Self {
             expected,
-            standing: if is_overdue { Standing::StillOverdue } else { Standing::Waiting },
+            wait_state: if is_overdue { WaitState::StillOverdue } else { WaitState::Waiting },
             deadline: Deadline::new(since),
-            tally: Tally::default(),
-            is_premature: false,
+            counted: CountedResults::default(),
+            may_hide_failure: false,
             evidence: LogEvidence::default(),
             presence: Presence::default(),
             in_group_since: accepted_at,
             muted_at: Timestamp::ZERO,
-            blind_since: None,
+            mute_unknown_since: None,
             is_asking: false,
         }
     }
@@ -133,7 +133,7 @@ impl Tracked {
         let counts =
             round.by_counters || round.began_at < pager.delivered_at + round.fallback_after;
         (counts && pager.delivered_at > self.deadline.waiting_since)
-            || (self.tally.has_success && !round.has_any_log())
+            || (self.counted.has_success && !round.has_any_log())
     }
 
     /// Returns true if failed requests make the integration failing, or one has failed while the alert
@@ -144,12 +144,12 @@ impl Tracked {
     }
 
     pub(super) const fn is_overdue(&self) -> bool {
-        matches!(self.standing, Standing::Overdue { .. } | Standing::StillOverdue)
+        matches!(self.wait_state, WaitState::Overdue { .. } | WaitState::StillOverdue)
     }
 
     fn mute(&self) -> Option<&Mute> {
-        match &self.standing {
-            Standing::Muted(mute) => Some(mute),
+        match &self.wait_state {
+            WaitState::Muted(mute) => Some(mute),
             _ => None,
         }
     }
@@ -166,18 +166,18 @@ impl Tracked {
     /// Takes a log entry that lists the alert. `is_current` is false if its group has a newer one.
     pub(super) fn observe(
         &mut self,
-        mention: Mention,
+        mention: LogMention,
         is_current: bool,
         accepted_at: Timestamp,
         round: &Round<'_>,
     ) {
-        let Mention { at, kind, .. } = mention;
+        let LogMention { at, kind, .. } = mention;
         if self.deadline.is_carry_cleared_by(at) {
             self.deadline.restart(Start::Accepted(accepted_at), round);
         }
 
         let is_newest = self.evidence.observe(mention, is_current);
-        if is_newest && kind == Kind::Resolved {
+        if is_newest && kind == MentionKind::Resolved {
             self.deadline.restart(Start::ResolveLogged(at), round);
         }
     }
@@ -189,7 +189,7 @@ impl Tracked {
     }
 
     /// An earlier entry's repeat gets a deadline too.
-    pub(super) fn confirmation(&self, round: &Round<'_>) -> Option<&Mention> {
+    pub(super) fn confirmation(&self, round: &Round<'_>) -> Option<&LogMention> {
         let length = deadline::length(&self.expected, round);
         let max_age = self.expected.repeat_interval.saturating_add(length);
         self.evidence.confirmation(round.began_at, max_age)
@@ -225,17 +225,22 @@ impl Tracked {
     /// Applies the counters, where they stand in for the log.
     fn count(&mut self, health: &IntegrationHealth, round: &Round<'_>) {
         let length = deadline::length(&self.expected, round);
-        self.tally.update(health, self.deadline.waiting_since, self.expected.flush_interval());
-        self.is_premature =
-            !self.tally.has_success && health.is_newly_counted(length, round.began_at);
+        self.counted.update(health, self.deadline.waiting_since, self.expected.flush_interval());
+        self.may_hide_failure =
+            !self.counted.has_success && health.is_newly_counted(length, round.began_at);
 
         // An Alertmanager that was not read may still be failing, so the alert stays overdue.
         let is_repaired = self.is_overdue()
             && round.has_read_all()
-            && self.tally.is_repaired(health, self.deadline.waiting_since, length, round.began_at);
+            && self.counted.is_repaired(
+                health,
+                self.deadline.waiting_since,
+                length,
+                round.began_at,
+            );
         if is_repaired {
-            self.standing = Standing::Waiting;
-            self.tally.failures = Failures::Settled;
+            self.wait_state = WaitState::Waiting;
+            self.counted.failures = Failures::Settled;
         }
     }
 
@@ -249,11 +254,11 @@ impl Tracked {
         }
 
         // The logs are back, and may show a missed page that the counters did not.
-        if self.tally.is_settled() && round.has_logs() {
-            self.tally.failures = Failures::None;
+        if self.counted.is_settled() && round.has_logs() {
+            self.counted.failures = Failures::None;
         }
-        if self.tally.is_settled() {
-            self.blind_since.get_or_insert(now);
+        if self.counted.is_settled() {
+            self.mute_unknown_since.get_or_insert(now);
             return false;
         }
 
@@ -274,7 +279,7 @@ impl Tracked {
 
     /// Returns true if this round asks about the alert, and it is not known to be muted or overdue.
     pub(super) fn is_waiting(&self) -> bool {
-        self.is_asking && matches!(self.standing, Standing::Waiting)
+        self.is_asking && matches!(self.wait_state, WaitState::Waiting)
     }
 
     /// Returns true if it has missed a deadline at this integration, and Alertmanager must have tried
@@ -282,7 +287,7 @@ impl Tracked {
     pub(super) fn suggests_failure(&self) -> bool {
         // An alert that Alertmanager had lost for a while need not have met a flush since.
         let flushed_by = self.presence.missing_at + self.expected.flush_within;
-        matches!(self.standing, Standing::Overdue { deadline } if deadline >= flushed_by)
+        matches!(self.wait_state, WaitState::Overdue { deadline } if deadline >= flushed_by)
             && !self.evidence.is_taken_for_repeat()
     }
 
@@ -303,22 +308,22 @@ impl Tracked {
     }
 
     fn set_muted(&mut self, mute: Mute, now: Timestamp) {
-        self.standing = Standing::Muted(Box::new(mute));
-        self.blind_since = None;
+        self.wait_state = WaitState::Muted(Box::new(mute));
+        self.mute_unknown_since = None;
         self.muted_until(now);
         self.muted_at = now;
     }
 
     fn muted_until(&mut self, at: Timestamp) {
         self.deadline.waiting_since = self.deadline.waiting_since.max(at);
-        self.tally = Tally::default();
+        self.counted = CountedResults::default();
     }
 
     /// Takes a listing that shows no mute.
     fn set_unmuted(&mut self, round: &Round<'_>) {
         let Some(mute) = self.mute() else { return };
         let was_silenced = matches!(mute.cause, UpstreamMute::Silence(_));
-        self.standing = Standing::Waiting;
+        self.wait_state = WaitState::Waiting;
         self.deadline.restart(Start::Unmuted, round);
 
         if !was_silenced {
@@ -330,17 +335,17 @@ impl Tracked {
         }
     }
 
-    fn apply_survey(
+    fn apply_listings(
         &mut self,
-        answer: Answer<'_>,
+        answer: ListingEvidence<'_>,
         forwarded: &ForwardedAlert,
         round: &Round<'_>,
     ) -> DeadlineCheck {
-        let Answer { survey, is_mute_stale, resolved_for, deadline_kind } = answer;
+        let ListingEvidence { summary, is_mute_stale, resolved_for, deadline_kind } = answer;
         let length = deadline::length(&self.expected, round);
 
-        match survey {
-            Survey::Muted(url, cause) => {
+        match summary {
+            ListingSummary::Muted(url, cause) => {
                 // The log would show a silence's end, and the page that follows any mute.
                 let asks_soon = round.by_counters || is_mute_stale;
                 let wait = if asks_soon { round.fallback_after / 8 * 3 } else { length };
@@ -350,18 +355,18 @@ impl Tracked {
                 );
                 DeadlineCheck::Open
             }
-            Survey::NoEvidence(unknown) => {
-                self.blind_since.get_or_insert(round.began_at);
+            ListingSummary::NoEvidence(unknown) => {
+                self.mute_unknown_since.get_or_insert(round.began_at);
                 unknown.map_or(DeadlineCheck::Open, DeadlineCheck::Unknown)
             }
-            Survey::NotAsked => {
-                self.end_blindness(length, round);
+            ListingSummary::NotAsked => {
+                self.end_unknown_mute(length, round);
                 DeadlineCheck::Open
             }
-            Survey::Unmuted(unmuted) => {
+            ListingSummary::Unmuted(unmuted) => {
                 self.set_unmuted(round);
                 self.set_deadline_kind(deadline_kind(self, &unmuted));
-                self.end_blindness(length, round);
+                self.end_unknown_mute(length, round);
 
                 if let Some(earliest) = unmuted.starts_at {
                     let excess = resolved_for.saturating_sub(length);
@@ -372,8 +377,8 @@ impl Tracked {
         }
     }
 
-    fn end_blindness(&mut self, deadline_length: Duration, round: &Round<'_>) {
-        let Some(since) = self.blind_since.take() else { return };
+    fn end_unknown_mute(&mut self, deadline_length: Duration, round: &Round<'_>) {
+        let Some(since) = self.mute_unknown_since.take() else { return };
         // The counters take over only after a whole deadline, and page only for a failure.
         if round.began_at.since(since) >= deadline_length && !round.by_counters {
             self.deadline.restart(Start::EvidenceReturned, round);
@@ -423,14 +428,15 @@ impl Tracked {
         round: &Round<'_>,
     ) -> DeadlineCheck {
         let needs_failure = round.by_counters && self.expected.integration().is_some();
-        let has_failure = self.has_failing_pager() || self.tally.failures == Failures::Repeated;
+        let has_failure = self.has_failing_pager() || self.counted.failures == Failures::Repeated;
         if !needs_failure || has_failure || self.is_overdue() || forwarded.is_abandoned() {
             return DeadlineCheck::Missed(deadline);
         }
 
         // A settled alert is not asked about again, so wait until a hanging request has failed.
-        if !self.is_premature && absent_until >= self.deadline.settles_at(&self.expected, round) {
-            self.tally.failures = Failures::Settled;
+        if !self.may_hide_failure && absent_until >= self.deadline.settles_at(&self.expected, round)
+        {
+            self.counted.failures = Failures::Settled;
         }
         DeadlineCheck::NoFailureSeen
     }
@@ -440,14 +446,14 @@ impl Tracked {
         &mut self,
         role: Role,
         forwarded: &ForwardedAlert,
-        answer: Option<Answer<'_>>,
+        answer: Option<ListingEvidence<'_>>,
         round: &Round<'_>,
     ) -> (ConfirmationState, Option<Arc<str>>) {
         let mut check = match answer {
-            Some(answer) => self.apply_survey(answer, forwarded, round),
+            Some(answer) => self.apply_listings(answer, forwarded, round),
             None => DeadlineCheck::Open,
         };
-        if self.tally.is_settled() {
+        if self.counted.is_settled() {
             check = DeadlineCheck::NoFailureSeen;
         }
 
@@ -459,17 +465,17 @@ impl Tracked {
             mute: self.mute(),
             check,
         };
-        let missed = match self.standing {
-            Standing::Overdue { deadline } => Some(deadline),
+        let missed = match self.wait_state {
+            WaitState::Overdue { deadline } => Some(deadline),
             // That is how the history's rows mark a deadline that they already have.
-            Standing::StillOverdue => Some(Timestamp::ZERO),
-            Standing::Waiting | Standing::Muted(_) => None,
+            WaitState::StillOverdue => Some(Timestamp::ZERO),
+            WaitState::Waiting | WaitState::Muted(_) => None,
         };
         let (state, url) = state::next(missed, facts);
 
         match (missed, state.missed_deadline()) {
-            (None, Some(deadline)) => self.standing = Standing::Overdue { deadline },
-            (Some(_), None) => self.standing = Standing::Waiting,
+            (None, Some(deadline)) => self.wait_state = WaitState::Overdue { deadline },
+            (Some(_), None) => self.wait_state = WaitState::Waiting,
             _ => {}
         }
         (state, url)

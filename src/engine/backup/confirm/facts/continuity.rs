@@ -9,7 +9,7 @@ use crate::engine::backup::confirm::round::Round;
 use crate::model::Timestamp;
 
 #[derive(Debug, Default)]
-pub(super) struct Watch {
+pub(super) struct ReadContinuity {
     /// The startups of the Alertmanagers that were not down in the previous round, by push URL.
     running: BTreeMap<Arc<str>, Timestamp>,
     /// The last round that read all of them.
@@ -49,7 +49,7 @@ impl EntryRead<'_> {
     }
 }
 
-impl Watch {
+impl ReadContinuity {
     pub(super) fn read<'a>(
         &mut self,
         entry: &'a Entry,

@@ -16,22 +16,22 @@
 //! | `Success` | A request fails that can be its first page | `Mixed` |
 //! | `Mixed` | A failure of its page would have recurred by now | `Success` |
 
+use super::continuity::EntryRead;
 use super::read::PagerRead;
-use super::watch::EntryRead;
-use crate::engine::backup::confirm::tracked::Tracked;
+use crate::engine::backup::confirm::delivery::ExpectedDelivery;
 use crate::engine::backup::failing::health::IntegrationHealth;
-use crate::engine::backup::failing::without_log::Tally;
-use crate::engine::backup::fallback::evidence::Mark;
+use crate::engine::backup::failing::without_log::CountedResults;
+use crate::engine::backup::fallback::evidence::LastSeen;
 use crate::model::PageEvidence::{self, Logged, Lost, Mixed, NotSent, Success};
 use crate::model::{AtBackup, FiringFacts, LostEvidence, Obstacle, PageStage};
 
 /// The old evidence, unless a delivery is on record.
 pub(super) fn recorded(read: &PagerRead<'_>) -> PageEvidence {
-    match (read.mark, read.old.evidence) {
+    match (read.last_seen, read.old.evidence) {
         _ if read.is_logged() => Logged,
         // A release before 0.7.0 stored only the mark.
-        (Some(Mark::Paged(_)), NotSent) => Logged,
-        (Some(Mark::NoFailureSeen(_)), NotSent) => Success,
+        (Some(LastSeen::Paged(_)), NotSent) => Logged,
+        (Some(LastSeen::NoFailureSeen(_)), NotSent) => Success,
         (_, old) => old,
     }
 }
@@ -78,8 +78,10 @@ fn gap(read: &PagerRead<'_>, obstacle: Option<Obstacle>) -> Option<LostEvidence>
 
     // A group's next entry replaces the page's, and omits an alert that has ended or is muted.
     let unread_since = complete_at.unwrap_or_default().max(span.began_at);
-    let logged_at =
-        read.health.map(|it| it.delivered_at).max(read.tracked.and_then(Tracked::resolved_at));
+    let logged_at = read
+        .health
+        .map(|it| it.delivered_at)
+        .max(read.delivery.and_then(ExpectedDelivery::resolved_at));
     if read.now.since(unread_since) >= read.old.group_interval && logged_at > Some(unread_since) {
         return Some(LostEvidence::NotWatched);
     }
@@ -104,11 +106,11 @@ pub(super) fn with_counters(
         return known;
     };
 
-    let tally = match read.tracked {
-        Some(tracked) if !read.has_ended() => tracked.tally,
-        _ => Tally::default(),
+    let counted = match read.delivery {
+        Some(delivery) if !read.has_ended() => delivery.counted,
+        _ => CountedResults::default(),
     };
-    let has_success = health.succeeded_at >= from || tally.has_success;
+    let has_success = health.succeeded_at >= from || counted.has_success;
     let has_failed = obstacle == Some(Obstacle::FailedRequests) || is_in_doubt(read, health);
     let is_read_late = read.now > read.until() + read.entry.round.fallback_after;
 
@@ -117,7 +119,7 @@ pub(super) fn with_counters(
         NotSent | Lost(_) if is_read_late => Lost(LostEvidence::NotWatched),
         NotSent | Lost(_) if has_failed => Mixed,
         Success if read.has_failed_since(from) && may_be_first_page(read) => Mixed,
-        Mixed if !tally.is_settled() && !is_cleared(read, health) => Mixed,
+        Mixed if !counted.is_settled() && !is_cleared(read, health) => Mixed,
         _ => Success,
     }
 }

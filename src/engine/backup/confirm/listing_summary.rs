@@ -3,19 +3,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::pagers::Failure;
+use super::pagers::ReadFailure;
 use super::round::Round;
 use super::source::Finding;
 use crate::model::{LabelSet, Timestamp, UpstreamMute};
 
 #[derive(Debug)]
-pub(super) enum Survey {
+pub(super) enum ListingSummary {
     /// The Alertmanager with this push URL mutes the alert.
     Muted(Arc<str>, UpstreamMute),
     /// At least one Alertmanager responded that it does not mute the alert, and none that it does.
     Unmuted(Unmuted),
     /// No Alertmanager showed whether it mutes the alert.
-    NoEvidence(Option<Failure>),
+    NoEvidence(Option<ReadFailure>),
     /// They were not asked, because the alert is part of a storm that pages no one.
     NotAsked,
 }
@@ -27,7 +27,7 @@ pub(super) struct Unmuted {
     /// How much earlier the oldest listed alert of its groups began.
     pub(super) group_age: Duration,
     /// Why another Alertmanager gave no evidence.
-    pub(super) unknown: Option<Failure>,
+    pub(super) unknown: Option<ReadFailure>,
     /// Whether that one has responded to this round's questions. After a failed read, its last
     /// listing still counts instead.
     pub(super) is_in_doubt: bool,
@@ -35,10 +35,10 @@ pub(super) struct Unmuted {
     pub(super) listed_at: Timestamp,
 }
 
-impl Survey {
+impl ListingSummary {
     /// Without a `receiver`, the survey is about a misrouted alert. `copied` is the finding of the
     /// copied rules, if they may stand in for an Alertmanager that cannot list the alert.
-    pub(super) fn take(
+    pub(super) fn of(
         labels: &LabelSet,
         hash: u64,
         receiver: Option<&str>,
@@ -87,7 +87,7 @@ impl Survey {
     }
 
     /// Adds that another entry cannot be read. It may route a misrouted alert to a pager.
-    pub(super) fn doubt(&mut self, other_entry: &Failure) {
+    pub(super) fn doubt(&mut self, other_entry: &ReadFailure) {
         let unknown = match self {
             Self::Muted(..) | Self::NotAsked => return,
             Self::Unmuted(unmuted) => {

@@ -11,7 +11,7 @@ use super::deadline;
 use super::firing::ForwardedFiring;
 use super::forwarded::ForwardedAlert;
 use super::round::Round;
-use crate::engine::backup::fallback::evidence::Ends;
+use crate::engine::backup::fallback::evidence::StaleEntryGuard;
 use crate::engine::backup::fallback::overdue::EntryHash;
 use crate::engine::backup::pagers::paging::Paging;
 use crate::model::{LogKey, Timestamp};
@@ -19,7 +19,7 @@ use crate::model::{LogKey, Timestamp};
 /// Alertmanager's default `--data.retention`, after which it has removed any log entry.
 const LOG_RETENTION: Duration = Duration::from_hours(120);
 
-impl Ends {
+impl StaleEntryGuard {
     /// Notes when a routed firing began and ended, and tells it about the alert's last long pause.
     pub(super) fn track_pauses(&mut self, firing: &mut ForwardedFiring, round: &Round<'_>) {
         let ForwardedAlert { alert, has_ended, .. } = &firing.forwarded;
@@ -33,7 +33,7 @@ impl Ends {
 
                 // A pause within every deadline outdates no entry, so it must not hide a long one.
                 let lengths =
-                    firing.subjects.iter().map(|it| deadline::length(&it.expected, round));
+                    firing.deliveries.iter().map(|it| deadline::length(&it.expected, round));
                 let shortest_deadline = lengths.min().unwrap_or(round.fallback_after);
                 if fired_at.since(ended_at) > shortest_deadline {
                     pauses.earlier = Some((ended_at, fired_at));

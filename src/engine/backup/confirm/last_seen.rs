@@ -2,14 +2,14 @@
 
 use super::firing::ForwardedFiring;
 use super::pagers::PagerRouting;
-use crate::engine::backup::fallback::evidence::Mark;
+use crate::engine::backup::fallback::evidence::LastSeen;
 use crate::model::{AlertId, Confirmation, ConfirmationState, ConfirmationSubject, Timestamp};
 
 /// The marks that have changed, each with the sequence number of its firing.
 pub(super) fn changes<'a>(
     firings: impl Iterator<Item = &'a ForwardedFiring>,
     pagers: PagerRouting<'_>,
-) -> Vec<(AlertId, u64, Option<Mark>)> {
+) -> Vec<(AlertId, u64, Option<LastSeen>)> {
     let mut firings = Vec::from_iter(firings);
     firings.sort_by_key(|firing| firing.forwarded.id);
 
@@ -17,23 +17,24 @@ pub(super) fn changes<'a>(
     for at_entries in firings.chunk_by(|one, next| one.forwarded.id == next.forwarded.id) {
         let forwarded = &at_entries[0].forwarded;
         let Some(sequence) = forwarded.firing else { continue };
-        let mark = mark(at_entries, pagers);
-        if mark != forwarded.mark {
-            changes.push((forwarded.id, sequence.0, mark));
+        let last_seen = last_seen(at_entries, pagers);
+        if last_seen != forwarded.last_seen {
+            changes.push((forwarded.id, sequence.0, last_seen));
         }
     }
     changes
 }
 
 /// `at_entries` has the firing at each entry that has accepted it, and is not empty.
-fn mark(at_entries: &[&ForwardedFiring], pagers: PagerRouting<'_>) -> Option<Mark> {
+fn last_seen(at_entries: &[&ForwardedFiring], pagers: PagerRouting<'_>) -> Option<LastSeen> {
     let forwarded = &at_entries[0].forwarded;
-    let ended = Mark::Ended(forwarded.alert.updated_at);
-    if forwarded.mark == Some(ended) || at_entries.iter().any(|it| it.is_logged_as_resolved()) {
+    let ended = LastSeen::Ended(forwarded.alert.updated_at);
+    if forwarded.last_seen == Some(ended) || at_entries.iter().any(|it| it.is_logged_as_resolved())
+    {
         return Some(ended);
     }
     if at_entries.iter().any(|firing| firing.is_routed_otherwise) {
-        return Some(Mark::RoutedOtherwise);
+        return Some(LastSeen::RoutedOtherwise);
     }
 
     let mut summary = PagerSummary::default();
@@ -54,7 +55,7 @@ fn mark(at_entries: &[&ForwardedFiring], pagers: PagerRouting<'_>) -> Option<Mar
             }
         }
     }
-    summary.mark(forwarded.mark)
+    summary.last_seen(forwarded.last_seen)
 }
 
 /// An alert's states at all of its pagers.
@@ -77,23 +78,23 @@ impl PagerSummary {
                 self.first_paged_at = Some(self.first_paged_at.unwrap_or(at).min(at));
             }
             _ => {
-                let tracked =
-                    firing.subjects.iter().find(|it| it.expected.subject == known.subject);
-                self.since = self.since.max(tracked.map(|it| it.deadline.stored_start()));
+                let delivery =
+                    firing.deliveries.iter().find(|it| it.expected.subject == known.subject);
+                self.since = self.since.max(delivery.map(|it| it.deadline.stored_start()));
 
                 // That nothing has failed does not show a page. It also takes a counted success.
                 let counts_as_paged =
                     matches!(known.state, ConfirmationState::NoFailureSeen { .. })
-                        && tracked.is_some_and(|it| it.tally.has_success);
+                        && delivery.is_some_and(|it| it.counted.has_success);
                 self.is_waiting |= !counts_as_paged;
             }
         }
     }
 
-    fn mark(&self, stored: Option<Mark>) -> Option<Mark> {
+    fn last_seen(&self, stored: Option<LastSeen>) -> Option<LastSeen> {
         // One pager's page or mute must not spare an alert that still waits for another pager.
         if self.is_waiting {
-            return self.since.map(Mark::Waiting);
+            return self.since.map(LastSeen::Waiting);
         }
         // An outage changes nothing about what was last seen.
         if self.is_unknown {
@@ -101,12 +102,12 @@ impl PagerSummary {
         }
 
         let paged = match self.since {
-            Some(since) => Some(Mark::NoFailureSeen(since)),
-            None => self.first_paged_at.map(Mark::Paged),
+            Some(since) => Some(LastSeen::NoFailureSeen(since)),
+            None => self.first_paged_at.map(LastSeen::Paged),
         };
         if !self.is_muted {
             return paged;
         }
-        if paged.is_some() { Some(Mark::PagedOrMuted) } else { Some(Mark::Muted) }
+        if paged.is_some() { Some(LastSeen::PagedOrMuted) } else { Some(LastSeen::Muted) }
     }
 }

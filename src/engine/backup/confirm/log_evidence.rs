@@ -2,7 +2,7 @@
 //!
 //! Of all entries of the integration that have listed the alert, the newest one decides. An entry that
 //! is older than the firing can confirm it too, because Alertmanager does not notify an alert again
-//! while its group's entry lists it. [`Kind::Earlier`] has the conditions.
+//! while its group's entry lists it. [`MentionKind::Earlier`] has the conditions.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,15 +12,15 @@ use crate::model::Timestamp;
 
 /// A log entry that lists the alert.
 #[derive(Debug, Clone)]
-pub(super) struct Mention {
+pub(super) struct LogMention {
     /// The push URL of the Alertmanager that had the entry.
     pub(super) url: Arc<str>,
     pub(super) at: Timestamp,
-    pub(super) kind: Kind,
+    pub(super) kind: MentionKind,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum MentionKind {
     /// The entry was written during this firing, and lists the alert as firing. It confirms the firing
     /// until that ends.
     Notified,
@@ -39,7 +39,7 @@ pub(super) enum Kind {
     Resolved,
 }
 
-impl Kind {
+impl MentionKind {
     const fn precedes_firing(self) -> bool {
         matches!(self, Self::Earlier | Self::Outdated)
     }
@@ -61,7 +61,7 @@ pub(super) fn is_outdated(
 /// What the logs have shown about one firing at one integration.
 #[derive(Debug, Default)]
 pub(super) struct LogEvidence {
-    newest: Option<Mention>,
+    newest: Option<LogMention>,
     /// Whether this round's logs still had that entry.
     is_seen: bool,
     /// Whether an earlier firing already found that entry outdated.
@@ -71,7 +71,7 @@ pub(super) struct LogEvidence {
 impl LogEvidence {
     /// Takes a log entry. `is_current` is false if its group has a newer one. Returns true if the
     /// entry is the one that decides.
-    pub(super) fn observe(&mut self, mut new: Mention, is_current: bool) -> bool {
+    pub(super) fn observe(&mut self, mut new: LogMention, is_current: bool) -> bool {
         // A lagging peer's replaced entry must not confirm a firing that needs its own page.
         if new.kind.precedes_firing() && !is_current {
             return false;
@@ -95,7 +95,7 @@ impl LogEvidence {
     /// Called after a round's entries. Returns true if an earlier entry has stopped confirming,
     /// because its group has a newer one. Alertmanager then notifies the alert at its next flush.
     pub(super) fn drop_if_replaced(&mut self) -> bool {
-        let is_replaced = !self.is_seen && self.kind() == Some(Kind::Earlier);
+        let is_replaced = !self.is_seen && self.kind() == Some(MentionKind::Earlier);
         if is_replaced {
             self.newest = None;
         }
@@ -105,16 +105,16 @@ impl LogEvidence {
 
     /// The entry that confirms the firing. An earlier entry does so only while it is younger than
     /// `max_age`.
-    pub(super) fn confirmation(&self, now: Timestamp, max_age: Duration) -> Option<&Mention> {
+    pub(super) fn confirmation(&self, now: Timestamp, max_age: Duration) -> Option<&LogMention> {
         let newest = self.newest.as_ref()?;
         match newest.kind {
-            Kind::Notified => Some(newest),
-            Kind::Earlier if now < newest.at + max_age => Some(newest),
-            Kind::Earlier | Kind::Outdated | Kind::Resolved => None,
+            MentionKind::Notified => Some(newest),
+            MentionKind::Earlier if now < newest.at + max_age => Some(newest),
+            MentionKind::Earlier | MentionKind::Outdated | MentionKind::Resolved => None,
         }
     }
 
-    /// Withdraws [`Kind::Outdated`] if another replica of the rule engine saw no long pause.
+    /// Withdraws [`MentionKind::Outdated`] if another replica of the rule engine saw no long pause.
     ///
     /// `earliest_start` is the alert's earliest `startsAt` at the Alertmanagers, which receive it from
     /// all replicas. `excess` is how much longer than a deadline this replica had it resolved.
@@ -129,15 +129,15 @@ impl LogEvidence {
         // This speaks only of the last pause.
         let has_fired_sooner =
             !self.was_outdated && !excess.is_zero() && earliest_start + excess <= own_start;
-        if newest.kind == Kind::Outdated && (has_kept_firing || has_fired_sooner) {
-            newest.kind = Kind::Earlier;
+        if newest.kind == MentionKind::Outdated && (has_kept_firing || has_fired_sooner) {
+            newest.kind = MentionKind::Earlier;
         }
     }
 
     /// When the alert was logged as resolved, if that is the newest entry.
     pub(super) fn resolved_at(&self) -> Option<Timestamp> {
         match &self.newest {
-            Some(Mention { kind: Kind::Resolved, at, .. }) => Some(*at),
+            Some(LogMention { kind: MentionKind::Resolved, at, .. }) => Some(*at),
             _ => None,
         }
     }
@@ -146,7 +146,7 @@ impl LogEvidence {
     /// the next pause is.
     pub(super) fn for_next_firing(&self) -> Self {
         match self.kind() {
-            Some(Kind::Outdated) => {
+            Some(MentionKind::Outdated) => {
                 Self { newest: self.newest.clone(), is_seen: false, was_outdated: true }
             }
             _ => Self::default(),
@@ -155,10 +155,10 @@ impl LogEvidence {
 
     /// Returns true if Alertmanager takes the firing for one that it has already notified.
     pub(super) fn is_taken_for_repeat(&self) -> bool {
-        self.kind() == Some(Kind::Outdated)
+        self.kind() == Some(MentionKind::Outdated)
     }
 
-    fn kind(&self) -> Option<Kind> {
+    fn kind(&self) -> Option<MentionKind> {
         self.newest.as_ref().map(|newest| newest.kind)
     }
 }
