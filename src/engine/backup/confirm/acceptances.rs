@@ -1,4 +1,11 @@
 //! When the Alertmanagers first accepted each firing, and when each last accepted a request.
+//!
+//! A firing's deadline counts from its first acceptance. If a firing is accepted at 10:00 and
+//! resent every minute, that time stays 10:00. Otherwise each resend would postpone the backup's
+//! page.
+//!
+//! The last accepted request shows that an Alertmanager is running, and may have paged, even if
+//! tocsin cannot read its log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,22 +16,23 @@ use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinit
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::model::{Change, ChangeOutcome, Destination, Sequence, Timestamp};
 
-/// Not durable: a firing's mark stores when its deadline began.
+/// This is not stored. After a restart, a firing's `LastSeen` says when its deadline began.
 #[derive(Debug, Default)]
 pub(in crate::engine) struct Acceptances {
     pub(super) entries: BTreeMap<EntryHash, EntryAcceptances>,
     /// The Alertmanagers whose last request failed.
     failing: BTreeSet<Destination>,
-    /// When one of those last accepted a request again.
+    /// When an Alertmanager last accepted a request after a failed one.
     pub(super) returned_at: Timestamp,
 }
 
 #[derive(Debug)]
 pub(super) struct EntryAcceptances {
     pub(super) rules: Arc<AlertmanagerEntry>,
-    /// By slot: the firing that was accepted last, and when that first happened.
+    /// By the alert's slot in the store: the firing that was accepted last, and its first
+    /// acceptance.
     firings: Vec<(Sequence, Timestamp)>,
-    /// By push URL: when it last accepted a request.
+    /// By push URL: when that Alertmanager last accepted a request.
     pub(super) requests: BTreeMap<Arc<str>, Timestamp>,
 }
 

@@ -1,5 +1,13 @@
-//! Keeps the copy of each entry's configuration up to date. That needs only `/api/v2/status`, so it
-//! works where the log cannot be read.
+//! Keeps tocsin's copy of the Alertmanagers' configuration up to date, for each entry of
+//! `alerting.alertmanagers`.
+//!
+//! During a rollout, the replicas have different routes, and an alert pages if it would at any of
+//! them. So the copy holds every distinct configuration. Suppose that replica `a` is last read at
+//! 10:00, and `b` shows new routes at 10:01. Both configurations count until 10:02, when `a` has
+//! been silent for `--delivery.fallback-after`. If no replica responds, the copy stays as it is,
+//! because an outage is when tocsin needs it.
+//!
+//! This needs only `/api/v2/status`, so it works where the log cannot be read.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,7 +29,7 @@ pub enum ReadConfig {
 
 #[derive(Debug, Default)]
 pub(super) struct Configs {
-    /// Each Alertmanager's latest, and the round that read it.
+    /// Each Alertmanager's latest configuration, and when it was read.
     latest: BTreeMap<Destination, (ReadConfig, Timestamp)>,
     pub(super) copies: Copies,
 }
@@ -38,7 +46,7 @@ impl Configs {
         entries: &[AlertmanagerEntry],
         clock: Clock,
     ) -> Paging {
-        // One that has been down for this long may have missed a reload.
+        // An Alertmanager that has been down for this long may have missed a reload.
         self.latest.retain(|_, (_, at)| clock.began_at.since(*at) < clock.fallback_after);
 
         for entry in entries {

@@ -1,4 +1,10 @@
-//! Runs the rounds of all entries.
+//! The interface of confirmation: it takes what the daemon reads from the Alertmanagers, and
+//! returns which alerts are overdue.
+//!
+//! One read of every Alertmanager is a *round*. The `Confirmer` does no I/O, so the daemon and the
+//! tests drive the same code. It runs outside the engine and is never replayed. Each round
+//! therefore ends by comparing its conclusions with what the engine has stored, and sends the
+//! differences as events. After a restart, the first round continues from the stored values.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -44,22 +50,24 @@ pub struct ConfirmSettings {
 #[derive(Debug)]
 pub struct Confirmer {
     settings: ConfirmSettings,
-    /// Of each entry, in this round.
+    /// Where each entry of `alerting.alertmanagers` sends alerts, in this round.
     routings: Vec<Routing>,
     configs: Configs,
     paging: Arc<Paging>,
     stale_guard: StaleEntryGuard,
-    /// What the fallback had stored when the round began, if there is one that confirms.
+    /// What the engine had stored when the round began. `None` unless tocsin has a backup and
+    /// confirms.
     stored: Option<(Copies, Arc<StaleEntryGuard>)>,
+    /// The failing pagers that the engine had stored when the round began.
     stored_failing: FailingPagers,
     /// See [`Self::recall_failing`].
     recalled: Vec<FailingPager>,
     clock: Clock,
     entries: BTreeMap<EntryHash, Entry>,
-    /// What the fallback treated as overdue when the round began.
+    /// The alerts that the engine treated as overdue when the round began.
     overdue: Vec<(AlertId, EntryHash)>,
     facts: FactReader,
-    /// Of the last questions.
+    /// The purpose of the last questions, to which `listed` takes the answers.
     purpose: Purpose,
     states: ConfirmationStates,
     counts: ConfirmationCounts,
@@ -181,7 +189,8 @@ impl Confirmer {
         }
     }
 
-    /// What to ask each Alertmanager about the alerts that can become overdue, most urgent first.
+    /// Applies the logs. Returns which alerts each Alertmanager is to list, most urgent first.
+    /// These are the unconfirmed alerts that can become overdue.
     pub fn questions(&mut self) -> Vec<(Destination, Vec<Question>)> {
         let routings = self.entries.values_mut().map(|entry| entry.update_routing(self.clock));
         let before = std::mem::replace(&mut self.routings, routings.collect());
@@ -202,7 +211,7 @@ impl Confirmer {
         self.ask(Purpose::Paging)
     }
 
-    /// What to ask about the other alerts.
+    /// As [`Self::questions`], for the unconfirmed alerts that cannot page.
     pub fn view_questions(&mut self) -> Vec<(Destination, Vec<Question>)> {
         self.ask(Purpose::Views)
     }
@@ -218,7 +227,7 @@ impl Confirmer {
         all
     }
 
-    /// Returns true if a copy has changed.
+    /// Returns true if the copy of an entry's configuration has changed.
     fn update_paging(&mut self) -> bool {
         let before = self.paging.copies();
         let entries: Vec<_> = self.routings.iter().map(|entry| (*entry.rules).clone()).collect();
@@ -232,6 +241,7 @@ impl Confirmer {
         has_changed
     }
 
+    /// Records the newest log entries, and forgets the pauses that can no longer outdate one.
     fn update_stale_guard(&mut self) {
         let mut known = HashSet::new();
         for (&set, entry) in &mut self.entries {
@@ -248,7 +258,7 @@ impl Confirmer {
         self.stale_guard.expire(&self.paging, self.clock);
     }
 
-    /// What the fallback has yet to store. `None` if that is nothing.
+    /// What the engine has yet to store. `None` if that is nothing.
     fn evidence_changes(&self) -> Option<EvidenceChanges> {
         let (copies, stale_guard) = self.stored.as_ref()?;
         let firings = self.entries.values().flat_map(|entry| entry.alerts.values());
@@ -280,7 +290,7 @@ impl Confirmer {
         if changes == EvidenceChanges::default() { None } else { Some(changes) }
     }
 
-    /// The failing pagers, if the fallback has yet to store them.
+    /// The failing pagers, if the engine has yet to store them.
     fn failing_changes(&self) -> Option<FailingPagers> {
         let all = self.entries.iter().map(|(&set, entry)| (set, entry.health.failing()));
         let failing: FailingPagers = all.filter(|(_, pagers)| !pagers.is_empty()).collect();
@@ -308,7 +318,7 @@ impl Confirmer {
         }
         let overdue = self.overdue_changes();
 
-        // The facts come first, because the page gives its reason from them.
+        // The facts come first, because the backup's page takes its reason from them.
         let facts = self.facts.end_round(&self.entries, &self.paging, self.clock);
         decision.events.extend(facts.map(DeliveryEvent::Facts));
         decision.events.extend(self.failing_changes().map(DeliveryEvent::FailingPagers));
@@ -393,8 +403,8 @@ impl Confirmer {
         health
     }
 
-    /// From when an alert is past `group_wait` and waits at a pager, or for a retry. Rounds are then
-    /// more frequent.
+    /// From when rounds should be more frequent: an alert is past `group_wait` and waits at a
+    /// pager, or Alertmanager may be retrying its page.
     #[must_use]
     pub fn urgent_from(&self) -> Option<Timestamp> {
         if self.facts.awaits_retry {

@@ -1,4 +1,24 @@
 //! The time that the Alertmanagers have to notify one integration of one firing.
+//!
+//! A working Alertmanager can stay silent for minutes. An alert may just miss its group's flush,
+//! wait `group_interval`, and then need retries. A deadline that is too short pages the backup
+//! needlessly, and one that is too long delays a lost page.
+//!
+//! | Deadline | Length | With default timers |
+//! |---|---|---|
+//! | Normal | `group_wait`, the longer of the two timers, and `--delivery.fallback-after` | 7m30s |
+//! | Misrouted | `group_wait` and `--delivery.fallback-after` | 2m30s |
+//! | Failing pager | `group_wait` and 45s | 1m15s |
+//!
+//! The deadline counts from when an Alertmanager accepted the firing. It restarts whenever
+//! Alertmanager needs its time again, as after a silence. [`Start`] lists those cases.
+//!
+//! Restarts must not hold a page back forever, so two of them are limited:
+//!
+//! - An alert is accepted at 10:00, and Alertmanager restarts every minute. Its startups move the
+//!   start to 10:07:30 at most, so the deadline is 10:15.
+//! - An alert is seen undelivered from 10:00 to 10:06, resolves, and fires again at 10:08. Those 6m
+//!   carry over, so the deadline is 10:09:30.
 
 use std::time::Duration;
 
@@ -32,8 +52,8 @@ pub(super) enum Start {
 #[derive(Debug, Clone, Copy)]
 pub(super) enum DeadlineKind {
     Normal,
-    /// The pager is failing. Only a mute restarts this deadline, and it ends no sooner than the
-    /// round that noticed.
+    /// The pager is known to be failing. Only a mute restarts this deadline. It ends no sooner than
+    /// `noticed_at`, the round that chose it.
     FailingPager {
         noticed_at: Timestamp,
     },
@@ -44,9 +64,11 @@ pub(super) enum DeadlineKind {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Deadline {
     pub(super) kind: DeadlineKind,
-    /// The latest start so far. Time that is carried over puts it before the acceptance.
+    /// When the deadline last started. Time that is carried over from an earlier firing puts that
+    /// before the acceptance.
     since: Timestamp,
-    /// The acceptance, or the end of the last mute.
+    /// Since when Alertmanager has been free to send the alert: its acceptance, or the end of its
+    /// last mute.
     pub(super) waiting_since: Timestamp,
     /// Until when every Alertmanager was seen to neither notify nor mute the alert.
     absent_until: Timestamp,
@@ -128,7 +150,8 @@ impl Deadline {
         self.since.max(round.running_since) > accepted_at
     }
 
-    /// When even a request that hangs has failed twice: two flushes after the normal deadline.
+    /// Without the log: until when a counted failure can concern the alert. That is two flushes
+    /// after the normal deadline, when even a request that hangs has failed twice.
     pub(super) fn settles_at(self, expected: &Expectation, round: &Round<'_>) -> Timestamp {
         let starts_at = self.starts_at(expected, round).max(self.waiting_since);
         starts_at + length(expected, round) + expected.flush_interval().saturating_mul(2)

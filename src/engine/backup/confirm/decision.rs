@@ -1,4 +1,5 @@
-//! The result of a round.
+//! The results of a round of reading the Alertmanagers: events for the engine, and the states and
+//! counts that the API, the metrics and `tocsin check` show.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -17,13 +18,14 @@ use crate::model::{
 
 #[derive(Debug, Default)]
 pub struct Decision {
-    /// For the fallback, in this order.
+    /// The engine must handle these in order.
     pub events: Vec<DeliveryEvent>,
+    /// For the history.
     pub reports: Vec<Report>,
     /// From acceptance to notification, for each alert and integration that was confirmed.
     pub latencies: Vec<Duration>,
     pub counts: ConfirmationCounts,
-    /// Push URLs, each with the reason.
+    /// The push URLs of the Alertmanagers that gave no evidence, each with the reason.
     pub unreadable: Vec<(Arc<str>, UnknownReason)>,
 }
 
@@ -31,15 +33,15 @@ pub struct Decision {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PagerHealth {
     pub failing: Vec<FailingPager>,
-    /// The other series with a failure and no later success.
+    /// The counters with a failure and no later success, unless a failing pager accounts for them.
     pub failing_series: Vec<FailingSeries>,
-    /// The pagers' series that fail at only some Alertmanagers, with their push URLs.
+    /// The pagers' counters that show failures at only some Alertmanagers, with their push URLs.
     pub failing_replicas: BTreeSet<(Arc<str>, Series)>,
     /// By push URL: the Alertmanagers whose counters were read in place of their log.
     pub by_counters: BTreeMap<Arc<str>, NoLog>,
-    /// Their pagers that share a series with another routed integration.
+    /// Where there is no log: the pagers that share their counters with another routed integration.
     pub sharing: Vec<IntegrationId>,
-    /// The reasons for an unknown state that come from a missing listing.
+    /// The reasons why an Alertmanager did not list some alerts, which leaves their state unknown.
     pub unlisted: BTreeSet<Arc<str>>,
 }
 
@@ -61,11 +63,12 @@ pub struct ConfirmationCounts {
     pub muted: usize,
     pub overdue: usize,
     pub unknown: usize,
-    /// They are late only at integrations that are not pagers, and none has notified them.
+    /// The alerts that are late only at integrations that are not pagers, and that none has
+    /// delivered.
     pub excluded: usize,
-    /// They must page, and their deadline has passed without a route to a pager.
+    /// The alerts that must page, and whose deadline has passed without a route to a pager.
     pub misrouted: usize,
-    /// There is no log to confirm them, and the counters show no failure.
+    /// The alerts past their deadline with no log to confirm them, and no counted failure.
     pub no_failure_seen: usize,
 }
 

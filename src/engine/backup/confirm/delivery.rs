@@ -1,8 +1,24 @@
-//! The state machine of one firing at one integration. It collects a round's facts, from which
-//! [`state::next`] picks the state.
+//! Follows one firing at one integration, until the notification log confirms it or it is overdue.
 //!
-//! A round reads the logs, and then asks about the alerts that they leave open. So
-//! [`ExpectedDelivery::prepare`] decides whether to ask, and [`ExpectedDelivery::advance`] takes the answer.
+//! A missing log entry does not show that a page was lost. The alert may be waiting for its group's
+//! flush, it may be muted, or it may have ended. To page the backup in those cases would wake
+//! someone for nothing. So an alert is overdue only if the Alertmanagers were read after its
+//! deadline, none of them mutes it, and it still fires.
+//!
+//! Suppose that Alertmanager accepts an alert at 10:00, and never delivers it. The deadline is
+//! 10:07:30. A silence from 10:05 to 10:20 makes the alert muted, and restarts the deadline when
+//! tocsin next finds it unmuted. If that is at 10:20:30, the first round of reads from 10:28 finds
+//! the alert overdue.
+//!
+//! A round calls, in order:
+//!
+//! 1. [`ExpectedDelivery::observe`], with each log entry that lists the alert.
+//! 2. [`ExpectedDelivery::prepare`], which decides whether tocsin needs a *listing*: the response
+//!    of `/api/v2/alerts/groups`, which shows the alert's mutes.
+//! 3. [`ExpectedDelivery::advance`], with that listing. [`state::next`] then picks the state.
+//!
+//! If an Alertmanager has no log, its notification counters stand in for it. An alert then also
+//! needs counted failures to become overdue, as `failing::without_log` explains.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,45 +35,56 @@ use crate::engine::backup::failing::health::IntegrationHealth;
 use crate::engine::backup::failing::without_log::{CountedResults, Failures};
 use crate::model::{ConfirmationState, ConfirmationSubject, LabelSet, Timestamp, UpstreamMute};
 
-/// Where an alert stands while no log entry confirms it.
+/// The state of an alert that no log entry confirms.
 #[derive(Debug)]
 enum WaitState {
     Waiting,
-    /// By the last reported mute, until the alert is listed without one.
+    /// The last mute that an Alertmanager reported. It holds until a listing shows the alert
+    /// unmuted.
     Muted(Box<Mute>),
     Overdue {
         deadline: Timestamp,
     },
-    /// It became overdue before a restart or a reload.
+    /// The alert became overdue before a restart or a reload, so the deadline that it missed is not
+    /// known.
     StillOverdue,
 }
 
+/// The notification that one integration should get for one firing.
 #[derive(Debug)]
 pub(super) struct ExpectedDelivery {
+    /// The integration, and the timers of the alert's routes to it.
     pub(super) expected: Arc<Expectation>,
     wait_state: WaitState,
     pub(super) deadline: Deadline,
+    /// Without the log: the successes and failures that Alertmanager counted while the alert
+    /// waited.
     pub(super) counted: CountedResults,
-    /// Whether it is too soon to settle the tally, because the baseline may hide its failure.
+    /// Whether tocsin began to read the counters less than a deadline ago, and has seen no success.
+    /// The alert's notification may have failed before that first read.
     may_hide_failure: bool,
     evidence: LogEvidence,
     presence: Presence,
-    /// The acceptance of this firing, or of an earlier one whose group may have lasted until this one.
+    /// Since when the alert has kept its group alive at Alertmanager. That is the acceptance of
+    /// this firing, or of an earlier one whose group may have lasted until this one.
     pub(super) in_group_since: Timestamp,
-    /// The last time at which it was certainly muted. The end of a mute can be noticed much later.
+    /// The last time at which the alert was certainly muted. tocsin can notice the end of a mute
+    /// much later.
     muted_at: Timestamp,
-    /// The first of the consecutive rounds in which no Alertmanager showed whether it is muted.
+    /// The first of the consecutive rounds in which no Alertmanager showed whether the alert is
+    /// muted.
     mute_unknown_since: Option<Timestamp>,
-    /// Whether this round needs the Alertmanagers' lists of alerts.
+    /// Whether this round needs a listing of the alert.
     pub(super) is_asking: bool,
 }
 
 /// What the Alertmanagers listed in a round that asked about the alert.
 pub(super) struct ListingEvidence<'a> {
     pub(super) summary: ListingSummary,
-    /// Whether it shows a time interval that has ended, as it does until the group's next flush.
+    /// Whether the listing shows a time interval that has ended. Alertmanager updates that only at
+    /// the group's next flush.
     pub(super) is_mute_stale: bool,
-    /// How long the alert had paused before this firing.
+    /// How long the alert had been resolved before this firing.
     pub(super) resolved_for: Duration,
     /// Picks the deadline of an unmuted alert, which depends on when its mute ended.
     pub(super) deadline_kind: &'a dyn Fn(&ExpectedDelivery, &Unmuted) -> DeadlineKind,
@@ -127,8 +154,9 @@ impl ExpectedDelivery {
         self.deadline.kind = kind;
     }
 
-    /// Returns true if the pager has delivered anything while the alert was waiting. With the log,
-    /// only a recent delivery counts. Without it, only the tally remembers one across a restart.
+    /// Returns true if the pager has delivered any notification while the alert was waiting. With
+    /// the log, only one within `--delivery.fallback-after` counts. Without the log, `counted` also
+    /// remembers a delivery from before tocsin's restart.
     pub(super) fn has_seen_delivery(&self, pager: &IntegrationHealth, round: &Round<'_>) -> bool {
         let counts =
             round.by_counters || round.began_at < pager.delivered_at + round.fallback_after;
@@ -136,8 +164,8 @@ impl ExpectedDelivery {
             || (self.counted.has_success && !round.has_any_log())
     }
 
-    /// Returns true if failed requests make the integration failing, or one has failed while the alert
-    /// was waiting.
+    /// Returns true if the integration is failing because of failed requests, or if a request has
+    /// failed while the alert was waiting.
     pub(super) fn has_seen_failure(&self, health: &IntegrationHealth) -> bool {
         (health.is_failing() && !health.is_only_stalled())
             || health.request_failed_at > self.deadline.waiting_since
@@ -154,7 +182,7 @@ impl ExpectedDelivery {
         }
     }
 
-    /// The earliest time at which its last mute can have ended. `None` while it is muted.
+    /// The earliest time at which the alert's last mute can have ended. `None` while it is muted.
     pub(super) fn unmuted_at(&self) -> Option<Timestamp> {
         if self.mute().is_some() { None } else { Some(self.muted_at) }
     }
@@ -188,7 +216,8 @@ impl ExpectedDelivery {
         }
     }
 
-    /// An earlier entry's repeat gets a deadline too.
+    /// The log entry that confirms the firing. One from before the firing does so until
+    /// Alertmanager's repeat is overdue, which takes `repeat_interval` plus a deadline.
     pub(super) fn confirmation(&self, round: &Round<'_>) -> Option<&LogMention> {
         let length = deadline::length(&self.expected, round);
         let max_age = self.expected.repeat_interval.saturating_add(length);
@@ -204,7 +233,8 @@ impl ExpectedDelivery {
         self.evidence.resolved_at()
     }
 
-    /// Applies the counters and the pulled silences, and decides whether this round asks about it.
+    /// Applies the Alertmanagers' counters and silences, and decides whether this round needs a
+    /// listing of the alert.
     pub(super) fn prepare(
         &mut self,
         labels: &LabelSet,
@@ -244,8 +274,9 @@ impl ExpectedDelivery {
         }
     }
 
-    /// Applies the silences of the pulled state. Returns true if the Alertmanagers must be asked
-    /// whether they mute the alert. While the pager `is_failing`, the end of a mute is urgent.
+    /// Applies the silences that were read with the logs. Returns true if the Alertmanagers must be
+    /// asked whether they mute the alert. While the pager `is_failing`, the end of a mute is
+    /// urgent.
     fn needs_listing(&mut self, labels: &LabelSet, is_failing: bool, round: &Round<'_>) -> bool {
         let now = round.began_at;
         // A mute matters again as soon as a repeat is due, because it may delay that.
@@ -282,8 +313,8 @@ impl ExpectedDelivery {
         self.is_asking && matches!(self.wait_state, WaitState::Waiting)
     }
 
-    /// Returns true if it has missed a deadline at this integration, and Alertmanager must have tried
-    /// to send it. Any other overdue alert says nothing about the integration.
+    /// Returns true if the alert has missed a deadline at this integration, and Alertmanager must
+    /// have tried to send it. Any other overdue alert says nothing about the integration.
     pub(super) fn suggests_failure(&self) -> bool {
         // An alert that Alertmanager had lost for a while need not have met a flush since.
         let flushed_by = self.presence.missing_at + self.expected.flush_within;
@@ -291,8 +322,8 @@ impl ExpectedDelivery {
             && !self.evidence.is_taken_for_repeat()
     }
 
-    /// When a read could first show that its notification has failed. `None` unless it still waits
-    /// for its deadline.
+    /// When a read could first show that the alert's notification has failed. `None` unless the
+    /// alert still waits for its deadline.
     pub(super) fn due_at(&self, round: &Round<'_>) -> Option<Timestamp> {
         let mut until = self.deadline.ends_at(&self.expected, round);
         if !round.by_counters {
@@ -314,6 +345,7 @@ impl ExpectedDelivery {
         self.muted_at = now;
     }
 
+    /// Alertmanager sends no muted alert, so nothing that it counted before `at` concerns this one.
     fn muted_until(&mut self, at: Timestamp) {
         self.deadline.waiting_since = self.deadline.waiting_since.max(at);
         self.counted = CountedResults::default();
@@ -330,7 +362,8 @@ impl ExpectedDelivery {
             // An inhibited alert often ends just after its source, so it gets its full time.
             self.muted_until(round.began_at);
         } else if round.by_counters {
-            // Only the log's state has a silence's end. An older failure may have been during it.
+            // A silence's end is read together with the log, so here it is known only to within a
+            // round. An older failure may have been during the silence.
             self.muted_until(round.began_at - round.fallback_after / 2);
         }
     }
@@ -346,7 +379,9 @@ impl ExpectedDelivery {
 
         match summary {
             ListingSummary::Muted(url, cause) => {
-                // The log would show a silence's end, and the page that follows any mute.
+                // The log would show a silence's end, and the page that follows any mute. So with
+                // the log, it is enough to ask again after a deadline, and otherwise tocsin asks
+                // after 45s.
                 let asks_soon = round.by_counters || is_mute_stale;
                 let wait = if asks_soon { round.fallback_after / 8 * 3 } else { length };
                 self.set_muted(
@@ -377,6 +412,8 @@ impl ExpectedDelivery {
         }
     }
 
+    /// Restarts the deadline if the alert's mutes were unknown for a whole one. A mute may have
+    /// ended just now, and Alertmanager then needs its time again.
     fn end_unknown_mute(&mut self, deadline_length: Duration, round: &Round<'_>) {
         let Some(since) = self.mute_unknown_since.take() else { return };
         // The counters take over only after a whole deadline, and page only for a failure.
@@ -385,6 +422,7 @@ impl ExpectedDelivery {
         }
     }
 
+    /// Decides whether an alert that no Alertmanager mutes has missed its deadline.
     fn check_deadline(
         &mut self,
         unmuted: Unmuted,
@@ -419,7 +457,8 @@ impl ExpectedDelivery {
         }
     }
 
-    /// Without the log, an absent notification shows nothing: it also takes failures.
+    /// Judges an unconfirmed alert after its deadline. Without the log, every alert is unconfirmed,
+    /// so it is overdue only with a counted failure.
     fn past_deadline(
         &mut self,
         deadline: Timestamp,
@@ -433,7 +472,8 @@ impl ExpectedDelivery {
             return DeadlineCheck::Missed(deadline);
         }
 
-        // A settled alert is not asked about again, so wait until a hanging request has failed.
+        // tocsin stops watching an alert whose failures are `Settled`. So it first waits until even
+        // a hanging request would have failed twice.
         if !self.may_hide_failure && absent_until >= self.deadline.settles_at(&self.expected, round)
         {
             self.counted.failures = Failures::Settled;
@@ -441,7 +481,8 @@ impl ExpectedDelivery {
         DeadlineCheck::NoFailureSeen
     }
 
-    /// Ends the round. Returns the new state, and the push URL behind it if one stands out.
+    /// Ends the round. Returns the new state, and the push URL of the Alertmanager that shows it,
+    /// if one stands out.
     pub(super) fn advance(
         &mut self,
         role: Role,

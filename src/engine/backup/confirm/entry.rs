@@ -1,4 +1,20 @@
-//! The rounds of one entry of `alertmanagers`.
+//! Runs the steps of a round of reads for one entry of `alerting.alertmanagers`.
+//!
+//! The Alertmanagers of an entry are replicas, and only one of them sends each notification. Judged
+//! alone, each of the others would seem to have missed the page. So an `Entry` merges their
+//! configurations, logs and counters, and judges each alert once.
+//!
+//! The `Confirmer` calls the steps in this order:
+//!
+//! 1. `begin` takes the alerts that the Alertmanagers have accepted.
+//! 2. `read` takes each Alertmanager's status, log and counters, and `update_routing` merges their
+//!    configurations.
+//! 3. `apply_logs` routes the alerts, confirms those that a log lists, and updates the pagers'
+//!    health.
+//! 4. `questions` and `listed` find out which of the other alerts are muted.
+//! 5. `decide` gives each alert its new state.
+//!
+//! Steps 4 and 5 run twice: for the alerts that can page, and then for the rest.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,19 +43,21 @@ use crate::model::{AlertId, IntegrationId, Timestamp, UpstreamNotification};
 
 #[derive(Debug)]
 pub(super) struct Entry {
+    /// The entry's identity and its relabeling.
     rules: Arc<AlertmanagerEntry>,
-    /// By push URL.
+    /// The entry's Alertmanagers, by push URL.
     pub(super) sources: BTreeMap<Arc<str>, Source>,
     pub(super) alerts: BTreeMap<AlertId, Box<ForwardedFiring>>,
     /// The distinct configurations of the Alertmanagers. They differ during a rollout.
     plans: Vec<Arc<Plan>>,
     expectations: Expectations,
     pub(super) logs: Logs,
+    /// The notifications that this round's logs showed, until they are reported to the history.
     notifications: Vec<UpstreamNotification>,
     /// Which routes of `plans` a time interval mutes.
     muted_routes: Vec<bool>,
     pub(super) health: EntryHealth,
-    /// Why alerts could not be listed in this round.
+    /// The reasons why an Alertmanager did not list some alerts in this round.
     unlisted: BTreeSet<Arc<str>>,
     /// When a read could first show that a pager has failed to deliver a waiting alert.
     pub(super) due_at: Option<Timestamp>,
@@ -112,7 +130,8 @@ impl Entry {
     /// Takes the configurations that were read in this round.
     pub(super) fn update_routing(&mut self, clock: Clock) -> Routing {
         if Round::new(&self.sources, clock).by_counters {
-            // A failure takes the counters of every Alertmanager, even of one that has a log.
+            // Only a failure that every Alertmanager has counted is evidence. So this needs the
+            // counters even of one that has a log.
             for source in self.sources.values_mut().filter(|source| source.has_log()) {
                 if !source.counters.was_read_at(clock.began_at) {
                     let cause = "its /metrics cannot be read, nor can another Alertmanager's log";
@@ -304,7 +323,8 @@ impl Entry {
         }
     }
 
-    /// Adds what takes a pass over all alerts, if the result can matter.
+    /// Collects which groups are occupied, and which alerts can inhibit others. Both visit every
+    /// alert, so they are skipped unless a decision needs them.
     fn prepare(&self, pass: &mut RoundPass<'_>) {
         let mut alerts = self.alerts.values();
         let needs_groups =
@@ -321,6 +341,8 @@ impl Entry {
         }
     }
 
+    /// Tells `health` at which pagers an alert is overdue. That turns a suspect pager into a
+    /// failing one.
     fn note_overdue(&mut self) {
         for delivery in
             self.alerts.values().filter(|it| it.is_firing()).flat_map(|it| &it.deliveries)

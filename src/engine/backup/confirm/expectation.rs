@@ -1,4 +1,12 @@
 //! Whom the Alertmanagers should notify of an alert, and how soon.
+//!
+//! Alertmanager reports only what it has sent. To notice what it has not sent, tocsin routes the
+//! alert through the same configuration, and expects a notification at each integration that it
+//! reaches.
+//!
+//! With `group_wait: 30s` and `group_interval: 5m`, an alert that arrives at 10:00 is flushed by
+//! 10:05:30. If a second route with `group_interval: 1m` leads to the same integration, the faster
+//! route counts, and the flush is expected by 10:01:30.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,9 +17,11 @@ use crate::engine::routing::plan::Plan;
 use crate::engine::routing::route::{Route, RouteOptions, group_key};
 use crate::model::{ConfirmationSubject, IntegrationId, LabelSet, Timestamp};
 
-/// If several routes lead to an integration, the fastest one counts that no time interval mutes.
+/// One destination of an alert, with the timers that apply there. If several routes lead to an
+/// integration, the fastest one counts that no time interval mutes.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Expectation {
+    /// An integration, a receiver without integrations, or the missing pager of a misrouted alert.
     pub(super) subject: ConfirmationSubject,
     /// The longest time from an alert's arrival to the flush of its group.
     pub(super) flush_within: Duration,

@@ -1,4 +1,23 @@
-//! One forwarded alert at one entry, with its state at each integration.
+//! One firing at one entry of `alerting.alertmanagers`: which integrations should get it, and which
+//! deadline applies at each.
+//!
+//! The normal deadline is 7m30s with default timers, because the alert may have to wait for its
+//! group's next flush, and then for retries. Without this file's other deadlines, every alert would
+//! wait that long for a pager that is known to be broken.
+//!
+//! Alertmanager counts failures by integration type. If two receivers use PagerDuty, a failure
+//! makes both pagers *suspect*, and only a missing log entry shows which one is *failing*.
+//!
+//! | An unmuted alert is accepted at 10:00 | Overdue from |
+//! |---|---|
+//! | Its pager is failing | 10:01:15 |
+//! | It is the first of its group, and a failure since 10:00 makes its pager suspect | 10:01:15 |
+//! | It joins a group whose flush at 10:03 makes its pager suspect | 10:03:45 |
+//! | It must page, and no route leads to a pager | 10:02:30 |
+//! | Its pager has just delivered another alert, or none of the above applies | 10:07:30 |
+//!
+//! The third row needs a log entry that shows the group's flushes (`groups::schedule`), and
+//! counters that include only pagers.
 
 mod reports;
 
@@ -35,32 +54,38 @@ use crate::model::{
 #[derive(Debug)]
 pub(super) struct ForwardedFiring {
     pub(super) forwarded: ForwardedAlert,
-    /// As the Alertmanagers receive them, and their hash in the log.
+    /// The alert's labels as the Alertmanagers receive them, after relabeling.
     pub(super) labels: LabelSet,
+    /// The hash of `labels`, by which the notification log lists the alert.
     pub(super) hash: u64,
     /// A log entry from this time on belongs to this firing.
     pub(super) fired_at: Timestamp,
-    /// The last round in which it was firing.
+    /// The last round in which the alert was firing.
     pub(super) seen_firing_at: Timestamp,
-    /// The alert's last long pause. Few alerts have one.
+    /// The last time that the alert was resolved for longer than a deadline. Few alerts have one.
     pub(super) pause: Option<Box<Range<Timestamp>>>,
-    /// Whether an Alertmanager last listed it with other receivers than its configuration shows.
+    /// Whether an Alertmanager last listed the alert with other receivers than its configuration
+    /// shows.
     pub(super) is_routed_otherwise: bool,
     /// Whether a pager of any entry has confirmed this firing.
     was_paged: bool,
-    /// Whether no log has been read since it began.
+    /// Whether no log has been read since the firing began.
     pub(super) is_unread: bool,
-    /// Why this round asks the Alertmanagers about it, if it does.
+    /// Why this round asks the Alertmanagers whether they mute the alert, if it does.
     pub(super) purpose: Option<Purpose>,
-    /// Whether it has been routed since it began.
+    /// Whether `route` has run for this firing.
     pub(super) is_routed: bool,
-    /// Sorted by subject. Empty until an Alertmanager's configuration is known.
+    /// One for each *subject* of the alert, sorted by it. A subject is an integration, a receiver
+    /// without integrations, or the missing pager of a misrouted alert. Empty until an
+    /// Alertmanager's configuration is known.
     pub(super) deliveries: Box<[ExpectedDelivery]>,
-    /// As of the last round.
+    /// The state at each subject, as of the last round.
     pub(super) states: Arc<[Confirmation]>,
 }
 
-/// What the alerts of an entry share once the questions with one purpose are answered.
+/// What the alerts of an entry share in one of a round's two passes. The first pass decides the
+/// pages, and the second only what the views show, so that a slow response about chat delays no
+/// page.
 #[derive(Debug)]
 pub(super) struct RoundPass<'a> {
     pub(super) purpose: Purpose,
@@ -68,10 +93,11 @@ pub(super) struct RoundPass<'a> {
     pub(super) pagers: PagerRouting<'a>,
     pub(super) health: &'a EntryHealth,
     pub(super) groups: Groups<'a>,
+    /// The inhibition rules and time intervals, for alerts that the Alertmanagers cannot list.
     pub(super) copied: CopiedRules<'a>,
     /// The push URL that stands for the entry.
     pub(super) entry_url: Arc<str>,
-    /// Set if none of its Alertmanagers can be read.
+    /// Set if none of the entry's Alertmanagers can be read.
     pub(super) entry_failure: Option<ReadFailure>,
 }
 
@@ -143,7 +169,7 @@ impl ForwardedFiring {
         }
     }
 
-    /// Creates the subjects, and restores what the fallback has stored about each.
+    /// Creates the deliveries, and restores what the engine has stored about each.
     fn track_first_routes(&mut self, expected: Vec<Arc<Expectation>>, round: &Round<'_>) {
         let forwarded = &self.forwarded;
         let since = forwarded.waiting_since(round.own_startup);
@@ -151,7 +177,7 @@ impl ForwardedFiring {
             forwarded.at_pagers.iter().find(|at| it.integration() == Some(&at.pager))
         };
         // Unless it is known where the alert is overdue, it is so at every subject. Otherwise a
-        // restart would withdraw the fallback's page.
+        // restart would withdraw the backup's page.
         let is_located = expected.iter().any(|it| stored_at(it).is_some_and(|at| at.is_overdue));
 
         let mut deliveries = Vec::with_capacity(expected.len());
@@ -172,7 +198,8 @@ impl ForwardedFiring {
         self.deliveries = deliveries.into();
     }
 
-    /// Replaces the subjects. Those that remain keep their evidence, and every deadline restarts.
+    /// Replaces the deliveries after a reload. Those that remain keep their evidence, and every
+    /// deadline restarts.
     fn track_changed_routes(&mut self, expected: Vec<Arc<Expectation>>, round: &Round<'_>) {
         // A reload delivers nothing, so an overdue alert is overdue at its new subjects too.
         let is_overdue = self.is_overdue() == Some(true);
@@ -197,7 +224,8 @@ impl ForwardedFiring {
         self.deliveries = deliveries.into();
     }
 
-    /// Confirms a firing that was paged before tocsin's startup. The log may since have lost that.
+    /// Confirms a firing that was paged before tocsin's startup. The log may no longer show that
+    /// page.
     fn recall_page(&mut self, pagers: PagerRouting<'_>, round: &Round<'_>) {
         let Some(LastSeen::Paged(at)) = self.forwarded.last_seen else { return };
         let accepted_at = self.forwarded.accepted_at;
@@ -256,7 +284,7 @@ impl ForwardedFiring {
         }
     }
 
-    /// When the counters could first show that a pager has failed to deliver it.
+    /// When the counters could first show that a pager has failed to deliver the alert.
     pub(super) fn due_at(&self, pass: &RoundPass<'_>) -> Option<Timestamp> {
         let labels = &self.forwarded.alert.labels;
         let due = self.deliveries.iter().filter_map(|delivery| {
@@ -269,7 +297,7 @@ impl ForwardedFiring {
         due.min()
     }
 
-    /// The states once the questions with one purpose are answered.
+    /// Advances the deliveries that belong to this pass. Returns the states at all subjects.
     pub(super) fn conclude(&mut self, pass: &RoundPass<'_>) -> Vec<Confirmation> {
         self.was_paged |= self.forwarded.last_seen.is_some_and(LastSeen::counts_as_paged);
         let mut states = Vec::with_capacity(self.deliveries.len());
@@ -291,7 +319,7 @@ impl ForwardedFiring {
             if purpose == pass.purpose {
                 states.push(self.advance(delivery, pass));
             } else {
-                // The other stage of the round advances it.
+                // The other pass of the round advances this delivery.
                 let subject = &delivery.expected.subject;
                 states.extend(self.states.iter().find(|it| it.subject == *subject).cloned());
             }
@@ -377,7 +405,8 @@ impl ForwardedFiring {
             && groups.is_first_in_group(&self.labels, expected, accepted_at, listed, round)
     }
 
-    /// Returns true if a suspect pager has not delivered the alert after its open group's flush.
+    /// Returns true if the alert joined a group that was already notified, the group's next flush
+    /// has passed, and the suspect pager has not delivered the alert.
     fn has_missed_flush(
         &self,
         delivery: &ExpectedDelivery,
@@ -405,7 +434,8 @@ impl ForwardedFiring {
             return false;
         }
 
-        // A log entry is a little later than its flush, so an alert needs a lead: 20s by default.
+        // A log entry is a little later than its flush. So the alert counts as part of a predicted
+        // flush only if it arrived 20s earlier, by default.
         let flushed_at = group.flush_after(since + round.fallback_after / 6, interval);
         (has_failed && flushed_at + delivery_time(round) <= round.began_at)
             || pager.may_have_stalled(flushed_at)
@@ -473,13 +503,15 @@ impl ForwardedFiring {
         }
     }
 
-    /// What the copied rules show, if they may stand in for a listing of the alert.
+    /// What tocsin's copy of the inhibition rules and time intervals shows, if the copy may stand
+    /// in for an Alertmanager that cannot list the alert.
     fn copied_finding(
         &self,
         subject: &ConfirmationSubject,
         pass: &RoundPass<'_>,
     ) -> Option<Finding> {
-        // The copy cannot see another Prometheus's inhibitor, so it needs a reason for doubt.
+        // The copy cannot see an inhibiting alert from another Prometheus, and could page for a
+        // muted alert. So it is used only if the page is already in doubt.
         let pager = pass.health.of(subject.integration());
         let has_failure = pager.is_some_and(|it| it.is_failing() || it.suspected_at().is_some());
         let is_misrouted = *subject == ConfirmationSubject::Pager;
@@ -495,7 +527,8 @@ impl ForwardedFiring {
         Some(Finding::Listed { starts_at, group_age: Duration::ZERO })
     }
 
-    /// What the fallback should store about its pagers. `None` while they are unknown.
+    /// What the engine should store about the firing at each pager. `None` while the pagers are
+    /// unknown.
     pub(super) fn to_store(&self, pagers: PagerRouting<'_>) -> Option<Box<[AtPager]>> {
         if self.deliveries.is_empty() {
             return None;
@@ -513,7 +546,8 @@ impl ForwardedFiring {
         Some(all.into())
     }
 
-    /// `None` while its receivers are unknown.
+    /// Whether the alert is overdue at a pager, or misrouted. `None` while its receivers are
+    /// unknown.
     pub(super) fn is_overdue(&self) -> Option<bool> {
         if self.deliveries.is_empty() {
             return None;

@@ -1,4 +1,8 @@
-//! What the Alertmanagers have accepted and when, as the input of a round of confirmation.
+//! The engine's input to a round of confirmation: what the Alertmanagers have accepted, and when.
+//!
+//! A round waits for the network, so it runs outside the engine, on this copy. The copy is taken
+//! before the round's requests. Otherwise an alert could be accepted after Alertmanager had listed
+//! its alerts, and would seem to be missing there.
 
 use std::sync::Arc;
 
@@ -23,17 +27,19 @@ pub struct Forwarded {
     /// The last startup, or the end of the last clock gap.
     pub(super) running_since: Timestamp,
     pub(super) entries: Vec<ForwardedEntry>,
-    /// What the fallback treats as overdue.
+    /// The alerts that the engine treats as overdue.
     pub(super) overdue: Vec<(AlertId, EntryHash)>,
-    /// What the fallback has stored. `None` if there is none that confirms.
+    /// What the engine has stored from earlier rounds. `None` unless tocsin has a backup and
+    /// confirms.
     pub(super) stored: Option<(Copies, Arc<StaleEntryGuard>)>,
     pub(super) failing: FailingPagers,
-    /// The firings whose facts can still change, sorted, each with its labels.
+    /// The firings whose outcome is not final, sorted, each with its labels.
     pub(super) open: Vec<(FiringKey, OpenFiring, LabelSet)>,
 }
 
 #[derive(Debug)]
 pub(super) struct ForwardedEntry {
+    /// The identity and the relabeling of this entry of `alerting.alertmanagers`.
     pub(super) rules: Arc<AlertmanagerEntry>,
     /// The push URLs, each with the time at which it last accepted a request.
     pub(super) alertmanagers: Vec<(Arc<str>, Timestamp)>,
@@ -46,19 +52,23 @@ pub(super) struct ForwardedAlert {
     pub(super) alert: Arc<Alert>,
     /// Identifies the firing. `None` if it has ended; the log may still show its notifications.
     pub(super) firing: Option<Sequence>,
-    /// Zero if that was before tocsin's startup.
+    /// When an Alertmanager of the entry first accepted the firing. Zero if that was before
+    /// tocsin's startup.
     pub(super) accepted_at: Timestamp,
     pub(super) is_overdue: bool,
-    /// Whether Prometheus itself resends it to an Alertmanager of the entry.
+    /// Whether Prometheus itself resends the alert to an Alertmanager of the entry.
     pub(super) is_direct: bool,
-    /// Whether its own validity, without the timeout grace, still lasts.
+    /// Whether the `endsAt` of its last push is still ahead. The timeout grace does not count.
     pub(super) is_valid: bool,
-    /// Whether it is an event whose page is due. Its timeout at the Alertmanagers does not end it.
+    /// Whether the alert is a one-off event, such as a cron job's, whose page is due. Its timeout
+    /// at the Alertmanagers does not end it.
     pub(super) is_awaited: bool,
-    /// Whether it has ended by an explicit resolve, or by a timeout that the fallback would report.
+    /// Whether the alert has ended by an explicit resolve, or by a timeout that tocsin would report
+    /// to the backup as one.
     pub(super) has_ended: bool,
-    /// What the fallback has stored about the firing.
+    /// What the engine has stored about the firing as a whole.
     pub(super) last_seen: Option<LastSeen>,
+    /// What the engine has stored about the firing at each pager.
     pub(super) at_pagers: Arc<[AtPager]>,
 }
 
@@ -113,7 +123,10 @@ impl Engine {
     }
 
     /// Returns true if, since the read `at` this time, an Alertmanager has returned or has accepted
-    /// a new page. A read before that page's flush keeps an earlier success from outweighing its failure.
+    /// a new alert that pages.
+    ///
+    /// A success outweighs a failure in the same read of the counters. A read before the new
+    /// alert's flush keeps an earlier success apart from that flush's failure.
     #[must_use]
     pub fn needs_read(&self, at: Timestamp, paging: &Paging) -> bool {
         if self.acceptances.returned_at > at {
@@ -158,7 +171,8 @@ impl Engine {
             let accepted_at = entry.accepted_at(slot, stored);
             let is_accepted = accepted_at.is_some()
                 || states.iter().any(|state| state.progress(slot).has_accepted_firing());
-            // Any end begins a pause, even that of a firing during an outage.
+            // An ended alert is included even if it was never accepted, as in an outage. The time
+            // until it fires again decides whether an old log entry can confirm it.
             let has_ended = self.has_ended(stored, now);
             if !is_accepted && !has_ended {
                 continue;

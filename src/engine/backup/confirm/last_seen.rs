@@ -1,11 +1,19 @@
-//! Sums up an alert's states at all entries in the mark that the fallback stores.
+//! Sums up a firing's states at all pagers in one `LastSeen`, which the engine stores.
+//!
+//! In an outage, the Alertmanagers cannot be asked what they have paged or muted. Suppose that an
+//! alert is paged at 10:00, and all Alertmanagers die at 10:30. Without a record, tocsin would page
+//! the backup at 10:32, as for an alert that no one knows of. With `LastSeen::Paged`, it withholds
+//! that page until a cut-off Alertmanager would have resolved the incident.
+//!
+//! `LastSeen::Waiting` holds the start of the deadline, so that a restart of tocsin does not begin
+//! the wait again.
 
 use super::firing::ForwardedFiring;
 use super::pagers::PagerRouting;
 use crate::engine::backup::fallback::evidence::LastSeen;
 use crate::model::{AlertId, Confirmation, ConfirmationState, ConfirmationSubject, Timestamp};
 
-/// The marks that have changed, each with the sequence number of its firing.
+/// The summaries that differ from the stored ones, each with the sequence number of its firing.
 pub(super) fn changes<'a>(
     firings: impl Iterator<Item = &'a ForwardedFiring>,
     pagers: PagerRouting<'_>,
@@ -61,8 +69,10 @@ fn last_seen(at_entries: &[&ForwardedFiring], pagers: PagerRouting<'_>) -> Optio
 /// An alert's states at all of its pagers.
 #[derive(Default)]
 struct PagerSummary {
+    /// The earliest log entry that confirms the alert at a pager.
     first_paged_at: Option<Timestamp>,
-    /// The latest start of a deadline at the pagers that have neither confirmed nor muted it.
+    /// The latest start of a deadline, at the pagers that have neither confirmed nor muted the
+    /// alert.
     since: Option<Timestamp>,
     is_waiting: bool,
     is_muted: bool,
@@ -92,7 +102,8 @@ impl PagerSummary {
     }
 
     fn last_seen(&self, stored: Option<LastSeen>) -> Option<LastSeen> {
-        // One pager's page or mute must not spare an alert that still waits for another pager.
+        // One pager's page or mute must not withhold the backup's page while another pager has yet
+        // to deliver.
         if self.is_waiting {
             return self.since.map(LastSeen::Waiting);
         }

@@ -1,4 +1,12 @@
-//! What the lists of all Alertmanagers of an entry show about one alert at one receiver.
+//! Combines what the Alertmanagers of an entry list about one alert at one receiver.
+//!
+//! Replicas can disagree, because a silence or an inhibiting alert reaches them at different times.
+//! tocsin would page for a muted alert if it believed the first replica that lists it unmuted. So
+//! one mute is enough, and "unmuted" holds only as of the oldest list.
+//!
+//! Suppose that an alert's deadline is 10:07:30. Replica `a` lists it unmuted at 10:08, but replica
+//! `b` has not responded since 10:07. `b` may have paged meanwhile, so `listed_at` is 10:07, and
+//! the alert is not overdue. It becomes overdue once `b` lists it too, or counts as down at 10:09.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +24,7 @@ pub(super) enum ListingSummary {
     Unmuted(Unmuted),
     /// No Alertmanager showed whether it mutes the alert.
     NoEvidence(Option<ReadFailure>),
-    /// They were not asked, because the alert is part of a storm that pages no one.
+    /// No Alertmanager was asked, because the alert is part of a storm that pages no one.
     NotAsked,
 }
 
@@ -24,20 +32,21 @@ pub(super) enum ListingSummary {
 pub(super) struct Unmuted {
     /// The alert's earliest `startsAt`. `None` if no Alertmanager lists it.
     pub(super) starts_at: Option<Timestamp>,
-    /// How much earlier the oldest listed alert of its groups began.
+    /// How long before this alert the oldest listed alert of its groups began.
     pub(super) group_age: Duration,
     /// Why another Alertmanager gave no evidence.
     pub(super) unknown: Option<ReadFailure>,
-    /// Whether that one has responded to this round's questions. After a failed read, its last
-    /// listing still counts instead.
+    /// Whether `unknown` keeps the alert from becoming overdue. It does if that Alertmanager has
+    /// responded in this round. If the read failed, its last list holds `listed_at` back instead.
     pub(super) is_in_doubt: bool,
     /// The time by which every Alertmanager that is not down had last listed its alerts.
     pub(super) listed_at: Timestamp,
 }
 
 impl ListingSummary {
-    /// Without a `receiver`, the survey is about a misrouted alert. `copied` is the finding of the
-    /// copied rules, if they may stand in for an Alertmanager that cannot list the alert.
+    /// Without a `receiver`, the summary is about an alert that has no route to a pager. `copied`
+    /// is what tocsin's copy of the mute rules shows, if that may stand in for an Alertmanager that
+    /// cannot list the alert.
     pub(super) fn of(
         labels: &LabelSet,
         hash: u64,

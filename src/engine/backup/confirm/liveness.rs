@@ -1,7 +1,13 @@
 //! Whether an alert is certainly still firing. Only such an alert becomes overdue.
 //!
-//! tocsin may not be told that an alert has ended: another replica of its rule engine can send the
-//! resolve, and the timeout grace keeps the alert firing meanwhile.
+//! tocsin may not be told that an alert has ended. Suppose that Prometheus `a` pushes an alert at
+//! 10:00, with `endsAt` 10:04, and dies. Its replica `b` resolves the alert at Alertmanager at
+//! 10:01, before the group's next flush, so rightly no one is paged. The timeout grace keeps the
+//! alert firing in tocsin, which would page the backup at 10:07:30.
+//!
+//! So an alert is live only while its `endsAt` is ahead, and Alertmanager lists it or it was pushed
+//! since Alertmanager stopped listing it. The alert above is doubtful from 10:01, and may have
+//! ended from 10:04.
 
 use super::forwarded::ForwardedAlert;
 use super::round::Round;
@@ -10,21 +16,22 @@ use crate::model::Timestamp;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Liveness {
     Live,
-    /// Its validity has passed, or the Alertmanagers have stopped listing it since its last push. The
-    /// deadline keeps running, and the next push makes the alert live.
+    /// The alert's `endsAt` has passed, or the Alertmanagers have stopped listing it since its last
+    /// push. The deadline keeps running, and the next push makes the alert live.
     Doubtful,
-    /// Both of those, or a log lists it as resolved since its last push.
+    /// Its `endsAt` has passed and no Alertmanager lists it, or a log lists it as resolved since
+    /// its last push. The deadline restarts.
     MayHaveEnded,
 }
 
 /// Whether the Alertmanagers list an alert.
 #[derive(Debug, Default)]
 pub(super) struct Presence {
-    /// The round in which they were last asked, if one listed the alert.
+    /// The round in which the Alertmanagers were last asked, if one listed the alert.
     listed_at: Option<Timestamp>,
-    /// The last round in which they had all stopped listing it.
+    /// The last round in which the alert went from listed to unlisted, other than by a restart.
     vanished_at: Timestamp,
-    /// The last round in which none listed it.
+    /// The last round in which no Alertmanager listed the alert.
     pub(super) missing_at: Timestamp,
 }
 
@@ -54,8 +61,8 @@ impl Presence {
         let pushed_at = forwarded.alert.updated_at;
         let is_listed = self.listed_at.is_some();
 
-        // A restarted Alertmanager is not sent a direct alert again, so only a later push shows that
-        // it should have the alert.
+        // tocsin does not resend a direct alert to a restarted Alertmanager, because Prometheus
+        // does. So only a later push shows that Alertmanager should have the alert.
         let missing_since = if forwarded.is_direct {
             self.vanished_at.max(deadline_starts_at)
         } else {

@@ -1,8 +1,17 @@
-//! When a log entry confirms a firing.
+//! Decides whether an entry of Alertmanager's notification log confirms a firing.
 //!
-//! Of all entries of the integration that have listed the alert, the newest one decides. An entry that
-//! is older than the firing can confirm it too, because Alertmanager does not notify an alert again
-//! while its group's entry lists it. [`MentionKind::Earlier`] has the conditions.
+//! Alertmanager does not notify an alert again while its group's log entry still lists it. Suppose
+//! that an alert is paged at 10:00, resolves at 10:01, and fires again at 10:02. The flush at 10:05
+//! sends nothing, and the incident is still open. If only a newer log entry counted, tocsin would
+//! page the backup at 10:09:30. So the entry from 10:00 confirms the second firing too.
+//!
+//! The same rule can lose a page. Suppose that the alert resolves under a silence at 10:10, and
+//! fires again at 12:00. Alertmanager stays silent, although this is a new problem. So a log entry
+//! is *outdated* by a pause that is longer than the alert's deadline (7m30s by default), and tocsin
+//! pages the backup at 12:07:30.
+//!
+//! Of all log entries of the integration that have listed the alert, the newest one decides.
+//! [`MentionKind`] has the exact conditions.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,8 +54,9 @@ impl MentionKind {
     }
 }
 
-/// Returns true if an earlier entry cannot confirm a firing that followed a pause. That begins with an
-/// explicit resolve, or with a timeout that the fallback would report as one.
+/// Returns true if an earlier log entry cannot confirm a firing, because the alert was
+/// `resolved_for` too long in between. That pause begins with an explicit resolve, or with a
+/// timeout that tocsin would report to the backup as one.
 pub(super) fn is_outdated(
     resolved_for: Duration,
     deadline_length: Duration,
@@ -61,10 +71,11 @@ pub(super) fn is_outdated(
 /// What the logs have shown about one firing at one integration.
 #[derive(Debug, Default)]
 pub(super) struct LogEvidence {
+    /// The newest log entry that has listed the alert.
     newest: Option<LogMention>,
-    /// Whether this round's logs still had that entry.
+    /// Whether this round's logs still had `newest`.
     is_seen: bool,
-    /// Whether an earlier firing already found that entry outdated.
+    /// Whether an earlier firing already found `newest` outdated.
     was_outdated: bool,
 }
 
@@ -126,7 +137,8 @@ impl LogEvidence {
     ) {
         let Some(newest) = &mut self.newest else { return };
         let has_kept_firing = earliest_start <= newest.at;
-        // This speaks only of the last pause.
+        // Another replica's earlier start shortens only the last pause, not one that had outdated
+        // the entry before.
         let has_fired_sooner =
             !self.was_outdated && !excess.is_zero() && earliest_start + excess <= own_start;
         if newest.kind == MentionKind::Outdated && (has_kept_firing || has_fired_sooner) {

@@ -1,4 +1,13 @@
-//! The notification logs of one entry's Alertmanagers, applied to its alerts.
+//! Merges the notification logs of an entry's Alertmanagers, and passes each log entry to the
+//! alerts that it lists.
+//!
+//! A log holds only the last notification of each group and integration, and names alerts by a hash
+//! of their labels. Replicas share their logs by gossip, so one can lag. Suppose that replica `a`
+//! has logged a resolve at 10:05, while `b` still has the page from 10:00. If the alert fires again
+//! at 10:06, the entry from `b` would seem to confirm it. So only a group's newest log entry is
+//! *current*, and an older one confirms no later firing.
+//!
+//! `log_evidence` decides what a log entry means for one firing.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
@@ -18,17 +27,17 @@ use crate::engine::dispatch::last_notification::LastNotification;
 use crate::engine::routing::plan::Plan;
 use crate::model::{IntegrationId, LogEntry, LogKey, Timestamp, UpstreamNotification};
 
-/// The entries of a round, each with the push URL of the first Alertmanager that had it.
+/// The log entries of a round, each with the push URL of the first Alertmanager that had it.
 type RoundEntries = BTreeMap<(LogKey, Timestamp), (Arc<str>, LogEntry)>;
 
 #[derive(Debug, Default)]
 pub(super) struct Logs {
     read: RoundEntries,
-    /// The timestamp of each group's newest entry. A peer may still hold an older one.
+    /// The timestamp of each group's newest log entry. A peer may still hold an older one.
     newest: HashMap<LogKey, Timestamp>,
-    /// The timestamp of each integration's newest entry for a request that was really sent.
+    /// The timestamp of each integration's newest log entry for a request that was really sent.
     pub(super) last_deliveries: BTreeMap<IntegrationId, Timestamp>,
-    /// Likewise, for one with a firing alert other than a dead man's switch.
+    /// As `last_deliveries`, for requests with a firing alert other than a dead man's switch.
     pub(super) last_pages: BTreeMap<IntegrationId, Timestamp>,
     pub(super) activity: LogActivity,
     pub(super) unreceived: UnreceivedLog,
@@ -42,11 +51,11 @@ struct ReadEntry {
     entry: LogEntry,
     /// Whether its group has no newer entry.
     is_current: bool,
-    /// Whether no earlier round has seen it, or a newer one of its group.
+    /// Whether no earlier round has seen this log entry, or a newer one of its group.
     is_new: bool,
 }
 
-/// The alerts of an entry, sorted by their hash in the log. Relabelling can give two the same.
+/// The firings, sorted by their hash in the log. Relabeling can give two of them the same hash.
 struct FiringsByHash<'a> {
     firings: Vec<&'a mut ForwardedFiring>,
 }
@@ -63,7 +72,8 @@ impl Logs {
         }
     }
 
-    /// Tells `stale_guard` about this round's entries, and learns which of them were replaced long ago.
+    /// Tells `stale_guard` about this round's log entries, and learns which of them were replaced
+    /// long ago.
     pub(super) fn recall_replaced(&mut self, set: EntryHash, stale_guard: &mut StaleEntryGuard) {
         for (key, at) in self.read.keys() {
             if let Some(replaced_at) = stale_guard.replaced_at(set, key, *at) {
@@ -120,7 +130,7 @@ impl Logs {
         notifications
     }
 
-    /// Rebuilds `activity`, `last_deliveries` and `last_pages` from this round's entries.
+    /// Rebuilds `activity`, `last_deliveries` and `last_pages` from this round's log entries.
     fn summarize(
         &mut self,
         read: &RoundEntries,

@@ -1,26 +1,42 @@
-//! Confirmation: decides from the Alertmanagers' notification logs whether they delivered an alert.
+//! Confirmation: finds out whether the Alertmanagers delivered each alert to its pager.
 //!
-//! The caller reads the Alertmanagers in rounds and passes what they report to a `Confirmer`. Its
-//! conclusions go to the engine, where the fallback acts on them and stores them for the next
-//! startup: the overdue alerts, and what `configs`, `last_seen` and `stale_entries` keep.
+//! Alertmanager responds with 200 to a push, even if it can never deliver the alert. So tocsin
+//! reads each Alertmanager's configuration, notification log, silences and counters, and asks which
+//! alerts it mutes. One such pass over all Alertmanagers is a *round*. Rounds are 1m apart by
+//! default, and 12s apart while an alert waits at a pager.
 //!
-//! A `Confirmer` has an `Entry` for each entry of `alertmanagers`. That has a `Source` for each
-//! Alertmanager, and a `ForwardedFiring` for each alert. A firing has one state machine, `ExpectedDelivery`,
-//! for each integration that should be notified of it.
+//! Suppose that Alertmanager accepts an alert at 10:00. With default timers, it has until 10:07:30
+//! to deliver it. That is the *deadline*. If a round after the deadline finds neither a log entry
+//! nor a mute, the alert is *overdue*, and the engine pages the backup.
+//!
+//! The daemon passes what it has read to a `Confirmer`, which holds this tree:
+//!
+//! | Type | One for each |
+//! |---|---|
+//! | `Entry` | Entry of `alerting.alertmanagers` |
+//! | `Source` | Alertmanager of that entry |
+//! | `ForwardedFiring` | Alert that the entry has accepted |
+//! | `ExpectedDelivery` | Integration that should be notified of that alert |
+//!
+//! The tree is not stored. A round's conclusions go to the engine as events, and the engine stores
+//! them for the next startup.
 //!
 //! | Question | Module |
 //! |---|---|
+//! | In which order does a round work? | `confirmer` |
 //! | Which state is an alert in: confirmed, waiting, muted, overdue or unknown? | `state` |
+//! | How do logs, mutes and counters lead to that state? | `delivery` |
 //! | How long is the deadline, and when does it restart? | `deadline` |
 //! | Which deadline applies to an alert? | `firing` |
-//! | Which alert shows that a shared series fails at its pager? | `groups` |
-//! | When do the counters stand in for the log? | `source` |
+//! | When does Alertmanager flush the alert's group? | `groups` |
+//! | When is an Alertmanager down, and when do its counters replace its log? | `source` |
 //! | When does a log entry confirm a firing, even an entry that is older than it? | `log_evidence` |
 //! | Which alerts are the Alertmanagers asked to list, even in a storm? | `listing` |
-//! | What do the Alertmanagers' lists of alerts show? | `listing_summary` |
+//! | What do their lists show together? | `listing_summary` |
 //! | Is the alert still firing? | `liveness` |
+//! | What outlasts an outage or a restart? | `last_seen`, `stale_entries`, `configs` |
 //! | Which states does the history get? | `firing::reports` |
-//! | Which facts does its outcome rest on? | `facts` |
+//! | Which facts does the firing's outcome rest on? | `facts` |
 
 pub(in crate::engine) mod acceptances;
 mod clock;

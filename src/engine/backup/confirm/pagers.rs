@@ -1,4 +1,9 @@
-//! Applies the definition of what pages to a round.
+//! Says which integrations are pagers for an alert, and whether it is misrouted, during one round
+//! of reads.
+//!
+//! An alert is *misrouted* if it must page and no route leads to a pager. One entry of
+//! `alerting.alertmanagers` cannot tell that alone: it may send the alert to chat while another
+//! entry pages for it. So each entry's decisions get the routes of all entries.
 
 use std::sync::Arc;
 
@@ -13,8 +18,9 @@ pub(super) type ReadFailure = (Arc<str>, Arc<str>);
 /// What is known in a round about where one entry sends alerts.
 #[derive(Debug)]
 pub(super) struct Routing {
+    /// The entry's identity and its relabeling.
     pub(super) rules: Arc<AlertmanagerEntry>,
-    /// As last read.
+    /// The configurations of its Alertmanagers, as last read.
     pub(super) plans: Vec<Arc<Plan>>,
     /// Set if none of its Alertmanagers can be read.
     pub(super) failure: Option<ReadFailure>,
@@ -39,13 +45,14 @@ impl PagerRouting<'_> {
             && self.paging.of(stored) == Pages::Misrouted
     }
 
-    /// Returns true if the fallback takes over when this integration does not deliver the alert.
+    /// Returns true if tocsin pages the backup when this integration does not deliver the alert.
     pub(super) fn is_pager(&self, integration: &IntegrationId, stored: &LabelSet) -> bool {
         let is_exempt = self.paging.flags().pagers.are_followed() && self.paging.is_exempt(stored);
         !is_exempt && self.paging.is_pager(integration)
     }
 
-    /// An entry that receives the alert and cannot be read. It may have a route to a pager.
+    /// The failure of an entry that receives the alert and cannot be read. That entry may have a
+    /// route to a pager.
     pub(super) fn unknown_entry(&self, stored: &LabelSet) -> Option<&ReadFailure> {
         let mut receiving = self.entries.iter().filter(|entry| !entry.rules.drops(stored));
         receiving.find_map(|entry| entry.failure.as_ref())

@@ -1,4 +1,8 @@
-//! What the decisions of one entry share in a round.
+//! What all alerts of one entry of `alerting.alertmanagers` share in a *round*, which is one read
+//! of every Alertmanager.
+//!
+//! A round leaves out the Alertmanagers that are down. Otherwise a dead replica, which might have
+//! paged, would keep every alert unknown.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,12 +20,15 @@ pub(super) struct Round<'a> {
     /// The latest of tocsin's startup, a jump of its clock, and the startup of the longest-running
     /// Alertmanager.
     pub(super) running_since: Timestamp,
-    /// Likewise, without tocsin's startup, which costs the Alertmanagers no time.
+    /// Since when an Alertmanager has been able to notify: as `running_since`, but without tocsin's
+    /// startup, which costs the Alertmanagers no time.
     pub(super) notifying_since: Timestamp,
     /// tocsin's own startup, or the jump of its clock.
     pub(super) own_startup: Timestamp,
-    /// Whether the counters decide, because an Alertmanager that may have notified has no log.
+    /// Whether the notification counters stand in for the log, because an Alertmanager that may
+    /// have notified has no log.
     pub(super) by_counters: bool,
+    /// `--delivery.fallback-after`
     pub(super) fallback_after: Duration,
     /// The Alertmanagers that are not down, by push URL.
     pub(super) sources: Vec<(&'a Arc<str>, &'a Source)>,

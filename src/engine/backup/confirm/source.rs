@@ -1,4 +1,20 @@
 //! One Alertmanager as a source of evidence: what it reported, and whether it is down.
+//!
+//! An Alertmanager that tocsin cannot read may still have paged. To ignore it would page the backup
+//! needlessly, and to wait for it forever would lose pages. Suppose that its notification log was
+//! last read at 10:00:
+//!
+//! | What happens next | Result |
+//! |---|---|
+//! | It neither responds nor accepts alerts | It is *down* from 10:02, and the other replicas decide |
+//! | It accepts alerts, but cannot be read | Its entry's unconfirmed alerts stay unknown |
+//! | Only its cluster port, which serves the log, is blocked | Its counters replace the log from 10:07:30 |
+//! | It restarts with clustering off | Its counters replace the log at once |
+//!
+//! The times are for default timers. The counters replace the log only with `--delivery.pagers`.
+//!
+//! A *listing* is the response of `/api/v2/alerts/groups`. `Source::finding` reads from it whether
+//! Alertmanager mutes an alert.
 
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
@@ -30,8 +46,8 @@ pub struct Reading {
     /// Whether its API has `mutedBy`.
     pub reports_time_mutes: bool,
     pub state: Result<ClusterState, NoLog>,
-    /// `None` if `/metrics` cannot be read. They must be read before the log, so that it has every
-    /// delivery that preceded a failure.
+    /// `None` if `/metrics` cannot be read. The counters must be read before the log, so that the
+    /// log has every delivery that preceded a counted failure.
     pub counters: Option<Counters>,
     /// A second response, fetched at once because [`Counters::version`] had changed.
     pub recount: Option<Counters>,
@@ -48,39 +64,40 @@ pub struct ClusterState {
 #[derive(Debug)]
 pub(super) enum Finding {
     Muted(UpstreamMute),
-    /// It lists the alert, and does not mute it.
+    /// The Alertmanager lists the alert, and does not mute it.
     Listed {
         starts_at: Timestamp,
-        /// How much earlier the oldest listed alert of its groups at the receiver began.
+        /// How long before this alert the oldest listed alert of its groups at the receiver began.
         group_age: Duration,
     },
     NotListed,
+    /// The Alertmanager gives no evidence, for this reason.
     Unknown(Arc<str>),
-    /// It was read, but cannot list the alerts of this name.
+    /// The Alertmanager was read, but cannot list the alerts of this name.
     Unlistable(Arc<str>),
-    /// It was read, but not asked about the alert.
+    /// The Alertmanager was read, but not asked about the alert.
     NotAsked,
 }
 
 #[derive(Debug)]
 pub(super) struct Source {
-    /// When it was discovered, was last read, or last accepted a request.
+    /// When the Alertmanager was discovered, was last read, or last accepted a request.
     pub(super) alive_at: Timestamp,
-    /// Of the last successful read.
+    /// The status from the last successful read.
     pub(super) status: Option<Status>,
     /// Why this round's read failed.
     pub(super) error: Option<UnknownReason>,
     silences: SilenceTable,
-    /// The last round that read its log.
+    /// The last round that read the notification log.
     log_read_at: Option<Timestamp>,
-    /// Set while its counters stand in for its log.
+    /// Why there is no log, while the counters replace it.
     pub(super) no_log: Option<NoLog>,
     pub(super) counters: CounterHistory,
     /// The configuration of the last reading, even if that had no usable log.
     counted_plan: Option<Arc<Plan>>,
     balancer: BalancerDetector,
     pub(super) planner: Planner,
-    /// The last round in which it responded to questions.
+    /// The last round in which the Alertmanager returned a listing.
     pub(super) listed_at: Timestamp,
 }
 
@@ -170,7 +187,8 @@ impl Source {
         state.log
     }
 
-    /// A log that was readable gets the root route's `deadline` to return, as it is better evidence.
+    /// Returns true if the counters replace the missing log. A log that was readable first gets the
+    /// root route's `deadline` to return, because it is better evidence.
     fn counters_replace(&self, no_log: &NoLog, deadline: Duration, now: Timestamp) -> bool {
         let may_return = matches!(no_log, NoLog::Unreadable(_))
             && self.log_read_at.is_some_and(|at| now < at + deadline);
@@ -218,8 +236,9 @@ impl Source {
         self.planner.listed(question, purpose, alerts, clock);
     }
 
-    /// Why its log gave no evidence about pages in this round. With the counters, the copied rules
-    /// make up for a failed listing.
+    /// Why the Alertmanager's log gave no evidence about pages in this round. A failed listing
+    /// counts only if the counters are missing too. With them, tocsin's copy of the mute rules
+    /// stands in for the listing.
     pub(super) fn failure(&self, now: Timestamp) -> Option<&UnknownReason> {
         if let Some(error) = &self.error {
             return Some(error);
@@ -232,7 +251,8 @@ impl Source {
         if self.counters.was_read_at(now) { None } else { Some(listing) }
     }
 
-    /// One that accepts alerts is not down, even if it cannot be read: it may have notified.
+    /// An Alertmanager that accepts alerts is not down, even if it cannot be read: it may have
+    /// notified.
     pub(super) fn is_down(&self, now: Timestamp, after: Duration) -> bool {
         self.error.is_some() && self.alive_at + after <= now
     }

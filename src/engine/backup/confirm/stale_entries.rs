@@ -1,5 +1,18 @@
-//! Remembers when alerts did not fire, and which log entries have been replaced. Both keep an old
-//! entry from confirming a new firing, and the fallback stores both.
+//! Keeps an old entry of the notification log from confirming a new firing.
+//!
+//! A log entry from before a firing usually confirms it, because Alertmanager does not notify an
+//! alert that the entry still lists (see `log_evidence`). That would hide a lost page in two cases,
+//! which neither the log nor tocsin's alert store shows:
+//!
+//! - An alert is paged at 10:00, resolves under a silence at 10:10, and fires again at 12:00.
+//!   Alertmanager stays silent. So tocsin remembers the *pause* from 10:10 to 12:00, as it does the
+//!   last pause that was longer than an alert's deadline.
+//! - An alert is paged at 10:00, and its resolve is sent at 10:05. Alertmanager crashes, and
+//!   returns with the log entry from 10:00. When the alert fires again at 10:08, Alertmanager stays
+//!   silent, although the incident is closed. So tocsin remembers the time of each group's newest
+//!   log entry.
+//!
+//! The engine stores both, so they outlast a restart of tocsin.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -31,7 +44,8 @@ impl StaleEntryGuard {
             {
                 pauses.ended_at = None;
 
-                // A pause within every deadline outdates no entry, so it must not hide a long one.
+                // Only one pause is kept. A short one outdates no log entry, so it must not replace
+                // a long one.
                 let lengths =
                     firing.deliveries.iter().map(|it| deadline::length(&it.expected, round));
                 let shortest_deadline = lengths.min().unwrap_or(round.fallback_after);

@@ -1,9 +1,13 @@
 //! The states of one firing at one integration, and the transitions between them.
 //!
+//! The *deadline* is the time by which a working Alertmanager has notified the integration: 7m30s
+//! after it accepted the alert, with default timers. Only `Overdue` and `Misrouted` page the
+//! backup.
+//!
 //! | State | Entered when | Left when |
 //! |---|---|---|
 //! | `Confirmed` | A log entry confirms the firing | The entry stops confirming it |
-//! | `Overdue` | The alert is absent after its deadline | It is confirmed, muted or repaired |
+//! | `Overdue` | No log entry confirms it by its deadline | It is confirmed, muted or repaired |
 //! | `Excluded` | As `Overdue`, if the integration is not a pager | As `Overdue` |
 //! | `Misrouted` | As `Overdue`, if no route leads to a pager | It is muted, or gets such a route |
 //! | `NoFailureSeen` | Without the log: the deadline passes without a failure | One follows soon |
@@ -12,6 +16,8 @@
 //! | `Waiting` | None of the above applies | One of the above applies |
 //!
 //! The first row that applies wins. So a failed read never ends `Overdue`, and never causes it.
+//! Suppose that an alert becomes overdue at 10:08, and Alertmanager stops responding at 10:09. The
+//! alert stays overdue. Had Alertmanager stopped responding at 10:07, the alert would be unknown.
 
 use std::sync::Arc;
 
@@ -19,9 +25,11 @@ use super::log_evidence::LogMention;
 use super::pagers::ReadFailure;
 use crate::model::{ConfirmationState, Timestamp, UpstreamMute};
 
-/// What a subject is to the fallback. It decides which state a missed deadline leads to.
+/// What the destination of an expected delivery is. That decides which state a missed deadline
+/// leads to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
+    /// An integration that wakes a person.
     Pager,
     /// An integration that is not a pager, such as a chat.
     NotPager,
@@ -50,11 +58,11 @@ pub(super) enum DeadlineCheck {
     NoFailureSeen,
     /// An Alertmanager gave no evidence, and that keeps tocsin from deciding.
     Unknown(ReadFailure),
-    /// Neither, or they were not asked.
+    /// The deadline has not been found missed, or the round did not ask about the alert.
     Open,
 }
 
-/// All that is known at the end of a round.
+/// All that is known about one firing at one integration at the end of a round of reads.
 #[derive(Debug)]
 pub(super) struct RoundFacts<'a> {
     pub(super) role: Role,
@@ -79,7 +87,7 @@ pub(super) fn next(
         return (ConfirmationState::Confirmed { at: entry.at }, Some(Arc::clone(&entry.url)));
     }
 
-    // This precedes `Unknown`, so that a failed read cannot withdraw the fallback's page.
+    // This precedes `Unknown`, so that a failed read cannot withdraw the backup's page.
     if let Some(missed) = missed {
         return (past_deadline(role, accepted_at, missed), None);
     }

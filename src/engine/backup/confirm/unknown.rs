@@ -1,4 +1,7 @@
-//! Why an Alertmanager gives no evidence.
+//! Why an Alertmanager gives no evidence about its notifications.
+//!
+//! Its alerts are then unknown, and cannot become overdue. So each reason also tells the user what
+//! to change.
 
 use std::fmt;
 use std::ops::Deref;

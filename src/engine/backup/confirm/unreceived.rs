@@ -1,5 +1,9 @@
 //! The Alertmanagers' notifications of alerts that this tocsin has not received, for
 //! `tocsin compare`.
+//!
+//! Prometheus also sends to Alertmanager directly, so a log entry can be ahead of tocsin. An alert
+//! that is unknown in the round at 10:00 is reported only if the next round, at 10:01, does not
+//! know it either.
 
 use std::cmp::Reverse;
 use std::collections::HashSet;
@@ -10,9 +14,9 @@ const MAX_NOTIFICATIONS: usize = 1000;
 
 #[derive(Debug, Default)]
 pub(super) struct UnreceivedLog {
-    /// The last round's entries, each with the hashes that were unknown.
+    /// The last round's log entries, each with the hashes of the alerts that tocsin did not know.
     suspects: Vec<(LogKey, Timestamp, Vec<u64>)>,
-    /// Newest first.
+    /// The latest such notification of each group and integration, newest first.
     pub(super) notifications: Vec<Unreceived>,
 }
 

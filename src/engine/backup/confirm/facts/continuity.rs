@@ -1,4 +1,10 @@
-//! Whether the reads of an entry have been continuous. Only then does a missing page prove anything.
+//! Whether tocsin has read an entry's Alertmanagers without a gap. Only then does a missing log
+//! entry prove that no page was sent.
+//!
+//! Suppose that tocsin reads at 10:00 and at 10:01. In between, Alertmanager pages, crashes, and
+//! returns without its newest log entries. Both reads succeed, and neither shows the page. Only the
+//! new startup time shows the gap. So each round compares the Alertmanagers with those of the
+//! previous round.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,8 +18,9 @@ use crate::model::Timestamp;
 pub(super) struct ReadContinuity {
     /// The startups of the Alertmanagers that were not down in the previous round, by push URL.
     running: BTreeMap<Arc<str>, Timestamp>,
-    /// The last round that read all of them.
+    /// The last round that read every Alertmanager that was not down.
     complete_at: Option<Timestamp>,
+    /// Whether that round had all their logs.
     has_logs: Option<bool>,
 }
 
@@ -25,9 +32,10 @@ pub(super) struct EntryRead<'a> {
     pub(super) previous_at: Timestamp,
     /// The previous round that read every Alertmanager that was not down.
     pub(super) complete_at: Option<Timestamp>,
-    /// Why this one has not, or why none is up.
+    /// Why this round has not read every such Alertmanager, or why none is up.
     pub(super) error: Option<Arc<str>>,
-    /// Set if an Alertmanager is found gone, with what it knew. It had stopped by this time.
+    /// Set if this round finds that an Alertmanager has stopped or restarted, so that its log may
+    /// be lost. It had stopped by this time.
     pub(super) stopped_by: Option<Timestamp>,
     /// Whether the last round that read every Alertmanager had their logs.
     pub(super) has_logs: Option<bool>,

@@ -1,4 +1,11 @@
-//! Whether a firing lies between two flushes of its group, so that no fault can have cost its page.
+//! Whether a firing lies between two flushes of its group, so that no failure can have cost its
+//! page.
+//!
+//! Suppose that a group is notified at 10:00, and `group_interval` is 5m. Another alert of the
+//! group fires from 10:01 to 10:03. Even a healthy Alertmanager would never send it. If another
+//! receiver's request fails at 10:02, the shared counters would make the firing look Missed, and
+//! `PagesMissed` would wake someone. The log entry from 10:00 *excuses* that failure, and the
+//! outcome is No page due.
 
 use std::ops::Range;
 
@@ -7,13 +14,15 @@ use crate::engine::backup::confirm::groups::schedule::Schedule;
 use crate::engine::backup::failing::health::IntegrationHealth;
 use crate::model::{AlertId, PagerFacts, Timestamp};
 
-/// The faults that cannot have cost a firing its page.
+/// The kinds of failure that cannot have cost a firing its page.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Excused {
     pub(super) failed_requests: bool,
     pub(super) outage: bool,
 }
 
+/// `None` if nothing is excused: the flushes are unknown, one fell within the firing, or the pager
+/// is failing anyway.
 pub(super) fn excused(
     read: &EntryRead<'_>,
     id: AlertId,

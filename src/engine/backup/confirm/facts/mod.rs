@@ -1,7 +1,19 @@
-//! Adds what a round has shown to the facts of each open firing. None of it strands an alert.
+//! Adds what a round of reads has shown to the facts of each *open* firing, whose outcome is not
+//! final yet. None of this pages the backup for a firing alert.
 //!
-//! `stage`, `evidence` and `obstacle` each compute one fact from its old value and a `read`, and
-//! `update` puts them together.
+//! Alertmanager forgets an alert when it ends, and the group's next notification replaces its log
+//! entry. Suppose that an alert fires from 10:00 to 10:01, and its request fails at 10:00:30. An
+//! hour later, nothing at Alertmanager shows whether the page was missed, muted or not yet due. So
+//! each round records that while it can be seen, and `model::outcome` judges the record.
+//!
+//! A firing has three facts at each pager. Each module computes one from its old value and a
+//! `PagerRead`, and `update` puts them together:
+//!
+//! | Fact | Module |
+//! |---|---|
+//! | How far has the firing come? | `stage` |
+//! | Did the pager get it? | `page_evidence` |
+//! | What stood in the way? | `obstacle` |
 
 mod continuity;
 mod flushes;
@@ -30,15 +42,17 @@ use crate::model::{
 
 #[derive(Debug, Default)]
 pub(super) struct FactReader {
-    /// As the round began, sorted.
+    /// The open firings as the round began, sorted.
     pub(super) open: Vec<(FiringKey, OpenFiring, LabelSet)>,
     continuity: BTreeMap<EntryHash, ReadContinuity>,
-    /// Of the previous round.
+    /// What paged in the previous round.
     paging: Option<Arc<Paging>>,
-    /// Whether it read a new configuration. A firing that arrived meanwhile has the old routes.
+    /// Whether the previous round read a new configuration. A firing that arrived meanwhile has the
+    /// old routes.
     was_reloaded: bool,
+    /// When the previous round began.
     read_at: Timestamp,
-    /// Whether that round found a firing whose outcome a retry can still change.
+    /// Whether the previous round found a firing whose outcome a retry can still change.
     pub(super) awaits_retry: bool,
 }
 
@@ -69,7 +83,8 @@ impl FactReader {
                 let next_at = of_alert.get(index + 1).map(|(_, next, _)| next.span.began_at);
                 let facts = round.facts(key.alert(), old, labels, earlier.as_ref(), next_at);
 
-                // They close in order, or an earlier one would be taken for the latest.
+                // An alert's firings close in order, or an earlier one would be taken for the
+                // latest.
                 may_close &= is_final(&facts, old, clock.began_at);
                 if may_close {
                     closed.push(*key);
@@ -175,7 +190,8 @@ fn responsible<'a>(
     paging.responsible(labels).iter().filter_map(|(entry, _)| reads.get(&entry.rules.set)).collect()
 }
 
-/// A pager that loses its route stays if it got the page. So does one that may have missed it, unless
+/// Replaces the firing's pagers with those that a new configuration has `routed` it to. A pager
+/// that loses its route stays if it got the page. So does one that may have missed it, unless
 /// another takes its place.
 fn reroute(facts: &mut FiringFacts, routed: FiringFacts) {
     let is_replaced = !routed.pagers.is_empty();
@@ -196,6 +212,8 @@ fn reroute(facts: &mut FiringFacts, routed: FiringFacts) {
     }
 }
 
+/// Returns true if the firing has ended, and neither Alertmanager nor the backup can still deliver
+/// it.
 fn is_final(facts: &FiringFacts, firing: &OpenFiring, now: Timestamp) -> bool {
     facts.phase == FiringPhase::Read
         && !matches!(facts.backup, AtBackup::Due(_))

@@ -1,4 +1,11 @@
-//! What stood in the way while a page was due. Of several, the most specific stays.
+//! What stood in the way while a page was due.
+//!
+//! An alert can end unsent without any fault, because Alertmanager sends only what fires at a
+//! flush. So an unsent firing is Missed only if it met an *obstacle*. Suppose that an alert fires
+//! from 10:00 to 10:02, and the log never lists it. If a request of its pager's type failed at
+//! 10:00:30, the outcome is Missed. If nothing failed, it is No page due.
+//!
+//! Of several obstacles, the most specific stays:
 //!
 //! | From | When | To |
 //! |---|---|---|
@@ -13,9 +20,10 @@ use super::read::PagerRead;
 use crate::engine::backup::failing::health::IntegrationHealth;
 use crate::model::{AtBackup, LostEvidence, Obstacle, PageEvidence, PageStage};
 
-/// What this read or an earlier one has shown.
+/// The obstacle that this read or an earlier one has shown.
 pub(super) fn seen(read: &PagerRead<'_>, reached: &PageStage) -> Option<Obstacle> {
-    // `group_wait` exists to let an inhibiting alert arrive.
+    // `group_wait` exists to let an inhibiting alert arrive. An alert that is muted by then was
+    // never due.
     let is_muted_in_time =
         matches!(reached, PageStage::Muted(_)) && read.entry.previous_at < read.due_at();
     let old = if is_muted_in_time { None } else { read.old.obstacle };
@@ -60,7 +68,8 @@ pub(super) fn settled(
     (may_have_failed && !read.excused().failed_requests).then_some(Obstacle::FailedRequests)
 }
 
-/// For a firing that has been read since its end.
+/// The obstacle of a firing that has been read since its end. Only a request that was hanging can
+/// add one.
 pub(super) fn after_end(read: &PagerRead<'_>) -> Option<Obstacle> {
     match read.old.obstacle {
         None if read.was_hanging() => Some(Obstacle::FailedRequests),

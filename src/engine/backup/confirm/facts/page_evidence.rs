@@ -1,18 +1,24 @@
 //! Whether a pager got a firing.
 //!
+//! That the log does not list an alert proves nothing if tocsin was not watching. Suppose that
+//! tocsin is down from 10:00 to 10:10. Alertmanager pages at 10:01, the alert ends at 10:03, and
+//! the group's next notification replaces the log entry at 10:06. To call that firing unsent would
+//! be wrong, so its evidence is `Lost`.
+//!
 //! | From | When | To |
 //! |---|---|---|
 //! | any | The log has its page | `Logged`, which is final |
 //! | `NotSent` | A request may have gone unseen | `Lost` |
 //! | any other | The log shows that it is overdue | `NotSent` |
 //!
-//! Without the log, the counters of the pager's type decide:
+//! Without the log, the counters of the pager's type decide. They do not say which alerts a request
+//! was for, so the best that they show is `Success`:
 //!
 //! | From | When | To |
 //! |---|---|---|
-//! | `NotSent` | It begins while the alert's previous firing is open | That firing's evidence |
+//! | `NotSent` | It begins before the previous firing's outcome is final | That firing's evidence |
 //! | `NotSent`, `Lost` | A request succeeds | `Success`, or `Mixed` beside failures |
-//! | `NotSent`, `Lost` | That success is read too long after its end | `Lost` |
+//! | `NotSent`, `Lost` | That success is read over 2m after the firing's end | `Lost` |
 //! | `Success` | A request fails that can be its first page | `Mixed` |
 //! | `Mixed` | A failure of its page would have recurred by now | `Success` |
 
@@ -29,7 +35,7 @@ use crate::model::{AtBackup, FiringFacts, LostEvidence, Obstacle, PageStage};
 pub(super) fn recorded(read: &PagerRead<'_>) -> PageEvidence {
     match (read.last_seen, read.old.evidence) {
         _ if read.is_logged() => Logged,
-        // A release before 0.7.0 stored only the mark.
+        // A release before 0.7.0 stored only `LastSeen`, and no facts.
         (Some(LastSeen::Paged(_)), NotSent) => Logged,
         (Some(LastSeen::NoFailureSeen(_)), NotSent) => Success,
         (_, old) => old,
@@ -67,7 +73,8 @@ fn gap(read: &PagerRead<'_>, obstacle: Option<Obstacle>) -> Option<LostEvidence>
         return None;
     }
 
-    // The first read of the counters is only a baseline. With the log, that can hide a failure.
+    // The first read of the counters does not show when they rose. Even with the log, that can hide
+    // a failed request.
     let may_hide_failure = obstacle.is_none() && read.until() >= read.due_at();
     if complete_at.is_none() && (round.by_counters || may_hide_failure) {
         return Some(LostEvidence::NotWatched);
@@ -124,7 +131,8 @@ pub(super) fn with_counters(
     }
 }
 
-/// For a firing that has been read since its end.
+/// The evidence of a firing that has been read since its end. Only a request that was still under
+/// way can change it.
 pub(super) fn after_end(read: &PagerRead<'_>, recorded: PageEvidence) -> PageEvidence {
     match recorded {
         NotSent if may_be_late_retry(read) => Mixed,
@@ -146,13 +154,14 @@ fn inherited(read: &PagerRead<'_>, earlier: Option<&FiringFacts>) -> PageEvidenc
     }
 }
 
-/// Returns true if a failure in this read can be its first page's. A request that hangs fails only
-/// at the next flush.
+/// Returns true if a failure in this read can be that of the firing's first page. A request that
+/// hangs fails only at the next flush.
 fn may_be_first_page(read: &PagerRead<'_>) -> bool {
     read.now <= read.flushed_by() + read.old.group_interval + read.entry.round.fallback_after
 }
 
-/// Without the log: a success in this read can be the retry of its failed request.
+/// Without the log: returns true if a success in this read can be the retry of the firing's failed
+/// request.
 fn may_be_late_retry(read: &PagerRead<'_>) -> bool {
     let Some(health) = read.health else { return false };
     read.entry.round.by_counters

@@ -1,4 +1,10 @@
-//! What one round shows about one firing at one pager.
+//! What one round of reads shows about one firing at one pager. It is the input of `stage`,
+//! `page_evidence` and `obstacle`.
+//!
+//! The `Confirmer` follows only an alert's latest firing, but an earlier one can still await its
+//! outcome. Suppose that an alert fires from 10:00 to 10:01, and again from 10:03. A page that is
+//! logged at 10:04 belongs to the second firing, and must not make the first one Paged. The methods
+//! here pick out the evidence that concerns the firing at hand.
 
 use std::sync::Arc;
 
@@ -20,17 +26,20 @@ pub(super) struct PagerRead<'a> {
     pub(super) entry: &'a EntryRead<'a>,
     id: AlertId,
     pub(super) firing: &'a OpenFiring,
-    /// When the alert fired again. `delivery` is about its latest firing.
+    /// When the alert fired again, if it has.
     next_at: Option<Timestamp>,
+    /// The pager's state for the alert's latest firing, which is another one if `next_at` is set.
     pub(super) delivery: Option<&'a ExpectedDelivery>,
-    /// What was stored about it, until an Alertmanager has been read.
+    /// What the engine had stored about the firing. Set only until an Alertmanager has been read.
     pub(super) last_seen: Option<LastSeen>,
-    /// `None` unless it fires, and the entry has accepted it.
+    /// The firing's state at the pager. `None` unless it still fires, and an Alertmanager has
+    /// accepted it.
     pub(super) state: Option<&'a Confirmation>,
     pub(super) health: Option<&'a IntegrationHealth>,
-    /// What mutes its routes to the pager, by the copied configuration.
+    /// The time interval that mutes the alert's routes to the pager, by tocsin's copy of the
+    /// configuration.
     pub(super) time_mute: Option<Arc<str>>,
-    /// Whether such a mute has ended so recently that `state` may still show it.
+    /// Whether such a time interval has ended so recently that `state` may still show it.
     pub(super) is_time_mute_over: bool,
     pub(super) now: Timestamp,
 }
@@ -112,11 +121,13 @@ impl<'a> PagerRead<'a> {
             && (self.has_ended() || matches!(new.stage, PageStage::Muted(_)))
     }
 
+    /// Returns true if a log entry shows that the pager got this firing.
     pub(super) fn is_logged(&self) -> bool {
         let Some(delivery) = self.delivery else { return false };
         let Some(entry) = delivery.confirmation(&self.entry.round) else { return false };
 
-        // An older entry counts only if this read shows it, up to the first one after the end.
+        // A log entry from before the firing counts only if this read shows it, and only up to the
+        // first read after the firing's end.
         let takes_older =
             self.firing.facts.phase != FiringPhase::Read && self.entry.error.is_none();
         if entry.at < self.firing.span.began_at && !takes_older {
@@ -139,22 +150,25 @@ impl<'a> PagerRead<'a> {
         self.firing.span.ended_at.is_some()
     }
 
+    /// The firing's end, or the present if it still fires.
     pub(super) fn until(&self) -> Timestamp {
         self.firing.span.ended_at.unwrap_or(self.now)
     }
 
+    /// The end of the firing's `group_wait`.
     pub(super) fn due_at(&self) -> Timestamp {
         self.firing.span.began_at + self.old.group_wait
     }
 
-    /// When its group has certainly been flushed with it, unmuted.
+    /// By when Alertmanager has certainly flushed the alert's group while the alert was unmuted.
     pub(super) fn flushed_by(&self) -> Timestamp {
         let own = self.delivery.filter(|_| self.next_at.is_none());
         let since = own.map(|it| it.deadline.waiting_since).max(self.firing.span.accepted_at);
         since.unwrap_or(self.now) + self.old.group_wait.max(self.old.group_interval)
     }
 
-    /// From which read on the counters can concern the alert. `None` if a mute has lasted.
+    /// From which read on a counted success or failure can be this alert's. `None` if the alert has
+    /// been muted since the previous read, or was muted before it was due.
     pub(super) fn counted_from(&self, reached: &PageStage) -> Option<Timestamp> {
         let was_listed =
             self.firing.span.accepted_at.is_some_and(|it| self.entry.complete_at > Some(it));
@@ -176,7 +190,8 @@ impl<'a> PagerRead<'a> {
         self.health.is_some_and(|it| it.request_failed_at.max(it.gave_up_at) >= time)
     }
 
-    /// A request that times out within `group_interval` of the end was hanging while the alert fired.
+    /// Returns true if this read shows a request that timed out within `group_interval` of the
+    /// firing's end. That request was hanging while the alert fired.
     pub(super) fn was_hanging(&self) -> bool {
         self.health.is_some_and(|it| it.timed_out_at >= self.now)
             && self.entry.previous_at < self.until() + self.old.group_interval
@@ -184,6 +199,7 @@ impl<'a> PagerRead<'a> {
             && !self.excused().failed_requests
     }
 
+    /// The failures that cannot have cost the page, because no flush was due while the alert fired.
     pub(super) fn excused(&self) -> Excused {
         let Some(health) = self.health else { return Excused::default() };
         let fired = self.firing.span.began_at..self.until();

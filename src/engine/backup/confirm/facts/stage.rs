@@ -1,4 +1,10 @@
-//! How far a firing has come at a pager. The first row that applies wins.
+//! How far a firing has come at a pager.
+//!
+//! The stage tells a page that is late from one that is not due. Suppose that an alert is accepted
+//! at 10:00 and stays undelivered, with default timers and no counted failure. It is in `GroupWait`
+//! until 10:00:30, in `GroupInterval` until 10:05, then `Flushed`, and `Overdue` from 10:07:30.
+//!
+//! The first row that applies wins:
 //!
 //! | The read shows that | Stage |
 //! |---|---|
@@ -23,7 +29,8 @@ use crate::model::{
     ConfirmationState, ConfirmationSubject, Obstacle, PageEvidence, PageStage, UpstreamMute,
 };
 
-/// The backup's page that follows a withdrawn confirmation needs its reason.
+/// The stage of a firing whose page the log has shown. It can still become overdue, if a later log
+/// entry withdraws the confirmation. The backup's page then needs that as its reason.
 pub(super) fn once_logged(read: &PagerRead<'_>) -> PageStage {
     if read.is_overdue() { overdue(read) } else { PageStage::Flushed }
 }
@@ -89,7 +96,8 @@ pub(super) fn with_failures(
     }
 }
 
-/// Only the log, or a failing pager's own counters, make a miss certain.
+/// The stage of an overdue firing. The miss is certain only with the log, or if a failing pager
+/// shares its counters with no other integration.
 fn overdue(read: &PagerRead<'_>) -> PageStage {
     let round = &read.entry.round;
     let (is_certain, has_failures) = match read.old.stage {

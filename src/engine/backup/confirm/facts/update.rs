@@ -1,10 +1,13 @@
-//! The one place where a read assigns the facts at a pager.
+//! The one place where a round of reads assigns a firing's facts at a pager.
+//!
+//! The stage, the evidence and the obstacle depend on each other. So each is first computed from
+//! the read, and then refined with the other two.
 
 use super::read::PagerRead;
 use super::{obstacle, page_evidence, stage};
 use crate::model::{FiringFacts, FiringPhase, PageEvidence, PagerFacts};
 
-/// `earlier` is the alert's previous firing, while that is open.
+/// `earlier` is the alert's previous firing, while its outcome is not final.
 pub(super) fn updated(read: &PagerRead<'_>, earlier: Option<&FiringFacts>) -> PagerFacts {
     let old = read.old.clone();
     let recorded = page_evidence::recorded(read);

@@ -1,4 +1,8 @@
-//! The states that the history and the API show at each integration. None of it decides a page.
+//! The states that the history and the API show for a firing at each integration. None of this
+//! decides a page.
+//!
+//! Every round computes every state again. Only real changes are reported, or the history would get
+//! a row for each alert and round.
 
 use std::sync::Arc;
 
@@ -10,7 +14,8 @@ use crate::model::Confirmation;
 use crate::model::ConfirmationState::{Confirmed, Muted, NoFailureSeen, Waiting};
 
 impl ForwardedFiring {
-    /// Adds what the counters show. Failed requests stay noted for as long as the deadline is missed.
+    /// Adds whether requests have failed, and whether the state rests on the counters instead of
+    /// the log. Failed requests stay noted for as long as the deadline is missed.
     pub(super) fn with_failures(
         &self,
         mut new: Confirmation,
@@ -77,7 +82,8 @@ impl ForwardedFiring {
     }
 }
 
-/// A repeat, a later deadline and another peer's word for the same state are not changes.
+/// A repeated notification, a later deadline, and the same state from another replica are not
+/// changes.
 fn is_same(old: &Confirmation, new: &Confirmation) -> bool {
     let is_same_state = match (&old.state, &new.state) {
         (Confirmed { .. }, Confirmed { .. })

@@ -1,7 +1,16 @@
-//! When Alertmanager flushes an alert's group.
+//! Works out when Alertmanager flushes an alert's group, which its API does not show.
 //!
-//! A group's first alert is flushed after `group_wait`. If it stays undelivered, a failure of a
-//! shared series is its pager's own. Any other alert waits for its group's `schedule`.
+//! Suppose that two receivers use PagerDuty. Alertmanager counts their failures together, and
+//! counts one at 10:00:30. An alert for one of them was accepted at 10:00, and has no log entry at
+//! 10:01:15.
+//!
+//! - If the alert is the first of its group, it was flushed at 10:00:30, after `group_wait`. So its
+//!   own pager has failed, and tocsin can page the backup at once.
+//! - If it joined a group that was flushed at 09:59, it is not due before 10:04. The failure is the
+//!   other receiver's, and a page would be needless.
+//!
+//! An alert counts as the first only if neither the log, Alertmanager's list of alerts nor tocsin's
+//! own alerts show an older group. `schedule` predicts the flushes for any other alert.
 
 pub(super) mod schedule;
 
@@ -19,7 +28,7 @@ use crate::model::{IntegrationId, LabelSet, LogEntry, LogKey, Timestamp};
 /// What the logs show about the groups, as last read.
 #[derive(Debug, Default)]
 pub(super) struct LogActivity {
-    /// By group key.
+    /// The log entries that list a firing alert, by group key.
     open_groups: HashMap<Arc<str>, Vec<OpenGroup>>,
 }
 
@@ -27,8 +36,9 @@ pub(super) struct LogActivity {
 #[derive(Debug)]
 pub(super) struct OpenGroup {
     receiver: Arc<str>,
+    /// The log entry's timestamp.
     pub(super) notified_at: Timestamp,
-    /// Until when one of its alerts is known to fire.
+    /// Until when one of the log entry's alerts is known to fire.
     firing_until: Timestamp,
 }
 
@@ -80,7 +90,8 @@ impl Occupancy {
 pub(super) struct Groups<'a> {
     plans: &'a [Arc<Plan>],
     log: &'a LogActivity,
-    /// By receiver and group key. A listing shows only the alerts of one name.
+    /// By receiver and group key. Alertmanager's list cannot replace this, because tocsin asks only
+    /// for the alerts of some names, and a group can have others.
     occupied: HashMap<(Arc<str>, String), Occupancy>,
 }
 

@@ -1,7 +1,13 @@
-//! The flushes of a group that has been notified.
+//! Predicts the flushes of a group that has been notified.
 //!
-//! The log shows only a group's last notification. Its other flushes are whole intervals away, as
-//! long as the group lasts and Alertmanager neither reloads nor restarts.
+//! The log shows only a group's last notification. Its other flushes are whole `group_interval`s
+//! away. Suppose that a group was notified at 10:00, its alerts keep firing, and `group_interval`
+//! is 5m. An alert that joins at 10:12 is flushed at 10:15. Without that prediction, tocsin could
+//! not tell a missed flush from one that is still to come.
+//!
+//! A wrong prediction can page the backup needlessly. So the schedule is known only if the group
+//! has lasted, the logged request was not retried, and Alertmanager has neither reloaded nor
+//! restarted.
 
 use std::time::Duration;
 
@@ -14,7 +20,7 @@ use crate::model::Timestamp;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::engine::backup::confirm) enum Schedule {
     Known,
-    /// An Alertmanager has restarted. The entry shows the flushes as they would have been.
+    /// An Alertmanager has restarted. The log entry shows the flushes as they would have been.
     Moved,
     Unknown,
 }

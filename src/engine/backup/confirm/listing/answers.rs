@@ -1,4 +1,7 @@
-//! The questions to an Alertmanager, and its answers in one round.
+//! The requests for an Alertmanager's `/api/v2/alerts/groups`, and their results in one round.
+//!
+//! tocsin asks by `alertname`, and keeps the result for each name. An alert that is missing from a
+//! response must not be confused with one that was never asked about, or whose request failed.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -18,7 +21,7 @@ pub struct Question {
 /// Why tocsin asks about an alert.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::engine::backup::confirm) enum Purpose {
-    /// The answer can make it overdue or misrouted.
+    /// The answer can make the alert overdue or misrouted.
     Paging,
     /// The answer only changes what `explain` and the other views show.
     Views,
@@ -49,10 +52,11 @@ pub(in crate::engine::backup::confirm) enum Answer {
 
 #[derive(Debug, Default)]
 pub(in crate::engine::backup::confirm) struct Answers {
+    /// By `alertname`.
     by_name: HashMap<SmolStr, Answer>,
-    /// Sorted by hash.
+    /// The alerts of all responses, sorted by hash.
     listing: Vec<ListedAlert>,
-    /// The first failure that can cost a page.
+    /// The first failed request about an alert that can page.
     pub(in crate::engine::backup::confirm) failure: Option<UnknownReason>,
 }
 

@@ -1,4 +1,13 @@
-//! Decides from the copied rules what mutes an alert that Alertmanager cannot list.
+//! Decides from tocsin's copy of the configuration what mutes an alert that Alertmanager cannot
+//! list.
+//!
+//! Suppose that 5,000 `InstanceDown` alerts are accepted at 10:00, and their pager is failing. That
+//! is too many to ask Alertmanager whether it mutes them, so they would stay unknown and never
+//! page. tocsin applies the inhibition rules and time intervals itself instead. The alerts that
+//! those do not mute are overdue at 10:01:15.
+//!
+//! The copy knows only the inhibiting alerts that tocsin has received. So the caller uses it only
+//! if the pager has a failure, or the alert has no route to one.
 
 use std::sync::Arc;
 

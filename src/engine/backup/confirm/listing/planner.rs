@@ -1,5 +1,13 @@
-//! Chooses a round's questions to one Alertmanager, so that unrelated alerts cannot hide one that
-//! pages. tocsin asks by `alertname`, the names with the fewest alerts first.
+//! Chooses which alerts to request from one Alertmanager's `/api/v2/alerts/groups` in a round.
+//!
+//! An alert becomes overdue only once Alertmanager has shown that it is not muted. Suppose that
+//! 20,000 `PodRestarting` alerts fire beside one `DiskFull`. A request for all alerts could time
+//! out, and the storm would hide the lost page for `DiskFull`.
+//!
+//! So tocsin asks by `alertname`, for at most 1,000 alerts in a request, and for the smallest names
+//! first. It never asks for a name with more alerts than that. A name whose request has failed goes
+//! last, in a separate request. After two failures in a row, it is retried only once a minute, by
+//! default.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +23,7 @@ const MAX_ALERTS_PER_REQUEST: usize = 1000;
 const TOO_MANY: &str = "over 1,000 alerts of one name are firing, which is too many to ask \
     Alertmanager whether it mutes them";
 
-/// The last request for a name.
+/// The last request for an `alertname`, if it failed.
 #[derive(Debug)]
 struct FailedRequest {
     reason: UnknownReason,
@@ -26,6 +34,7 @@ struct FailedRequest {
 
 #[derive(Debug, Default)]
 pub(in crate::engine::backup::confirm) struct Planner {
+    /// By `alertname`.
     failed: BTreeMap<SmolStr, FailedRequest>,
     pub(in crate::engine::backup::confirm) answers: Answers,
 }
