@@ -1,7 +1,12 @@
-//! What is known about the page of one firing.
+//! What is known about the page of one firing: where Alertmanager should have sent it, what
+//! happened at each pager, and what the backup did.
+//!
+//! Alertmanager keeps no record of an ended alert. So the engine records these facts while the
+//! alert fires, and `judge` derives the outcome from them alone.
 //!
 //! The journal and the history store these types, so the names and the order of their fields and
-//! variants are part of both formats. On a calm day they hold no time, so that firings share them.
+//! variants are part of both formats. Unless something fails, they hold no timestamp, so that many
+//! firings can share one value.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +20,7 @@ use crate::model::time::Timestamp;
 pub struct FiringFacts {
     pub phase: FiringPhase,
     pub route: PageRoute,
-    /// Where it should page, or should have on an earlier route.
+    /// The pagers that should get the firing, or should have on an earlier route.
     pub pagers: Vec<PagerFacts>,
     pub backup: AtBackup,
 }
@@ -24,30 +29,32 @@ pub struct FiringFacts {
 pub enum FiringPhase {
     #[default]
     Firing,
-    /// It has ended since the Alertmanagers were last read.
+    /// The firing has ended since the Alertmanagers were last read.
     Ended,
-    /// They have been read since it ended.
+    /// The Alertmanagers have been read since the firing ended.
     Read,
 }
 
-/// Where Alertmanager's routes led while it fired. A string lists receivers, as in `chat (slack)`.
+/// Where Alertmanager's routes led while the alert fired. A string lists receivers, as in
+/// `chat (slack)`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum PageRoute {
-    /// The next read routes it.
+    /// The alert has not been routed yet. The next read of the Alertmanagers does that.
     #[default]
     Pending,
-    /// tocsin cannot tell whether it pages.
+    /// tocsin cannot tell whether the alert pages.
     Unknown,
+    /// The alert reaches at least one pager.
     Pagers,
-    /// It must page, and reaches no pager.
+    /// The alert must page, and reaches no pager.
     Misrouted(Arc<str>),
-    /// It reaches no integration, by accident.
+    /// The alert reaches no integration, by accident.
     NoOne(Arc<str>),
-    /// It deliberately reaches no pager.
+    /// The alert deliberately reaches no pager.
     NoPager(Arc<str>),
-    /// Relabeling drops it for every Alertmanager.
+    /// Relabeling drops the alert for every Alertmanager.
     Dropped,
-    /// It is a dead man's switch, `ProtectionLost` or `PagesMissed`.
+    /// The alert is a dead man's switch, `ProtectionLost` or `PagesMissed`.
     Exempt,
 }
 
@@ -55,15 +62,15 @@ pub enum PageRoute {
 pub struct PagerFacts {
     /// An integration, the missing pager of a misrouted alert, or the alert if its route is unknown.
     pub pager: ConfirmationSubject,
-    /// The timers of the fastest route to it.
+    /// The timers of the fastest route to the pager.
     pub group_wait: Duration,
     pub group_interval: Duration,
     pub stage: PageStage,
     pub evidence: PageEvidence,
     /// What stood in the way while the page was due.
     pub obstacle: Option<Obstacle>,
-    /// Whether tocsin was following the notification log while the page was unconfirmed. It was not
-    /// if a lockout only looked like an outage.
+    /// Whether tocsin was reading the notification log while the page was unconfirmed. False if the
+    /// Alertmanagers only seemed to be down, because tocsin alone could not reach them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_log: bool,
 }
@@ -71,39 +78,47 @@ pub struct PagerFacts {
 /// How far the firing has come at a pager, or had come when it ended.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum PageStage {
+    /// No Alertmanager has accepted the firing, although `group_wait` has passed.
     NotAccepted,
+    /// The firing is younger than `group_wait`.
     GroupWait,
-    /// Its group need not have been flushed yet.
+    /// The alert's group need not have been flushed yet.
     GroupInterval,
-    /// It has met a flush.
+    /// The alert's group has been flushed with it.
     Flushed,
-    /// Requests fail. The deadline is set only if it will hold.
+    /// Requests to the pager fail, or no route leads to one. `deadline` is when the alert becomes
+    /// overdue, unless that time can still change.
     Failing {
         deadline: Option<Timestamp>,
     },
+    /// The deadline has passed without a page. `is_certain` is false if that rests on counters that
+    /// may be another integration's. `has_failures` is true if Alertmanager counted failed
+    /// requests.
     Overdue {
         is_certain: bool,
         has_failures: bool,
     },
-    /// Without the log: its deadline has passed, and no failure concerns it.
+    /// Without the log: the deadline has passed, and no counted failure concerns the alert.
     PastDeadline,
     Muted(UpstreamMute),
     /// An Alertmanager gives no evidence. The string says why, and what to change.
     Unreadable(Arc<str>),
-    /// A reload has removed its route to this pager.
+    /// A reload has removed the alert's route to this pager.
     Rerouted,
 }
 
-/// Whether the pager got it.
+/// Whether the pager got the firing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum PageEvidence {
-    /// Every read so far has shown that it did not.
+    /// Every read so far has shown no page.
     NotSent,
+    /// Alertmanager's notification log has the page.
     Logged,
-    /// There is no log. A request of its type has succeeded.
+    /// There is no log. A request of the pager's type has succeeded.
     Success,
-    /// There is no log. Requests of its type have succeeded and failed.
+    /// There is no log. Requests of the pager's type have succeeded and failed.
     Mixed,
+    /// A page may have been sent without tocsin seeing it.
     Lost(LostEvidence),
 }
 
@@ -114,6 +129,7 @@ pub enum LostEvidence {
     AlertmanagerStopped,
     /// tocsin was down, or read too late.
     NotWatched,
+    /// tocsin could not reach Alertmanager, while Prometheus could.
     LockedOut,
     /// The log shows no page, and nothing shows whether one was attempted.
     NoCounters,
@@ -121,30 +137,37 @@ pub enum LostEvidence {
     NotRecorded,
 }
 
+/// What kept a due page from being sent. A later variant is more specific, and replaces an earlier
+/// one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Obstacle {
+    /// No Alertmanager accepted the alert, or all of them stopped.
     Outage,
     /// Alertmanager missed the deadline without a failed request.
     Deadline,
+    /// Requests of the pager's type failed.
     FailedRequests,
 }
 
-/// A list of strings has the backup's receivers.
+/// What has become of the firing at the backup. A list of strings has the backup's receivers.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum AtBackup {
-    /// tocsin only forwards and confirms.
+    /// There is no backup. tocsin only forwards and confirms.
     Absent,
-    /// It is not due, or the alert ended before it was sent.
+    /// The alert does not need the backup, or ended before its page was sent.
     #[default]
     Idle,
-    /// It becomes due at this time, unless an Alertmanager accepts the alert.
+    /// The alert will need the backup at this time, unless an Alertmanager accepts it.
     Expected(Timestamp),
     /// Only tocsin cannot reach the Alertmanagers, so the alert is left to Prometheus.
     LockedOut,
+    /// tocsin withholds the page, for this reason.
     Held(Hold),
-    /// It is not due, and has an open incident for the alert.
+    /// The alert does not need the backup, which still has an open incident for it.
     OpenIncident(Vec<Arc<str>>),
+    /// The alert needs the backup, and its page is on the way.
     Due(BackupCause),
+    /// The request to the backup has failed.
     Failed(BackupCause),
     Paged(Vec<Arc<str>>, BackupCause),
 }
@@ -153,30 +176,28 @@ pub enum AtBackup {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Hold {
     Acknowledged,
-    /// The fallback's own configuration mutes or discards the alert.
+    /// The backup's own configuration mutes or discards the alert.
     Fallback,
-    /// By tocsin's copy of Alertmanager's silences and rules. An inhibition has the source's name.
+    /// tocsin's copy of Alertmanager's silences and rules mutes the alert. An inhibition has the
+    /// source's name.
     Muted(UpstreamMute),
-    /// Likewise, by a mute that a release before 0.7.0 did not name.
+    /// As `Muted`, recorded by a release before 0.7.0, which did not name the mute.
     UnnamedMute,
 }
 
-/// Why the backup is due.
+/// Why the alert needs the backup.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum BackupCause {
-    /// `failing` has the types with failed requests.
-    Overdue {
-        pagers: Vec<ConfirmationSubject>,
-        is_certain: bool,
-        failing: Vec<Arc<str>>,
-    },
-    /// The receivers that it reaches instead of a pager.
+    /// These `pagers` have missed the deadline. `failing` has the integration types with failed
+    /// requests.
+    Overdue { pagers: Vec<ConfirmationSubject>, is_certain: bool, failing: Vec<Arc<str>> },
+    /// The alert must page, and reaches only these receivers, which have no pager.
     Misrouted(Arc<str>),
     /// `--delivery.fallback-on`
     Forced,
-    Outage {
-        since: Option<Timestamp>,
-    },
+    /// All Alertmanagers are down.
+    Outage { since: Option<Timestamp> },
+    /// No Alertmanager has accepted the alert in time.
     NotAccepted,
     /// The reason on `PagesMissed`, or on a page of a release before 0.7.0. It may be empty.
     Recorded(Arc<str>),

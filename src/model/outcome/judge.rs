@@ -1,4 +1,18 @@
-//! The one function that judges a firing.
+//! The one function that turns a firing's recorded facts into its outcome: `FiringFacts::judge`.
+//!
+//! If each view read the facts itself, `explain` could call a firing paged that the report lists as
+//! missed. The judgment has three steps:
+//!
+//! 1. `at_pager` finds a reason at each pager, from Alertmanager's side alone. Without a pager,
+//!    `by_route` does.
+//! 2. `with_backup` replaces that reason if the backup was paged, is due, has failed or is
+//!    withheld.
+//! 3. Of all pagers, the outcome that comes first in `PageOutcome` wins.
+//!
+//! Suppose that an alert fires from 10:00 to 10:01, and has two pagers. The log shows the page to
+//! one, and the request to the other failed. The firing is Missed, because one pager's page does
+//! not make up for another's. Had it kept firing until the backup was paged, it would be Backup
+//! paged.
 
 use std::sync::Arc;
 
@@ -24,7 +38,7 @@ pub enum PageOutcome {
     NoPageDue,
 }
 
-/// The most alarming comes first.
+/// The color in which views show an outcome. The most alarming comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Tone {
@@ -34,7 +48,8 @@ pub enum Tone {
     Gray,
 }
 
-/// Each reason belongs to one outcome.
+/// Why a firing has its outcome. Each reason belongs to one outcome, and each block of variants has
+/// the same one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PageReason<'a> {
     BackupPaged(&'a [Arc<str>], &'a BackupCause),
@@ -71,13 +86,13 @@ pub enum PageReason<'a> {
 #[derive(Debug, Clone, Copy)]
 pub struct Judgment<'a> {
     pub reason: PageReason<'a>,
-    /// The pager that decided.
+    /// The pager whose facts gave the reason. `None` if the firing has no pager.
     pub(super) pager: Option<&'a PagerFacts>,
     pub(super) facts: &'a FiringFacts,
 }
 
 impl PageOutcome {
-    /// Those that an ended firing can have once it has been read.
+    /// The outcomes that a firing can have once the Alertmanagers have been read after its end.
     pub const FINAL: [Self; 6] = [
         Self::BackupPaged,
         Self::Missed,
@@ -144,7 +159,7 @@ impl FiringFacts {
         first.unwrap_or_else(|| self.judgment(None))
     }
 
-    /// One for each pager, or one for the route if it leads to none.
+    /// One judgment for each pager, or one for the route if it leads to none.
     pub(super) fn judgments(&self) -> impl Iterator<Item = Judgment<'_>> {
         let of_route = self.pagers.is_empty().then(|| self.judgment(None));
         self.pagers.iter().map(|at| self.judgment(Some(at))).chain(of_route)
@@ -220,7 +235,8 @@ impl FiringFacts {
         }
     }
 
-    /// For a page that is not confirmed, and that Alertmanager is not expected to send any more.
+    /// The reason for a page that is not confirmed, and that Alertmanager is not expected to send
+    /// any more.
     fn unconfirmed(&self, at: &PagerFacts) -> PageReason<'_> {
         match (at.evidence, at.obstacle) {
             _ if at.pager == ConfirmationSubject::Pager => self.by_route(),

@@ -1,9 +1,17 @@
 //! The outcome of a firing: whether anyone was paged, and why.
 //!
-//! The engine records `facts` as it decides them, and the history stores them unchanged. `judge`
-//! turns them into one outcome and one reason, `loss` says whether a page was lost, and `words` words
-//! the result. Views only lay it out. `released` derives the JSON values that are older than the
-//! outcomes.
+//! `explain`, the report, the web UI and `PagesMissed` must agree about each firing. So the engine
+//! records facts as it learns them, the history stores them unchanged, and one function judges
+//! them. Views only lay out the result.
+//!
+//! | Question | Module |
+//! |---|---|
+//! | What is recorded about a firing? | `facts` |
+//! | Which outcome and reason follow from that? | `judge` |
+//! | Was a page lost? | `loss` |
+//! | How is the result worded? | `words` |
+//! | Which labels does the alert about lost pages have? | `pages_missed` |
+//! | What do the JSON fields say that are older than the outcomes? | `released` |
 
 pub(super) mod facts;
 pub(super) mod judge;

@@ -1,6 +1,10 @@
-//! Projects the facts onto the JSON values that are older than the outcomes.
+//! Derives the values of the JSON fields that are older than the outcomes.
 //!
-//! Chat has no facts, and neither has a tocsin without outcomes. The plain state stands in for them.
+//! Programs depend on these fields, so their values stay. Deriving them from the same facts keeps
+//! them from contradicting the outcome.
+//!
+//! An integration that is not a pager has no facts, and neither has a tocsin that records no
+//! outcomes. The firing's `ConfirmationState` stands in for the facts there.
 
 use serde::{Deserialize, Serialize};
 
@@ -20,7 +24,7 @@ pub enum Got {
     Unknown,
     NoFailureSeen,
     Pager,
-    /// The table leaves it out, and a note counts it.
+    /// The report's table leaves such a firing out, and a note counts it.
     Muted,
 }
 
@@ -84,8 +88,8 @@ impl FiringFacts {
         }
     }
 
-    /// Whether a strip counts the firing in `missed`. A backup's page that only repeats the pagers'
-    /// does not count.
+    /// Whether the web UI's timeline strips count the firing in `missed`. A backup's page that only
+    /// repeats the pagers' does not count.
     #[must_use]
     pub fn has_failed_page(&self) -> bool {
         let is_paged = self.pagers.iter().all(|at| {

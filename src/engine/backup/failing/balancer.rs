@@ -1,5 +1,12 @@
-//! Notices that one address returns the counters of several processes. Their differences would look
-//! like failures and successes.
+//! Notices that one address returns the counters of several Alertmanagers, as a load balancer does.
+//!
+//! Suppose that replica `a` has counted 10 failures, and `b` has counted 3. Reads at 10:00, 10:01
+//! and 10:02 reach `a`, `b` and `a`. That looks like a restart followed by new failures, and could
+//! page the backup although nothing has failed.
+//!
+//! Each process reports when it last loaded its configuration, and never returns to an earlier
+//! value. The third read does, so tocsin ignores these counters until a deadline (7m30s by default)
+//! has passed without another such read.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -12,8 +19,9 @@ const MAX_REMEMBERED: usize = 32;
 
 #[derive(Debug, Default)]
 pub(in crate::engine) struct BalancerDetector {
-    /// The latest reload timestamps, newest first. One process never returns to an earlier one.
+    /// The latest values of `Counters::reloaded_at`, newest first.
     reloads: VecDeque<u64>,
+    /// The last read that returned to an earlier value.
     detected_at: Option<Timestamp>,
 }
 

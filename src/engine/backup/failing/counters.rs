@@ -1,4 +1,20 @@
 //! One Alertmanager's notification counters, and when they rose.
+//!
+//! A failed request is not yet a lost page, because Alertmanager retries it. If every failed
+//! request counted, one 500 from a working pager could page the backup. So a *failure* is only one
+//! of these:
+//!
+//! - Alertmanager gave up on a notification, as it does at once after a 403.
+//! - A request failed, and nothing was delivered in the following `--delivery.fallback-after` (2m).
+//!
+//! Suppose that the read at 10:01 shows a failed request. If a retry has succeeded by 10:02, there
+//! is no failure. If the requests keep failing, the read at 10:03 finds one.
+//!
+//! A request that hangs is not counted until it ends. Alertmanager counts its notification first,
+//! though, so the hang shows as a notification that stays *unfinished*.
+//!
+//! The counters do not say when they rose. The first read is therefore only a *baseline*, and what
+//! it shows counts as neither a success nor a failure.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -14,7 +30,7 @@ use crate::model::{FailureReason, IntegrationId, Timestamp};
 pub struct Counters {
     /// The bits of `alertmanager_config_last_reload_success_timestamp_seconds`.
     pub reloaded_at: u64,
-    /// Only the audit and the check use this.
+    /// Whether Alertmanager's last reload failed. Only the audit and the check use this.
     pub has_failed_reload: bool,
     pub series: BTreeMap<Series, SeriesCounts>,
 }
@@ -93,7 +109,9 @@ impl SeriesCounts {
 /// The two reads between which a counter rose.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Increase {
+    /// The last read before the increase.
     pub(super) after: Timestamp,
+    /// The read that showed it.
     pub(super) seen_at: Timestamp,
 }
 
@@ -108,29 +126,34 @@ pub(super) struct SeriesFailure {
 #[derive(Debug, Clone, Copy)]
 struct Backlog {
     seen_at: Timestamp,
-    /// Their number before the rise.
+    /// The number of unfinished notifications before the rise.
     baseline: u64,
 }
 
+/// When the counters of one series rose at one Alertmanager.
 #[derive(Debug, Default)]
 pub(super) struct SeriesHistory {
+    /// The values of the last read.
     counts: SeriesCounts,
     /// The most successes that this process has shown. An inconsistent read can show fewer.
     max_successes: u64,
-    /// The last reads that showed another successful request, and another failed one.
+    /// The last read that showed another successful request.
     pub(super) succeeded_at: Timestamp,
+    /// The last read that showed another failed request.
     pub(super) request_failed_at: Timestamp,
     /// The last read that showed a failed request other than a rejection, which is never retried.
     pub(super) retryable_at: Timestamp,
     /// The last read that showed a request that had hung until its flush ended.
     pub(super) timed_out_at: Timestamp,
+    /// The last notification on which Alertmanager gave up.
     given_up: Option<SeriesFailure>,
     /// The failed requests that Alertmanager still has time to retry, oldest first.
     retrying: VecDeque<Increase>,
-    /// The latest failed request for which that time has passed.
+    /// The latest failed request that is at least `--delivery.fallback-after` old.
     retried: Option<Increase>,
     backlog: Option<Backlog>,
-    /// Whether the failures up to the next read may be those of a removed integration.
+    /// Whether the failures up to the next read are ignored, because they may be those of an
+    /// integration that a reload has removed.
     is_discarding: bool,
 }
 
@@ -142,6 +165,7 @@ impl SeriesHistory {
     }
 
     fn update(&mut self, new: SeriesCounts, when: Increase) {
+        // Counters fall only if they have started again from zero.
         if new.requests < self.counts.requests || new.failed_requests < self.counts.failed_requests
         {
             self.count_from(SeriesCounts::default());
@@ -279,7 +303,8 @@ impl CounterHistory {
     }
 
     /// Discards the failures up to the next read of each series that a reload has left with fewer
-    /// integrations. The others would be blamed for them, and for the request that it canceled.
+    /// integrations. The remaining integrations would be blamed for those failures, and for a
+    /// request that the reload canceled.
     pub(in crate::engine) fn discard_removed(&mut self, old: &Plan, new: &Plan) {
         let remaining = self.sizes(new);
         for (series, size) in self.sizes(old) {

@@ -1,11 +1,47 @@
-//! Whether each integration of one entry works.
+//! Whether each integration of one entry of `alerting.alertmanagers` works.
 //!
-//! A series has a failure once every Alertmanager that could send has counted one. A pager of that
-//! series is *suspect* until it delivers. It is *failing* unless a log could tell it from the other
-//! integrations of the series. In that case, the log must show that an alert is overdue at it.
+//! An alert should not wait 7m30s for a pager that is known to be broken. But Alertmanager's
+//! counters do not name the integration that failed. They count a whole *series*, such as all Slack
+//! integrations. If every failure counted against the pager, a broken chat channel would page the
+//! backup.
 //!
-//! A notification that stays unfinished also makes the pagers of its series suspect. One hung request
-//! does not show that the next will fail, so that too takes an overdue alert.
+//! So a failure only makes the pagers of its series *suspect*, and only once every replica has
+//! counted one. A replica keeps retrying after its peer has delivered. Suppose that Slack rejects a
+//! notification at 10:00:30, the second replica's at 10:00:45, and tocsin reads both at 10:01:
+//!
+//! | The series counts | The pager is *failing* |
+//! |---|---|
+//! | Only the pager | From 10:01 |
+//! | Also a chat, and there is a notification log | Once an alert is overdue at the pager |
+//! | Also a chat, and there is no log | From 10:01, marked as uncertain |
+//!
+//! Both states end with the pager's next delivery. A pager also stops being suspect once the
+//! failure is older than its normal deadline, 7m30s by default.
+//!
+//! A request that hangs is not counted as failed for minutes. So a pager is also suspect, or
+//! *stalled*, while a notification of its series has been unfinished for 2m. One hung request does
+//! not show that the next will fail, so a stalled pager becomes failing only through an overdue
+//! alert.
+//!
+//! # Timestamps
+//!
+//! These are the times in `IntegrationHealth`. A counter has no timestamp, so most are the time of
+//! the read that showed an increase. Zero means never.
+//!
+//! | Field | Last time that | Used to |
+//! |---|---|---|
+//! | `succeeded_at` | A request of the series succeeded | End a failure |
+//! | `request_failed_at` | A request failed, even if a retry then succeeded | Explain a missing page |
+//! | `retryable_at` | A request failed, and was not a rejection | Set the next field |
+//! | `earlier_retryable_at` | The same, before the latest run of failed requests | Distrust a log entry's time |
+//! | `gave_up_at` | A replica gave up on a notification | Tell whether retries go on |
+//! | `timed_out_at` | A replica gave up because the flush timed out | Notice a request that hung |
+//! | `failed_at` | Every replica had given up, or retried for 2m | Count an alert's failures |
+//! | `recovered_at` | The series first succeeded after `failed_at` | End an overdue state without the log |
+//! | `delivered_at` | This integration itself delivered | End its suspect and failing states |
+//! | `repaired_at` | A delivery ended its failing state | Distrust a log entry's time |
+//!
+//! The 2m in this comment is the default of `--delivery.fallback-after`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -22,18 +58,19 @@ const RETRY_GAP: Duration = Duration::from_mins(2);
 pub(in crate::engine) struct RoutedIntegration {
     pub(in crate::engine) is_pager: bool,
     pub(in crate::engine) sends_resolved: bool,
-    /// The longest normal deadline of its routes.
+    /// The longest normal deadline of the routes to the integration. An older failure is ignored.
     pub(in crate::engine) deadline: Duration,
-    /// Its last delivery in the logs.
+    /// The integration's last delivery in the notification logs.
     pub(in crate::engine) logged_at: Timestamp,
     /// The Alertmanagers that may have such a route, as indexes of [`Reads::alertmanagers`].
     pub(in crate::engine) senders: BTreeSet<usize>,
 }
 
+/// One Alertmanager that could send to an integration.
 #[derive(Debug)]
 pub(in crate::engine) struct Sender<'a> {
     pub(in crate::engine) counters: &'a CounterHistory,
-    /// Whether it has started so recently that it may not have sent anything yet.
+    /// Whether the Alertmanager has started so recently that it may not have sent anything yet.
     pub(in crate::engine) is_starting: bool,
 }
 
@@ -46,7 +83,7 @@ pub(in crate::engine) struct Reads<'a> {
     /// Whether the counters stand in for the log.
     pub(in crate::engine) by_counters: bool,
     pub(in crate::engine) has_any_log: bool,
-    /// False if one of them could not be read. It may have delivered.
+    /// False if one of the Alertmanagers could not be read. That one may have delivered.
     pub(in crate::engine) are_complete: bool,
 }
 
@@ -67,7 +104,8 @@ impl Reads<'_> {
         for sender in self.senders(routed) {
             let failure = sender.counters.of(id).and_then(|(_, it)| it.failure(delivered_at));
             let failure = failure.filter(|it| self.now.since(it.when.seen_at) <= routed.deadline);
-            // With the log, a replica in a crash loop cannot hold the page back.
+            // A replica in a crash loop never gets to count a failure, and must not hold the page
+            // back. With the log it cannot, because the normal deadline still applies.
             if sender.is_starting && self.by_counters {
                 optional.extend(failure);
             } else {
@@ -93,15 +131,17 @@ impl Reads<'_> {
 struct SeriesMembers {
     count: usize,
     has_non_pager: bool,
-    /// Whether any has `send_resolved: false`.
+    /// Whether any has `send_resolved: false`. Alertmanager counts a skipped resolve as a
+    /// notification without a request, which looks like one that hangs.
     skips_resolves: bool,
 }
 
+/// The module's comment has a table of the timestamps.
 #[derive(Debug, Default)]
 pub(in crate::engine) struct IntegrationHealth {
-    /// `None` if no Alertmanager counts it.
+    /// The series that counts the integration. `None` if no Alertmanager has one.
     series: Option<Series>,
-    /// The first round in which one did.
+    /// The first round in which an Alertmanager had that series.
     counted_since: Option<Timestamp>,
     is_pager: bool,
     /// See [`RoutedIntegration::senders`].
@@ -111,29 +151,24 @@ pub(in crate::engine) struct IntegrationHealth {
     members: SeriesMembers,
     /// Whether the series has counted a failed request, even before tocsin's first read.
     pub(in crate::engine) has_failed_requests: bool,
-    /// The last reads that showed a success of the series, a failed request, and a failure.
     pub(in crate::engine) succeeded_at: Timestamp,
     pub(in crate::engine) request_failed_at: Timestamp,
     pub(in crate::engine) failed_at: Timestamp,
-    /// The last failed request that was not a rejection, and the last such request before the latest
-    /// run of failed ones.
     retryable_at: Timestamp,
     earlier_retryable_at: Timestamp,
-    /// The last reads that showed a notification on which an Alertmanager gave up, and one that had hung.
     pub(in crate::engine) gave_up_at: Timestamp,
     pub(in crate::engine) timed_out_at: Timestamp,
-    /// The first success of the series since its last failure.
+    /// `None` until the series has succeeded since `failed_at`.
     pub(super) recovered_at: Option<Timestamp>,
     /// The first failure of the series since its last success.
     open_failure: Option<SeriesFailure>,
-    /// Its own last delivery. Without the log, that is the last success of the series.
+    /// From the log. Without the log, this is the last success of the series.
     pub(in crate::engine) delivered_at: Timestamp,
-    /// The last delivery that ended its failing state.
     pub(in crate::engine) repaired_at: Timestamp,
     /// The failure that makes the pager suspect.
     suspicion: Option<SeriesFailure>,
-    /// `--delivery.fallback-after` ago, if a notification of the pager's series has been unfinished
-    /// for that long. That makes it suspect too.
+    /// Set while the pager is stalled, to `--delivery.fallback-after` ago. A notification of its
+    /// series has been unfinished since then.
     stalled_at: Option<Timestamp>,
     failing: Option<FailingPager>,
 }
@@ -143,12 +178,14 @@ impl IntegrationHealth {
         self.failing.is_some()
     }
 
-    /// Returns true if it is suspect only for an unfinished notification, which has not failed yet.
+    /// Returns true if the pager is suspect only for an unfinished notification, which has not
+    /// failed yet.
     pub(in crate::engine) const fn is_only_stalled(&self) -> bool {
         self.stalled_at.is_some() && self.suspicion.is_none()
     }
 
-    /// Returns true if tocsin began to count so recently that the baseline may hide a failure.
+    /// Returns true if tocsin first read the series less than a `deadline` ago. A failure before
+    /// that read does not show as an increase.
     pub(in crate::engine) fn is_newly_counted(&self, deadline: Duration, now: Timestamp) -> bool {
         self.counted_since.is_some_and(|at| now < at + deadline)
     }
@@ -157,8 +194,8 @@ impl IntegrationHealth {
         self.series.is_some()
     }
 
-    /// Returns true if a delivery at this time ended an earlier run of retries. It can then
-    /// have come long after its flush.
+    /// Returns true if a delivery at this time may have ended a run of retries. Its log entry can
+    /// then be much later than its flush.
     pub(in crate::engine) fn may_have_retried(&self, at: Timestamp) -> bool {
         (at - RETRY_GAP..at + RETRY_GAP).contains(&self.earlier_retryable_at)
     }
@@ -177,6 +214,7 @@ impl IntegrationHealth {
         self.stalled_at >= Some(flushed_at)
     }
 
+    /// Merges the replicas' counters into the timestamps of the series.
     fn update_series(&mut self, id: &IntegrationId, routed: &RoutedIntegration, reads: &Reads<'_>) {
         let counted: Vec<_> = reads.senders(routed).filter_map(|it| it.counters.of(id)).collect();
         // If only some Alertmanagers name receivers, the whole type sorts first.
@@ -211,7 +249,7 @@ impl IntegrationHealth {
     }
 
     fn set_members(&mut self, members: SeriesMembers) {
-        // The integration that has failed may be gone.
+        // A reload has removed an integration from the series, and it may be the one that failed.
         if (1..self.members.count).contains(&members.count) {
             self.open_failure = None;
             self.failing.take_if(|it| it.is_uncertain);
@@ -220,6 +258,8 @@ impl IntegrationHealth {
         self.is_sharing = members.count > 1;
     }
 
+    /// Decides whether the integration is suspect, stalled or failing. `update_series` must have
+    /// run for all integrations, because that shows which of them share a series.
     fn update_pager(&mut self, id: &IntegrationId, routed: &RoutedIntegration, reads: &Reads<'_>) {
         self.delivered_at = self.delivered_at.max(routed.logged_at);
         // A peer's log is better evidence than a success that may be another receiver's.
@@ -271,7 +311,7 @@ impl IntegrationHealth {
 pub(in crate::engine) struct EntryHealth(BTreeMap<IntegrationId, IntegrationHealth>);
 
 impl EntryHealth {
-    /// Takes a state from before tocsin's startup.
+    /// Restores a pager that was failing before tocsin's startup.
     pub(in crate::engine) fn recall(&mut self, failing: &FailingPager) {
         let health = self.0.entry(failing.pager.clone()).or_default();
         health.delivered_at = health.delivered_at.max(failing.delivered_at);
@@ -323,7 +363,8 @@ impl EntryHealth {
     pub(in crate::engine) fn failing_series(&self) -> Vec<FailingSeries> {
         let mut found = BTreeMap::new();
         for health in self.0.values() {
-            // As for its failing state, a success outweighs a failure in the same read.
+            // A success outweighs a failure in the same read, as it does for a pager's failing
+            // state.
             if health.is_pager && !health.is_sharing && health.succeeded_at >= health.failed_at {
                 continue;
             }
@@ -349,7 +390,8 @@ impl EntryHealth {
             self.0.iter().filter(|(_, it)| it.is_pager && it.senders.contains(&sender))
         {
             let Some(after) = counters.failing_after(id) else { continue };
-            // After a common failure, only the first peer gets to show the repair.
+            // After a failure at all replicas, only the first one gets to deliver. The others must
+            // not seem to be failing still.
             if health.failed_at.is_zero() || health.recovered_at.is_some_and(|at| at <= after) {
                 found.extend(health.series.clone());
             }

@@ -1,4 +1,11 @@
-//! Which of Alertmanager's pagers are failing, from its notification counters.
+//! Finds out from Alertmanager's notification counters which of its pagers are failing.
+//!
+//! The notification log shows a lost page only once the alert's deadline has passed, after 7m30s by
+//! default. The counters in `/metrics` show a failed request at once. At a pager that is known to
+//! fail, the deadline is 1m15s.
+//!
+//! Alertmanager counts by integration type, such as `pagerduty`, or optionally by receiver and
+//! type. The integrations that it counts together are a *series*.
 //!
 //! | Question | Module |
 //! |---|---|

@@ -1,4 +1,8 @@
-//! The failures that the fallback stores, and that the check and the views show.
+//! The failures in Alertmanager's notification counters, as the engine stores them and as
+//! `tocsin check` and the views show them.
+//!
+//! A restarted tocsin cannot tell from the counters when they rose. Without the stored pagers,
+//! another page would have to be missed before it noticed a broken one again.
 
 use std::collections::BTreeMap;
 
@@ -18,9 +22,10 @@ pub struct FailingPager {
     pub since: Timestamp,
     /// Alertmanager's `reason`, such as `clientError`.
     pub reason: Option<SmolStr>,
-    /// Its last known delivery. A later one ends the state.
+    /// The pager's last known delivery. A later one ends its failing state.
     pub delivered_at: Timestamp,
-    /// Whether the failure may be another integration's: the series is shared, and there is no log.
+    /// Whether the failure may be another integration's, because they share their counters and
+    /// there is no notification log.
     #[serde(default)]
     pub is_uncertain: bool,
 }
@@ -28,7 +33,7 @@ pub struct FailingPager {
 /// The failing pagers of each entry that has any.
 pub(in crate::engine) type FailingPagers = BTreeMap<EntryHash, Vec<FailingPager>>;
 
-/// A series with a failure and no later success.
+/// The counters of one integration type, if they show a failure and no later success.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FailingSeries {
     pub series: Series,

@@ -1,8 +1,15 @@
-//! What the counters alone show about one firing at one integration.
+//! What the notification counters alone show about one firing at one integration.
 //!
-//! They cannot confirm it, because a success may be another group's, and so may a failure. But
-//! Alertmanager repeats a failed notification at every flush. So two failures, a flush apart, make
-//! it overdue from its normal deadline, and otherwise it has *no failure seen*.
+//! An Alertmanager with clustering off has no readable notification log. Its counters cannot
+//! confirm a page, because they count all groups together, and often several receivers. Another
+//! group's successes can then hide that this alert's page keeps failing. But Alertmanager repeats a
+//! failed notification at every flush, so two failures, a flush apart, count against the alert.
+//!
+//! Suppose that an alert is accepted at 10:00, with default timers, while other requests succeed:
+//!
+//! - Failures are read at 10:01 and 10:06. The alert is overdue at its deadline, 10:07:30.
+//! - Only the failure at 10:01 is read. From 10:07:30, the alert's state is *no failure seen*. A
+//!   second failure still makes it overdue until 10:17:30. After that, the result is *settled*.
 //!
 //! Records and snapshots store these types, so they are part of the journal format.
 
@@ -13,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use super::health::IntegrationHealth;
 use crate::model::Timestamp;
 
-/// What the series has had while the alert was waiting.
+/// What Alertmanager counted for the integration's type while the alert was waiting.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::engine) struct CountedResults {
     pub(in crate::engine) has_success: bool,
@@ -24,15 +31,17 @@ pub(in crate::engine) struct CountedResults {
 pub(in crate::engine) enum Failures {
     #[default]
     None,
-    /// The read of this time showed the first.
+    /// One failure, which the read at this time showed.
     One(Timestamp),
+    /// A second failure has followed, at least three quarters of a flush interval later.
     Repeated,
     /// The alert's first notification is so long ago that no failure can concern it.
     Settled,
 }
 
 impl CountedResults {
-    /// Counts from the last read before the alert began `waiting_since`.
+    /// Adds the successes and failures that were read after `waiting_since`, which is the alert's
+    /// acceptance or the end of its last mute.
     pub(in crate::engine) fn update(
         &mut self,
         health: &IntegrationHealth,
@@ -40,7 +49,7 @@ impl CountedResults {
         flush_interval: Duration,
     ) {
         self.has_success |= health.succeeded_at > waiting_since;
-        // The first failure may have been read late.
+        // Less than a whole interval, because the first failure may have been read late.
         let min_gap = flush_interval / 4 * 3;
         self.failures = match self.failures {
             Failures::None if health.failed_at > waiting_since => Failures::One(health.failed_at),

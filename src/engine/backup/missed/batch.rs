@@ -1,4 +1,7 @@
-//! The missed firings that one `PagesMissed` names.
+//! The firings with a missed page that one `PagesMissed` alert reports, and that alert's text.
+//!
+//! A broken pager can miss thousands of pages. A batch counts them all, but describes only the
+//! first ten alert names, so that the page stays readable and the stored state small.
 //!
 //! Records and snapshots store these types, so the order of their fields is part of the journal
 //! format.
@@ -13,13 +16,14 @@ use crate::model::{LabelSet, LabelSetBuilder, PagesMissed, Timestamp, truncate_f
 
 const MAX_NAMES: usize = 10;
 
+/// One firing whose page was or may have been missed.
 pub(in crate::engine) struct Miss<'a> {
     pub(in crate::engine) labels: &'a LabelSet,
     pub(in crate::engine) summary: &'a str,
-    /// As it was pushed, so that peers agree on it.
+    /// The firing's `startsAt` as it was pushed, so that peers agree on it.
     pub(in crate::engine) starts_at: Timestamp,
     pub(in crate::engine) fired: Range<Timestamp>,
-    /// False if the evidence was lost.
+    /// False if tocsin lost the evidence, so that the page may have been delivered.
     pub(in crate::engine) is_certain: bool,
 }
 
@@ -27,9 +31,12 @@ pub(in crate::engine) struct Miss<'a> {
 pub(crate) struct Batch {
     /// The sum of its firings' hashes. A peer deduplicates only a batch with the same firings.
     hash: u64,
+    /// The index of a route in the backup's configuration that has led one of the firings to the
+    /// receiver.
     route: usize,
+    /// The number of firings, including those that `named` has no room for.
     count: u64,
-    /// By alert name.
+    /// The details of up to `MAX_NAMES` alert names.
     named: BTreeMap<String, FiringsOfName>,
     /// How many of `count` may have been delivered after all.
     #[serde(default, skip_serializing_if = "is_zero")]

@@ -1,8 +1,13 @@
 //! Tells the backup of the pages that were or may have been missed, with the alert `PagesMissed`.
 //!
+//! The backup is paged only for an alert that still fires. Suppose that the pager is broken, and an
+//! alert fires from 03:10 to 03:11. It ends before its deadline, so no one would ever learn of it.
+//! Alertmanager's retries could deliver it until 03:16:30. If they do not, tocsin then raises
+//! `PagesMissed`.
+//!
 //! | Question | Module |
 //! |---|---|
-//! | Which firings are told, and to which receivers? | `selection` |
+//! | Which firings are reported, and to which receivers? | `selection` |
 //! | Which of them share an alert, and when is it due? | `queue` |
 //! | What does the alert say? | `batch` |
 //! | When does it fire and resolve? | `review` |

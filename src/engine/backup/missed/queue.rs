@@ -1,4 +1,11 @@
-//! The missed firings that each receiver of the backup has yet to be told of.
+//! The missed pages that each receiver of the backup has yet to be told of, and when its next
+//! `PagesMissed` is due.
+//!
+//! With a broken pager, a flapping alert would wake someone at every firing. So a receiver gets the
+//! first miss at once, and later ones in batches, at least 15m apart. Suppose that misses become
+//! final at 10:00, 10:03 and 10:09. The first is sent as soon as tocsin notices it. The other two
+//! share a second alert at 10:17: 15m later, plus 2m in which all peers notice and deliver the
+//! first. The first alert resolves at 11:02.
 //!
 //! Cluster peers read the Alertmanagers at different moments. To form the same batches, they sort
 //! each miss by when its outcome became final, and not by when they noticed that.
@@ -25,12 +32,13 @@ const READ_TIME: Duration = Duration::from_secs(75);
 /// Every peer has seen a delivery after this time, unless the backup fails.
 const DELIVERY_TIME: Duration = Duration::from_secs(45);
 
-/// By receiver.
+/// The queue of each receiver of the backup.
 pub(crate) type Queues = BTreeMap<Arc<str>, Queue>;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MissedPages {
-    /// The open firings that have ended unconfirmed, and that nothing kept from the backup.
+    /// The firings that have ended without a confirmed page, and were neither muted nor
+    /// acknowledged. Each is queued if its final outcome shows a lost page.
     pub(in crate::engine) candidates: BTreeSet<FiringKey>,
     pub(in crate::engine) queues: Queues,
     /// Whether the journal lacks a change of `queues`.
@@ -40,9 +48,9 @@ pub(crate) struct MissedPages {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Queue {
-    /// By the second in which their outcomes became final.
+    /// The misses that no alert reports yet, by the second in which their outcomes became final.
     waiting: BTreeMap<Timestamp, Batch>,
-    /// When a delivered alert makes way for the next.
+    /// When the next alert may follow a delivered one.
     pub(super) next_at: Timestamp,
     pub(in crate::engine) state: State,
     /// The earlier alerts that still fire, and when each resolves.
@@ -75,7 +83,8 @@ impl Queue {
     pub(in crate::engine) fn add(&mut self, miss: Batch, final_at: Timestamp, now: Timestamp) {
         self.insert(whole_second(final_at.min(now)), miss);
 
-        // These share the next alert in any case, and merging them limits the memory.
+        // Misses that every peer has noticed share the next alert in any case, and merging them
+        // limits the memory.
         let settled_at = whole_second(now - READ_TIME);
         if let Some(settled) = self.take_until(settled_at) {
             self.insert(settled_at, settled);

@@ -1,6 +1,11 @@
 //! Raises each receiver's next `PagesMissed`, and resolves it once a person has had time to see it.
 //!
-//! In between, it is an ordinary alert of the fallback, which the pipeline delivers and retries.
+//! No rule engine sends or resolves this alert, so tocsin must do both. If it resolved right after
+//! its delivery, the incident would close before anyone woke up. An alert that is delivered at
+//! 10:00 therefore fires until about 11:00. One that cannot be delivered is retried for 24h, and
+//! later misses wait behind it.
+//!
+//! In between, it is an ordinary alert for the backup, which the pipeline delivers and retries.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +20,8 @@ use crate::engine::store::alerts::Capacity;
 use crate::model::{Alert, AlertId, LabelSet, Timestamp};
 
 const MAX_RETRY_TIME: Duration = Duration::from_hours(24);
-/// A review resolves the alert before it times out.
+/// Longer than the retries and the hour after a delivery, so that tocsin resolves the alert before
+/// it times out.
 const VALIDITY: Duration = Duration::from_hours(26);
 const RECEIPT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -68,6 +74,8 @@ impl Engine {
         }
     }
 
+    /// Advances the queue's state if its latest alert was delivered, is given up, or may be
+    /// followed by the next.
     fn follow_alert(&mut self, queue: &mut Queue, now: Timestamp) {
         match queue.state {
             State::Delivered(id) if queue.next_at <= now => queue.make_way(id),
@@ -120,6 +128,8 @@ impl Engine {
         }
     }
 
+    /// Returns true if tocsin has a backup, and its routes lead this `PagesMissed` to an
+    /// integration.
     fn is_turned_on(&self, labels: &LabelSet) -> bool {
         let Some(plan) = &self.delivery.plan else { return false };
         let mut routes = plan.routes.matching(labels).into_iter();

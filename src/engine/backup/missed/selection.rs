@@ -1,5 +1,12 @@
-//! Whom to wake for a lost page: the backup's receivers that would have got the firing if it had kept
-//! firing. [`FiringFacts::losses`] decides whether a page was lost.
+//! Whom to wake for a lost page: the backup's receivers that would have got the firing if it had
+//! kept firing. [`FiringFacts::losses`] decides whether a page was lost.
+//!
+//! That is known only minutes after the firing's end. Suppose that an alert is acknowledged at
+//! 10:01 and ends at 10:02, and its outcome is final at 10:07:30. By then the acknowledgement may
+//! be gone, and `PagesMissed` would wake someone who already knows. So the selection has two steps:
+//!
+//! 1. When the firing ends, it becomes a *candidate*, unless it is paged, muted or acknowledged.
+//! 2. When its outcome is final, a candidate whose page was lost is queued for each receiver.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

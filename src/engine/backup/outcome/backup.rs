@@ -1,4 +1,17 @@
-//! What has become of a firing at the backup.
+//! What has become of a firing at the backup. This only records what other modules have decided,
+//! and pages no one.
+//!
+//! That Alertmanager did not page is half of an outcome. The firing is not Missed if the backup has
+//! the page, or if tocsin withheld it for a silence. Suppose that all Alertmanagers die at 10:00,
+//! just before an alert fires. Its `AtBackup` goes through these values:
+//!
+//! | Value | When |
+//! |---|---|
+//! | `Expected` | The alert is still left to Alertmanager, until 10:02 |
+//! | `Due` | It needs the backup, and the request is under way |
+//! | `Failed` | The request has failed, and tocsin retries it |
+//! | `Paged` | The backup has accepted the page. This is final. |
+//! | `Held` | Instead of the first three: the alert is muted or acknowledged |
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,10 +32,10 @@ use crate::model::{
 
 type Member<'a> = (&'a AggregationGroup, &'a GroupMember);
 
-/// Whether the backup has the page of a stranded alert.
+/// Whether the backup has the page of an alert that needs it.
 pub(in crate::engine) enum Receipt {
     Delivered,
-    /// It is acknowledged, or the fallback's routes discard it.
+    /// The alert is acknowledged, or the backup's routes discard it.
     Unwanted,
     Pending,
 }
@@ -53,8 +66,8 @@ impl Engine {
         self.members(id).iter().any(|(_, member)| member.firing.is_acknowledged(id, silences, now))
     }
 
-    /// The firing alerts that are missed or stranded, or whose pager's requests fail, with their
-    /// facts. A fallback that does not confirm knows only the backup's side.
+    /// The firing alerts that are missed or need the backup, or whose pager's requests fail, with
+    /// their facts. A tocsin that does not confirm knows only the backup's side.
     #[must_use]
     pub fn lapses(&self, now: Timestamp) -> Vec<(Arc<Alert>, Arc<FiringFacts>)> {
         let firing = self.alerts.iter().filter(|it| self.delivery.grace.is_firing(&it.alert, now));
@@ -102,6 +115,8 @@ impl Engine {
             return AtBackup::Idle;
         }
 
+        // Alertmanager cannot report a mute of an alert that it does not have, so tocsin's copies
+        // must show it.
         let is_unwatched = fallback.spared.all().contains_key(&id)
             || self.acceptances.are_all_failing(&self.ledger)
             || facts.pagers.iter().any(|at| at.stage == PageStage::NotAccepted)
@@ -131,7 +146,8 @@ impl Engine {
         latest.is_some_and(|(_, firing)| firing.span.accepted_at.is_none())
     }
 
-    /// Only a flush that began by the time that it `ended_at` can still page.
+    /// The state at the backup of a firing that has ended. Only a flush that began by `ended_at`
+    /// can still page.
     pub(super) fn backup_after_end(
         &self,
         id: AlertId,
@@ -187,6 +203,7 @@ impl Engine {
         Some(self.lockout(id, self.alerts.get_by_id(id)?.alert.starts_at, facts))
     }
 
+    /// Returns true if the backup's own configuration discards or mutes the alert in this group.
     fn is_left_out(&self, (group, member): Member<'_>, now: Timestamp) -> bool {
         let route = self.delivery.plan.as_ref().zip(group.route);
         group.receiver.integrations.is_empty()
@@ -194,6 +211,7 @@ impl Engine {
             || route.is_some_and(|(plan, route)| muting_interval(plan, route, now).is_some())
     }
 
+    /// The alert's groups in tocsin's own dispatcher, which sends the backup's pages.
     fn members(&self, id: AlertId) -> Vec<Member<'_>> {
         let Some(stored) = self.alerts.get_by_id(id) else { return Vec::new() };
         let slots = self.delivery.slots_of(&stored.alert.labels).into_iter();
@@ -201,7 +219,8 @@ impl Engine {
         groups.filter_map(|group| Some((group, group.member(id)?))).collect()
     }
 
-    /// When the backup is due if no Alertmanager accepts the alert, unless that is still open.
+    /// When the alert will need the backup if no Alertmanager accepts it. `None` if that time is
+    /// not known yet.
     fn backup_due_at(&self, id: AlertId, facts: &FiringFacts) -> Option<Timestamp> {
         let fallback = self.delivery.fallback.as_ref()?;
         let is_spared = fallback.spared.all().contains_key(&id);
@@ -252,6 +271,7 @@ impl Engine {
     }
 }
 
+/// Returns true if the firing's page is certainly lost, or is failing at a pager.
 fn is_lapse(facts: &FiringFacts) -> bool {
     if !matches!(facts.judge().reason, PageReason::Failing { .. })
         || facts.route != PageRoute::Pagers
@@ -266,7 +286,8 @@ fn is_lapse(facts: &FiringFacts) -> bool {
     })
 }
 
-/// A request that only waits for a rate limit is still on its way.
+/// Returns true if a request of the group has failed. One that only waits for a rate limit is still
+/// on its way.
 fn has_error(group: &AggregationGroup) -> bool {
     match &group.flush {
         Some(flush) => {

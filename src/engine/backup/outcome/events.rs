@@ -1,4 +1,18 @@
 //! Follows each firing from its arrival until its outcome is final.
+//!
+//! The outcome is not known when the alert ends, because Alertmanager retries a failed notification
+//! until the group's next flush. To count the firing at once would report a missed page that then
+//! arrives. Suppose that an alert fires from 10:00 to 10:02, with default timers:
+//!
+//! | Time | Function | The firing |
+//! |---|---|---|
+//! | 10:00 | `open_firing` | Is *open*, in the phase `Firing` |
+//! | 10:02 | `end_firing` | Is `Ended` |
+//! | The next read of the Alertmanagers | `track_facts` | Is `Read` |
+//! | The first read from 10:07:30 | `close_firing` | Is counted, and queued for `PagesMissed` if its page was lost |
+//!
+//! The last wait is `group_wait` plus `group_interval`. A firing that every pager has confirmed
+//! skips it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,17 +66,19 @@ impl Engine {
         }
     }
 
-    /// A replay has counted what the previous process did.
+    /// Called after the journal's replay, which has counted the firings of the previous process
+    /// again.
     pub(in crate::engine) fn reset_outcome_counts(&mut self) {
         self.delivery.outcomes.iter_mut().for_each(|open| open.counts.clear());
     }
 
-    /// Makes the next review cover every firing.
+    /// Makes the next `review_outcomes` visit every firing.
     pub(in crate::engine) fn review_all_outcomes(&mut self) {
         self.delivery.outcomes.iter_mut().for_each(|open| open.needs_full_review = true);
     }
 
-    /// A new silence or acknowledgement may hold the backup's page, once it has been compared.
+    /// Reviews every firing if the silences have changed. A new silence or acknowledgement may
+    /// withhold the backup's page, once it has been compared with the alerts.
     pub(in crate::engine) fn review_outcomes_after_silences(&mut self) {
         let Some(open) = &mut self.delivery.outcomes else { return };
         let version = self.delivery.silences.table().next();
@@ -108,7 +124,8 @@ impl Engine {
         excess.into_iter().for_each(|key| self.close_firing(now, key));
     }
 
-    /// Must precede the change in the groups and the fallback, which forget the firing.
+    /// Records that the alert's latest firing ended `at` this time. This must run before the groups
+    /// and the backup's state learn of the end, because they then forget the firing.
     pub(in crate::engine) fn end_firing(
         &mut self,
         now: Timestamp,
@@ -209,7 +226,7 @@ impl Engine {
         }
     }
 
-    /// The alert is about to leave the store.
+    /// Closes all firings of an alert that is about to leave the store.
     pub(in crate::engine) fn close_firings(&mut self, now: Timestamp, id: AlertId) {
         let open = self.delivery.outcomes.iter().flat_map(|open| open.of(id));
         for key in Vec::from_iter(open.map(|(key, _)| *key)) {

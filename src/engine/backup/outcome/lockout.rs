@@ -1,4 +1,12 @@
 //! Whether Prometheus has delivered a firing to an Alertmanager that tocsin cannot reach.
+//!
+//! In a *lockout*, only tocsin is cut off, as by a new password or a network policy. To tocsin,
+//! that looks like an outage. Suppose that its requests fail from 10:00, and an alert fires from
+//! then until 10:01:30. Prometheus sends the alert directly, and Alertmanager pages. tocsin would
+//! call the firing Missed, and wake someone with `PagesMissed`.
+//!
+//! Prometheus's own counters tell the two apart. While they show no error for that Alertmanager,
+//! the outcome is Unknown instead. Once they show an error, the outage is real.
 
 use super::open::Span;
 use crate::engine::engine::Engine;
@@ -9,6 +17,7 @@ use crate::model::{
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Lockout {
+    /// tocsin reaches the Alertmanagers, or Prometheus is not known to do better.
     No,
     /// No push of Prometheus is known to have failed. Every outage begins like this.
     Possible,
@@ -28,7 +37,8 @@ impl Lockout {
 }
 
 impl Engine {
-    /// Must precede the change of the stored path.
+    /// Records when Prometheus last delivered where tocsin cannot. This must run before `path` is
+    /// stored, because it compares `path` with the previous poll's.
     pub(in crate::engine) fn note_lockouts(&mut self, path: &DirectPath) {
         let Some(open) = &mut self.delivery.outcomes else { return };
         let before = &self.delivery.direct.unreached;
@@ -44,7 +54,8 @@ impl Engine {
         }
     }
 
-    /// Corrects the first read after a firing's end, to which a lockout looks like an outage.
+    /// Corrects the facts from the first read after a firing's end. That read knows nothing of
+    /// Prometheus, so it records a lockout as an outage.
     pub(super) fn apply_lockout(&self, id: AlertId, span: Span, facts: &mut FiringFacts) {
         let lost = self.lockout(id, span.began_at, facts).lost_evidence();
         for at in &mut facts.pagers {
@@ -72,7 +83,8 @@ impl Engine {
         lockout
     }
 
-    /// Returns true while forwarding has never worked, which only tocsin's setup may be to blame for.
+    /// Returns true while forwarding has never worked. tocsin's own setup may then be wrong, while
+    /// the Alertmanagers are fine.
     pub(super) fn is_unproven(&self) -> bool {
         let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
         policy.is_some_and(|policy| policy.entries.iter().any(|entry| entry.is_unproven))

@@ -1,11 +1,15 @@
-//! Records the facts of each firing, which `model::outcome` judges.
+//! Records the facts of each firing, from which `model::outcome` judges whether anyone was paged.
+//!
+//! Routes, silences and Alertmanager's log all change. A view that consulted them later could call
+//! a missed page muted, only because of a silence that was added since. So the engine records the
+//! facts while the alert fires, and keeps the firing *open* until no page can still arrive.
 //!
 //! | Question | Module |
 //! |---|---|
-//! | Which firings have facts, and what is stored? | `open` |
+//! | Which firings are open, and what is stored? | `open` |
 //! | When does a firing begin, end and get counted? | `events` |
 //! | What has become of it at the backup? | `backup` |
-//! | Is only tocsin locked out? | `lockout` |
+//! | Can Prometheus reach an Alertmanager that tocsin cannot? | `lockout` |
 //! | What has become of it at a pager? | `confirm::facts` |
 
 pub(super) mod backup;

@@ -1,4 +1,8 @@
-//! The firings whose facts can still change.
+//! The *open* firings, whose facts can still change.
+//!
+//! A firing stays open after its end, because a retry can still deliver its page. So a flapping
+//! alert has several open firings. Firings with equal facts share one copy, which keeps a storm
+//! cheap.
 //!
 //! Records and snapshots store these types, so the order of their fields is part of the journal
 //! format.
@@ -24,8 +28,8 @@ impl FiringKey {
         self.0
     }
 
-    /// What peers and the history know the firing by. It can be in the future, so take times from
-    /// the [`Span`].
+    /// The `startsAt` by which peers and the history know the firing. It can be in the future, so
+    /// take times from the [`Span`].
     pub(in crate::engine) const fn pushed_start(self) -> Timestamp {
         self.1
     }
@@ -38,9 +42,9 @@ impl FiringKey {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::engine) struct Span {
-    /// Its `startsAt`, or its arrival if that was earlier.
+    /// The firing's `startsAt`, or its arrival if that was earlier.
     pub(in crate::engine) began_at: Timestamp,
-    /// When an Alertmanager first accepted it.
+    /// When an Alertmanager first accepted the firing.
     pub(in crate::engine) accepted_at: Option<Timestamp>,
     pub(in crate::engine) ended_at: Option<Timestamp>,
 }
@@ -54,7 +58,8 @@ pub(in crate::engine) struct OpenFiring {
 /// The result of a round of confirmation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FactChanges {
-    /// The engine keeps its own `backup`, which may be newer.
+    /// New facts, each with the firings that have them. The engine ignores their `backup` field,
+    /// because its own value may be newer.
     pub(in crate::engine) changed: Vec<(FiringFacts, Vec<FiringKey>)>,
     /// The ended firings for which no request can still arrive.
     pub(in crate::engine) closed: Vec<FiringKey>,
@@ -63,17 +68,19 @@ pub struct FactChanges {
 #[derive(Debug, Default)]
 pub(crate) struct OpenFirings {
     pub(in crate::engine) all: BTreeMap<FiringKey, OpenFiring>,
-    /// Most firings have the same facts.
+    /// The distinct facts of the firings in `all`.
     shared: BTreeSet<Arc<FiringFacts>>,
     /// The last arguments and result of [`Self::reads_differently`].
     compared: ([Arc<FiringFacts>; 2], bool),
-    /// Whether the next review covers every firing.
+    /// Whether the next `review_outcomes` visits every firing, and not only those whose groups have
+    /// changed.
     pub(super) needs_full_review: bool,
-    /// Of the silence table, at the last review after a new silence.
+    /// The version of the silence table when the firings were last reviewed for new silences.
     pub(super) silences_version: u32,
-    /// By push URL: the last poll that showed a delivery by Prometheus while tocsin was failing.
+    /// By push URL: the last poll of Prometheus that showed a delivery to that Alertmanager while
+    /// tocsin could not reach it.
     pub(super) locked_out_at: BTreeMap<Arc<str>, Timestamp>,
-    /// The firings that were closed since the startup.
+    /// How many firings were closed with each outcome since the startup.
     pub(super) counts: BTreeMap<PageOutcome, u64>,
 }
 

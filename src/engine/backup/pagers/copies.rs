@@ -1,4 +1,8 @@
-//! The Alertmanagers' configurations as last read. They have no addresses or secrets.
+//! tocsin's copies of the Alertmanagers' configurations, as last read. They have no addresses or
+//! secrets.
+//!
+//! tocsin needs Alertmanager's routes most when Alertmanager is down. The copies are stored, so
+//! that a tocsin that restarts during an outage still knows which alerts page.
 //!
 //! Records and snapshots store these types, so the order of their fields is part of the journal
 //! format.
@@ -17,7 +21,7 @@ use crate::engine::routing::plan::Plan;
 pub(in crate::engine) struct ConfigCopy {
     /// The last configurations that were understood. They differ during a rollout.
     pub(in crate::engine) plans: Vec<Arc<Plan>>,
-    /// False if none was read, or if a later one was not understood.
+    /// False if no configuration was read, or if the latest one was not understood.
     pub(in crate::engine) is_current: bool,
 }
 

@@ -1,16 +1,21 @@
 //! The flags that say what pages.
+//!
+//! Alertmanager's configuration does not show which integrations wake a person. A Slack channel can
+//! be a pager at one site, and chat at another. So the user names them.
 
 use crate::model::{Matchers, Regex};
 
 /// Which of the Alertmanagers' integrations wake a person. A regex matches `RECEIVER/INTEGRATION`.
 #[derive(Debug, Clone, Default)]
 pub enum Pagers {
-    /// Neither flag is set.
+    /// Neither flag is set, so every integration is a pager.
     #[default]
     All,
-    /// `--delivery.confirm-only`: the fallback's own routes select the alerts in an outage.
+    /// `--delivery.confirm-only`: in an outage, the backup's own routes select the alerts that
+    /// page.
     ConfirmOnly(Regex),
-    /// `--delivery.pagers`: the fallback follows the Alertmanagers' configuration.
+    /// `--delivery.pagers`: tocsin *follows* the Alertmanagers' configuration, so their routes and
+    /// mutes select the alerts in an outage too.
     Followed(Regex),
 }
 

@@ -1,8 +1,18 @@
 //! The one definition of what pages, taken from the Alertmanagers' own configuration.
 //!
-//! `flags` names the pagers, and `copies` holds each entry's configuration as last read. `paging`
-//! combines them, for the fallback, confirmation, `tocsin check` and the views. `mutes` applies the
-//! copied inhibition rules and time intervals while no Alertmanager can.
+//! Most alerts only go to chat or make a ticket, and must not wake anyone when Alertmanager fails.
+//! A second set of routes in tocsin would drift from Alertmanager's. So the user only names the
+//! *pagers*, the integrations that wake a person, and an alert pages if Alertmanager's routes lead
+//! it to one.
+//!
+//! | Question | Module |
+//! |---|---|
+//! | Which integrations are pagers? | `flags` |
+//! | What was each Alertmanager's configuration when it was last read? | `copies` |
+//! | Does this alert page? | `paging` |
+//! | At which pagers, as its outcome records that? | `route` |
+//! | How long would Alertmanager wait? | `timers` |
+//! | Would Alertmanager mute it, if it were running? | `mutes` |
 
 pub(in crate::engine) mod copies;
 pub(in crate::engine) mod flags;

@@ -1,4 +1,12 @@
-//! Applies the Alertmanagers' inhibition rules and time intervals in their place.
+//! Applies the Alertmanagers' inhibition rules and time intervals while no Alertmanager can.
+//!
+//! Suppose that `NodeDown` inhibits 50 `ServiceDown` alerts, and all Alertmanagers die at 10:00.
+//! Without their rules, tocsin would page the backup for all 51 alerts. So it evaluates its copy of
+//! the rules against its own alerts. An inhibiting alert, such as `NodeDown`, is a *source*.
+//!
+//! A source that times out keeps inhibiting for half of the time from its last push to its
+//! `endsAt`. If it was last pushed at 10:00 with `endsAt` 10:04, it inhibits until 10:06. When
+//! Prometheus has died, its targets time out meanwhile, and do not page in the gap.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,7 +34,8 @@ pub(in crate::engine) enum CopiedMute {
 /// The inhibition sources of every copied configuration. It is valid for one [`Paging`].
 #[derive(Debug)]
 pub(in crate::engine) struct CopiedMutes {
-    /// By the entry's hash, one for each of its plans.
+    /// By the hash of an entry of `alerting.alertmanagers`: one inhibitor for each of its
+    /// configurations.
     inhibitors: BTreeMap<[u8; 16], Vec<Inhibitor>>,
     pub(in crate::engine) grace: RestartGrace,
 }
@@ -52,7 +61,8 @@ impl CopiedMutes {
         let mut ends_at = alert.ends_at + (stored.validity() / 2).min(MAX_LINGERING);
         let mut updated_at = alert.updated_at;
         if stored.is_open_ended() {
-            // No resend is on its way, not even after a restart, so it ends like a resolve.
+            // An event without `endsAt` is never resent, not even after a restart, so it ends like
+            // a resolve.
             (ends_at, updated_at) = (stored.valid_until(), stored.valid_until());
         }
 

@@ -1,4 +1,21 @@
-//! Decides whether an alert pages.
+//! Decides whether an alert *pages*, which means that the backup must get it if Alertmanager does
+//! not deliver it.
+//!
+//! Without this decision, an outage would wake someone for every warning. tocsin routes the alert
+//! through its copy of Alertmanager's configuration, and looks for a *pager*: an integration that
+//! `--delivery.pagers` names. The first row that applies wins:
+//!
+//! | The alert | Result |
+//! |---|---|
+//! | Is a dead man's switch such as `Watchdog`, or another exempt alert | `No` |
+//! | Has a route to a pager at any entry of `alerting.alertmanagers` | `Routed` |
+//! | Is dropped by the relabeling of every entry | `No` |
+//! | Must page, as by `--delivery.must-page`, and its routes and the pagers are known | `Misrouted` |
+//! | Has routes that tocsin does not know, or no integration is a pager | `InOutage` |
+//! | Is any other alert | `No` |
+//!
+//! `InOutage` errs toward a page, because a lost page is worse than a needless one. If
+//! `--delivery.must-page` is set, it applies only to the alerts that must page.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -85,10 +102,13 @@ impl PagingEntry {
 pub struct Paging {
     flags: PagingFlags,
     entries: Vec<PagingEntry>,
+    /// Whether the flag that names the pagers matches none of the integrations.
     matches_nothing: bool,
-    /// Whether the followed configurations are known, and none of their routes leads to a pager.
+    /// With `--delivery.pagers`: whether all configurations are known, and none of their routes
+    /// leads to a pager.
     lacks_pager_route: bool,
-    /// False while the flag is more likely to be wrong than the routes.
+    /// Whether an alert can be misrouted. False until the flag has matched an integration, because
+    /// a typo in it would make every alert that must page look misrouted.
     finds_misrouted: bool,
 }
 
@@ -334,8 +354,9 @@ impl Paging {
         self.flags.must_page.iter().filter(|selector| selector.matches(labels))
     }
 
-    /// Returns true if the route discards an alert deliberately. That is believed of an alert that
-    /// must page only if the route is narrower than each `--delivery.must-page` that matches.
+    /// Returns true if the route discards an alert deliberately. For an alert that must page, the
+    /// route must also be narrower than each `--delivery.must-page` that matches. A route that
+    /// discards all of `severity=critical` is the mistake that the flag should catch.
     #[must_use]
     pub fn is_discarded(&self, plan: &Plan, route: usize, received: &LabelSet) -> bool {
         let is_narrower = |selector: &Matchers| {

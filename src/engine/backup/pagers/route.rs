@@ -1,4 +1,9 @@
 //! Where an alert should page and after what wait, as the facts of its outcome record it.
+//!
+//! An alert that reaches no integration may be discarded on purpose, or may have fallen through to
+//! an empty default receiver. Only the second is a missed page. It counts as an accident unless
+//! every matching route discards it deliberately, or it is *quiet* by convention, as with
+//! `severity="info"`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -75,6 +80,7 @@ impl Paging {
             && !self.is_quiet(labels)
     }
 
+    /// The alert's pagers, each with the timers of the fastest route to it.
     fn pagers_of(&self, labels: &LabelSet) -> Vec<PagerFacts> {
         let mut pagers = Vec::new();
         for (entry, received) in self.receiving(labels) {
@@ -94,7 +100,7 @@ impl Paging {
         pagers
     }
 
-    /// The pager of an alert that has no known route to one.
+    /// A placeholder for the pager of an alert that has no known route to one.
     fn unnamed(&self, pager: ConfirmationSubject, labels: &LabelSet) -> Vec<PagerFacts> {
         let receiving = self.receiving(labels);
         let all = receiving.iter().flat_map(|(entry, received)| routes(entry.plans(), received));

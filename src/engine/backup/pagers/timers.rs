@@ -1,4 +1,9 @@
-//! The timers of an alert's routes, at the Alertmanagers and in the fallback.
+//! The timers of an alert's routes, at the Alertmanagers and in the backup's own configuration.
+//!
+//! Suppose that the pager's route has `group_wait: 10m`, to let brief alerts pass. If all
+//! Alertmanagers die at 10:00, just before an alert fires, the backup would be paged at 10:02,
+//! where a working Alertmanager might never page. With the route's timers, tocsin waits until
+//! 10:10.
 
 use std::time::Duration;
 
@@ -10,21 +15,21 @@ use crate::model::{LabelSet, Timestamp};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(in crate::engine) struct RouteTimers {
-    /// The shortest, after which the first notification goes out.
+    /// The shortest `group_wait` of the routes, after which the first notification goes out.
     pub(in crate::engine) group_wait: Duration,
-    /// The longest, after which the last resolve goes out.
+    /// The longest `group_interval` of the routes, after which the last resolve goes out.
     pub(in crate::engine) group_interval: Duration,
 }
 
 impl RouteTimers {
-    /// Of the alert's routes in the fallback's own plan.
+    /// The timers of the alert's routes in the backup's own configuration.
     pub(in crate::engine) fn own(plan: &Plan, labels: &LabelSet) -> Option<Self> {
         let routes = plan.routes.matching(labels).into_iter();
         Self::of(&Vec::from_iter(routes.filter_map(|it| Some(&*plan.routes.get(it)?.options))))
     }
 
-    /// Of the alert's routes to pagers that no time interval mutes. `None` if there is none, or if
-    /// a configuration that was not understood may have another.
+    /// The timers of the alert's routes to pagers that no time interval mutes. `None` if there is
+    /// no such route, or if a configuration that was not understood may have another.
     pub(in crate::engine) fn copied(
         paging: &Paging,
         labels: &LabelSet,
