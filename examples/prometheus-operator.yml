@@ -46,7 +46,8 @@ stringData:
   tocsin.yml: |
     receiver_tests:
       - {receiver: backup, every: 1w}
-  # An external dead man's switch, which tocsin calls once a minute while it is PROTECTED. Give it a timeout of 15m.
+  # An external dead man's switch, which tocsin calls once a minute while it is PROTECTED.
+  # Give it a period of 1m and a grace time of 14m.
   heartbeat.url: http://heartbeat.example.org/ping/TOKEN
 ---
 apiVersion: monitoring.coreos.com/v1
