@@ -21,6 +21,11 @@ Add 127.0.0.1:9095 to Prometheus's alerting.alertmanagers, reload it, and run:
 Forward from a socket to discovered Alertmanagers (see prometheus.yml.example):
   tocsin --config.file=prometheus.yml --web.listen-address=unix:tocsin.sock";
 
+/// The short help has no room for this.
+const CRON_RECIPE: &str = "\
+Page when a cron job fails, through the tocsin at 127.0.0.1:9095 or TOCSIN_URL:
+  tocsin alert-on-failure ExportFailed severity=critical -- export-orders";
+
 const USAGE: &str = "Usage: tocsin [OPTIONS]\n       tocsin <COMMAND>";
 
 const MAIN_COMMANDS: &str = "\
@@ -45,7 +50,7 @@ const GROUPS: [(&str, &[&str]); 4] = [
         &["demo", "audit", "check", "check-config", "notify", "completion"],
     ),
     ("Commands for being on call", &["explain", "ack", "unack", "silence", "history", "report"]),
-    ("Commands for forwarding", &["alert", "queues", "rejected"]),
+    ("Commands for forwarding", &["alert", "alert-on-failure", "queues", "rejected"]),
     (
         "Commands for replacing Alertmanager (--config.file=alertmanager.yml)",
         &["config", "cluster", "template", "test", "replay", "compare"],
@@ -66,14 +71,15 @@ fn long(program: Command) -> String {
         lines.push(format!("\n{heading}:"));
         for command in names.iter().filter_map(|name| program.find_subcommand(name)) {
             let about = command.get_about().unwrap_or_default();
-            lines.push(format!("  {:14}{about}", command.get_name()));
+            lines.push(format!("  {:18}{about}", command.get_name()));
         }
     }
 
     let mut flags =
         program.mut_subcommands(|command| command.hide(true)).help_template("{all-args}");
     let commands = Screen::stdout().fit(&lines.join("\n"));
-    format!("{INTRODUCTION}\n\n{RECIPES}\n\n{USAGE}\n{commands}\n{}", flags.render_help())
+    let flags = flags.render_help();
+    format!("{INTRODUCTION}\n\n{RECIPES}\n{CRON_RECIPE}\n\n{USAGE}\n{commands}\n{flags}")
 }
 
 /// The end of a command's help.

@@ -12,6 +12,7 @@ macro_rules! println {
 
 mod ack;
 mod alert;
+mod alert_on_failure;
 mod amtool;
 mod audit;
 mod check;
@@ -57,6 +58,7 @@ use clap::{Arg, ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Su
 #[cfg(feature = "internals")]
 pub use serve::serve_until;
 
+use self::alert_on_failure::AlertOnFailure;
 use crate::daemon::{self, Options};
 use crate::model::printable;
 
@@ -103,6 +105,11 @@ enum Command {
     /// List, add and resolve alerts (amtool-compatible).
     #[command(subcommand)]
     Alert(alert::Alert),
+    #[command(after_help = help::examples(&[
+        "tocsin alert-on-failure ExportFailed severity=critical -- timeout -v -k 1m 1h export-orders",
+        "tocsin alert-on-failure DumpFailed -- PGHOST=db-1 bash -o pipefail -c 'pg_dump | gzip >dump.gz'",
+    ]))]
+    AlertOnFailure(AlertOnFailure),
     #[command(after_help = help::examples(&["tocsin ack DiskFull instance=db1 --for=2h"]))]
     Ack(ack::Ack),
     Unack(unack::Unack),
@@ -154,6 +161,11 @@ pub fn command() -> clap::Command {
 /// As in Prometheus, a usage error exits with 2 and any other failure with 1. The amtool-compatible
 /// commands use 1 for both, and `explain` and `compare` use 2 for both. `audit` fails with 3.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
+    let arguments = Vec::from_iter(arguments);
+    if let Some(command) = AlertOnFailure::recognize(&arguments) {
+        return command.run();
+    }
+
     let arguments: Vec<OsString> = expand_negations(arguments).collect();
     if let Some(help) = help::requested(&arguments, CommandLine::command) {
         print!("{help}");
@@ -207,6 +219,7 @@ fn dispatch(command_line: CommandLine, is_bare: bool) -> anyhow::Result<ExitCode
         Some(Command::Check(command)) => command.run(),
         Some(Command::CheckConfig(command)) => command.run(),
         Some(Command::Alert(command)) => command.run(),
+        Some(Command::AlertOnFailure(command)) => Ok(command.run()),
         Some(Command::Ack(command)) => command.run(),
         Some(Command::Unack(command)) => command.run(),
         Some(Command::Silence(command)) => command.run(),

@@ -35,7 +35,8 @@ pub use features::{Features, matcher_mode};
 pub use handle::{Handle, PushOutcome, SilenceEditError};
 pub use host::systemd;
 pub use options::{
-    BOOLEAN_FLAGS, COMMAND_USER_AGENT, DeliveryMode, Options, SIDECAR_ADDRESS, UiMode,
+    BOOLEAN_FLAGS, COMMAND_USER_AGENT, DeliveryMode, JOB_USER_AGENT, Options, SIDECAR_ADDRESS,
+    UiMode,
 };
 pub use reload::check::{CheckedConfig, check};
 pub(crate) use reload::delivery::ESCALATION_IN_FALLBACK;

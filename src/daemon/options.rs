@@ -34,6 +34,8 @@ pub const SIDECAR_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOC
 
 /// The `User-Agent` of tocsin's commands. Their pushes do not show that a rule engine works.
 pub const COMMAND_USER_AGENT: &str = concat!("tocsin/", env!("CARGO_PKG_VERSION"), " (command)");
+/// The `User-Agent` of `tocsin alert-on-failure`.
+pub const JOB_USER_AGENT: &str = concat!("tocsin/", env!("CARGO_PKG_VERSION"), " (job)");
 
 /// Boolean flags, which can be negated as `--no-FLAG`.
 pub const BOOLEAN_FLAGS: [&str; 12] = [

@@ -11,6 +11,9 @@ case $1 in
     trap '' TERM
     sleep 3600
     ;;
+  # timeout's SIGTERM ends the script, but not its command.
+  *Survives) sh -c 'trap "" TERM; exec sleep 3600' ;;
+  *UnderSu) sleep 3600 ;;
   *Killed) kill -KILL $$ ;;
   '')
     trap 'trap "" TERM; sleep 1; echo Cleaning up; rm /tmp/export.lock; exit 0' TERM

@@ -94,7 +94,6 @@ export function nameList(names, most) {
 
 const OWN_SNIPPETS = [
   /tocsin (?:alert add|[a-z-]+)(?: --[a-z]+)*/,
-  /curl -d '[^'`]*TocsinProbe[^'`]*' [\w .:/[\]-]+\/api\/v2\/alerts/,
   /amtool alert add[\w =.:/-]*/,
   /for(?:: \w+)?/,
   /expr: vector\(1\)/,

@@ -50,17 +50,23 @@ impl Add {
 
         let deadline = Instant::now() + self.amtool.timeout;
         self.amtool.run(async |client| {
-            post_until(&client, &[alert], deadline).await?;
+            let warn = |error: &ApiError| {
+                let error = printable_line(&error.to_string());
+                eprintln!("Warning: {error}; retrying until --timeout");
+            };
+            post_until(&client, &[alert], deadline, warn).await?;
             Ok(ExitCode::SUCCESS)
         })
     }
 }
 
-/// Retries while the server restarts, because a script does not push its event again.
-async fn post_until(
+/// Retries while the server restarts, because a script does not push its event again. `warn` gets
+/// the first error that is retried.
+pub(in crate::cli) async fn post_until(
     client: &ApiV2,
     alerts: &[PostableAlert],
     deadline: Instant,
+    warn: impl Fn(&ApiError),
 ) -> Result<(), ApiError> {
     let mut has_warned = false;
     loop {
@@ -71,7 +77,7 @@ async fn post_until(
         }
 
         if !has_warned {
-            eprintln!("Warning: {}; retrying until --timeout", printable_line(&error.to_string()));
+            warn(&error);
             has_warned = true;
         }
         tokio::time::sleep(RETRY_INTERVAL).await;

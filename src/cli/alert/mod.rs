@@ -8,6 +8,8 @@ use std::process::ExitCode;
 
 use clap::Subcommand;
 
+pub(super) use add::post_until;
+
 use super::help;
 
 #[derive(Debug, Subcommand)]

@@ -67,9 +67,9 @@ const WITH_VALUE: [&str; 8] = [
 ];
 const WITHOUT_VALUE: [&str; 4] = ["--verbose", "-v", "--version-check", "--no-version-check"];
 
-const ALERTMANAGER_URL: &str = "alertmanager.url";
+pub(in crate::cli) const ALERTMANAGER_URL: &str = "alertmanager.url";
 const TOCSIN_URL: &str = "tocsin.url";
-const HTTP_CONFIG: &str = "http.config.file";
+pub(in crate::cli) const HTTP_CONFIG: &str = "http.config.file";
 
 /// Flags, and the environment variables that supply them.
 const VARIABLES: [(&str, &str); 3] = [
@@ -96,8 +96,7 @@ pub(in crate::cli) fn normalise(
     }
 
     // The environment overrides the files, and the command line overrides both.
-    let mut defaults = from_files(&files())?;
-    defaults.extend(from_environment());
+    let mut defaults = defaults()?;
     let is_amtool = arguments.first().is_some_and(|name| Path::new(name).ends_with("amtool"));
     if !is_amtool && matches!(path[..], ["alert" | "silence", ..]) {
         defaults
@@ -223,8 +222,15 @@ fn missing_flags(
     known.collect()
 }
 
+/// The flags that the configuration files and the environment set.
+pub(in crate::cli) fn defaults() -> Result<BTreeMap<String, String>, ConfigError> {
+    let mut defaults = from_files(&files())?;
+    defaults.extend(from_environment());
+    Ok(defaults)
+}
+
 /// The flags that the environment sets. An empty variable counts as unset.
-fn from_environment() -> impl Iterator<Item = (String, String)> {
+pub(in crate::cli) fn from_environment() -> impl Iterator<Item = (String, String)> {
     VARIABLES.into_iter().filter_map(|(flag, variable)| {
         let value = std::env::var_os(variable).filter(|value| !value.is_empty())?;
         Some((flag.to_owned(), value.to_string_lossy().into_owned()))

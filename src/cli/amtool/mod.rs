@@ -14,13 +14,15 @@ use clap::{Args, ValueEnum};
 use tokio::time::Instant;
 use url::Url;
 
-pub(super) use arguments::{is_command, normalise};
+pub(super) use arguments::{
+    ALERTMANAGER_URL, HTTP_CONFIG, defaults, from_environment, is_command, normalise,
+};
 pub(super) use labels::{annotations, equalities, pairs};
 pub(super) use print::{Table, json_line};
 
 use crate::client::{self, ApiError, ApiTime, ApiV2, Endpoint};
 use crate::config::{Authentication, BasicAuth, HttpClientConfig, Position, Secret, Source};
-use crate::daemon::matcher_mode;
+use crate::daemon::{COMMAND_USER_AGENT, matcher_mode};
 use crate::model::{MatcherMode, parse_flag_duration, printable};
 use crate::net::{ClientOptions, HttpClient};
 use crate::template::{Time, Zone};
@@ -169,6 +171,15 @@ pub(super) fn http_client(
     login: Option<BasicAuth>,
     file: Option<&OsStr>,
 ) -> anyhow::Result<HttpClient> {
+    http_client_as(COMMAND_USER_AGENT, endpoint, login, file)
+}
+
+pub(super) fn http_client_as(
+    user_agent: &str,
+    endpoint: &Endpoint,
+    login: Option<BasicAuth>,
+    file: Option<&OsStr>,
+) -> anyhow::Result<HttpClient> {
     let mut config = match file.filter(|file| !file.is_empty()) {
         Some(file) => HttpClientConfig::load(Path::new(file))?,
         None => HttpClientConfig::default(),
@@ -177,7 +188,7 @@ pub(super) fn http_client(
         config.authentication = Some(Authentication::BasicAuth(login));
     }
     let options = ClientOptions {
-        user_agent: crate::daemon::COMMAND_USER_AGENT.to_owned(),
+        user_agent: user_agent.to_owned(),
         unix_socket: endpoint.unix_socket().map(Into::into),
         ..ClientOptions::default()
     };

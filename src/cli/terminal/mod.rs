@@ -15,7 +15,7 @@ const DEFAULT_COLUMNS: usize = 100;
 const MIN_COLUMNS: usize = 40;
 /// In a table that does not fit, a longer cell shifts only its own row.
 const MAX_CELL_COLUMNS: usize = 40;
-const PROGRAMS: [&str; 3] = ["tocsin ", "amtool ", "curl "];
+const PROGRAMS: [&str; 2] = ["tocsin ", "amtool "];
 const BOLD: &str = "\x1b[1m";
 const RESET: &str = "\x1b[0m";
 const GAP: &str = "  ";

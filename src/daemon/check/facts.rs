@@ -166,7 +166,7 @@ impl Facts {
         let mut rule_engine = rule_engine::silent(daemon, now);
         match polled {
             Some(polled) => rule_engine.extend(rule_engine::findings(daemon, polled, address, now)),
-            None => rule_engine.push(senders.finding(options, address, now)),
+            None => rule_engine.push(senders.finding(address, now)),
         }
         let observed = Observed {
             configuration: setup::configuration(daemon, options),

@@ -6,13 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use super::rule_engine::first_push_fix;
 use super::verdict::{Finding, ago};
+use crate::daemon::Handle;
 use crate::daemon::reload::delivery::PreparedDelivery;
-use crate::daemon::{Handle, Options};
 use crate::model::Timestamp;
-use crate::net::ListenAddress;
-
-/// A resolve of an alert that never fired, so it notifies no one.
-const PROBE: &str = r#"[{"labels":{"alertname":"TocsinProbe"},"endsAt":"2000-01-01T00:00:00Z"}]"#;
 
 /// What has pushed, also in earlier runs. This is a stored format.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,12 +47,7 @@ impl Senders {
     }
 
     /// `address` is where tocsin listens.
-    pub(super) fn finding(
-        &self,
-        options: &Options,
-        address: Option<SocketAddr>,
-        now: Timestamp,
-    ) -> Finding {
+    pub(super) fn finding(&self, address: Option<SocketAddr>, now: Timestamp) -> Finding {
         if let Some(at) = self.last_push_at {
             return Finding::ok(format!("last pushed {}", ago(now, at)));
         }
@@ -68,29 +59,12 @@ impl Senders {
             "Any push counts, such as one by `tocsin alert add`.".to_owned()
         } else if self.seen.has_command_pushed {
             format!(
-                "tocsin's own commands and alert-on-failure do not count. If they are your only \
-                 senders, push once with `curl -d '{PROBE}' {}/api/v2/alerts`, which pages no one. \
-                 Otherwise: {}",
-                curl_target(options, address),
+                "A run of `tocsin alert-on-failure` counts, but `tocsin alert add` does not. {}",
                 first_push_fix(address)
             )
         } else {
             first_push_fix(address)
         };
         Finding::unknown("no sender has ever pushed", &fix)
-    }
-}
-
-fn curl_target(options: &Options, address: Option<SocketAddr>) -> String {
-    match (address, options.listen_addresses.first()) {
-        (Some(address), _) if address.ip().is_unspecified() => {
-            format!("localhost:{}", address.port())
-        }
-        (Some(address), _) => address.to_string(),
-        (None, Some(ListenAddress::Unix(path))) => {
-            format!("--unix-socket {} localhost", path.display())
-        }
-        // systemd has passed the socket.
-        (None, _) => "--unix-socket SOCKET localhost".to_owned(),
     }
 }

@@ -7,7 +7,7 @@ use tokio::sync::watch;
 
 use super::Handle;
 use crate::daemon::reload::intake_rules::IntakeRules;
-use crate::daemon::{COMMAND_USER_AGENT, clock};
+use crate::daemon::{COMMAND_USER_AGENT, JOB_USER_AGENT, clock};
 use crate::engine::{AlertView, DeliveryView, GroupView, Report, StateVersion, StatusView};
 use crate::history::{HistoryEvent, PushOrigin, Rules};
 use crate::model::{Alert, LabelSet, Timestamp, truncate_for_display};
@@ -54,7 +54,10 @@ impl Handle {
     pub async fn push(&self, alerts: Vec<Alert>, path: Arc<str>, push: PushOrigin) -> PushOutcome {
         let path = (!path.is_empty()).then_some(path);
         if let Some(alert) = alerts.first() {
-            if push.sender.starts_with(COMMAND_USER_AGENT) {
+            // A cron job is a real sender, but does not show that the polled Prometheus pushes.
+            let is_job = push.sender.starts_with(JOB_USER_AGENT);
+            let is_command = push.sender.starts_with(COMMAND_USER_AGENT);
+            if is_command || (is_job && self.prometheus.is_some()) {
                 self.check.command_pushes.record(alert);
             } else {
                 self.pushes.record(alert);

@@ -39,7 +39,9 @@ step_a_stopped_service_cleans_up_and_pages() {
 
 # Prints a file of the recipe for the job $1. Only names and times differ, so that all jobs can run at once, every minute.
 copy_for() {
-  sed "s/ExportFailed/$1/; s/name: export/name: $1/; s/export-orders/& $1/; s/^0 3/* */; s/-k 1m 1h/-k 5s 20s/; s/27h/150s/" "$2"
+  local as_root=''
+  [[ $1 != *UnderSu ]] || as_root="s/www-data/root/; s|/usr/local/bin/.*|su -s /bin/sh www-data -c '&'|"
+  sed "s/ExportFailed/$1/; s/name: export/name: $1/; s/export-orders/& $1/; s/^0 3/* */; s/-k 1m 1h/-k 5s 20s/; s/27h/150s/; $as_root" "$2"
 }
 
 schedule() {
@@ -56,23 +58,26 @@ schedule() {
 pager_has_only() {
   local status
   for status; do
-    printf '/pager %s\n' "$status":{ExportFailed,{Cron,Timer}{Failed,Hung,Killed},ExpectedAlertMissing:{Cron,Timer}Missing}
+    printf '/pager %s\n' "$status":{ExportFailed,{Cron,Timer}{Failed,Hung,Survives,UnderSu,Killed},ExpectedAlertMissing:{Cron,Timer}Missing}
   done | sort | diff - <(grep ^/pager /run/requests | sort)
 }
 
 step_a_failed_a_hung_a_killed_and_a_missing_job_each_page_once() {
   local job entries
-  schedule Failed Hung Killed Healthy
+  schedule Failed Hung Survives UnderSu Killed Healthy
   entries=$(for job in {Cron,Timer}{Failed,Hung,Killed,Healthy,Missing}; do copy_for "$job" /etc/tocsin/jobs.yml | tail -n +2; done)
   sudo tee -a /etc/tocsin/jobs.yml <<<"$entries"
 
   retry pager_has_only firing
   prints 'The database is locked' curl -fsS localhost:9093/api/v2/alerts
+  prints '(timed out)' curl -fsS 'localhost:9093/api/v2/alerts?filter=alertname=CronSurvives'
 }
 
 step_the_next_success_resolves_each_page() {
   touch /var/tmp/repaired
   schedule Missing
+  # The commands that survived keep these services running.
+  sudo systemctl kill --signal=KILL Timer{Survives,UnderSu}.service
   sudo systemctl start export
   retry pager_has_only firing resolved
 }

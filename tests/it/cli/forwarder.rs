@@ -53,6 +53,8 @@ const ONLY_FORWARDS: &str = "only forwards alerts";
 /// Each command, its exit code, and a part of its output.
 const COMMANDS: &[(&str, i32, &str)] = &[
     ("alert add Disk", 0, ""),
+    ("alert-on-failure Export -- false", 1, ""),
+    ("alert query --output=json", 0, "The job exited with status 1"),
     ("alert query", 0, "Disk"),
     ("alert query --receiver=db", 0, ONLY_FORWARDS),
     ("alert query --silenced", 0, ONLY_FORWARDS),

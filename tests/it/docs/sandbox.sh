@@ -344,8 +344,7 @@ after_permanent() {
 
   local as_job=(setpriv --reuid=www-data --regid=www-data --init-groups)
   # The job is not installed, so it exits with 127.
-  "${as_job[@]}" env -i PATH=/usr/bin:/bin "$(grep ^TOCSIN_URL= /etc/cron.d/export)" \
-    sh -c "$(sed -n 's/.* www-data //p' /etc/cron.d/export)" || [ $? = 127 ]
+  "${as_job[@]}" env -i PATH=/usr/bin:/bin sh -c "$(sed -n 's/.* www-data //p' /etc/cron.d/export)" || [ $? = 127 ]
   "${as_job[@]}" test ! -r /etc/tocsin/fallback.yml
   retry shows alertmanager-0:9093/api/v2/alerts ExportFailed
 

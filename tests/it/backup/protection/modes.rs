@@ -5,11 +5,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use reqwest::Method;
 use serde_json::{Value, json};
+use tokio::process::Command;
 
 use super::paging;
 use crate::harness::{
-    MockServer, Reply, Sink, TocsinBuilder, eventually, firing, free_addr, notified, ok,
-    wait_for_check, wait_for_finding,
+    MockServer, Reply, Sink, Tocsin, TocsinBuilder, binary, eventually, firing, free_addr,
+    notified, ok, wait_for_check, wait_for_finding,
 };
 
 #[tokio::test]
@@ -51,14 +52,17 @@ async fn a_command_is_a_sender_until_tocsin_has_receivers() {
     tocsin.set_flags(&["--config.file=am.yml", "--delivery.local=always"]);
     tocsin.start().await;
     assert!(tocsin.command(&["alert", "add", "Hello"]).await.status.success());
-    let url = format!("' {}/api/v2/alerts`", tocsin.address());
-    let printed = wait_for_check(&tocsin, 1, &["NOT PROTECTED  Senders", &url]).await;
+    wait_for_check(&tocsin, 1, &["NOT PROTECTED  Senders", "alert-on-failure` counts"]).await;
 
-    let (_, command) = printed.split_once("`curl -d '").expect("the workaround");
-    let (body, _) = command.split_once(&url).expect("its URL");
-    assert_eq!(tocsin.push(&serde_json::from_str(body).expect("JSON")).await, Ok(200));
+    run_a_job(&tocsin).await;
     wait_for_check(&tocsin, 0, &["✓ Senders"]).await;
-    assert_eq!(tocsin.firing("alertname").await, ["Hello"]);
+}
+
+async fn run_a_job(tocsin: &Tocsin) {
+    let mut command = Command::new(binary());
+    command.args(["alert-on-failure", "Export", "true"]).env("TOCSIN_URL", tocsin.url(""));
+    let output = command.output().await.expect("the binary");
+    assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
 }
 
 #[tokio::test]

@@ -1,19 +1,19 @@
-//! `examples/alert-on-failure`.
+//! `tocsin alert-on-failure`, and the shim `examples/alert-on-failure`.
 
+mod jobs;
+mod pushing;
 mod recipe;
-mod shells;
 
 use std::path::Path;
 use std::process::{Output, Stdio};
 
 use serde_json::{Value, json};
-use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 
 use super::ROUTING;
-use crate::harness::{Alertmanager, Release, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually};
+use crate::harness::{Alertmanager, Release, Sink, Tocsin, TocsinBuilder, ago, eventually};
 
-const WRAPPER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/alert-on-failure");
+const SHIM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/alert-on-failure");
 
 fn search_path() -> String {
     let binaries = Path::new(env!("CARGO_BIN_EXE_tocsin")).parent().expect("a directory");
@@ -33,8 +33,8 @@ fn job_command(tocsin: &Tocsin, program: &str) -> Command {
 }
 
 fn wrapper(tocsin: &Tocsin, arguments: &[&str]) -> Command {
-    let mut command = job_command(tocsin, WRAPPER);
-    command.args(arguments);
+    let mut command = job_command(tocsin, "tocsin");
+    command.arg("alert-on-failure").args(arguments);
     command
 }
 
@@ -77,7 +77,8 @@ async fn a_released_line_keeps_its_labels() {
     let start = ["ExportFailed", "severity=critical"];
 
     for job in ["/usr/local/bin/export-orders", "export-orders --all", "false", "-- false"] {
-        wrapper(&tocsin, &start).args(job.split(' ')).output().await.expect("the wrapper");
+        let mut shim = job_command(&tocsin, SHIM);
+        shim.args(start).args(job.split(' ')).output().await.expect("the shim");
         assert_eq!(only_alert(&tocsin).await["labels"], labels, "{job}");
 
         let output = wrapper(&tocsin, &start).arg("true").output().await.expect("the wrapper");
@@ -144,6 +145,7 @@ async fn a_job_that_is_missing_or_killed_has_failed() {
     let tocsin = TocsinBuilder::new(ROUTING).start().await;
     for (arguments, code, text) in [
         (&["Export", "/missing/a=b"][..], 127, "/missing/a=b"),
+        (&["Export", "/dev/null"], 126, "Permission denied"),
         (&["Export", "--"], 2, "Usage"),
         (&["Export", "sh", "-c", "echo started; kill -9 $$"], 137, "started"),
     ] {
@@ -165,55 +167,41 @@ async fn a_job_whose_output_cannot_be_written_has_failed() {
 }
 
 #[tokio::test]
-async fn the_output_and_status_are_passed_on_while_tocsin_is_down() {
-    let tocsin = TocsinBuilder::new(ROUTING).build();
-    std::fs::create_dir_all(tocsin.directory().join(".config/amtool")).expect("a directory");
-    tocsin.set_file(".config/amtool/config.yml", "timeout: 1s");
-
-    let socket = format!("unix:{}", tocsin.socket().display());
-    for (code, url) in [(0, tocsin.url("")), (3, socket)] {
-        let mut command =
-            wrapper(&tocsin, &["Export", "sh", "-c", &format!("echo out; exit {code}")]);
-        let output = command.env("TOCSIN_URL", &url).output().await.expect("the wrapper");
-        assert_eq!((output.status.code(), &output.stdout[..]), (Some(code), &b"out\n"[..]));
-        let errors = String::from_utf8_lossy(&output.stderr);
-        assert!(errors.contains("could not push Export") && errors.contains(&url), "{errors}");
-    }
-}
-
-#[tokio::test]
-async fn the_push_is_retried_until_tocsin_is_back_despite_a_signal() {
-    let mut tocsin = TocsinBuilder::new(ROUTING).start().await;
-    let socket = format!("unix:{}", tocsin.socket().display());
-    for (name, url) in [("Port", tocsin.url("")), ("Socket", socket)] {
-        tocsin.stop().await;
-        let mut command = wrapper(&tocsin, &[name, "false"]);
-        command.env("TOCSIN_URL", url).stderr(Stdio::piped()).process_group(0);
-        let mut job = command.spawn().unwrap();
-        let mut errors = BufReader::new(job.stderr.take().expect("a pipe")).lines();
-        let warning = errors.next_line().await.unwrap().expect("a warning");
-        assert!(warning.contains("retrying"), "{warning}");
-        let group = format!("-{}", job.id().expect("a process"));
-        let signal = Command::new("kill").args(["-TERM", "--", &group]).status().await;
-        assert!(signal.expect("kill").success());
-
-        tocsin.start().await;
-        assert_eq!(errors.next_line().await.unwrap(), None);
-    }
-    assert_eq!(tocsin.firing("alertname").await, ["Port", "Socket"]);
-}
-
-#[tokio::test]
-async fn a_503_is_retried_and_a_rejection_is_not() {
+async fn output_that_is_lost_after_the_resolve_fires_again() {
     let (tocsin, server) = (TocsinBuilder::new(ROUTING).build(), Sink::start().await);
-    let is_first = std::cell::Cell::new(true);
-    server.set_handler(move |request| {
-        Reply::Status(if !request.alerts().is_empty() && is_first.take() { 503 } else { 400 })
-    });
+    tocsin.set_file("hold", "");
+    let full = std::fs::File::options().write(true).open("/dev/full").expect("a device");
+    let job = "(while [ -e ~/hold ]; do sleep 0.1; done; echo rows) &";
+    let mut command = wrapper(&tocsin, &["Dump", "sh", "-c", job]);
+    command.env("TOCSIN_URL", format!("http://{}", server.address()));
+    let mut child = command.stdout(full).stderr(Stdio::null()).spawn().expect("the wrapper");
 
-    let mut command = wrapper(&tocsin, &["Export", "false"]);
-    command.env("TOCSIN_URL", format!("http://{}", server.address())).output().await.unwrap();
-    assert_eq!(server.count(), 2);
+    server.wait_for(1).await;
+    std::fs::remove_file(tocsin.directory().join("hold")).expect("the file");
+    assert_eq!(child.wait().await.expect("the wrapper").code(), Some(1));
+
+    let is_firing = |alert: &Value| alert["endsAt"].as_str() > Some(ago(0).as_str());
+    assert_eq!(Vec::from_iter(server.accepted().iter().map(is_firing)), [false, true]);
+}
+
+/// Python writes its buffered stdout at exit, after the error.
+#[tokio::test]
+async fn the_error_ends_the_description_whatever_follows_on_stdout() {
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    run(&tocsin, &["Export", "sh", "-c", "echo the bucket is full >&2; seq 50000; exit 1"]).await;
+
+    let alert = only_alert(&tocsin).await;
+    let description = alert["annotations"]["description"].as_str().expect("the output");
+    assert!(description.ends_with("\n50000\nthe bucket is full"), "{description}");
+    assert_eq!(description.len(), 1_000);
+}
+
+#[tokio::test]
+async fn the_jobs_arguments_are_not_tocsins_flags() {
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    let job = ["printf", "%s,", "--no-verbose", "--", "--help", ""];
+    let output = wrapper(&tocsin, &["Export"]).args(job).output().await.expect("the wrapper");
+    assert_eq!(output.stdout, b"--no-verbose,--,--help,,");
 }
 
 /// A script that resolves `BackupOk` when it fails must still be reported missing.

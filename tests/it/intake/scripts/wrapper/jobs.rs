@@ -1,0 +1,189 @@
+//! A wrapped job behaves like an unwrapped one, and its end is reported.
+
+use std::os::unix::process::ExitStatusExt as _;
+
+use serde_json::json;
+
+use super::{ROUTING, SHIM, job_command};
+use crate::harness::{DEADLINE, Tocsin, TocsinBuilder, eventually};
+
+struct Case {
+    /// A command line. `$1` is the wrapper with its arguments, or `env`. `$2` runs the job.
+    line: &'static str,
+    /// A script that follows [`PRELUDE`].
+    job: &'static str,
+    /// How the alert's summary ends, or `None` if nothing may fire.
+    summary: Option<&'static str>,
+}
+
+/// `TIME_OUT` ends the wait of the job's `timeout`, so that no case depends on a clock. `SURVIVE`
+/// does so too, and then outlives the job until the test has seen the alert.
+const PRELUDE: &str = r#"
+: >lock
+clean_up() { echo cleaning; echo cleaned >&2; rm lock; exit $1; }
+TIME_OUT="until grep -q '^State:.S' /proc/$PPID/status; do :; done; kill -ALRM $PPID"
+SURVIVE="$TIME_OUT; while [ -e /proc/$$ ] || [ -e hold ]; do sleep 0.1; done; echo survived"
+show_environment() { env | grep -Ev '^(_|SHLVL)=' | sort; grep SigIgn /proc/self/status; umask; }
+"#;
+const PLAIN: &str = "exec $1 $2";
+const WITH_TIMEOUT: &str = "exec $1 /usr/bin/timeout -k 1h 1h $2";
+
+const CASES: &[Case] = &[
+    Case { line: PLAIN, job: "clean_up 0", summary: None },
+    Case { line: PLAIN, job: r"printf '\377\000\n\n'; clean_up 3", summary: Some("3") },
+    Case {
+        line: "echo input | $1 $2 3<job 4<job 9<job",
+        job: "cat - /dev/fd/[349]",
+        summary: None,
+    },
+    Case {
+        line: "export name=a status=b DAY=1; exec $1 DAY=2 dry_run='a b' TOCSIN_URL=other $2",
+        job: "show_environment; exit 1",
+        summary: Some("1"),
+    },
+    // Signals to the job, and to its process group.
+    Case { line: PLAIN, job: "kill -KILL $$", summary: Some("137 (killed by SIGKILL)") },
+    Case { line: PLAIN, job: "kill -TERM 0", summary: Some("143 after SIGTERM (killed)") },
+    Case { line: PLAIN, job: "kill -INT 0", summary: Some("130 after SIGINT (killed)") },
+    Case { line: PLAIN, job: "trap 'clean_up 0' TERM; kill 0", summary: Some("0 after SIGTERM") },
+    Case { line: PLAIN, job: "trap 'clean_up 1' HUP; kill -1 0", summary: Some("1 after SIGHUP") },
+    Case { line: PLAIN, job: "trap 'clean_up 0' INT; kill -2 0", summary: Some("0 after SIGINT") },
+    Case {
+        line: PLAIN,
+        job: "trap 'clean_up 0' QUIT; kill -QUIT 0",
+        summary: Some("0 after SIGQUIT"),
+    },
+    Case { line: "exec nohup $1 $2", job: "kill -HUP 0; clean_up 0", summary: None },
+    // A signal to the wrapper alone does not stop the job.
+    Case {
+        line: "export FIRST=$$; exec $1 $2",
+        job: "[ $FIRST = $$ ] || kill $FIRST; clean_up 0",
+        summary: Some("0 after SIGTERM"),
+    },
+    Case {
+        line: "exec $1 /usr/bin/timeout -k 0.01 1h $2",
+        job: "trap '' TERM; eval $TIME_OUT; sleep 600",
+        summary: Some("137 (killed by SIGKILL)"),
+    },
+    // A command that ignores SIGTERM, and one in its own session, as under `su -c`.
+    Case {
+        line: WITH_TIMEOUT,
+        job: r#"sh -c "trap '' TERM; $SURVIVE"; echo done"#,
+        summary: Some("124 (timed out)"),
+    },
+    Case {
+        line: WITH_TIMEOUT,
+        job: r#"setsid sh -c "$SURVIVE"; echo done"#,
+        summary: Some("124 (timed out)"),
+    },
+    Case { line: PLAIN, job: "exit 137", summary: Some("137 (probably killed by SIGKILL)") },
+    Case {
+        line: "trap '' HUP INT QUIT TERM USR1 XFSZ; exec $1 $2",
+        job: "kill -INT 0; show_environment",
+        summary: None,
+    },
+    Case {
+        line: "exec $1 bash -o pipefail -c 'sh job | gzip >dump.gz'",
+        job: "exit 3",
+        summary: Some("3"),
+    },
+    // The script has no `#!` line.
+    Case { line: "cp job bare; chmod +x bare; exec $1 ./bare a", job: "echo $1", summary: None },
+    // The output exceeds the pipes' buffers.
+    Case {
+        line: "exec $1 $2 >/dev/full 2>/dev/null",
+        job: "for row in 1 2 3; do printf %200000s || failed=1; done; clean_up ${failed:-0}",
+        summary: Some("1 (its output could not be written)"),
+    },
+    Case { line: "$1 $2 | head -n 1", job: "exec yes", summary: Some("141 (killed by SIGPIPE)") },
+];
+
+#[derive(Debug, PartialEq)]
+struct Run {
+    /// As a shell reports it.
+    status: Option<i32>,
+    stdout: String,
+    stderr: String,
+    has_cleaned_up: bool,
+}
+
+async fn run(tocsin: &Tocsin, case: &Case, wrapper: &str) -> Run {
+    tocsin.set_file("job", &format!("{PRELUDE}{}", case.job));
+
+    // A test that runs in the background inherits ignored signals.
+    let mut command = job_command(tocsin, "env");
+    command
+        .args(["--default-signal", "sh", "-c", case.line, "sh", wrapper, "/bin/sh job"])
+        .current_dir(tocsin.directory())
+        .stdin(std::process::Stdio::null())
+        .process_group(0);
+    let output = tokio::time::timeout(DEADLINE, command.output()).await;
+    let output = output.expect(case.job).expect("a shell");
+
+    Run {
+        status: output.status.code().or_else(|| output.status.signal().map(|signal| 128 + signal)),
+        stdout: output.stdout.escape_ascii().to_string(),
+        stderr: output.stderr.escape_ascii().to_string(),
+        has_cleaned_up: !tocsin.directory().join("lock").exists(),
+    }
+}
+
+async fn run_cases(program: &str) {
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    std::fs::copy(SHIM, tocsin.directory().join("shim")).expect("a copy");
+    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").expect("the host name");
+
+    for (number, case) in CASES.iter().enumerate() {
+        let name = format!("Job{number}");
+        let path = format!("/api/v2/alerts?filter=alertname={name}");
+        let alone = run(&tocsin, case, "env").await;
+
+        tocsin.set_file("hold", "");
+        let release = async {
+            if case.summary.is_some() {
+                eventually(case.job, || async { tocsin.json(&path).await.get(0).cloned() }).await;
+            }
+            std::fs::remove_file(tocsin.directory().join("hold")).expect("the file");
+        };
+        let wrapper = format!("{program} {name} --");
+        let (wrapped, ()) = tokio::join!(run(&tocsin, case, &wrapper), release);
+        assert_eq!(wrapped, alone, "{program}: {}", case.job);
+
+        let alerts = tocsin.json(&path).await;
+        let summary = alerts[0]["annotations"]["summary"].as_str();
+        let expected = case.summary.map(|end| format!("The job exited with status {end}"));
+        assert_eq!(summary, expected.as_deref(), "{program}: {}", case.job);
+        if summary.is_some() {
+            assert_eq!(alerts[0]["labels"], json!({ "alertname": name, "instance": host.trim() }));
+        }
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs busybox"]
+async fn the_wrapper_changes_nothing_and_reports_each_end() {
+    tokio::join!(
+        run_cases("tocsin alert-on-failure"),
+        run_cases("dash ./shim"),
+        run_cases("bash --posix ./shim"),
+        run_cases("busybox sh ./shim"),
+    );
+}
+
+#[tokio::test]
+async fn without_tocsin_the_shim_warns_and_runs_the_job() {
+    let tocsin = TocsinBuilder::new(ROUTING).build();
+    for (line, printed) in [
+        ("Export", ",,set"),
+        ("Export ENV=a team=b --", ",,set"),
+        ("Export -- ENV=a team=b DAY=c", "a,b,c"),
+        ("Export ENV=a team=b DAY=c", "a,,set"),
+    ] {
+        let mut shim = job_command(&tocsin, SHIM);
+        shim.args(line.split(' ')).args(["/bin/sh", "-c", "printf %s $ENV,$team,$DAY; exit 3"]);
+        let output = shim.env("PATH", "/missing").env("DAY", "set").output().await.unwrap();
+
+        assert_eq!((output.status.code(), &output.stdout[..]), (Some(3), printed.as_bytes()));
+        assert!(String::from_utf8_lossy(&output.stderr).contains("not on PATH"), "{output:?}");
+    }
+}
