@@ -23,7 +23,9 @@ const PRELUDE: &str = r#"
 clean_up() { echo cleaning; echo cleaned >&2; rm lock; exit $1; }
 TIME_OUT="until grep -q '^State:.S' /proc/$PPID/status; do :; done; kill -ALRM $PPID"
 SURVIVE="$TIME_OUT; while [ -e /proc/$$ ] || [ -e hold ]; do sleep 0.1; done; echo survived"
-show_environment() { env | grep -Ev '^(_|SHLVL)=' | sort; grep SigIgn /proc/self/status; umask; }
+# glibc's posix_spawn ignores signals 32 and 33, which it reserves for itself.
+ignored_signals() { echo $((0x$(sed -n 's/^SigIgn:.//p' /proc/self/status) & ~0x180000000)); }
+show_environment() { env | grep -Ev '^(_|SHLVL)=' | sort; ignored_signals; umask; }
 "#;
 const PLAIN: &str = "exec $1 $2";
 const WITH_TIMEOUT: &str = "exec $1 /usr/bin/timeout -k 1h 1h $2";
