@@ -4,7 +4,7 @@
 use super::action::Action;
 use super::backup::confirm::acceptances::Acceptances;
 use super::backup::fallback::awaited::AwaitedEvents;
-use super::backup::fallback::stranding::Followed;
+use super::backup::fallback::decision::CopiedRules;
 use super::backup::missed::queue::MissedPages;
 use super::dispatch::local_delivery::LocalDelivery;
 use super::forwarding::ledger::Ledger;
@@ -44,7 +44,7 @@ pub struct Engine {
     /// When an Alertmanager last accepted a request. Not durable.
     pub(super) last_accepted_at: Option<Timestamp>,
     /// `None` without `--delivery.pagers`. It is derived from durable state.
-    pub(super) followed: Option<Followed>,
+    pub(super) copied_rules: Option<CopiedRules>,
     pub(super) awaited: AwaitedEvents,
     pub(super) missed: MissedPages,
     /// The format version of the record that is being replayed.
@@ -81,7 +81,7 @@ impl Engine {
             ledger: Ledger::default(),
             acceptances: Acceptances::default(),
             last_accepted_at: None,
-            followed: None,
+            copied_rules: None,
             awaited: AwaitedEvents::default(),
             missed: MissedPages::default(),
             replayed_version: None,

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
 use super::backup::failing::summary::FailingPagers;
-use super::backup::fallback::evidence::EvidenceChanges;
 use super::backup::fallback::overdue::OverdueChanges;
+use super::backup::fallback::stored_evidence::EvidenceChanges;
 use super::backup::outcome::open::FactChanges;
 use super::cluster::Cluster;
 use super::mute::silence::{SilenceChange, SilenceError};

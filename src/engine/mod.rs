@@ -46,7 +46,7 @@ pub use action::{Action, Notice};
 pub use backup::confirm::*;
 pub use backup::failing::counters::{Counters, Series};
 pub use backup::fallback::policy::probe_interval;
-pub use backup::fallback::spared::Spared;
+pub use backup::fallback::withheld::Withheld;
 pub use backup::pagers::flags::{Pagers, PagingFlags};
 pub(crate) use backup::pagers::mutes::muting_interval;
 pub use backup::pagers::paging::{PROTECTION_LOST, Pages, Paging};

@@ -119,7 +119,7 @@ impl Engine {
                 self.review_mutes(due?);
                 return due;
             };
-            self.expire_coverage(at);
+            self.fire_fallback_timers(at);
         }
     }
 

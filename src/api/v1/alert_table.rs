@@ -12,7 +12,8 @@ use crate::api::http::cache::ResponseCache;
 use crate::api::http::response::Response;
 use crate::daemon::{ConfirmationSummary, Handle, UpstreamSilences};
 use crate::engine::{
-    LiveAlert, LiveGroup, LiveMember, MuteReason, Paging, Spared, StatusView, Target, muted_in_all,
+    LiveAlert, LiveGroup, LiveMember, MuteReason, Paging, StatusView, Target, Withheld,
+    muted_in_all,
 };
 use crate::explain::GroupMute;
 use crate::model::{
@@ -222,7 +223,7 @@ impl AlertTable {
                     Some(MuteReason::Silenced(_)) => AlertState::Silenced,
                     Some(MuteReason::Inhibited(_)) => AlertState::Inhibited,
                     None if is_muted => AlertState::Muted,
-                    None if let Some(state) = muted_by_copy(live.spared(alert.id)) => state,
+                    None if let Some(state) = muted_by_copy(live.withheld(alert.id)) => state,
                     None if let Some(state) = muted_upstream(states) => state,
                     None if acknowledgement.is_some() => AlertState::Acknowledged,
                     None => AlertState::Firing,
@@ -430,10 +431,10 @@ pub(super) fn who_notifies(live: &StatusView) -> &'static str {
 }
 
 /// Returns the state of an alert that the copy of the Alertmanagers' rules mutes in an outage.
-fn muted_by_copy(spared: Option<&Spared>) -> Option<AlertState> {
-    match spared? {
-        Spared::Inhibited { .. } => Some(AlertState::Inhibited),
-        Spared::TimeMuted { .. } => Some(AlertState::Muted),
+fn muted_by_copy(withheld: Option<&Withheld>) -> Option<AlertState> {
+    match withheld? {
+        Withheld::Inhibited { .. } => Some(AlertState::Inhibited),
+        Withheld::TimeMuted { .. } => Some(AlertState::Muted),
         _ => None,
     }
 }

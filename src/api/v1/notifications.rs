@@ -7,7 +7,7 @@ use serde::{Serialize, Serializer};
 
 use super::alert_table::{AlertTable, Entry, who_notifies};
 use crate::engine::{
-    ForwardStatus, LiveAlert, LiveGroup, LiveMember, MuteReason, NotifyStatus, Spared,
+    ForwardStatus, LiveAlert, LiveGroup, LiveMember, MuteReason, NotifyStatus, Withheld,
 };
 use crate::explain::{host, receiver_of};
 use crate::model::{
@@ -242,12 +242,12 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
         }
         None => {}
     }
-    match table.live.spared(alert.id) {
-        Some(Spared::Inhibited { source }) => {
+    match table.live.withheld(alert.id) {
+        Some(Withheld::Inhibited { source }) => {
             count(summaries, LineState::Inhibited, Arc::clone(source));
             return false;
         }
-        Some(Spared::TimeMuted { interval }) => {
+        Some(Withheld::TimeMuted { interval }) => {
             count(summaries, LineState::Muted, Arc::clone(interval));
             return false;
         }

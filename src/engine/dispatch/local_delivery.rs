@@ -15,7 +15,7 @@ use super::marker::AlertState;
 use super::nflog::Nflog;
 use super::outbox::Outbox;
 use crate::engine::action::Action;
-use crate::engine::backup::fallback::coverage::FallbackState;
+use crate::engine::backup::fallback::state::FallbackState;
 use crate::engine::backup::outcome::open::OpenFirings;
 use crate::engine::cluster::Cluster;
 use crate::engine::counts::PipelineCounts;

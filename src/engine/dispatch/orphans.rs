@@ -77,7 +77,10 @@ impl LocalDelivery {
             });
             let is_notified = |member: &GroupMember| {
                 member.is_known()
-                    || self.fallback.as_ref().is_none_or(|fallback| fallback.is_stranded(member.id))
+                    || self
+                        .fallback
+                        .as_ref()
+                        .is_none_or(|fallback| fallback.needs_backup(member.id))
             };
             // The Alertmanagers share a key that has no fallback label, so any firing alert may be
             // in it.

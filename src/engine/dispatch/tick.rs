@@ -16,7 +16,7 @@ use super::pipeline::driver::FlushEvent;
 use super::pipeline::settle::NOT_SETTLED;
 use super::pipeline::wait::peer_wait;
 use crate::engine::action::{Action, Notice};
-use crate::engine::backup::fallback::coverage::FallbackState;
+use crate::engine::backup::fallback::state::FallbackState;
 use crate::engine::report::{Report, ReportLevel};
 use crate::model::{DeliveryId, DeliveryOutcome, Timestamp};
 

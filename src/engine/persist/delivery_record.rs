@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::engine::backup::fallback::awaited::Step;
+use crate::engine::backup::fallback::awaited::EventStep;
 use crate::engine::backup::missed::queue::Queues;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::event::DeliveryEvent;
@@ -28,7 +28,7 @@ pub(crate) enum DeliveryRecord {
     /// compared with all silences.
     Waits(u64, Timestamp),
     /// What a review has decided about the events that may need the backup.
-    Awaited(Vec<(AlertId, Step)>),
+    Awaited(Vec<(AlertId, EventStep)>),
     /// The queues of missed pages, after a change.
     Missed(Queues),
 }

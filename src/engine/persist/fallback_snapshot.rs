@@ -1,4 +1,4 @@
-//! The snapshot sections of the fallback's timeouts, overdue alerts, evidence and spared alerts, and
+//! The snapshot sections of the fallback's timeouts, overdue alerts, evidence and withheld alerts, and
 //! of the direct path and the open firings. Each is one value, and is absent while that is empty.
 
 use serde::Serialize;
@@ -10,7 +10,7 @@ use crate::engine::dispatch::local_delivery::LocalDelivery;
 pub(super) const TIMEOUTS: u8 = 21;
 pub(super) const OVERDUE: u8 = 23;
 pub(super) const EVIDENCE: u8 = 24;
-pub(super) const SPARED: u8 = 25;
+pub(super) const WITHHELD: u8 = 25;
 /// Follows `EVIDENCE`, of which it is a part.
 pub(super) const FAILING_PAGERS: u8 = 26;
 pub(super) const DIRECT_PATH: u8 = 27;
@@ -27,7 +27,7 @@ pub(super) fn sections(delivery: &LocalDelivery) -> impl Iterator<Item = (u8, Ve
             section(TIMEOUTS, &fallback.timeouts),
             section(OVERDUE, &fallback.overdue),
             section(EVIDENCE, &fallback.evidence),
-            section(SPARED, &fallback.spared),
+            section(WITHHELD, &fallback.withheld),
             section(FAILING_PAGERS, &fallback.evidence.failing),
             section(AT_PAGERS, &fallback.evidence.at_pagers),
         ]
@@ -68,7 +68,7 @@ pub(super) fn restore(
             TIMEOUTS => fallback.timeouts = Reader::new(content).value("timeouts")?,
             OVERDUE => fallback.overdue = Reader::new(content).value("overdue alerts")?,
             EVIDENCE => fallback.evidence = Reader::new(content).value("evidence")?,
-            SPARED => fallback.spared = Reader::new(content).value("spared alerts")?,
+            WITHHELD => fallback.withheld = Reader::new(content).value("withheld alerts")?,
             FAILING_PAGERS => {
                 fallback.evidence.failing = Reader::new(content).value("failing pagers")?;
             }

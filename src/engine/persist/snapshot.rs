@@ -15,7 +15,7 @@
 //! - 4 to 16: local delivery, including silences, the notification log and groups. See
 //!   `delivery_snapshot`.
 //! - 20 rejected: oldest first, each with its destination, labels, reason, time and count.
-//! - 21 timeouts, 23 overdue alerts, 24 evidence and 25 spared alerts: see `fallback_snapshot`.
+//! - 21 timeouts, 23 overdue alerts, 24 evidence and 25 withheld alerts: see `fallback_snapshot`.
 //! - 27 the direct path, 31 the awaited events, 32 the missed pages and 33 the lost events: likewise.
 //! - 30 kept events: a value that lists for each destination the ids of the kept alerts, each with
 //!   the time at which it times out there. It is absent if there are none.
@@ -43,7 +43,7 @@ use crate::engine::forwarding::ledger::progress::Progress;
 use crate::engine::forwarding::ledger::state::DestinationState;
 use crate::engine::persist::fallback_snapshot::{
     self, AT_PAGERS, AWAITED_EVENTS, DIRECT_PATH, EVIDENCE, FAILING_PAGERS, LOST_EVENTS,
-    MISSED_PAGES, OPEN_FIRINGS, OVERDUE, SPARED, TIMEOUTS,
+    MISSED_PAGES, OPEN_FIRINGS, OVERDUE, TIMEOUTS, WITHHELD,
 };
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::limits::{StoreLimits, count_alertnames};
@@ -235,7 +235,7 @@ impl Snapshot {
         while let Some((section, bytes)) = next_section(&mut input)? {
             let mut content = Reader::new(&bytes);
             match section {
-                TIMEOUTS | OVERDUE | EVIDENCE | SPARED | FAILING_PAGERS | AT_PAGERS => {
+                TIMEOUTS | OVERDUE | EVIDENCE | WITHHELD | FAILING_PAGERS | AT_PAGERS => {
                     snapshot.delivery.push((section, bytes))
                 }
                 CLOCK => snapshot.read_clock(&mut content)?,
@@ -350,7 +350,7 @@ impl Snapshot {
             alerts,
             ..Engine::new(limits)
         };
-        engine.follow_copies();
+        engine.compile_copied_rules();
 
         if let Some((_, content)) = self.delivery.iter().find(|(it, _)| *it == AWAITED_EVENTS) {
             engine.awaited = Reader::new(content).value("awaited events")?;

@@ -119,7 +119,7 @@ impl Engine {
         self.report_timed_out(due);
         self.swept_at = due;
         self.ledger.expire(&self.alerts, self.limits.end_expiry, self.delivery.grace, due);
-        self.sweep_stranded(due);
+        self.sweep_timed_out(due);
         self.review_all_outcomes();
         self.alertname_limit.sweep(&self.alerts);
     }

@@ -10,7 +10,7 @@ use super::delivery::DeliveryView;
 use super::escalation::{NextEscalation, NextEscalations};
 use super::live_alert::LiveAlert;
 use super::notify_status::{LiveGroup, LiveMember, NotifyStatus};
-use crate::engine::backup::fallback::spared::Spared;
+use crate::engine::backup::fallback::withheld::Withheld;
 use crate::engine::dispatch::firing::acknowledges;
 use crate::engine::engine::Engine;
 use crate::engine::forwarding::ledger::kept_event_state::Kept;
@@ -52,7 +52,7 @@ pub struct StatusView {
     pub is_idle: bool,
     /// Whether tocsin is a sidecar that confirms delivery, so that each firing has an outcome.
     pub has_outcomes: bool,
-    spared: BTreeMap<AlertId, Spared>,
+    withheld: BTreeMap<AlertId, Withheld>,
     escalations: NextEscalations,
 }
 
@@ -146,7 +146,7 @@ impl Engine {
             groups,
             has_outcomes: self.delivery.outcomes.is_some(),
             is_idle: self.delivery.is_idle(),
-            spared: fallback.map(|fallback| fallback.spared.all().clone()).unwrap_or_default(),
+            withheld: fallback.map(|fallback| fallback.withheld.all().clone()).unwrap_or_default(),
             escalations: NextEscalations::new(&self.delivery, now),
             rejections: rejections.collect(),
             alertmanagers,
@@ -164,7 +164,7 @@ impl Engine {
             is_restored: grace.is_restored(&stored.alert, now),
             is_in_grace: stored.valid_until() <= now && stored.alert.ends_at > now,
             has_timed_out: false,
-            is_covered: self.delivery.is_covered(stored.id),
+            is_covered: self.delivery.is_left_to_alertmanager(stored.id),
             facts: self.delivery.outcomes.as_ref().and_then(|it| it.latest(stored.id)).cloned(),
             began_at: Timestamp::ZERO,
             accepted: 0,
@@ -209,8 +209,8 @@ impl StatusView {
 
     /// Why the fallback leaves an alert alone although no Alertmanager covers it.
     #[must_use]
-    pub fn spared(&self, id: AlertId) -> Option<&Spared> {
-        self.spared.get(&id)
+    pub fn withheld(&self, id: AlertId) -> Option<&Withheld> {
+        self.withheld.get(&id)
     }
 
     /// How many alerts are stranded; `None` unless the fallback is active.

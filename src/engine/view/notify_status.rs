@@ -117,7 +117,8 @@ impl LocalDelivery {
     ) -> LiveGroup {
         let due = self.due_ids(group, now);
         let is_idle = |id| {
-            self.is_covered(id) || due.as_ref().is_some_and(|due| due.binary_search(&id).is_err())
+            self.is_left_to_alertmanager(id)
+                || due.as_ref().is_some_and(|due| due.binary_search(&id).is_err())
         };
         let mut repeating = firing
             .iter()

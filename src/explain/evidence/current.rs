@@ -8,7 +8,7 @@ use smol_str::SmolStr;
 use super::routing::distinct;
 use crate::engine::{
     DecisionReason, ForwardStatus, LiveAlert, MuteReason, NextEscalation, NotifyStatus,
-    RouteOptions, Spared, StatusView, muted_in_all,
+    RouteOptions, StatusView, Withheld, muted_in_all,
 };
 use crate::explain::mute::GroupMute;
 use crate::history::{Rule, Rules};
@@ -27,7 +27,7 @@ pub(crate) struct CurrentState {
     /// True if tocsin is a fallback and leaves the alert to the Alertmanagers.
     pub(crate) is_covered: bool,
     /// Why the fallback leaves it alone although no Alertmanager covers it.
-    pub(crate) spared: Option<Spared>,
+    pub(crate) withheld: Option<Withheld>,
     pub(crate) acknowledgement: Option<Arc<Silence>>,
     /// For a muted group, only the integrations that were notified before.
     pub(crate) statuses: Vec<IntegrationStatus>,
@@ -161,7 +161,7 @@ impl CurrentState {
             mute: Mute::of_alert(live, rules, alert)
                 .or_else(|| muted_in_all(group_mutes).as_ref().map(Mute::of_group)),
             is_covered: alert.is_covered,
-            spared: live.spared(alert.id).cloned(),
+            withheld: live.withheld(alert.id).cloned(),
             acknowledgement: live
                 .acknowledgements(alert)
                 .into_iter()

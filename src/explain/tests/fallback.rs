@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::confirmation::{explain_with, forward, notify, of, overdue, set};
 use super::instance::{Instance, Reply, assert_verdict, at, destination, rendered};
-use crate::engine::{Event, Options, Spared};
+use crate::engine::{Event, Options, Withheld};
 use crate::history::Search;
 use crate::model::{Alert, ConfirmationState as State, UpstreamMute};
 
@@ -75,15 +75,15 @@ fn a_fallback_page_starts_with_what_is_broken() {
 #[test]
 fn a_spared_alert_promises_no_page() {
     let (tocsin, _) = fallback();
-    for spared in [
-        Spared::Inhibited { source: "Down".into() },
-        Spared::TimeMuted { interval: "nights".into() },
-        Spared::AlreadyPaged { until: Some(at(240)) },
-        Spared::WasMuted { until: at(900) },
-        Spared::Ended,
+    for withheld in [
+        Withheld::Inhibited { source: "Down".into() },
+        Withheld::TimeMuted { interval: "nights".into() },
+        Withheld::AlreadyPaged { until: Some(at(240)) },
+        Withheld::WasMuted { until: at(900) },
+        Withheld::Ended,
     ] {
         let mut evidence = tocsin.evidence("Disk");
-        evidence.current.as_mut().unwrap().spared = Some(spared);
+        evidence.current.as_mut().unwrap().withheld = Some(withheld);
         let verdict = rendered(&evidence)["verdict"].take();
         assert!(!verdict.to_string().contains("tocsin pages"), "{verdict:#}");
     }

@@ -253,7 +253,7 @@ fn not_forwarded(evidence: &AlertEvidence) -> Option<Cause<'_>> {
     if !urls.is_empty() && !are_missing {
         let error = urls.iter().find_map(|url| evidence.alertmanagers.errors.get(*url));
         let fallback = match current {
-            Some(current) if current.spared.is_none() && evidence.held_back_by().is_none() => {
+            Some(current) if current.withheld.is_none() && evidence.held_back_by().is_none() => {
                 current.receivers(|status| *status == NotifyStatus::Forwarded)
             }
             _ => Vec::new(),

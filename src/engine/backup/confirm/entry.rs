@@ -35,7 +35,7 @@ use super::round::Round;
 use super::source::{Reading, Source};
 use super::unknown::{NoLog, UnknownReason};
 use crate::engine::backup::failing::health::{EntryHealth, RoutedIntegration};
-use crate::engine::backup::fallback::evidence::StaleEntryGuard;
+use crate::engine::backup::fallback::stored_evidence::StaleEntryGuard;
 use crate::engine::report::Report;
 use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
 use crate::engine::routing::plan::Plan;

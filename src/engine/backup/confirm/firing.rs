@@ -41,7 +41,7 @@ use super::source::Finding;
 use super::state::Role;
 use crate::engine::backup::failing::health::{EntryHealth, IntegrationHealth};
 use crate::engine::backup::failing::without_log::CountedResults;
-use crate::engine::backup::fallback::evidence::{AtPager, LastSeen};
+use crate::engine::backup::fallback::stored_evidence::{AtPager, LastSeen};
 use crate::engine::dispatch::nflog::alert_hash;
 use crate::engine::routing::plan::Plan;
 use crate::model::{

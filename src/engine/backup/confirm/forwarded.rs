@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use super::acceptances::EntryAcceptances;
 use crate::engine::backup::failing::summary::FailingPagers;
-use crate::engine::backup::fallback::evidence::{AtPager, LastSeen, StaleEntryGuard};
 use crate::engine::backup::fallback::overdue::{EntryHash, OverdueChanges};
+use crate::engine::backup::fallback::stored_evidence::{AtPager, LastSeen, StaleEntryGuard};
 use crate::engine::backup::outcome::open::{FiringKey, OpenFiring};
 use crate::engine::backup::pagers::copies::Copies;
 use crate::engine::backup::pagers::paging::{Pages, Paging};

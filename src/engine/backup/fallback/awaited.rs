@@ -13,7 +13,7 @@ use crate::model::{AlertId, Timestamp};
 
 /// Whether an Alertmanager that works would have paged for an event yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Page {
+pub(crate) enum EventPage {
     GroupWait {
         since: Timestamp,
     },
@@ -26,8 +26,8 @@ pub(crate) enum Page {
 
 /// What a review has decided about an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Step {
-    Advance(Page),
+pub(crate) enum EventStep {
+    Advance(EventPage),
     /// It is due and undelivered, and fires beyond its timeout.
     Hold,
     /// The backup waits no longer, and the event fires until this time.
@@ -38,12 +38,14 @@ pub(crate) enum Step {
 
 /// The events that may yet need the backup.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct AwaitedEvents(pub(in crate::engine) BTreeMap<AlertId, Page>);
+pub(crate) struct AwaitedEvents(pub(in crate::engine) BTreeMap<AlertId, EventPage>);
 
 impl AwaitedEvents {
     pub(in crate::engine) fn record_push(&mut self, stored: &StoredAlert) {
         if stored.is_open_ended() {
-            self.0.entry(stored.id).or_insert(Page::GroupWait { since: stored.alert.updated_at });
+            self.0
+                .entry(stored.id)
+                .or_insert(EventPage::GroupWait { since: stored.alert.updated_at });
         } else {
             self.0.remove(&stored.id);
         }
@@ -51,7 +53,7 @@ impl AwaitedEvents {
 
     pub(in crate::engine) fn set_clock_back(&mut self, by: Duration) {
         for page in self.0.values_mut() {
-            if let Page::GroupWait { since: at } | Page::Muted { at } = page {
+            if let EventPage::GroupWait { since: at } | EventPage::Muted { at } = page {
                 *at = *at - by;
             }
         }

@@ -2,23 +2,23 @@
 
 use std::time::Duration;
 
-use super::coverage::FallbackState;
 use super::overdue::EntryHash;
 use super::policy::FallbackPolicy;
-use super::spared::Spared;
+use super::state::FallbackState;
+use super::withheld::Withheld;
 use crate::engine::store::alerts::StoredAlert;
 use crate::engine::store::direct_path::DirectPath;
 use crate::model::Timestamp;
 
 /// Why an uncovered alert can be left to Prometheus. The entries in `bystanders` do not page for it.
-pub(super) fn reason_to_spare(
+pub(super) fn reason_to_withhold(
     path: &DirectPath,
     policy: &FallbackPolicy,
     fallback: &FallbackState,
     stored: &StoredAlert,
     bystanders: &[EntryHash],
     now: Timestamp,
-) -> Option<Spared> {
+) -> Option<Withheld> {
     let direct = fallback.alertmanagers().filter(|(to, _)| {
         path.carries(stored, to)
             && !bystanders.contains(&to.set)
@@ -29,21 +29,21 @@ pub(super) fn reason_to_spare(
         return None;
     }
 
-    let previous = fallback.spared.get(stored.id);
+    let previous = fallback.withheld.get(stored.id);
     if let Some(too_old_at) = fallback.unaccepted_push(stored.id) {
         let unreached = direct.iter().filter_map(|(to, _)| path.unreached.get(&to.url));
         if let Some(delivered_at) = unreached.max() {
             // A restarted tocsin has yet to see the counters move.
-            let was_delivered = previous == Some(&Spared::LockedOut { until: None });
+            let was_delivered = previous == Some(&Withheld::LockedOut { until: None });
             if was_delivered || *delivered_at >= Some(too_old_at - policy.after) {
-                return Some(Spared::LockedOut { until: None });
+                return Some(Withheld::LockedOut { until: None });
             }
             if now < too_old_at {
-                return Some(Spared::LockedOut { until: Some(too_old_at) });
+                return Some(Withheld::LockedOut { until: Some(too_old_at) });
             }
         }
     } else if !path.is_ready || direct.iter().any(|(_, is_up)| *is_up) {
-        return Some(Spared::AwaitsResend { until: None });
+        return Some(Withheld::AwaitsResend { until: None });
     }
 
     time_to_reconnect(previous?, policy.after, now)
@@ -51,8 +51,8 @@ pub(super) fn reason_to_spare(
 
 /// A Prometheus that returns may list other Alertmanagers. They count as down until tocsin has read
 /// that list and reached them.
-fn time_to_reconnect(previous: &Spared, limit: Duration, now: Timestamp) -> Option<Spared> {
-    let Spared::AwaitsResend { until } = previous else { return None };
+fn time_to_reconnect(previous: &Withheld, limit: Duration, now: Timestamp) -> Option<Withheld> {
+    let Withheld::AwaitsResend { until } = previous else { return None };
     let until = until.unwrap_or(now + limit);
-    if now < until { Some(Spared::AwaitsResend { until: Some(until) }) } else { None }
+    if now < until { Some(Withheld::AwaitsResend { until: Some(until) }) } else { None }
 }

@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
-use super::awaited::{Page, Step};
-use super::evidence::LastSeen;
+use super::awaited::{EventPage, EventStep};
+use super::stored_evidence::LastSeen;
 use crate::engine::backup::outcome::backup::Receipt;
 use crate::engine::backup::pagers::timers::RouteTimers;
 use crate::engine::engine::Engine;
@@ -25,7 +25,7 @@ const MAX_WAIT: Duration = Duration::from_hours(24);
 impl Engine {
     /// Returns true if the event's page is due, and nothing shows that it has arrived.
     pub(in crate::engine) fn is_awaited(&self, stored: &StoredAlert) -> bool {
-        self.awaited.0.get(&stored.id) == Some(&Page::Due) && self.needs_page(stored)
+        self.awaited.0.get(&stored.id) == Some(&EventPage::Due) && self.needs_page(stored)
     }
 
     pub(in crate::engine) fn next_event_review(&self) -> Option<Timestamp> {
@@ -42,7 +42,7 @@ impl Engine {
         for (id, page) in self.awaited.0.clone() {
             let Some(stored) = self.alerts.get_by_id(id).cloned() else { continue };
             let step = self.review_event(&stored, page, now);
-            if step != Step::Advance(page) {
+            if step != EventStep::Advance(page) {
                 steps.push((id, step));
             }
         }
@@ -54,9 +54,9 @@ impl Engine {
         }
     }
 
-    fn review_event(&mut self, stored: &StoredAlert, page: Page, now: Timestamp) -> Step {
+    fn review_event(&mut self, stored: &StoredAlert, page: EventPage, now: Timestamp) -> EventStep {
         let (timeout, next_review) = (stored.valid_until(), now + REVIEW_INTERVAL);
-        let release = Step::Release(stored.alert.ends_at.min(next_review));
+        let release = EventStep::Release(stored.alert.ends_at.min(next_review));
         let Some(fallback) = &self.delivery.fallback else { return release };
         let is_too_old = now >= stored.alert.updated_at + MAX_WAIT;
         if is_too_old
@@ -66,10 +66,10 @@ impl Engine {
             return release;
         }
 
-        if fallback.is_stranded(stored.id) {
+        if fallback.needs_backup(stored.id) {
             match self.backup_receipt(now, stored.id) {
                 // A resolve right after the page would close the incident before anyone sees it.
-                Receipt::Delivered => return Step::Release(now + stored.validity()),
+                Receipt::Delivered => return EventStep::Release(now + stored.validity()),
                 Receipt::Unwanted => return release,
                 Receipt::Pending => {}
             }
@@ -77,27 +77,32 @@ impl Engine {
 
         let page = self.page_by(stored, page, next_review.min(timeout));
         if timeout > next_review {
-            return Step::Advance(page);
+            return EventStep::Advance(page);
         }
         if !self.needs_page(stored) {
             return release;
         }
         match page {
-            Page::Due if stored.outlives_timeout() => Step::Advance(page),
-            Page::Due if self.is_explained_by_mute(stored) => release,
-            Page::Due => Step::Hold,
-            Page::Muted { .. } if self.is_muted_at(stored, timeout) => Step::Discard,
-            Page::Muted { .. } | Page::GroupWait { .. } => release,
+            EventPage::Due if stored.outlives_timeout() => EventStep::Advance(page),
+            EventPage::Due if self.is_explained_by_mute(stored) => release,
+            EventPage::Due => EventStep::Hold,
+            EventPage::Muted { .. } if self.is_muted_at(stored, timeout) => EventStep::Discard,
+            EventPage::Muted { .. } | EventPage::GroupWait { .. } => release,
         }
     }
 
     /// Follows the flushes that a group of the event's own would have `until` this time.
-    fn page_by(&mut self, stored: &StoredAlert, mut page: Page, until: Timestamp) -> Page {
+    fn page_by(
+        &mut self,
+        stored: &StoredAlert,
+        mut page: EventPage,
+        until: Timestamp,
+    ) -> EventPage {
         loop {
             let flush_at = match page {
-                Page::Due => return page,
-                Page::GroupWait { since } => since + self.timers_of(stored).group_wait,
-                Page::Muted { at } => {
+                EventPage::Due => return page,
+                EventPage::GroupWait { since } => since + self.timers_of(stored).group_wait,
+                EventPage::Muted { at } => {
                     at + self.timers_of(stored).group_interval.max(REVIEW_INTERVAL)
                 }
             };
@@ -105,9 +110,9 @@ impl Engine {
                 return page;
             }
             page = if self.is_muted_at(stored, flush_at) {
-                Page::Muted { at: flush_at }
+                EventPage::Muted { at: flush_at }
             } else {
-                Page::Due
+                EventPage::Due
             };
         }
     }
@@ -138,7 +143,7 @@ impl Engine {
         };
         is_silenced
             || self
-                .followed
+                .copied_rules
                 .as_mut()
                 .is_some_and(|it| it.mute(labels, &self.alerts, grace, at).is_some())
     }
@@ -178,15 +183,16 @@ impl Engine {
 
     /// Without evidence of pages: returns true unless an Alertmanager has had it for its whole timeout.
     fn may_be_unsent(&self, stored: &StoredAlert) -> bool {
-        let is_stranded =
-            self.delivery.fallback.as_ref().is_some_and(|it| it.is_stranded(stored.id));
-        is_stranded || self.alerts.slot_of_id(stored.id).is_some_and(|slot| self.ledger.keeps(slot))
+        let needs_backup =
+            self.delivery.fallback.as_ref().is_some_and(|it| it.needs_backup(stored.id));
+        needs_backup
+            || self.alerts.slot_of_id(stored.id).is_some_and(|slot| self.ledger.keeps(slot))
     }
 
     pub(in crate::engine) fn apply_event_steps(
         &mut self,
         now: Timestamp,
-        steps: &[(AlertId, Step)],
+        steps: &[(AlertId, EventStep)],
     ) {
         let mut moved = Vec::new();
         for &(id, step) in steps {
@@ -194,10 +200,10 @@ impl Engine {
             let Some(stored) = self.alerts.at(slot) else { continue };
             let old_end = stored.alert.ends_at;
             let (page, ends_at) = match step {
-                Step::Advance(page) => (Some(page), old_end),
-                Step::Hold => (Some(Page::Due), stored.alert.updated_at + MAX_WAIT),
-                Step::Release(ends_at) => (None, ends_at),
-                Step::Discard => {
+                EventStep::Advance(page) => (Some(page), old_end),
+                EventStep::Hold => (Some(EventPage::Due), stored.alert.updated_at + MAX_WAIT),
+                EventStep::Release(ends_at) => (None, ends_at),
+                EventStep::Discard => {
                     self.ledger.stop_keeping(slot);
                     (None, old_end)
                 }

@@ -2,23 +2,23 @@
 
 use std::time::Duration;
 
-use super::evidence::LastSeen;
-use super::spared::Spared;
-use super::stranding::Stranding;
+use super::decision::Decider;
+use super::stored_evidence::LastSeen;
+use super::withheld::Withheld;
 use crate::engine::store::alerts::StoredAlert;
 
 /// How long an alert that was last seen muted stays spared without a push. Its mute may have ended.
 const MAX_MUTED_WAIT: Duration = Duration::from_mins(15);
 
-impl Stranding<'_> {
+impl Decider<'_> {
     /// An alert that was paged or muted waits for a later push to go unaccepted. None comes while
     /// Prometheus restarts.
-    pub(super) fn wait(&self, stored: &StoredAlert) -> Option<Spared> {
+    pub(super) fn wait(&self, stored: &StoredAlert) -> Option<Withheld> {
         if !self.policy.confirms {
             return None;
         }
-        let previous = self.fallback.spared.get(stored.id);
-        if self.fallback.forced_until.is_some() || previous.is_some_and(Spared::is_copied_mute) {
+        let previous = self.fallback.withheld.get(stored.id);
+        if self.fallback.forced_until.is_some() || previous.is_some_and(Withheld::is_copied_mute) {
             return None;
         }
 
@@ -30,18 +30,18 @@ impl Stranding<'_> {
                 if until.is_some_and(|until| until <= self.now) {
                     return None;
                 }
-                Some(Spared::AlreadyPaged { until })
+                Some(Withheld::AlreadyPaged { until })
             }
             LastSeen::Muted => {
                 let limit = match previous {
-                    Some(Spared::WasMuted { until }) => *until,
+                    Some(Withheld::WasMuted { until }) => *until,
                     _ => self.now + MAX_MUTED_WAIT,
                 };
                 let until = too_old_at.map_or(limit, |at| at.min(limit));
                 if until <= self.now {
                     return None;
                 }
-                Some(Spared::WasMuted { until })
+                Some(Withheld::WasMuted { until })
             }
             LastSeen::Ended(_) | LastSeen::RoutedOtherwise | LastSeen::Waiting(_) => None,
         }

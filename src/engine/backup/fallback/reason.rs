@@ -88,7 +88,7 @@ impl Engine {
 
     fn fallback_reason(&self, alert: &Alert) -> Option<String> {
         let id = self.alerts.get(&alert.labels)?.id;
-        self.delivery.fallback.as_ref().filter(|it| it.is_stranded(id))?;
+        self.delivery.fallback.as_ref().filter(|it| it.needs_backup(id))?;
         let facts = self.delivery.outcomes.as_ref().and_then(|open| open.latest(id));
         let facts = facts.cloned().unwrap_or_default();
         Some(facts.reason_on_page(&self.backup_cause(id, &facts)))
@@ -111,8 +111,8 @@ impl Engine {
     /// Says whether the Alertmanagers could page if these alerts fired again.
     fn status_after(&self, alerts: &[Arc<Alert>]) -> Option<String> {
         self.delivery.fallback.as_ref()?;
-        let has_no_pager = self.followed.as_ref().is_some_and(|followed| {
-            let paging = &followed.paging;
+        let has_no_pager = self.copied_rules.as_ref().is_some_and(|copied_rules| {
+            let paging = &copied_rules.paging;
             paging.matches_nothing()
                 || alerts.iter().any(|alert| {
                     matches!(

@@ -2,16 +2,20 @@
 
 use std::time::Duration;
 
-use super::coverage::Cover;
-use super::stranding::Stranding;
+use super::decision::Decider;
+use super::state::AtAlertmanager;
 use crate::engine::store::alerts::StoredAlert;
 use crate::model::Timestamp;
 
-impl Stranding<'_> {
+impl Decider<'_> {
     /// The time that a stranded alert's reminder follows by one `group_interval`.
-    pub(super) fn remind_from(&self, stored: &StoredAlert, cover: Cover) -> Option<Timestamp> {
+    pub(super) fn remind_from(
+        &self,
+        stored: &StoredAlert,
+        at_alertmanager: AtAlertmanager,
+    ) -> Option<Timestamp> {
         let (id, alert) = (stored.id, &stored.alert);
-        if cover == Cover::Overdue {
+        if at_alertmanager == AtAlertmanager::Overdue {
             None
         } else if self.fallback.is_confirmed(id) && self.fallback.forced_until.is_none() {
             // It was spared until that moment.

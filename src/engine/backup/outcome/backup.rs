@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::lockout::Lockout;
-use crate::engine::backup::fallback::evidence::LastSeen;
+use crate::engine::backup::fallback::stored_evidence::LastSeen;
 use crate::engine::backup::pagers::mutes::{CopiedMute, muting_interval};
 use crate::engine::backup::pagers::timers::RouteTimers;
 use crate::engine::dispatch::group::AggregationGroup;
@@ -72,12 +72,12 @@ impl Engine {
     pub fn lapses(&self, now: Timestamp) -> Vec<(Arc<Alert>, Arc<FiringFacts>)> {
         let firing = self.alerts.iter().filter(|it| self.delivery.grace.is_firing(&it.alert, now));
         let lapses = firing.filter(|it| it.origin != Origin::Backup).filter_map(|stored| {
-            let is_stranded =
-                self.delivery.fallback.as_ref().is_some_and(|it| it.is_stranded(stored.id));
+            let needs_backup =
+                self.delivery.fallback.as_ref().is_some_and(|it| it.needs_backup(stored.id));
             let facts = match self.delivery.outcomes.as_ref().and_then(|it| it.latest(stored.id)) {
-                Some(facts) if is_stranded || is_lapse(facts) => Arc::clone(facts),
-                None if is_stranded => {
-                    let backup = self.backup_of_stranded(now, stored.id, &FiringFacts::default());
+                Some(facts) if needs_backup || is_lapse(facts) => Arc::clone(facts),
+                None if needs_backup => {
+                    let backup = self.backup_while_needed(now, stored.id, &FiringFacts::default());
                     Arc::new(FiringFacts { backup, ..FiringFacts::default() })
                 }
                 _ => return None,
@@ -97,8 +97,8 @@ impl Engine {
         if matches!(facts.backup, AtBackup::Paged(..)) {
             return facts.backup.clone();
         }
-        if fallback.is_stranded(id) {
-            return self.backup_of_stranded(now, id, facts);
+        if fallback.needs_backup(id) {
+            return self.backup_while_needed(now, id, facts);
         }
 
         // A request may be in flight.
@@ -117,7 +117,7 @@ impl Engine {
 
         // Alertmanager cannot report a mute of an alert that it does not have, so tocsin's copies
         // must show it.
-        let is_unwatched = fallback.spared.all().contains_key(&id)
+        let is_unwatched = fallback.withheld.all().contains_key(&id)
             || self.acceptances.are_all_failing(&self.ledger)
             || facts.pagers.iter().any(|at| at.stage == PageStage::NotAccepted)
             || (facts.phase == FiringPhase::Ended && self.is_unaccepted(id));
@@ -174,7 +174,7 @@ impl Engine {
         }
     }
 
-    fn backup_of_stranded(&self, now: Timestamp, id: AlertId, facts: &FiringFacts) -> AtBackup {
+    fn backup_while_needed(&self, now: Timestamp, id: AlertId, facts: &FiringFacts) -> AtBackup {
         let (members, cause) = (self.members(id), self.backup_cause(id, facts));
         let told = told(&members);
         let silences = &self.delivery.silences;
@@ -223,28 +223,29 @@ impl Engine {
     /// not known yet.
     fn backup_due_at(&self, id: AlertId, facts: &FiringFacts) -> Option<Timestamp> {
         let fallback = self.delivery.fallback.as_ref()?;
-        let is_spared = fallback.spared.all().contains_key(&id);
+        let is_withheld = fallback.withheld.all().contains_key(&id);
         // The wait of an alert that was paged or muted depends on its next push.
         let last_seen = fallback.evidence.last_seen(id);
-        if last_seen == Some(LastSeen::Muted) || (fallback.is_confirmed(id) && !is_spared) {
+        if last_seen == Some(LastSeen::Muted) || (fallback.is_confirmed(id) && !is_withheld) {
             return None;
         }
 
         // A running Alertmanager gets a skipped alert with its next push.
-        if !(is_spared
+        if !(is_withheld
             || fallback.is_undecided(id)
             || self.acceptances.are_all_failing(&self.ledger))
         {
             return None;
         }
 
-        let waits = facts.pagers.iter().filter(|_| self.followed.is_some()).map(|at| at.group_wait);
+        let waits =
+            facts.pagers.iter().filter(|_| self.copied_rules.is_some()).map(|at| at.group_wait);
         let alert = &self.alerts.get_by_id(id)?.alert;
         let group_wait = waits.min().unwrap_or_default();
         let waited_at = alert.starts_at.min(alert.updated_at) + group_wait;
-        let stranded_at = fallback.stranded_at(id)?;
-        if stranded_at >= waited_at {
-            return Some(stranded_at);
+        let needs_backup_at = fallback.needs_backup_at(id)?;
+        if needs_backup_at >= waited_at {
+            return Some(needs_backup_at);
         }
 
         // A shorter wait is left to the backup's group, which may have waited already.
@@ -263,7 +264,8 @@ impl Engine {
             return Some(hold);
         }
         let labels = &self.alerts.get_by_id(id)?.alert.labels;
-        let mute = self.followed.as_mut()?.mute(labels, &self.alerts, self.delivery.grace, now)?;
+        let mute =
+            self.copied_rules.as_mut()?.mute(labels, &self.alerts, self.delivery.grace, now)?;
         Some(Hold::Muted(match mute {
             CopiedMute::Inhibition(source) => UpstreamMute::Inhibition((*source).into()),
             CopiedMute::Time(interval) => UpstreamMute::Time((*interval).into()),

@@ -107,8 +107,8 @@ impl Engine {
             None => {
                 let span = Span { began_at: alert.starts_at.min(now), accepted_at, ended_at: None };
                 // An unproven entry's relabeling is not the real one, so the next read routes it.
-                let followed = self.followed.as_ref().filter(|_| !self.is_unproven());
-                let routed = followed.map(|it| it.paging.facts(&alert.labels));
+                let copied_rules = self.copied_rules.as_ref().filter(|_| !self.is_unproven());
+                let routed = copied_rules.map(|it| it.paging.facts(&alert.labels));
                 (span, routed.unwrap_or_default())
             }
         };

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use crate::engine::backup::fallback::coverage::FallbackState;
+use crate::engine::backup::fallback::state::FallbackState;
 use crate::engine::dispatch::batch::FlushBatch;
 use crate::engine::dispatch::firing::Firings;
 use crate::engine::dispatch::group::{AggregationGroup, GroupSlot};

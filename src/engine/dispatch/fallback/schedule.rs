@@ -15,7 +15,7 @@ const MIN_FLUSH_INTERVAL: Duration = Duration::from_secs(1);
 impl LocalDelivery {
     /// Flushes the groups of alerts that have just become stranded. `are_first` is true if no alert
     /// was stranded before.
-    pub(in crate::engine) fn flush_stranded(
+    pub(in crate::engine) fn flush_for_backup(
         &mut self,
         alerts: &[(AlertId, Arc<Alert>)],
         are_first: bool,

@@ -45,8 +45,8 @@ impl LocalDelivery {
     }
 
     /// Returns true if tocsin is a fallback, and leaves the alert to the Alertmanagers.
-    pub(in crate::engine) fn is_covered(&self, id: AlertId) -> bool {
-        self.fallback.as_ref().is_some_and(|fallback| !fallback.is_stranded(id))
+    pub(in crate::engine) fn is_left_to_alertmanager(&self, id: AlertId) -> bool {
+        self.fallback.as_ref().is_some_and(|fallback| !fallback.needs_backup(id))
     }
 
     /// Returns true while an alert that matches `--delivery.fallback-on` fires.
@@ -59,7 +59,7 @@ impl LocalDelivery {
     #[must_use]
     pub fn stranded_counts(&self, now: Timestamp) -> Option<StrandedCounts> {
         let fallback = self.fallback.as_ref()?;
-        if fallback.stranded().len() == 0 {
+        if fallback.needing_backup().len() == 0 {
             return Some(StrandedCounts::default());
         }
 
@@ -67,7 +67,7 @@ impl LocalDelivery {
         let mut paging = BTreeSet::new();
         let mut served = BTreeSet::new();
         for group in self.dispatcher.groups() {
-            for member in group.members.iter().filter(|member| fallback.is_stranded(member.id)) {
+            for member in group.members.iter().filter(|member| fallback.needs_backup(member.id)) {
                 let id = member.id;
                 if reports_missed_pages(&member.alert.labels) {
                     continue;
@@ -94,6 +94,6 @@ impl LocalDelivery {
     /// How many alerts are stranded.
     #[must_use]
     pub fn stranded(&self) -> usize {
-        self.fallback.as_ref().map_or(0, |fallback| fallback.stranded().len())
+        self.fallback.as_ref().map_or(0, |fallback| fallback.needing_backup().len())
     }
 }

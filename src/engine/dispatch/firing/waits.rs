@@ -49,7 +49,7 @@ impl LocalDelivery {
         }
         let wait = if member.has_paged(all) {
             (DecisionReason::AlreadyNotified, None)
-        } else if self.is_covered(id) {
+        } else if self.is_left_to_alertmanager(id) {
             (DecisionReason::Covered, None)
         } else {
             self.next_flush_wait(group)

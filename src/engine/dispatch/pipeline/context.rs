@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::engine::backup::fallback::coverage::FallbackState;
+use crate::engine::backup::fallback::state::FallbackState;
 use crate::engine::cluster::Cluster;
 use crate::engine::counts::{IntegrationCounts, PipelineCounts};
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
@@ -46,13 +46,13 @@ impl FlushContext<'_> {
         let is_sent = |alert: &FlushAlert| {
             !(alert.firing_for | alert.resolved_for).is_empty() && alert.muted.is_none()
         };
-        let touched = batch.alerts.iter().filter(|it| is_sent(it) || fallback.is_stranded(it.id));
+        let touched = batch.alerts.iter().filter(|it| is_sent(it) || fallback.needs_backup(it.id));
         self.outbox.touched.extend(touched.map(|alert| alert.id));
     }
 
     /// Returns true if tocsin is a fallback and an Alertmanager covers the alert.
-    pub(super) fn is_covered(&self, id: AlertId) -> bool {
-        self.fallback.is_some_and(|fallback| !fallback.is_stranded(id))
+    pub(super) fn is_left_to_alertmanager(&self, id: AlertId) -> bool {
+        self.fallback.is_some_and(|fallback| !fallback.needs_backup(id))
     }
 
     /// Returns true if the group is derived and its rule does not apply to the alert at present.
@@ -72,7 +72,7 @@ impl FlushContext<'_> {
 
     /// Returns true if the alert needs no page from this group at present.
     pub(crate) fn is_idle(&self, id: AlertId) -> bool {
-        self.is_covered(id) || self.is_not_due(id)
+        self.is_left_to_alertmanager(id) || self.is_not_due(id)
     }
 
     /// Returns true if a firing alert causes no repeats.

@@ -29,7 +29,7 @@ pub(super) fn report_held(flush: &Flush, context: &mut FlushContext<'_>) {
         let all = context.group.receiver.all();
         let is_notified =
             context.group.member(alert.id).is_some_and(|member| member.has_paged(all));
-        if !alert.pending.is_empty() && !is_notified && !context.is_covered(alert.id) {
+        if !alert.pending.is_empty() && !is_notified && !context.is_left_to_alertmanager(alert.id) {
             let decision = context.group.decision(context.now, &alert.alert, wait);
             context.outbox.reports.decide(context.now, decision);
         }

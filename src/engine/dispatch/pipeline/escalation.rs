@@ -91,7 +91,7 @@ pub(super) fn update_clocks(batch: &FlushBatch, context: &mut FlushContext<'_>) 
     let is_running = |alert: &&FlushAlert| {
         has_rules
             && !alert.resolved
-            && !context.is_covered(alert.id)
+            && !context.is_left_to_alertmanager(alert.id)
             && !context.is_acknowledged(alert.id)
     };
     let was_attempted =

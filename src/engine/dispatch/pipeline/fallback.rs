@@ -2,7 +2,7 @@
 //! stage.
 
 use super::context::FlushContext;
-use crate::engine::backup::fallback::spared::Spared;
+use crate::engine::backup::fallback::withheld::Withheld;
 use crate::engine::decision::DecisionReason;
 use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
@@ -14,11 +14,11 @@ pub(super) fn fallback(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
     let Some(fallback) = context.fallback else { return };
     context.group.mark_logged(context.nflog);
     for alert in &mut batch.alerts {
-        if alert.muted.is_some() || !is_left_to_alertmanagers(alert, context) {
+        if alert.muted.is_some() || !has_nothing_to_send(alert, context) {
             continue;
         }
         alert.muted = Some(Suppression::FallbackIdle);
-        if fallback.spared.all().get(&alert.id).is_some_and(Spared::is_copied_mute) {
+        if fallback.withheld.all().get(&alert.id).is_some_and(Withheld::is_copied_mute) {
             let wait = (DecisionReason::CopiedMute, None);
             let decision = context.group.decision(context.now, &alert.alert, wait);
             context.outbox.reports.decide(context.now, decision);
@@ -32,10 +32,10 @@ pub(super) fn fallback(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
 }
 
 /// Returns true if tocsin is a fallback and has nothing to send about the alert.
-pub(super) fn is_left_to_alertmanagers(alert: &FlushAlert, context: &FlushContext<'_>) -> bool {
+pub(super) fn has_nothing_to_send(alert: &FlushAlert, context: &FlushContext<'_>) -> bool {
     let Some(fallback) = context.fallback else { return false };
     let needs_no_page =
-        alert.resolved || !fallback.is_stranded(alert.id) || is_held_back(alert, context);
+        alert.resolved || !fallback.needs_backup(alert.id) || is_held_back(alert, context);
     needs_no_page && context.group.member(alert.id).is_none_or(|member| !member.is_known())
 }
 

@@ -16,7 +16,7 @@ pub(super) fn update_firings(batch: &FlushBatch, context: &mut FlushContext<'_>)
         }
         let Some(member) = context.group.member(alert.id) else { continue };
         let mut firing = member.firing;
-        if alert.resolved || alert.muted.is_some() || context.is_covered(alert.id) {
+        if alert.resolved || alert.muted.is_some() || context.is_left_to_alertmanager(alert.id) {
             firing.paused_at = context.now;
         } else {
             let found = (&*context.group, member);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::context::FlushContext;
-use super::fallback::is_left_to_alertmanagers;
+use super::fallback::has_nothing_to_send;
 use crate::engine::counts::PipelineCounts;
 use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
@@ -68,10 +68,12 @@ fn report_muted(batch: &FlushBatch, context: &mut FlushContext<'_>) {
     for alert in &batch.alerts {
         let by = match &alert.muted_by {
             // The idle fallback would have sent nothing anyway.
-            _ if is_left_to_alertmanagers(alert, context) => None,
+            _ if has_nothing_to_send(alert, context) => None,
             // The Alertmanagers' silences apply to a covered alert, but tocsin's inhibition rules
             // and time intervals do not.
-            Some(MutedBy::Inhibition { .. } | MutedBy::Time(_)) if context.is_covered(alert.id) => {
+            Some(MutedBy::Inhibition { .. } | MutedBy::Time(_))
+                if context.is_left_to_alertmanager(alert.id) =>
+            {
                 None
             }
             by => by.as_ref(),

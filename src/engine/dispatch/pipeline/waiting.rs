@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use super::context::FlushContext;
 use super::escalation::has_withdrawn;
-use super::fallback::is_left_to_alertmanagers;
+use super::fallback::has_nothing_to_send;
 use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::flush::IntegrationRun;
@@ -21,7 +21,7 @@ pub(super) fn is_outdated(
 ) -> bool {
     is_overtaken(run, batch, context)
         || is_false_resolve(run, batch, context)
-        || batch.unmuted().any(|alert| is_left_to_alertmanagers(alert, context))
+        || batch.unmuted().any(|alert| has_nothing_to_send(alert, context))
         || has_withdrawn(batch, context)
 }
 

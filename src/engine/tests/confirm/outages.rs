@@ -9,7 +9,7 @@ use crate::engine::tests::sim::{Answer, matcher, secs};
 use crate::engine::tests::world::{
     ENTRY, Link, MINUTE, NOTHING, World, alert, labels_of, relabel_rule, selectors,
 };
-use crate::engine::{InhibitRuleDefinition, PlanDefinition, RouteDefinition, Spared};
+use crate::engine::{InhibitRuleDefinition, PlanDefinition, RouteDefinition, Withheld};
 use crate::model::{GroupBy, Regex, RelabelAction, RelabelConfig};
 
 /// Each alert has its own group, and `page-source` inhibits the alerts called `page-target…`.
@@ -62,10 +62,10 @@ pub(super) fn paged(world: &mut World) -> Vec<String> {
     names.into_iter().collect()
 }
 
-pub(super) fn spared(world: &World, name: &str) -> Option<Spared> {
+pub(super) fn withheld(world: &World, name: &str) -> Option<Withheld> {
     let engine = &world.sidecar.engine;
     let id = engine.alerts().get(&labels_of(name))?.id;
-    engine.live(world.sidecar.now).spared(id).cloned()
+    engine.live(world.sidecar.now).withheld(id).cloned()
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn an_outage_pages_only_for_what_reaches_a_pager() {
     fire_all(&mut world, &["page", "warning", "Watchdog"]);
     world.run(10);
     assert_eq!(world.pages(), ["3:00 page"]);
-    assert_eq!(spared(&world, "warning"), Some(Spared::DoesNotPage));
+    assert_eq!(withheld(&world, "warning"), Some(Withheld::DoesNotPage));
 }
 
 #[test]
@@ -127,7 +127,7 @@ fn the_copied_inhibition_rules_apply_in_an_outage_and_after_a_restart() {
         world.run(10);
         assert_eq!(paged(&mut world), ["page-source"]);
         let source = "page-source".into();
-        assert_eq!(spared(&world, "page-target7"), Some(Spared::Inhibited { source }));
+        assert_eq!(withheld(&world, "page-target7"), Some(Withheld::Inhibited { source }));
         world.resolve("page-source");
         world.run(12);
         assert_eq!(paged(&mut world).len(), targets.len());
@@ -201,7 +201,7 @@ fn a_time_interval_mutes_only_if_it_mutes_every_route_to_a_pager() {
     fire_all(&mut world, &["page", "page-twice"]);
     world.run(59);
     assert_eq!(paged(&mut world), ["page-twice"]);
-    assert_eq!(spared(&world, "page"), Some(Spared::TimeMuted { interval: "noon".into() }));
+    assert_eq!(withheld(&world, "page"), Some(Withheld::TimeMuted { interval: "noon".into() }));
     world.run(61);
     assert_eq!(world.pages(), ["60:30 page"]);
 }
@@ -296,7 +296,7 @@ fn after_the_last_pager_is_removed_must_page_still_pages() {
         fire_all(&mut world, &["page2", "warning2"]);
         world.run(25);
         assert!(paged(&mut world).contains(&"page2".to_owned()));
-        assert_eq!(spared(&world, "warning2"), Some(Spared::DoesNotPage));
+        assert_eq!(withheld(&world, "warning2"), Some(Withheld::DoesNotPage));
     }
 }
 

@@ -1,7 +1,7 @@
 //! Short outages, moving Alertmanagers and restarts repeat no page, and lose none.
 
-use super::outages::{fire_all, numbered, paged, protected, spared, unread, usual};
-use crate::engine::Spared;
+use super::outages::{fire_all, numbered, paged, protected, unread, usual, withheld};
+use crate::engine::Withheld;
 use crate::engine::tests::sim::{Answer, START, secs};
 use crate::engine::tests::world::{MINUTE, NOTHING, World};
 
@@ -30,7 +30,7 @@ fn a_short_outage_pages_only_for_the_new_alert() {
     world.fire("page-new");
     world.run(8);
     let until = Some(START + secs(10 * MINUTE));
-    assert_eq!(spared(&world, "page7"), Some(Spared::AlreadyPaged { until }));
+    assert_eq!(withheld(&world, "page7"), Some(Withheld::AlreadyPaged { until }));
     world.restart_alertmanagers();
     world.run(30);
     assert_eq!(world.pages(), ["7:00 page-new"]);
@@ -149,7 +149,7 @@ fn an_alert_that_returns_after_an_upgrade_gets_time_to_be_accepted() {
         }
         world.sidecar.push(&labels, now, now + secs(4 * MINUTE));
         let fallback = world.sidecar.engine.delivery().fallback.as_ref().unwrap();
-        assert_eq!(fallback.stranded().len(), 0, "resolves: {resolves}");
+        assert_eq!(fallback.needing_backup().len(), 0, "resolves: {resolves}");
     }
 }
 
@@ -162,8 +162,8 @@ fn nothing_is_stranded_while_prometheus_starts_and_its_alertmanagers_move() {
     let firing = std::mem::take(&mut world.firing);
     world.cut_off();
     world.run(8);
-    assert_eq!(spared(&world, "page"), Some(Spared::AlreadyPaged { until: None }));
-    assert!(matches!(spared(&world, "page-silenced"), Some(Spared::WasMuted { .. })));
+    assert_eq!(withheld(&world, "page"), Some(Withheld::AlreadyPaged { until: None }));
+    assert!(matches!(withheld(&world, "page-silenced"), Some(Withheld::WasMuted { .. })));
     world.run(9);
     fire_all(&mut world, &Vec::from_iter(firing.into_keys()));
     (0..3).for_each(|_| world.step());
@@ -208,7 +208,7 @@ fn an_alert_that_only_the_grace_keeps_firing_is_not_paged() {
     world.run(4);
     world.kill_alertmanagers();
     world.run(10);
-    assert_eq!(spared(&world, "page"), Some(Spared::Ended));
+    assert_eq!(withheld(&world, "page"), Some(Withheld::Ended));
     assert_eq!(world.pages(), NOTHING);
 }
 

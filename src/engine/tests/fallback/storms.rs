@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::engine::backup::fallback::evidence::LastSeen;
+use crate::engine::backup::fallback::stored_evidence::LastSeen;
 use crate::engine::tests::sim::Answer;
 use crate::engine::tests::world::alert;
 use crate::engine::{Report, ReportLevel};

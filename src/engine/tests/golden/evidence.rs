@@ -7,13 +7,13 @@ use serde_json::json;
 use super::values::{self, at};
 use crate::engine::backup::failing::summary::{FailingPager, FailingPagers};
 use crate::engine::backup::failing::without_log::{CountedResults, Failures};
-use crate::engine::backup::fallback::evidence::{
+use crate::engine::backup::fallback::stored_evidence::{
     AtPager, EvidenceChanges, LastSeen, Pauses, StaleEntryGuard, StoredEvidence,
 };
-use crate::engine::backup::fallback::spared::SparedAlerts;
+use crate::engine::backup::fallback::withheld::WithheldAlerts;
 use crate::engine::backup::pagers::copies::{ConfigCopy, Copies};
 use crate::engine::persist::codec::Writer;
-use crate::engine::{DirectPath, Spared};
+use crate::engine::{DirectPath, Withheld};
 use crate::model::AlertId;
 
 /// How many variants of `LastSeen` 0.5.0 has. Its samples do not change.
@@ -95,8 +95,8 @@ pub(super) fn evidence() -> StoredEvidence {
 /// How many of the [`reasons`] the snapshot's sample has. Its bytes must not change.
 const REASONS_IN_SNAPSHOT: usize = 6;
 
-fn reasons() -> Vec<(&'static str, Spared)> {
-    variants!(Spared:
+fn reasons() -> Vec<(&'static str, Withheld)> {
+    variants!(Withheld:
         DoesNotPage,
         Ended,
         AlreadyPaged { until: Some(at(76)) },
@@ -111,7 +111,7 @@ fn reasons() -> Vec<(&'static str, Spared)> {
 
 /// The reasons that the snapshot's sample lacks.
 pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
-    let encode = |(name, reason): (&str, Spared)| {
+    let encode = |(name, reason): (&str, Withheld)| {
         let mut writer = Writer::default();
         writer.value(&reason);
         (format!("value/Spared/{name}"), writer.bytes)
@@ -120,7 +120,7 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
 }
 
 /// The fields are private, so they are set by name.
-pub(super) fn spared() -> SparedAlerts {
+pub(super) fn withheld() -> WithheldAlerts {
     let reasons = (1..=REASONS_IN_SNAPSHOT)
         .zip(reasons())
         .map(|(id, (_, reason))| (format!("{id}"), json!(reason)));

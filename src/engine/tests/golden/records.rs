@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::values::{self, Named, alert, at, cluster, destination, secs, silence};
 use crate::engine::DeliveryEvent;
-use crate::engine::backup::fallback::awaited::{Page, Step};
+use crate::engine::backup::fallback::awaited::{EventPage, EventStep};
 use crate::engine::backup::fallback::overdue::OverdueChanges;
 use crate::engine::backup::missed::batch::Batch;
 use crate::engine::backup::missed::queue::{Queues, State};
@@ -202,10 +202,10 @@ pub(super) fn missed_queues() -> Queues {
     queues
 }
 
-fn event_steps() -> Vec<(AlertId, Step)> {
-    let pages = variants!(Page: GroupWait { since: at(1) }, Muted { at: at(2) }, Due);
-    let mut steps = variants!(Step: Advance(Page::Due), Hold, Release(at(3)), Discard);
-    steps.extend(pages.into_iter().map(|(name, page)| (name, Step::Advance(page))));
+fn event_steps() -> Vec<(AlertId, EventStep)> {
+    let pages = variants!(EventPage: GroupWait { since: at(1) }, Muted { at: at(2) }, Due);
+    let mut steps = variants!(EventStep: Advance(EventPage::Due), Hold, Release(at(3)), Discard);
+    steps.extend(pages.into_iter().map(|(name, page)| (name, EventStep::Advance(page))));
     steps.into_iter().map(|(_, step)| (AlertId(7), step)).collect()
 }
 

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::values::{self, alert, at, destination, secs};
 use crate::engine::Loss;
-use crate::engine::backup::fallback::coverage::FallbackState;
+use crate::engine::backup::fallback::state::FallbackState;
 use crate::engine::backup::outcome::open::FiringKey;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::escalation::clocks::Clocks;
@@ -299,13 +299,13 @@ fn fallback_state() -> FallbackState {
         "alertmanagers": [{"destination": destination(), "down_at": at(41), "is_tried": true}],
         "unaccepted": {"1": at(42)},
         "deadlines": [[at(43), 2]],
-        "stranded": {"3": at(44)},
+        "needing_backup": {"3": at(44)},
         "forced_until": at(45),
         "held_until": at(46),
     });
     let mut fallback: FallbackState = serde_json::from_value(fields).unwrap();
     fallback.overdue.0.insert((AlertId(3), [1; 16]));
     fallback.evidence = super::evidence::evidence();
-    fallback.spared = super::evidence::spared();
+    fallback.withheld = super::evidence::withheld();
     fallback
 }

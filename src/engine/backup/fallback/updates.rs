@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::coverage::FallbackState;
-use super::evidence::StoredEvidence;
+use super::decision::Decider;
 use super::overdue::{EntryHash, OverdueChanges};
-use super::spared::Spared;
-use super::stranding::Stranding;
+use super::state::FallbackState;
+use super::stored_evidence::StoredEvidence;
+use super::withheld::Withheld;
 use crate::engine::engine::Engine;
 use crate::engine::store::alerts::{AlertSlot, Origin, PutResult};
 use crate::engine::store::direct_path::DirectPath;
@@ -23,7 +23,7 @@ impl Engine {
                 self.delivery.fallback.take().and_then(|fallback| fallback.held_until());
             held_until.into_iter().for_each(|until| self.delivery.flush_held(until, now));
             self.ledger.forget_unaccepted();
-            self.followed = None;
+            self.copied_rules = None;
             return;
         };
         let fallback = self.delivery.fallback.get_or_insert_with(|| FallbackState::new(now));
@@ -33,7 +33,7 @@ impl Engine {
             // Nothing would keep it up to date.
             fallback.evidence = StoredEvidence::default();
         }
-        self.follow_copies();
+        self.compile_copied_rules();
         self.decide_all(now);
     }
 
@@ -126,7 +126,7 @@ impl Engine {
         }
         let Some((index, down_at)) = self.alertmanager(now, by) else { return };
 
-        let mut uncovered = Vec::new();
+        let mut affected = Vec::new();
         for &id in ids {
             let Some(slot) = self.alerts.slot_of_id(id) else { continue };
             self.ledger.set_accepted(index, slot);
@@ -135,8 +135,8 @@ impl Engine {
             }
             let Some(fallback) = &mut self.delivery.fallback else { return };
             fallback.remove_unaccepted(id);
-            if fallback.is_stranded(id) || fallback.spared.get(id).is_some() {
-                uncovered.push(slot);
+            if fallback.needs_backup(id) || fallback.withheld.get(id).is_some() {
+                affected.push(slot);
             }
         }
 
@@ -145,14 +145,14 @@ impl Engine {
             self.excuse_resends(self.delivery.grace.started_at);
             self.decide_all(now);
         } else {
-            self.decide(now, uncovered);
+            self.decide(now, affected);
         }
     }
 
     /// The entries whose acceptance does not cover an alert.
     fn bystanders(&self, slot: AlertSlot) -> Vec<EntryHash> {
-        match (&self.followed, self.alerts.at(slot)) {
-            (Some(followed), Some(stored)) => followed.bystanders(&stored.alert.labels),
+        match (&self.copied_rules, self.alerts.at(slot)) {
+            (Some(copied_rules), Some(stored)) => copied_rules.bystanders(&stored.alert.labels),
             _ => Vec::new(),
         }
     }
@@ -194,8 +194,8 @@ impl Engine {
             let Some(fallback) = &mut self.delivery.fallback else { return };
             let is_waiting = fallback.is_undecided(stored.id)
                 || matches!(
-                    fallback.spared.get(stored.id),
-                    Some(Spared::AlreadyPaged { .. } | Spared::LockedOut { .. })
+                    fallback.withheld.get(stored.id),
+                    Some(Withheld::AlreadyPaged { .. } | Withheld::LockedOut { .. })
                 );
             if is_waiting
                 && (!confirms || fallback.is_up_outside(&bystanders))
@@ -241,7 +241,7 @@ impl Engine {
     }
 
     /// Fires the timers of the fallback that are due at `now`.
-    pub(in crate::engine) fn expire_coverage(&mut self, now: Timestamp) {
+    pub(in crate::engine) fn fire_fallback_timers(&mut self, now: Timestamp) {
         let Some(fallback) = &mut self.delivery.fallback else { return };
         let expired = fallback.expire_alerts(now);
         if fallback.expire_alertmanagers(now)
@@ -257,20 +257,20 @@ impl Engine {
     }
 
     /// Removes the alerts that have timed out from the stranded and the spared ones.
-    pub(in crate::engine) fn sweep_stranded(&mut self, now: Timestamp) {
+    pub(in crate::engine) fn sweep_timed_out(&mut self, now: Timestamp) {
         let (grace, Some(fallback)) = (self.delivery.grace, &mut self.delivery.fallback) else {
             return;
         };
         let is_firing = |id| {
             self.alerts.get_by_id(id).is_some_and(|stored| grace.is_firing(&stored.alert, now))
         };
-        let uncovered = fallback.stranded().chain(fallback.spared.all().keys().copied());
-        let timed_out: Vec<AlertId> = uncovered.filter(|id| !is_firing(*id)).collect();
+        let affected = fallback.needing_backup().chain(fallback.withheld.all().keys().copied());
+        let timed_out: Vec<AlertId> = affected.filter(|id| !is_firing(*id)).collect();
         timed_out.into_iter().for_each(|id| fallback.set_resolved(id));
-        if let Some(followed) = &mut self.followed
-            && fallback.is_all_covered()
+        if let Some(copied_rules) = &mut self.copied_rules
+            && fallback.is_all_left_to_alertmanager()
         {
-            followed.mutes = None;
+            copied_rules.mutes = None;
         }
     }
 
@@ -317,42 +317,44 @@ impl Engine {
             return;
         };
 
-        let counts =
-            |fallback: &FallbackState| (fallback.stranded().len(), fallback.spared.all().len());
+        let counts = |fallback: &FallbackState| {
+            (fallback.needing_backup().len(), fallback.withheld.all().len())
+        };
         let before = counts(fallback);
-        let (followed, grace) = (self.followed.as_mut(), self.delivery.grace);
-        let mut stranding = Stranding {
+        let (copied_rules, grace) = (self.copied_rules.as_mut(), self.delivery.grace);
+        let mut decider = Decider {
             plan,
             policy,
             direct: &self.delivery.direct,
             fallback,
-            followed,
+            copied_rules,
             ledger: &self.ledger,
             alerts: &self.alerts,
             grace,
             now,
         };
 
-        let mut newly_stranded = Vec::new();
+        let mut new_pages = Vec::new();
         for slot in slots {
             let Some(stored) = self.alerts.at(slot) else { continue };
             let accepted = self.ledger.destinations().iter().map(|it| it.has_latest_push(slot));
-            let state =
-                |it: &FallbackState| (it.is_stranded(stored.id), it.spared.get(stored.id).cloned());
-            let old = state(stranding.fallback);
+            let state = |it: &FallbackState| {
+                (it.needs_backup(stored.id), it.withheld.get(stored.id).cloned())
+            };
+            let old = state(decider.fallback);
             if !grace.is_firing(&stored.alert, now) {
-                stranding.fallback.set_resolved(stored.id);
-            } else if stranding.decide(stored, accepted) {
-                newly_stranded.push((stored.id, Arc::clone(&stored.alert)));
+                decider.fallback.set_resolved(stored.id);
+            } else if decider.decide(stored, accepted) {
+                new_pages.push((stored.id, Arc::clone(&stored.alert)));
             }
-            if state(stranding.fallback) != old {
+            if state(decider.fallback) != old {
                 self.delivery.outbox.touched.insert(stored.id);
             }
         }
 
-        self.revision += u64::from(counts(stranding.fallback) != before);
-        if !newly_stranded.is_empty() {
-            self.delivery.flush_stranded(&newly_stranded, before.0 == 0, now);
+        self.revision += u64::from(counts(decider.fallback) != before);
+        if !new_pages.is_empty() {
+            self.delivery.flush_for_backup(&new_pages, before.0 == 0, now);
         }
     }
 }

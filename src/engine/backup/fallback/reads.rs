@@ -1,8 +1,8 @@
 //! Keeps the fallback up to date with what confirmation has learned from the Alertmanagers.
 
-use super::evidence::{EvidenceChanges, StoredEvidence};
-use super::spared::Spared;
-use super::stranding::Followed;
+use super::decision::CopiedRules;
+use super::stored_evidence::{EvidenceChanges, StoredEvidence};
+use super::withheld::Withheld;
 use crate::engine::backup::pagers::paging::Paging;
 use crate::engine::engine::Engine;
 use crate::engine::store::alerts::AlertSlot;
@@ -33,7 +33,7 @@ impl Engine {
         }
         if let Some(copies) = &changes.copies {
             fallback.evidence.copies = copies.clone();
-            self.follow_copies();
+            self.compile_copied_rules();
             self.decide_all(now);
         } else {
             self.decide(now, slots);
@@ -41,20 +41,20 @@ impl Engine {
     }
 
     /// Derives what pages. Call this after the plan or the copies have changed.
-    pub(in crate::engine) fn follow_copies(&mut self) {
-        self.followed = None;
+    pub(in crate::engine) fn compile_copied_rules(&mut self) {
+        self.copied_rules = None;
         let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
         if let (Some(policy), Some(fallback)) = (policy, &self.delivery.fallback)
             && let Some(flags) = &policy.paging
         {
             let paging = Paging::new(flags.clone(), &policy.entries, &fallback.evidence.copies);
-            self.followed = Some(Followed { paging, mutes: None });
+            self.copied_rules = Some(CopiedRules { paging, mutes: None });
         }
     }
 
     /// A stored alert has a new state, and may inhibit others under the copied rules.
     pub(in crate::engine) fn update_source(&mut self, slot: AlertSlot) {
-        if let Some(Followed { paging, mutes: Some(mutes) }) = &mut self.followed
+        if let Some(CopiedRules { paging, mutes: Some(mutes) }) = &mut self.copied_rules
             && let Some(stored) = self.alerts.at(slot)
         {
             mutes.update(paging, stored);
@@ -63,7 +63,7 @@ impl Engine {
 
     /// An alert is about to leave the store.
     pub(in crate::engine) fn forget_source(&mut self, slot: AlertSlot) {
-        if let Some(Followed { paging, mutes: Some(mutes) }) = &mut self.followed
+        if let Some(CopiedRules { paging, mutes: Some(mutes) }) = &mut self.copied_rules
             && let Some(stored) = self.alerts.at(slot)
         {
             mutes.forget(paging, stored.id, &stored.alert.labels);
@@ -73,14 +73,16 @@ impl Engine {
     /// Applies the copied mutes to the group that is about to flush, as Alertmanager would. A
     /// source or a time interval may have begun or ended since the last push of its alerts.
     pub(in crate::engine) fn review_mutes(&mut self, now: Timestamp) {
-        let (Some(_), Some(fallback)) = (&self.followed, &self.delivery.fallback) else { return };
-        if fallback.is_all_covered() {
+        let (Some(_), Some(fallback)) = (&self.copied_rules, &self.delivery.fallback) else {
+            return;
+        };
+        if fallback.is_all_left_to_alertmanager() {
             return;
         }
         let Some(group) = self.delivery.next_to_flush(now) else { return };
         let ids = group.members.iter().map(|member| member.id).filter(|id| {
-            fallback.is_stranded(*id)
-                || fallback.spared.get(*id).is_some_and(Spared::is_copied_mute)
+            fallback.needs_backup(*id)
+                || fallback.withheld.get(*id).is_some_and(Withheld::is_copied_mute)
         });
         let slots: Vec<AlertSlot> = ids.filter_map(|id| self.alerts.slot_of_id(id)).collect();
         self.decide(now, slots);

@@ -12,7 +12,7 @@ use crate::model::{AlertId, Timestamp};
 
 /// Why an alert is not stranded, although no Alertmanager covers it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Spared {
+pub enum Withheld {
     /// Alertmanager would not page for it. `Paging::of` says why.
     DoesNotPage,
     /// Its last push was accepted, and it has since expired or been logged as resolved.
@@ -36,7 +36,7 @@ pub enum Spared {
     LockedOut { until: Option<Timestamp> },
 }
 
-impl Spared {
+impl Withheld {
     pub(super) fn until(&self) -> Option<Timestamp> {
         match self {
             Self::AlreadyPaged { until }
@@ -54,24 +54,24 @@ impl Spared {
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct SparedAlerts {
-    reasons: BTreeMap<AlertId, Spared>,
+pub(crate) struct WithheldAlerts {
+    reasons: BTreeMap<AlertId, Withheld>,
     /// When reasons end.
     timers: BTreeSet<(Timestamp, AlertId)>,
     /// The alerts whose last push was accepted, but only by Alertmanagers that have left discovery.
     pub(super) abandoned: BTreeSet<AlertId>,
 }
 
-impl SparedAlerts {
-    pub(in crate::engine) fn all(&self) -> &BTreeMap<AlertId, Spared> {
+impl WithheldAlerts {
+    pub(in crate::engine) fn all(&self) -> &BTreeMap<AlertId, Withheld> {
         &self.reasons
     }
 
-    pub(super) fn get(&self, id: AlertId) -> Option<&Spared> {
+    pub(super) fn get(&self, id: AlertId) -> Option<&Withheld> {
         self.reasons.get(&id)
     }
 
-    pub(super) fn insert(&mut self, id: AlertId, reason: Spared) {
+    pub(super) fn insert(&mut self, id: AlertId, reason: Withheld) {
         self.remove(id);
         if let Some(until) = reason.until() {
             self.timers.insert((until, id));
@@ -97,11 +97,11 @@ impl SparedAlerts {
     pub(super) fn move_timers(&mut self, moved: impl Fn(Timestamp) -> Timestamp) {
         self.timers = self.timers.iter().map(|(at, id)| (moved(*at), *id)).collect();
         for reason in self.reasons.values_mut() {
-            if let Spared::AlreadyPaged { until: Some(at) }
-            | Spared::AwaitsResend { until: Some(at) }
-            | Spared::LockedOut { until: Some(at) }
-            | Spared::WasMuted { until: at }
-            | Spared::GroupWait { until: at } = reason
+            if let Withheld::AlreadyPaged { until: Some(at) }
+            | Withheld::AwaitsResend { until: Some(at) }
+            | Withheld::LockedOut { until: Some(at) }
+            | Withheld::WasMuted { until: at }
+            | Withheld::GroupWait { until: at } = reason
             {
                 *at = moved(*at);
             }

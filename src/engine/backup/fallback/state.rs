@@ -3,7 +3,7 @@
 //! An Alertmanager is *down* when it has accepted no request for `--delivery.fallback-after`. A
 //! firing alert is *covered* while an Alertmanager that is not down has accepted its latest push,
 //! or while its oldest unaccepted push is younger than that limit and addressed to an Alertmanager
-//! that is not down. `stranding` decides about the other alerts, and about overdue ones. Time counts
+//! that is not down. `decider` decides about the other alerts, and about overdue ones. Time counts
 //! only while tocsin runs.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,11 +11,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::evidence::{LastSeen, StoredEvidence};
 use super::overdue::{EntryHash, Overdue};
 use super::policy::{FallbackPolicy, probe_interval};
-use super::spared::{Spared, SparedAlerts};
+use super::stored_evidence::{LastSeen, StoredEvidence};
 use super::timeouts::Timeouts;
+use super::withheld::{Withheld, WithheldAlerts};
 use crate::engine::store::alerts::StoredAlert;
 use crate::engine::store::direct_path::DirectPath;
 use crate::model::{AlertId, Destination, Timestamp};
@@ -31,13 +31,13 @@ const NEVER: Timestamp = Timestamp::MAX;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct FallbackState {
     /// In the order of the ledger's destinations.
-    alertmanagers: Vec<Health>,
+    alertmanagers: Vec<AlertmanagerHealth>,
     /// For each alert with an unaccepted push: when the oldest such push becomes too old.
     unaccepted: BTreeMap<AlertId, Timestamp>,
     /// The deadlines of `unaccepted` that have not passed.
     deadlines: BTreeSet<(Timestamp, AlertId)>,
     /// For each stranded alert: the time that its reminder follows by one `group_interval`.
-    stranded: BTreeMap<AlertId, Timestamp>,
+    needing_backup: BTreeMap<AlertId, Timestamp>,
     /// When the last alert that matches `--delivery.fallback-on` times out.
     pub(crate) forced_until: Option<Timestamp>,
     /// Until when notifications wait for the first request to each Alertmanager.
@@ -53,7 +53,7 @@ pub(crate) struct FallbackState {
     pub(crate) evidence: StoredEvidence,
     /// Likewise.
     #[serde(skip)]
-    pub(crate) spared: SparedAlerts,
+    pub(crate) withheld: WithheldAlerts,
     /// The firing `PagesMissed` alerts, derived from the store. They are notified like stranded ones,
     /// but count as none, because they do not show that anything still fails.
     #[serde(skip)]
@@ -62,16 +62,16 @@ pub(crate) struct FallbackState {
 
 /// Whether a firing alert can be left to the Alertmanagers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Cover {
-    Covered,
+pub(super) enum AtAlertmanager {
+    OnTime,
     /// An Alertmanager has it, and has not delivered it in time.
     Overdue,
     /// No Alertmanager has it, or `--delivery.fallback-on` applies.
-    Uncovered,
+    Missing,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Health {
+struct AlertmanagerHealth {
     destination: Destination,
     /// When it is down unless it accepts a request; `None` while it is down.
     down_at: Option<Timestamp>,
@@ -79,7 +79,7 @@ struct Health {
     is_tried: bool,
 }
 
-impl Health {
+impl AlertmanagerHealth {
     fn is_up(&self) -> bool {
         self.down_at.is_some()
     }
@@ -91,18 +91,18 @@ impl FallbackState {
         Self { held_until: Some(now + MAX_HOLD), ..Self::default() }
     }
 
-    pub(crate) fn is_stranded(&self, id: AlertId) -> bool {
-        self.stranded.contains_key(&id) || self.backup_only.contains(&id)
+    pub(crate) fn needs_backup(&self, id: AlertId) -> bool {
+        self.needing_backup.contains_key(&id) || self.backup_only.contains(&id)
     }
 
     /// The stranded alerts. One that has timed out stays among them until the next sweep.
-    pub(crate) fn stranded(&self) -> impl ExactSizeIterator<Item = AlertId> {
-        self.stranded.keys().copied()
+    pub(crate) fn needing_backup(&self) -> impl ExactSizeIterator<Item = AlertId> {
+        self.needing_backup.keys().copied()
     }
 
     /// Returns true if no alert is stranded or spared.
-    pub(super) fn is_all_covered(&self) -> bool {
-        self.stranded.is_empty() && self.spared.all().is_empty()
+    pub(super) fn is_all_left_to_alertmanager(&self) -> bool {
+        self.needing_backup.is_empty() && self.withheld.all().is_empty()
     }
 
     /// Returns true if the Alertmanagers have paged for this firing.
@@ -112,16 +112,16 @@ impl FallbackState {
 
     /// When the oldest push that no Alertmanager has accepted becomes too old, if there is one.
     pub(super) fn unaccepted_push(&self, id: AlertId) -> Option<Timestamp> {
-        if self.spared.abandoned.contains(&id) {
+        if self.withheld.abandoned.contains(&id) {
             return None;
         }
         self.unaccepted.get(&id).copied()
     }
 
     /// When the alert is stranded if no Alertmanager accepts it meanwhile.
-    pub(in crate::engine) fn stranded_at(&self, id: AlertId) -> Option<Timestamp> {
-        if let Some(spared) = self.spared.get(id) {
-            return spared.until();
+    pub(in crate::engine) fn needs_backup_at(&self, id: AlertId) -> Option<Timestamp> {
+        if let Some(withheld) = self.withheld.get(id) {
+            return withheld.until();
         }
         let all_down_at = self.alertmanagers.iter().filter_map(|health| health.down_at).max();
         self.unaccepted_push(id).into_iter().chain(all_down_at).min()
@@ -134,8 +134,9 @@ impl FallbackState {
 
     /// Returns true if an Alertmanager outside these entries is up.
     pub(super) fn is_up_outside(&self, bystanders: &[EntryHash]) -> bool {
-        let is_responsible = |health: &&Health| !bystanders.contains(&health.destination.set);
-        self.alertmanagers.iter().filter(is_responsible).any(Health::is_up)
+        let is_responsible =
+            |health: &&AlertmanagerHealth| !bystanders.contains(&health.destination.set);
+        self.alertmanagers.iter().filter(is_responsible).any(AlertmanagerHealth::is_up)
     }
 
     /// Returns true if the alert is covered only because its unaccepted push is still young.
@@ -146,13 +147,14 @@ impl FallbackState {
     /// When a stranded alert is due for its one reminder: by then a cut-off Alertmanager has
     /// reported it as resolved.
     pub(crate) fn reminder_at(&self, id: AlertId, group_interval: Duration) -> Option<Timestamp> {
-        self.stranded.get(&id).filter(|at| **at != NEVER).map(|at| *at + group_interval)
+        self.needing_backup.get(&id).filter(|at| **at != NEVER).map(|at| *at + group_interval)
     }
 
     /// Returns true if tocsin notifies in place of the Alertmanagers, or would if an alert fired.
     pub(crate) fn is_active(&self) -> bool {
         self.held_until.is_none()
-            && !(self.stranded.is_empty() && self.alertmanagers.iter().any(Health::is_up))
+            && !(self.needing_backup.is_empty()
+                && self.alertmanagers.iter().any(AlertmanagerHealth::is_up))
     }
 
     pub(crate) fn held_until(&self) -> Option<Timestamp> {
@@ -168,7 +170,7 @@ impl FallbackState {
     ) {
         let old = std::mem::take(&mut self.alertmanagers);
         for destination in destinations {
-            let is_same = |old: &&Health| {
+            let is_same = |old: &&AlertmanagerHealth| {
                 !destination.url.is_empty() && old.destination.url == destination.url
             };
             let entry = old.iter().filter(|old| old.destination.set == destination.set);
@@ -177,7 +179,11 @@ impl FallbackState {
                     Some(same) => (same.down_at, same.is_tried),
                     None => (entry.map(|old| old.down_at).max().unwrap_or(Some(down_at)), false),
                 };
-            self.alertmanagers.push(Health { destination: destination.clone(), down_at, is_tried });
+            self.alertmanagers.push(AlertmanagerHealth {
+                destination: destination.clone(),
+                down_at,
+                is_tried,
+            });
         }
     }
 
@@ -221,9 +227,9 @@ impl FallbackState {
     pub(super) fn record_push(&mut self, id: AlertId, deadline: Timestamp) {
         // The clock that began when its Alertmanagers left goes on only if it is about to strand
         // the alert, or has. An alert that was paged, muted or had ended waits from this push.
-        if self.spared.abandoned.remove(&id)
+        if self.withheld.abandoned.remove(&id)
             && (self.evidence.last_seen(id).is_some()
-                || !(self.is_undecided(id) || self.is_stranded(id)))
+                || !(self.is_undecided(id) || self.needs_backup(id)))
         {
             self.remove_unaccepted(id);
         }
@@ -233,13 +239,13 @@ impl FallbackState {
     pub(super) fn remove_unaccepted(&mut self, id: AlertId) {
         if let Some(deadline) = self.unaccepted.remove(&id) {
             self.deadlines.remove(&(deadline, id));
-            self.spared.abandoned.remove(&id);
+            self.withheld.abandoned.remove(&id);
         }
     }
 
     /// `accepted` says for each Alertmanager whether it has accepted the latest push. Those of the
     /// `bystanders` do not count.
-    pub(super) fn cover(
+    pub(super) fn at_alertmanager(
         &mut self,
         policy: &FallbackPolicy,
         direct: &DirectPath,
@@ -247,9 +253,9 @@ impl FallbackState {
         accepted: impl Iterator<Item = bool> + Clone,
         bystanders: &[EntryHash],
         now: Timestamp,
-    ) -> Cover {
+    ) -> AtAlertmanager {
         let id = stored.id;
-        let counts = |health: &Health| !bystanders.contains(&health.destination.set);
+        let counts = |health: &AlertmanagerHealth| !bystanders.contains(&health.destination.set);
         let mut all = self.alertmanagers.iter().zip(accepted.clone());
         let is_held = all.any(|(health, accepted)| accepted && counts(health));
 
@@ -257,53 +263,53 @@ impl FallbackState {
         if !is_held && !self.unaccepted.contains_key(&id) {
             self.add_unaccepted(id, now + policy.after);
             if policy.confirms || self.alertmanagers().any(|(to, _)| direct.carries(stored, to)) {
-                self.spared.abandoned.insert(id);
+                self.withheld.abandoned.insert(id);
             }
         }
 
-        let is_on_its_way = |health: &Health| {
+        let is_on_its_way = |health: &AlertmanagerHealth| {
             self.is_undecided(id)
                 && !policy.is_dropped_by(health.destination.set, &stored.alert.labels)
         };
-        let covers = |(health, accepted): (&Health, bool)| {
+        let can_page = |(health, accepted): (&AlertmanagerHealth, bool)| {
             health.is_up() && counts(health) && (accepted || is_on_its_way(health))
         };
-        if self.forced_until.is_some() || !self.alertmanagers.iter().zip(accepted).any(covers) {
-            Cover::Uncovered
+        if self.forced_until.is_some() || !self.alertmanagers.iter().zip(accepted).any(can_page) {
+            AtAlertmanager::Missing
         } else if self.overdue.contains(id) {
-            Cover::Overdue
+            AtAlertmanager::Overdue
         } else {
-            Cover::Covered
+            AtAlertmanager::OnTime
         }
     }
 
-    pub(super) fn set_covered(&mut self, id: AlertId) {
-        self.stranded.remove(&id);
-        self.spared.remove(id);
+    pub(super) fn leave_to_alertmanager(&mut self, id: AlertId) {
+        self.needing_backup.remove(&id);
+        self.withheld.remove(id);
     }
 
-    pub(super) fn set_spared(&mut self, id: AlertId, reason: Spared) {
-        self.stranded.remove(&id);
-        self.spared.insert(id, reason);
+    pub(super) fn set_withheld(&mut self, id: AlertId, reason: Withheld) {
+        self.needing_backup.remove(&id);
+        self.withheld.insert(id, reason);
     }
 
     /// The reminder follows `remind_from` by one `group_interval`. That is `None` if the alert is
     /// only overdue. The first such time stays. Returns true if the alert was not stranded before.
-    pub(super) fn set_stranded(&mut self, id: AlertId, remind_from: Option<Timestamp>) -> bool {
-        self.spared.remove(id);
-        let known = self.stranded.get(&id).copied();
+    pub(super) fn set_needs_backup(&mut self, id: AlertId, remind_from: Option<Timestamp>) -> bool {
+        self.withheld.remove(id);
+        let known = self.needing_backup.get(&id).copied();
         let at = match (known, remind_from) {
             (_, None) => NEVER,
             (None | Some(NEVER), Some(at)) => at,
             (Some(known), Some(_)) => known,
         };
-        self.stranded.insert(id, at);
+        self.needing_backup.insert(id, at);
         known.is_none()
     }
 
     /// The alert has stopped firing.
     pub(crate) fn set_resolved(&mut self, id: AlertId) {
-        self.set_covered(id);
+        self.leave_to_alertmanager(id);
         self.backup_only.remove(&id);
         self.overdue.forget(id);
         self.evidence.forget(id);
@@ -317,13 +323,14 @@ impl FallbackState {
     pub(crate) fn next_timeout(&self) -> Option<Timestamp> {
         let down = self.alertmanagers.iter().filter_map(|health| health.down_at);
         let push = self.deadlines.first().map(|(deadline, _)| *deadline);
-        let others = [push, self.spared.next_timeout(), self.forced_until, self.held_until];
+        let others = [push, self.withheld.next_timeout(), self.forced_until, self.held_until];
         down.chain(others.into_iter().flatten()).min()
     }
 
     /// Marks the Alertmanagers that are down at `now`. Returns true if there is a new one.
     pub(super) fn expire_alertmanagers(&mut self, now: Timestamp) -> bool {
-        let expire = |health: &mut Health| health.down_at.take_if(|at| *at <= now).is_some();
+        let expire =
+            |health: &mut AlertmanagerHealth| health.down_at.take_if(|at| *at <= now).is_some();
         self.alertmanagers.iter_mut().map(expire).fold(false, |any, expired| any | expired)
     }
 
@@ -331,7 +338,7 @@ impl FallbackState {
     /// were spared until then.
     pub(super) fn expire_alerts(&mut self, now: Timestamp) -> Vec<AlertId> {
         let expired = self.deadlines.extract_if(..=(now, AlertId(u64::MAX)), |_| true);
-        expired.map(|(_, id)| id).chain(self.spared.expire(now)).collect()
+        expired.map(|(_, id)| id).chain(self.withheld.expire(now)).collect()
     }
 
     /// Returns true if a timer has run for longer than a healthy Alertmanager takes. The journal
@@ -355,12 +362,12 @@ impl FallbackState {
     pub(crate) fn set_clock_back(&mut self, by: Duration) {
         self.move_timers(|at| at - by);
         self.timeouts.restart();
-        self.stranded.values_mut().filter(|at| **at != NEVER).for_each(|at| *at = *at - by);
+        self.needing_backup.values_mut().filter(|at| **at != NEVER).for_each(|at| *at = *at - by);
     }
 
     fn move_timers(&mut self, moved: impl Fn(Timestamp) -> Timestamp) {
         self.deadlines = self.deadlines.iter().map(|(at, id)| (moved(*at), *id)).collect();
-        self.spared.move_timers(&moved);
+        self.withheld.move_timers(&moved);
         let down = self.alertmanagers.iter_mut().filter_map(|health| health.down_at.as_mut());
         let timers = down.chain(self.unaccepted.values_mut());
         timers

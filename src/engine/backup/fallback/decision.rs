@@ -1,14 +1,14 @@
 //! Decides whether a firing alert is stranded.
 //!
-//! An alert that no Alertmanager covers, or that is overdue, is stranded unless it is [`Spared`].
-//! [`Stranding::reason_to_spare`] has the reasons in the order in which they apply.
+//! An alert that no Alertmanager covers, or that is overdue, is stranded unless it is [`Withheld`].
+//! [`Decider::reason_to_withhold`] has the reasons in the order in which they apply.
 
-use super::coverage::{Cover, FallbackState};
 use super::direct;
-use super::evidence::LastSeen;
 use super::overdue::EntryHash;
 use super::policy::FallbackPolicy;
-use super::spared::Spared;
+use super::state::{AtAlertmanager, FallbackState};
+use super::stored_evidence::LastSeen;
+use super::withheld::Withheld;
 use crate::engine::backup::pagers::mutes::{CopiedMute, CopiedMutes};
 use crate::engine::backup::pagers::paging::{PROTECTION_LOST, Paging};
 use crate::engine::backup::pagers::timers::RouteTimers;
@@ -21,13 +21,13 @@ use crate::model::{LabelSet, Timestamp};
 
 /// With `--delivery.pagers`: what the fallback derives from the plan and the copied configurations.
 #[derive(Debug)]
-pub(in crate::engine) struct Followed {
+pub(in crate::engine) struct CopiedRules {
     pub(in crate::engine) paging: Paging,
     /// Built when an alert would be stranded, so that it takes no memory while all is well.
     pub(super) mutes: Option<CopiedMutes>,
 }
 
-impl Followed {
+impl CopiedRules {
     /// What would mute an alert under the copied rules.
     pub(in crate::engine) fn mute(
         &mut self,
@@ -55,11 +55,11 @@ impl Followed {
     }
 }
 
-pub(super) struct Stranding<'a> {
+pub(super) struct Decider<'a> {
     pub(super) plan: &'a Plan,
     pub(super) policy: &'a FallbackPolicy,
     pub(super) fallback: &'a mut FallbackState,
-    pub(super) followed: Option<&'a mut Followed>,
+    pub(super) copied_rules: Option<&'a mut CopiedRules>,
     pub(super) direct: &'a DirectPath,
     pub(super) ledger: &'a Ledger,
     pub(super) alerts: &'a Alerts,
@@ -67,7 +67,7 @@ pub(super) struct Stranding<'a> {
     pub(super) now: Timestamp,
 }
 
-impl Stranding<'_> {
+impl Decider<'_> {
     /// `accepted` says for each Alertmanager whether it has accepted the latest push. Returns true
     /// if the alert is stranded and was not before.
     pub(super) fn decide(
@@ -84,49 +84,61 @@ impl Stranding<'_> {
             return false;
         }
 
-        let bystanders = match &self.followed {
-            Some(followed) => followed.bystanders(&alert.labels),
+        let bystanders = match &self.copied_rules {
+            Some(copied_rules) => copied_rules.bystanders(&alert.labels),
             None => Vec::new(),
         };
-        let cover =
-            self.fallback.cover(self.policy, self.direct, stored, accepted, &bystanders, self.now);
-        if cover == Cover::Covered {
-            self.fallback.set_covered(id);
+        let at_alertmanager = self.fallback.at_alertmanager(
+            self.policy,
+            self.direct,
+            stored,
+            accepted,
+            &bystanders,
+            self.now,
+        );
+        if at_alertmanager == AtAlertmanager::OnTime {
+            self.fallback.leave_to_alertmanager(id);
             return false;
         }
 
-        if let Some(reason) = self.reason_to_spare(stored, &bystanders) {
-            self.fallback.set_spared(id, reason);
+        if let Some(reason) = self.reason_to_withhold(stored, &bystanders) {
+            self.fallback.set_withheld(id, reason);
             return false;
         }
 
-        let remind_from = self.remind_from(stored, cover);
-        self.fallback.set_stranded(id, remind_from)
+        let remind_from = self.remind_from(stored, at_alertmanager);
+        self.fallback.set_needs_backup(id, remind_from)
     }
 
-    fn reason_to_spare(
+    fn reason_to_withhold(
         &mut self,
         stored: &StoredAlert,
         bystanders: &[EntryHash],
-    ) -> Option<Spared> {
+    ) -> Option<Withheld> {
         if !self.may_page(stored) {
-            return Some(Spared::DoesNotPage);
+            return Some(Withheld::DoesNotPage);
         }
         // A running Alertmanager has said that it is alive, unmuted and not delivered.
         if self.fallback.overdue.contains(stored.id) {
             return None;
         }
 
-        if !self.fallback.is_stranded(stored.id) {
+        if !self.fallback.needs_backup(stored.id) {
             let (path, policy) = (self.direct, self.policy);
-            let direct =
-                direct::reason_to_spare(path, policy, self.fallback, stored, bystanders, self.now);
+            let direct = direct::reason_to_withhold(
+                path,
+                policy,
+                self.fallback,
+                stored,
+                bystanders,
+                self.now,
+            );
             // This precedes `Ended`, because a starting Prometheus may fire an expired alert again.
             if direct.is_some() {
                 return direct;
             }
             if self.policy.confirms && self.has_ended(stored) {
-                return Some(Spared::Ended);
+                return Some(Withheld::Ended);
             }
             if let Some(wait) = self.wait(stored) {
                 return Some(wait);
@@ -142,12 +154,12 @@ impl Stranding<'_> {
             return None;
         }
         let labels = &stored.alert.labels;
-        let copied = RouteTimers::copied(&self.followed.as_ref()?.paging, labels, self.now)?;
+        let copied = RouteTimers::copied(&self.copied_rules.as_ref()?.paging, labels, self.now)?;
         Some((copied, RouteTimers::own(self.plan, labels)?))
     }
 
-    fn group_wait(&self, stored: &StoredAlert) -> Option<Spared> {
-        if self.fallback.is_stranded(stored.id) || self.fallback.is_confirmed(stored.id) {
+    fn group_wait(&self, stored: &StoredAlert) -> Option<Withheld> {
+        if self.fallback.needs_backup(stored.id) || self.fallback.is_confirmed(stored.id) {
             return None;
         }
         let (copied, own) = self.timers(stored)?;
@@ -158,10 +170,11 @@ impl Stranding<'_> {
         }
         // A `startsAt` in the future must not postpone the page, not even with each resend.
         let mut until = stored.alert.starts_at.min(stored.alert.updated_at) + copied.group_wait;
-        if let Some(Spared::GroupWait { until: earlier }) = self.fallback.spared.get(stored.id) {
+        if let Some(Withheld::GroupWait { until: earlier }) = self.fallback.withheld.get(stored.id)
+        {
             until = until.min(*earlier);
         }
-        if until > self.now { Some(Spared::GroupWait { until }) } else { None }
+        if until > self.now { Some(Withheld::GroupWait { until }) } else { None }
     }
 
     fn is_routed_otherwise(&self, stored: &StoredAlert) -> bool {
@@ -169,10 +182,10 @@ impl Stranding<'_> {
     }
 
     fn may_page(&self, stored: &StoredAlert) -> bool {
-        let Some(followed) = &self.followed else { return true };
+        let Some(copied_rules) = &self.copied_rules else { return true };
         let labels = &stored.alert.labels;
-        followed.paging.of(labels).may_page()
-            || (self.is_routed_otherwise(stored) && !followed.paging.is_exempt(labels))
+        copied_rules.paging.of(labels).may_page()
+            || (self.is_routed_otherwise(stored) && !copied_rules.paging.is_exempt(labels))
             || self.is_unreported_loss(stored)
     }
 
@@ -195,12 +208,14 @@ impl Stranding<'_> {
             && (has_expired || self.fallback.evidence.has_ended(stored))
     }
 
-    fn copied_mute(&mut self, stored: &StoredAlert) -> Option<Spared> {
+    fn copied_mute(&mut self, stored: &StoredAlert) -> Option<Withheld> {
         let are_routes_known = !self.is_routed_otherwise(stored);
-        let followed = self.followed.as_deref_mut()?;
-        match followed.mute(&stored.alert.labels, self.alerts, self.grace, self.now)? {
-            CopiedMute::Inhibition(source) => Some(Spared::Inhibited { source }),
-            CopiedMute::Time(interval) if are_routes_known => Some(Spared::TimeMuted { interval }),
+        let copied_rules = self.copied_rules.as_deref_mut()?;
+        match copied_rules.mute(&stored.alert.labels, self.alerts, self.grace, self.now)? {
+            CopiedMute::Inhibition(source) => Some(Withheld::Inhibited { source }),
+            CopiedMute::Time(interval) if are_routes_known => {
+                Some(Withheld::TimeMuted { interval })
+            }
             CopiedMute::Time(_) => None,
         }
     }
