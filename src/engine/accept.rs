@@ -25,22 +25,17 @@ impl Engine {
 
         self.classify(&put);
         self.make_due_for_alertmanagers(&put);
-        self.watch_timeout(now, &put);
 
         let stored = self.alerts.at(put.slot)?;
         let (id, merged) = (stored.id, Arc::clone(&stored.alert));
         if let Some(change) = put.change {
             self.index_change(id, &merged, &put);
             self.report_change(now, (&merged, hash), change, put.previous.as_ref());
-            self.end_previous_firing(now, &put);
         }
 
+        self.backup_on_push_stored(now, &put);
         self.delivery.put(now, (put.slot, id), &merged, put.change);
-        self.update_source(put.slot);
-        self.track_push(now, id, &put);
-        if put.change == Some(Change::Firing) {
-            self.open_firing(now, id, &merged, None);
-        }
+        self.backup_on_push_grouped(now, id, &merged, &put);
 
         let PutResult { received: alert, change, previous, .. } = put;
         Some((Accepted { id, sequence, alert, change, path, is_late_event: false }, previous))
@@ -59,19 +54,6 @@ impl Engine {
         if put.change.is_none() && !self.old_rules().allow_keeping_repeated_events() {
             self.ledger.stop_keeping(put.slot);
         }
-    }
-
-    /// Records what a fallback needs to know when the alert times out.
-    fn watch_timeout(&mut self, now: Timestamp, put: &PutResult) {
-        let old_rules = self.old_rules();
-        let Some(fallback) = &mut self.delivery.fallback else { return };
-        let Some(stored) = self.alerts.at(put.slot) else { return };
-
-        fallback.timeouts.record_push(now, stored, put.change, &self.alerts);
-        if stored.is_event() && old_rules.allow_trusting_event_timeouts() {
-            fallback.timeouts.record_event(stored);
-        }
-        self.awaited.record_push(stored);
     }
 
     /// Makes the alert known to the limit per alert name, and to the silences.
@@ -104,14 +86,5 @@ impl Engine {
         }
 
         reports.note(now, || Report::Changed { alert: Arc::clone(alert), hash, change });
-    }
-
-    fn end_previous_firing(&mut self, now: Timestamp, put: &PutResult) {
-        let Some(stored) = self.alerts.at(put.slot) else { return };
-        if put.change == Some(Change::Resolved) {
-            self.end_firing(now, stored.id, stored.resolved_at(), now);
-        } else if let Some(previous) = &put.previous {
-            self.end_firing(now, stored.id, previous.ends_at, previous.updated_at);
-        }
     }
 }

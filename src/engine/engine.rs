@@ -2,10 +2,7 @@
 //! timers.
 
 use super::action::Action;
-use super::backup::confirm::acceptances::Acceptances;
-use super::backup::fallback::awaited::AwaitedEvents;
-use super::backup::fallback::decision::CopiedRules;
-use super::backup::missed::queue::MissedPages;
+use super::backup::state::Backup;
 use super::dispatch::local_delivery::LocalDelivery;
 use super::forwarding::ledger::Ledger;
 use super::mute::budget::WorkBudget;
@@ -19,8 +16,8 @@ use super::store::rule_engines::{RuleEngines, SilentRuleEngine};
 use crate::lz4::Compressor;
 use crate::model::{Sequence, Timestamp};
 
-/// The alert store, the forwarding ledger and local delivery, as a pure function of events and
-/// their times.
+/// The alert store, the forwarding ledger, the backup and local delivery, as a pure function of
+/// events and their times.
 ///
 /// The caller passes each event to [`Self::handle`] and appends the returned record to the journal.
 /// When [`Self::next_timeout`] is reached, it calls [`Self::poll`]. After either, it calls these in
@@ -39,14 +36,7 @@ pub struct Engine {
     pub(super) alerts: Alerts,
     pub(super) alertname_limit: AlertnameLimit,
     pub(super) ledger: Ledger,
-    /// Empty without `--delivery.confirm`.
-    pub(super) acceptances: Acceptances,
-    /// When an Alertmanager last accepted a request. Not durable.
-    pub(super) last_accepted_at: Option<Timestamp>,
-    /// `None` without `--delivery.pagers`. It is derived from durable state.
-    pub(super) copied_rules: Option<CopiedRules>,
-    pub(super) awaited: AwaitedEvents,
-    pub(super) missed: MissedPages,
+    pub(super) backup: Backup,
     /// The format version of the record that is being replayed.
     pub(super) replayed_version: Option<u8>,
     pub(super) delivery: LocalDelivery,
@@ -79,11 +69,7 @@ impl Engine {
             alerts: Alerts::default(),
             alertname_limit: AlertnameLimit::default(),
             ledger: Ledger::default(),
-            acceptances: Acceptances::default(),
-            last_accepted_at: None,
-            copied_rules: None,
-            awaited: AwaitedEvents::default(),
-            missed: MissedPages::default(),
+            backup: Backup::default(),
             replayed_version: None,
             delivery: LocalDelivery::default(),
             rule_engines: RuleEngines::default(),
@@ -161,7 +147,7 @@ impl Engine {
     /// Returns the reports since the last call, each with its time.
     pub fn take_reports(&mut self) -> Vec<(Timestamp, Report)> {
         let mut reports = self.delivery.outbox.reports.take();
-        self.report_fallback_reasons(&mut reports);
+        self.explain_backup_reports(&mut reports);
         reports
     }
 
@@ -176,7 +162,7 @@ impl Engine {
         if let Action::Deliver(notification) = &mut action
             && notification.fallback
         {
-            self.add_fallback_reasons(notification);
+            self.explain_to_backup(notification);
         }
         Some(action)
     }

@@ -9,7 +9,7 @@ use super::persist::delivery_record::DeliveryRecord;
 use super::persist::record;
 use super::report::Report;
 use super::routing::plan::Plan;
-use crate::model::{Alert, AlertId, Silence, Timestamp};
+use crate::model::{Alert, AlertId, Destination, ForwardOutcome, Silence, Timestamp};
 
 impl Engine {
     /// Returns the record that must be durable before timer-driven requests are sent, so that
@@ -29,7 +29,9 @@ impl Engine {
             Event::Delivery(event) => Self::due_before(now, event),
             _ => Some(now),
         };
-        due.into_iter().for_each(|due| self.poll(due));
+        if let Some(due) = due {
+            self.poll(due);
+        }
 
         // `apply` consumes the event, so these are read first.
         let may_be_resends = matches!(
@@ -39,7 +41,7 @@ impl Engine {
         let ends_downtime =
             matches!(event, Event::Delivery(DeliveryEvent::Started { .. } | DeliveryEvent::Gap(_)));
         let mut handled = self.apply(now, event);
-        self.review_outcomes(now);
+        self.backup_on_applied(now);
 
         let has_change = handled.accepted.iter().any(|accepted| accepted.change.is_some());
         self.revision += u64::from(has_change || (handled.record.is_some() && !may_be_resends));
@@ -47,14 +49,12 @@ impl Engine {
         if let Some(record) = handled.record.take() {
             self.recorded_requests = Some(self.delivery.requests());
             self.unwritten_records.push(record);
-            self.record_missed(now);
+            self.backup_on_recorded(now);
             handled.record = record::joined(std::mem::take(&mut self.unwritten_records));
         }
 
-        if ends_downtime && !self.awaited.0.is_empty() {
-            // Before a flush drops the events that have timed out meanwhile.
-            self.fire_timers(now);
-            self.review_events(now);
+        if ends_downtime {
+            self.backup_on_resumed(now);
         }
 
         self.debug_assert_invariants();
@@ -73,166 +73,138 @@ impl Engine {
     }
 
     fn apply(&mut self, now: Timestamp, event: Event) -> Handled {
-        match event {
-            Event::Alerts { alerts, path } => self.handle_alerts(now, alerts, path),
+        let record = match event {
+            Event::Alerts { alerts, path } => return self.handle_alerts(now, alerts, path),
             Event::Destinations(active) => {
-                let changed = self.set_destinations(now, &active);
-                let record = changed.then(|| record::destinations(now, &active));
-                Handled { record, ..Handled::default() }
+                self.set_destinations(now, &active).then(|| record::destinations(now, &active))
             }
             Event::Outcomes { destination, outcomes, notifies } => {
-                let recorded = self.ledger.record_outcomes(&destination, &outcomes, &self.alerts);
-                self.ledger.follow_outcomes(now, &destination, &recorded, &self.alerts);
-                self.acceptances.record_firings(
-                    now,
-                    &destination,
-                    &recorded,
-                    &self.alerts,
-                    &self.ledger,
-                );
-                let accepted = if notifies { self.accepted_pushes(&outcomes) } else { Vec::new() };
-                if !accepted.is_empty() {
-                    self.last_accepted_at = Some(now);
-                }
-                self.track_accepted(now, &destination, &accepted);
-                self.note_accepted(now, &recorded);
-                self.report_forwarded(now, &destination, &recorded);
-                self.revision += u64::from(!recorded.is_empty());
-                let record = record::outcomes(now, &destination, &recorded, &accepted);
-                Handled { record, ..Handled::default() }
+                self.handle_outcomes(now, &destination, &outcomes, notifies)
             }
             Event::Attempted { destination, accepted } => {
-                if accepted {
-                    self.last_accepted_at = Some(now);
-                }
-                if self.acceptances.record_request(now, &destination, accepted) {
-                    self.review_all_outcomes();
-                }
                 let changed = self.note_attempt(now, &destination, accepted);
-                let record = changed.then(|| record::attempted(now, &destination, accepted));
-                Handled { record, ..Handled::default() }
+                changed.then(|| record::attempted(now, &destination, accepted))
             }
             Event::Restarted { destination, started_at } => {
                 self.ledger.hold_stale_resolves(now, &destination, started_at, &self.alerts);
-                Handled::default()
+                None
             }
             Event::Unreachable(destination) => {
                 let changed = self.note_unreachable(now, &destination);
-                let record = changed.then(|| record::unreachable(now, &destination));
-                Handled { record, ..Handled::default() }
+                changed.then(|| record::unreachable(now, &destination))
             }
             Event::Outage { url, error, at } => {
                 self.delivery.outbox.reports.note(now, || Report::Outage { url, error, at });
-                Handled::default()
+                None
             }
             Event::Rejected { destination, id, reason } => {
                 let is_known = self.reject(now, &destination, id, &reason);
-                let record = is_known.then(|| record::rejected(now, &destination, id, &reason));
-                Handled { record, ..Handled::default() }
+                is_known.then(|| record::rejected(now, &destination, id, &reason))
             }
             Event::SwitchRequired(names) => {
                 self.rule_engines.require_switch(names);
-                Handled::default()
+                None
             }
             Event::PolledSender { name } => {
                 self.rule_engines.set_polled(name);
-                Handled::default()
+                None
             }
             Event::PlanApplied(plan) => {
                 let applied = DeliveryRecord::Plan(plan.encode());
                 self.apply_plan(now, plan);
-                Handled { record: Some(record::delivery(now, &applied)), ..Handled::default() }
+                Some(record::delivery(now, &applied))
             }
             Event::PlanRemoved => {
                 let removed = self.remove_plan(now);
-                let record =
-                    removed.then(|| record::delivery(now, &DeliveryRecord::Plan(Vec::new())));
-                Handled { record, ..Handled::default() }
+                removed.then(|| record::delivery(now, &DeliveryRecord::Plan(Vec::new())))
             }
             Event::SilenceSet { silence, new_id } => {
                 let result = self.delivery.set_silence(*silence, new_id, now);
-                self.silence_handled(now, result)
+                return self.silence_handled(now, result);
             }
             Event::SilenceExpired(id) => {
                 let result = self.delivery.expire_silence(&id, now);
-                self.silence_handled(now, result)
+                return self.silence_handled(now, result);
             }
-            Event::Delivery(DeliveryEvent::DirectPath(path)) if *path == self.delivery.direct => {
-                Handled::default()
-            }
-            Event::Delivery(event) => {
-                self.apply_to_store(now, &event);
-                let entry = self.delivery.handle_recorded(now, event);
-                let record = entry.map(|entry| record::delivery(now, &entry));
-                Handled { record, ..Handled::default() }
-            }
-        }
+            Event::Delivery(event) => self.handle_delivery(now, event),
+        };
+        Handled { record, ..Handled::default() }
     }
 
-    /// Applies a delivery event to the store, the ledger and the rule engine watchdog.
+    /// Applies an Alertmanager's response to a batch, and returns its record.
+    fn handle_outcomes(
+        &mut self,
+        now: Timestamp,
+        destination: &Destination,
+        outcomes: &[ForwardOutcome],
+        notifies: bool,
+    ) -> Option<Vec<u8>> {
+        let recorded = self.ledger.record_outcomes(destination, outcomes, &self.alerts);
+        self.ledger.follow_outcomes(now, destination, &recorded, &self.alerts);
+
+        // Another tocsin accepts alerts even while the Alertmanagers behind it are down.
+        let accepted = if notifies { self.accepted_pushes(outcomes) } else { Vec::new() };
+        self.backup_on_forward(now, destination, &recorded, &accepted);
+
+        self.report_forwarded(now, destination, &recorded);
+        self.revision += u64::from(!recorded.is_empty());
+        record::outcomes(now, destination, &recorded, &accepted)
+    }
+
+    /// Applies a delivery event, and returns its record.
+    fn handle_delivery(&mut self, now: Timestamp, event: DeliveryEvent) -> Option<Vec<u8>> {
+        if matches!(&event, DeliveryEvent::DirectPath(path) if **path == self.delivery.direct) {
+            return None;
+        }
+
+        self.apply_to_store(now, &event);
+        let entry = self.delivery.handle_recorded(now, event)?;
+        Some(record::delivery(now, &entry))
+    }
+
+    /// Applies a delivery event to everything but local delivery, which must get it next: the
+    /// store, the ledger, the rule engine watchdog and the backup.
     pub(super) fn apply_to_store(&mut self, now: Timestamp, event: &DeliveryEvent) {
-        let reports = &mut self.delivery.outbox.reports;
         match *event {
             DeliveryEvent::Started { stopped_at, .. } => {
+                let reports = &mut self.delivery.outbox.reports;
                 reports.note(now, || Report::Started);
                 if !stopped_at.is_zero() && stopped_at < now {
                     reports.note(now, || Report::Downtime(stopped_at));
                 }
-            }
-            DeliveryEvent::Gap(length) => reports.note(now, || Report::Downtime(now - length)),
-            _ => {}
-        }
 
-        let stop = match *event {
-            DeliveryEvent::Started { stopped_at, .. } => Some(stopped_at),
-            DeliveryEvent::Gap(length) => Some(now - length),
-            _ => None,
-        };
-        if let DeliveryEvent::Started { stopped_at, .. } = *event {
-            self.reset_outcome_counts();
-            if self.old_rules().allow_keeping_repeated_events() {
-                self.ledger.adopt_events(&self.alerts, stopped_at);
-            }
-        }
-        if let Some(stop) = stop {
-            let alerts = self.alerts.iter().map(|stored| &*stored.alert);
-            self.delivery.grace.exclude_timed_out(alerts, stop);
-        }
-
-        match event {
-            DeliveryEvent::Started { .. } | DeliveryEvent::Gap(_) => {
-                self.ledger.forget_resends();
-                self.excuse_resends(Timestamp::MAX);
-                self.rule_engines.forget();
-            }
-            DeliveryEvent::DirectPath(path) => self.track_direct_path(now, path),
-            DeliveryEvent::HasOutcomes(is_on) => self.set_has_outcomes(now, *is_on),
-            DeliveryEvent::Facts(changes) => self.track_facts(now, changes),
-            DeliveryEvent::Overdue(changes) => self.track_overdue(now, changes),
-            DeliveryEvent::Evidence(changes) => self.track_evidence(now, changes),
-            DeliveryEvent::FailingPagers(failing) => {
-                if let Some(fallback) = &mut self.delivery.fallback {
-                    fallback.evidence.failing.clone_from(failing);
+                if self.old_rules().allow_keeping_repeated_events() {
+                    self.ledger.adopt_events(&self.alerts, stopped_at);
                 }
+                self.end_downtime(stopped_at);
+                self.backup_on_startup();
             }
-            DeliveryEvent::TimeoutsConfirmed(ids) => {
-                if let Some(fallback) = &mut self.delivery.fallback {
-                    fallback.timeouts.confirm(now, ids, &self.alerts);
-                }
+            DeliveryEvent::Gap(length) => {
+                self.delivery.outbox.reports.note(now, || Report::Downtime(now - length));
+                self.end_downtime(now - length);
+                self.backup_on_downtime();
             }
             DeliveryEvent::ClockSetBack(by) => {
                 self.rule_engines.forget();
-                self.alerts.set_back(now, *by);
-                self.ledger.set_clock_back(*by);
-                self.awaited.set_clock_back(*by);
-                self.missed.set_clock_back(*by);
+                self.alerts.set_back(now, by);
+                self.ledger.set_clock_back(by);
+                self.backup_on_clock_set_back(by);
+
                 // Otherwise the next startup would see a later time in the journal and assume
                 // another step back.
                 self.swept_at = self.swept_at.min(now);
                 self.polled_at = now;
             }
-            _ => {}
+            _ => self.backup_on_read(now, event),
         }
+    }
+
+    /// Forgets what no longer holds after tocsin has been stopped or suspended since `stopped_at`.
+    fn end_downtime(&mut self, stopped_at: Timestamp) {
+        let alerts = self.alerts.iter().map(|stored| &*stored.alert);
+        self.delivery.grace.exclude_timed_out(alerts, stopped_at);
+        self.ledger.forget_resends();
+        self.rule_engines.forget();
     }
 
     fn silence_handled(
@@ -258,13 +230,13 @@ impl Engine {
         for stored in self.alerts.iter().filter(|stored| stored.outlives_timeout()) {
             self.delivery.inhibitor.update(&plan, stored.id, &stored.as_pushed());
         }
-        self.configure_fallback(now);
+        self.backup_on_plan(now);
     }
 
     /// Returns true if there was a plan.
     pub(super) fn remove_plan(&mut self, now: Timestamp) -> bool {
         let removed = self.delivery.remove_plan();
-        self.configure_fallback(now);
+        self.backup_on_plan(now);
         removed
     }
 }

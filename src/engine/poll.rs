@@ -1,4 +1,4 @@
-//! Fires the engine's timers: sweeps, the fallback, and the groups.
+//! Fires the engine's timers: sweeps, the backup, and the groups.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ impl Engine {
         self.delivery.silences.compare_ahead(&self.alerts, self.polled_at);
         if !self.is_behind() {
             self.delivery.report_acknowledged(self.polled_at);
-            self.review_outcomes_after_silences();
+            self.backup_on_silences_compared();
         }
     }
 
@@ -43,10 +43,9 @@ impl Engine {
         let timeouts = [
             sweep,
             self.delivery.next_timeout(),
-            self.coverage_timeout(),
+            self.next_backup_timer(),
             self.rule_engines.next_check(),
-            self.next_event_review(),
-            self.next_missed_review(),
+            self.next_backup_review(),
         ];
         timeouts.into_iter().flatten().min()
     }
@@ -56,12 +55,9 @@ impl Engine {
     /// A group is postponed if its alerts cannot be compared with all silences within the work
     /// budget. That way no silenced alert is notified, and other work is not blocked.
     pub fn poll(&mut self, now: Timestamp) {
-        while let Some(at) = self.next_event_review().filter(|at| *at <= now) {
-            self.fire_timers(at);
-            self.review_events(at);
-        }
+        self.backup_on_poll_start(now);
         self.fire_timers(now);
-        self.review_missed(now);
+        self.backup_on_poll_end(now);
     }
 
     pub(super) fn fire_timers(&mut self, now: Timestamp) {
@@ -86,10 +82,10 @@ impl Engine {
         self.delivery.silences.budget.end_poll_slice(&slice);
         self.delivery.silences.matches.count_work(&slice);
 
-        // After a crash, the fallback counts only the time for which the journal shows that tocsin
+        // After a crash, the backup counts only the time for which the journal shows that tocsin
         // was running.
         let counts =
-            now.unix_seconds() != self.polled_at.unix_seconds() && self.is_fallback_counting(now);
+            now.unix_seconds() != self.polled_at.unix_seconds() && self.is_backup_counting(now);
         self.finish_poll(now);
         self.record_losses(swept_before, now);
         self.remove_expired(now);
@@ -108,29 +104,25 @@ impl Engine {
         }
     }
 
-    /// The next delivery timer that is due at `now`. First sweeps the store and brings the fallback
+    /// The next delivery timer that is due at `now`. First sweeps the store and brings the backup
     /// up to that time.
     pub(super) fn first_due(&mut self, now: Timestamp) -> Option<Timestamp> {
         loop {
             let due = self.delivery.next_timeout().filter(|due| *due <= now);
-            let coverage = self.coverage_timeout().filter(|at| *at <= due.unwrap_or(now));
-            self.sweep(coverage.or(due)? - Duration::from_nanos(1));
-            let Some(at) = coverage else {
-                self.review_mutes(due?);
+            let backup_due = self.next_backup_timer().filter(|at| *at <= due.unwrap_or(now));
+            self.sweep(backup_due.or(due)? - Duration::from_nanos(1));
+            let Some(at) = backup_due else {
+                self.backup_on_flush_due(due?);
                 return due;
             };
-            self.fire_fallback_timers(at);
+            self.backup_on_timer(at);
         }
-    }
-
-    fn coverage_timeout(&self) -> Option<Timestamp> {
-        self.delivery.fallback.as_ref()?.next_timeout()
     }
 
     pub(super) fn finish_poll(&mut self, now: Timestamp) {
         self.check_rule_engines(now);
         self.sweep(now);
         self.polled_at = now;
-        self.review_outcomes(now);
+        self.backup_on_applied(now);
     }
 }

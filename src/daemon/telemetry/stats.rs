@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::last_delivered::LastDelivered;
-use crate::engine::{
-    AlertState, Engine, LocalDelivery, PipelineCounts, SilenceCounts, StrandedCounts,
-};
+use crate::engine::{AlertState, Engine, PipelineCounts, SilenceCounts, StrandedCounts};
 use crate::model::{Balance, PageOutcome, Timestamp};
 
 /// What the engine task has counted since startup.
@@ -48,7 +46,7 @@ impl EngineStats {
             per_alertname_limit: engine.limits().per_alertname,
             balance,
             counters,
-            delivery: DeliveryStats::collect(engine.delivery(), now),
+            delivery: DeliveryStats::collect(engine, now),
         }
     }
 }
@@ -81,14 +79,15 @@ pub(crate) struct DeliveryStats {
 }
 
 impl DeliveryStats {
-    fn collect(delivery: &LocalDelivery, now: Timestamp) -> Self {
+    fn collect(engine: &Engine, now: Timestamp) -> Self {
+        let delivery = engine.delivery();
         let silences = delivery.silences();
         let mut stats = Self {
             running: delivery.plan().is_some(),
             alerts: delivery.alert_states(now),
             groups: delivery.dispatcher().len(),
             stranded: delivery.stranded_counts(now),
-            outcomes: delivery.outcome_counts(),
+            outcomes: engine.outcome_counts(),
             pipeline: delivery.counts().clone(),
             last_delivered: LastDelivered::new(delivery.plan(), &delivery.counts().integrations),
             silences: silences.counts(now),

@@ -16,6 +16,9 @@
 pub(super) mod confirm;
 pub(super) mod failing;
 pub(super) mod fallback;
+mod hooks;
 pub(super) mod missed;
 pub(super) mod outcome;
 pub(super) mod pagers;
+mod queries;
+pub(super) mod state;

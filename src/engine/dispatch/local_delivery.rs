@@ -16,7 +16,6 @@ use super::nflog::Nflog;
 use super::outbox::Outbox;
 use crate::engine::action::Action;
 use crate::engine::backup::fallback::state::FallbackState;
-use crate::engine::backup::outcome::open::OpenFirings;
 use crate::engine::cluster::Cluster;
 use crate::engine::counts::PipelineCounts;
 use crate::engine::mute::inhibit::Inhibitor;
@@ -42,10 +41,9 @@ pub struct LocalDelivery {
     pub(in crate::engine) silences: Silences,
     pub(in crate::engine) nflog: Nflog,
     pub(in crate::engine) firings: Firings,
-    /// `None` unless tocsin is a fallback.
+    /// Which alerts need the backup, and so pass the pipeline. `None` if there is no backup.
     pub(in crate::engine) fallback: Option<FallbackState>,
-    /// `None` unless tocsin is a sidecar that confirms delivery.
-    pub(in crate::engine) outcomes: Option<OpenFirings>,
+    /// Where the polled Prometheus sends alerts itself. Only the backup writes it.
     pub(in crate::engine) direct: DirectPath,
     pub(in crate::engine) balance: Balance,
     pub(in crate::engine) counts: PipelineCounts,

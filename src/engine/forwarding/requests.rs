@@ -53,7 +53,7 @@ impl Engine {
             |stored: &StoredAlert| fallback.is_some_and(|it| it.evidence.has_ended(stored));
         let (excused, recorded) = self.ledger.skip_direct_resends(to, &self.alerts);
         self.ledger.refill(now, to, refill, grace, &self.alerts, has_ended);
-        self.track_accepted(now, destination, &excused);
+        self.backup_on_skipped_resends(now, destination, &excused);
         self.report_forwarded(now, destination, &recorded);
         self.revision += u64::from(!recorded.is_empty());
         self.unwritten_records.extend(record::outcomes(now, destination, &recorded, &excused));
@@ -89,7 +89,7 @@ impl Engine {
         accepted: bool,
     ) -> bool {
         let has_finished = accepted && self.ledger.finish_timeouts(now, to);
-        self.track_attempt(now, to, accepted) || has_finished
+        self.backup_on_attempt(now, to, accepted) || has_finished
     }
 
     /// Returns true if [`Event::Unreachable`](crate::engine::Event::Unreachable) would change anything.
@@ -102,9 +102,7 @@ impl Engine {
     /// accepted them. With confirmation, tocsin knows which of them need no second page.
     fn events_in_doubt(&self, now: Timestamp, failing: &Destination) -> Vec<AlertSlot> {
         let mut events = self.ledger.timing_out(now, failing, &self.alerts);
-        if self.evidence().is_some() {
-            events.retain(|(_, stored)| self.is_awaited(stored));
-        }
+        events.retain(|(_, stored)| self.may_lack_page(stored));
         events.into_iter().map(|(slot, _)| slot).collect()
     }
 
@@ -127,8 +125,7 @@ impl Engine {
     ) -> bool {
         let changed = self.ledger.set_destinations(now, active, &self.alerts);
         if changed {
-            self.acceptances.retain(active);
-            self.configure_fallback(now);
+            self.backup_on_discovery(now, active);
         }
         changed
     }

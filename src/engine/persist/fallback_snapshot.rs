@@ -1,10 +1,10 @@
-//! The snapshot sections of the fallback's timeouts, overdue alerts, evidence and withheld alerts, and
-//! of the direct path and the open firings. Each is one value, and is absent while that is empty.
+//! The snapshot sections of the backup. Each is one value, and is absent while that is empty.
 
 use serde::Serialize;
 
 use super::codec::{DecodeError, Reader, Writer};
 use crate::engine::backup::outcome::open::OpenFirings;
+use crate::engine::backup::state::Backup;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 
 pub(super) const TIMEOUTS: u8 = 21;
@@ -21,7 +21,10 @@ pub(super) const AWAITED_EVENTS: u8 = 31;
 pub(super) const MISSED_PAGES: u8 = 32;
 pub(super) const LOST_EVENTS: u8 = 33;
 
-pub(super) fn sections(delivery: &LocalDelivery) -> impl Iterator<Item = (u8, Vec<u8>)> {
+pub(super) fn sections(
+    delivery: &LocalDelivery,
+    backup: &Backup,
+) -> impl Iterator<Item = (u8, Vec<u8>)> {
     let sections = delivery.fallback.iter().flat_map(|fallback| {
         [
             section(TIMEOUTS, &fallback.timeouts),
@@ -32,11 +35,13 @@ pub(super) fn sections(delivery: &LocalDelivery) -> impl Iterator<Item = (u8, Ve
             section(AT_PAGERS, &fallback.evidence.at_pagers),
         ]
     });
-    let firings = delivery.outcomes.as_ref().map(OpenFirings::stored);
+    let firings = backup.outcomes.as_ref().map(OpenFirings::stored);
     sections
         .flatten()
         .chain(section(DIRECT_PATH, &delivery.direct))
         .chain(section(OPEN_FIRINGS, &firings))
+        .chain(section(AWAITED_EVENTS, &backup.awaited))
+        .chain(section(MISSED_PAGES, &backup.missed))
 }
 
 pub(super) fn section<T: Serialize + Default + PartialEq>(
@@ -57,11 +62,6 @@ pub(super) fn restore(
     if let Some((_, content)) = sections.iter().find(|(number, _)| *number == DIRECT_PATH) {
         delivery.direct = Reader::new(content).value("direct path")?;
     }
-    if let Some((_, content)) = sections.iter().find(|(number, _)| *number == OPEN_FIRINGS) {
-        delivery.outcomes =
-            Some(OpenFirings::restored(Reader::new(content).value("open firings")?));
-    }
-
     let Some(fallback) = &mut delivery.fallback else { return Ok(delivery) };
     for (number, content) in sections {
         match *number {
@@ -79,4 +79,20 @@ pub(super) fn restore(
         }
     }
     Ok(delivery)
+}
+
+pub(super) fn restore_backup(sections: &[(u8, Vec<u8>)]) -> Result<Backup, DecodeError> {
+    let mut backup = Backup::default();
+    for (number, content) in sections {
+        let mut reader = Reader::new(content);
+        match *number {
+            OPEN_FIRINGS => {
+                backup.outcomes = Some(OpenFirings::restored(reader.value("open firings")?));
+            }
+            AWAITED_EVENTS => backup.awaited = reader.value("awaited events")?,
+            MISSED_PAGES => backup.missed = reader.value("missed pages")?,
+            _ => {}
+        }
+    }
+    Ok(backup)
 }

@@ -14,7 +14,10 @@ use crate::engine::engine::Engine;
 use crate::engine::report::Report;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::{Capacity, HashedAlert};
-use crate::model::{AlertId, ChangeOutcome, DeliveryOutcome, LabelSet, Timestamp};
+use crate::model::{
+    AlertId, ChangeOutcome, DeliveryId, DeliveryOutcome, LabelSet, LogEntry, LogKey, Silence,
+    Timestamp,
+};
 
 /// The result of replaying a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -24,6 +27,16 @@ pub struct Replayed {
     /// The number that referred to unknown alerts or destinations, because a damaged record was
     /// skipped.
     pub skipped: usize,
+}
+
+impl Replayed {
+    fn count(&mut self, is_applied: bool) {
+        if is_applied {
+            self.applied += 1;
+        } else {
+            self.skipped += 1;
+        }
+    }
 }
 
 impl Engine {
@@ -59,11 +72,27 @@ impl Engine {
         }
         self.delivery.dispatcher.scheduler.is_suspended = self.old_rules().suspends_scheduler();
 
-        // As in `handle`, the timers that were due fire before the record is applied.
-        match &decoded {
+        self.replay_timers_before(now, &decoded);
+        let replayed = self.apply_record(now, decoded);
+        self.backup_on_applied(now);
+
+        // These actions were performed before the restart, or are decided again at startup.
+        self.delivery.drop_actions();
+        if !self.old_rules().allow_keeping_events() {
+            self.ledger.forget_events();
+        }
+        Ok(replayed)
+    }
+
+    /// Fires the timers that had fired when the record was written.
+    fn replay_timers_before(&mut self, now: Timestamp, record: &Record) {
+        match record {
             Record::Delivery(DeliveryRecord::Event(event)) => {
-                Self::due_before(now, event).into_iter().for_each(|due| self.replay_poll(due));
+                if let Some(due) = Self::due_before(now, event) {
+                    self.replay_poll(due);
+                }
             }
+            // This group was postponed in the middle of a poll, so only the timers before it fired.
             Record::Delivery(DeliveryRecord::Waits(serial, _)) => {
                 while let Some(due) = self.first_due(now)
                     && self.delivery.next_silence_check(due) != Some(*serial)
@@ -73,84 +102,84 @@ impl Engine {
             }
             _ => self.replay_poll(now),
         }
+    }
 
+    fn apply_record(&mut self, now: Timestamp, record: Record) -> Replayed {
         let mut replayed = Replayed::default();
-        let mut count = |applied: bool| {
-            if applied {
-                replayed.applied += 1;
-            } else {
-                replayed.skipped += 1;
-            }
-        };
-
-        match decoded {
+        match record {
             Record::Alerts { path, entries } => {
                 for entry in entries {
-                    count(self.replay_entry(entry, path.clone(), now));
+                    replayed.count(self.replay_entry(entry, path.clone(), now));
                 }
             }
             Record::Destinations(active) => {
                 self.set_destinations(now, &active);
-                count(true);
+                replayed.count(true);
             }
             Record::Attempted { destination, accepted } => {
-                count(self.note_attempt(now, &destination, accepted))
+                replayed.count(self.note_attempt(now, &destination, accepted));
             }
-            Record::Restarted(destination) => count(self.ledger.lose_events(&destination)),
-            Record::Unreachable(destination) => count(self.note_unreachable(now, &destination)),
-            Record::Delivery(DeliveryRecord::Awaited(steps)) => {
-                self.apply_event_steps(now, &steps);
-                count(true);
-            }
-            Record::Delivery(DeliveryRecord::Missed(queues)) => {
-                self.missed.queues = queues;
-                count(true);
+            Record::Restarted(destination) => replayed.count(self.ledger.lose_events(&destination)),
+            Record::Unreachable(destination) => {
+                replayed.count(self.note_unreachable(now, &destination));
             }
             Record::Rejected { destination, id, reason } => {
-                count(self.reject(now, &destination, id, &reason));
+                replayed.count(self.reject(now, &destination, id, &reason));
             }
             Record::Outcomes { destination, recorded, accepted } => {
-                for recorded in &recorded {
-                    count(self.ledger.record_outcome(&destination, recorded, &self.alerts));
+                for outcome in &recorded {
+                    replayed.count(self.ledger.record_outcome(&destination, outcome, &self.alerts));
                 }
                 self.ledger.follow_outcomes(now, &destination, &recorded, &self.alerts);
                 self.ledger.replay_skips(&destination, &accepted, &self.alerts);
-                self.track_accepted(now, &destination, &accepted);
-                self.note_accepted(now, &recorded);
+                self.backup_on_forward(now, &destination, &recorded, &accepted);
                 self.report_forwarded(now, &destination, &recorded);
             }
-            Record::Delivery(DeliveryRecord::Plan(definition)) if definition.is_empty() => {
-                count(self.remove_plan(now));
-            }
-            Record::Delivery(DeliveryRecord::Plan(definition)) => {
-                // A plan that this version cannot read is skipped. Startup applies the current one.
-                let plan = Plan::decode(&definition)
-                    .ok()
-                    .and_then(|definition| Plan::new(definition).ok());
-                count(plan.is_some());
-                if let Some(plan) = plan {
-                    self.apply_stored_plan(now, Arc::new(plan));
-                }
-            }
-            Record::Delivery(DeliveryRecord::Event(event)) => {
-                self.apply_to_store(now, &event);
-                count(self.delivery.replay(now, DeliveryRecord::Event(event)));
-            }
-            Record::Delivery(mut decoded) => {
-                if self.old_rules().orders_requests_differently() {
-                    v5::match_request(&mut self.delivery, &mut decoded);
-                }
-                count(self.delivery.replay(now, decoded));
-            }
+            Record::Delivery(record) => replayed.count(self.apply_delivery_record(now, record)),
+        }
+        replayed
+    }
+
+    /// Returns false if the record had no effect.
+    fn apply_delivery_record(&mut self, now: Timestamp, mut record: DeliveryRecord) -> bool {
+        if self.old_rules().orders_requests_differently() {
+            v5::match_request(&mut self.delivery, &mut record);
         }
 
-        self.review_outcomes(now);
-        // These actions were performed before the restart, or are decided again at startup.
-        self.delivery.drop_actions();
-        if !self.old_rules().allow_keeping_events() {
-            self.ledger.forget_events();
+        match record {
+            DeliveryRecord::Plan(definition) => self.replay_plan(now, &definition),
+            DeliveryRecord::Awaited(steps) => {
+                self.backup_on_replayed_review(now, &steps);
+                true
+            }
+            DeliveryRecord::Missed(queues) => {
+                self.backup_on_replayed_misses(queues);
+                true
+            }
+            DeliveryRecord::Event(event) => {
+                self.apply_to_store(now, &event);
+                self.delivery.handle(now, event)
+            }
+            DeliveryRecord::Silences(versions) => self.delivery.replay_silences(now, versions),
+            DeliveryRecord::Delivered(id, has_new_data, key, entry) => {
+                self.delivery.replay_delivered(now, id, has_new_data, key, entry);
+                true
+            }
+            DeliveryRecord::Polled => true,
+            DeliveryRecord::Waits(serial, until) => self.delivery.wait(serial, until),
         }
-        Ok(replayed)
+    }
+
+    fn replay_plan(&mut self, now: Timestamp, encoded: &[u8]) -> bool {
+        if encoded.is_empty() {
+            return self.remove_plan(now);
+        }
+
+        // A plan that this version cannot read is skipped. Startup applies the current one.
+        let Ok(definition) = Plan::decode(encoded) else { return false };
+        let Ok(plan) = Plan::new(definition) else { return false };
+        self.apply_stored_plan(now, Arc::new(plan));
+        true
     }
 
     pub(super) fn apply_stored_plan(&mut self, now: Timestamp, plan: Arc<Plan>) {
@@ -203,33 +232,32 @@ impl Engine {
 }
 
 impl LocalDelivery {
-    /// Applies a record. Returns false if it had no effect.
-    pub(in crate::engine) fn replay(&mut self, now: Timestamp, record: DeliveryRecord) -> bool {
-        match record {
-            // The engine applies these itself, because they need the store.
-            DeliveryRecord::Plan(_) | DeliveryRecord::Awaited(_) | DeliveryRecord::Missed(_) => {
-                false
-            }
-            DeliveryRecord::Silences(versions) => {
-                versions.into_iter().fold(false, |changed, (silence, expires_at)| {
-                    self.outbox.reports.note(now, || Report::Silence(Arc::new(silence.clone())));
-                    self.check_after(&silence, now);
-                    self.silences.merge(silence, expires_at, now) | changed
-                })
-            }
-            DeliveryRecord::Delivered(delivery, changed, key, entry) => {
-                if self.key_of(delivery).as_ref() == Some(&key) {
-                    let data = entry.receiver_data.clone().filter(|_| changed);
-                    self.finished(now, delivery, DeliveryOutcome::Delivered(data));
-                }
-                // Log the notification even if the records of its flush were lost, so that it is
-                // not repeated.
-                self.nflog.merge(key, entry, now);
-                true
-            }
-            DeliveryRecord::Event(event) => self.handle(now, event),
-            DeliveryRecord::Polled => true,
-            DeliveryRecord::Waits(serial, until) => self.wait(serial, until),
+    /// Returns true if any of the versions was new.
+    fn replay_silences(&mut self, now: Timestamp, versions: Vec<(Silence, Timestamp)>) -> bool {
+        let mut changed = false;
+        for (silence, expires_at) in versions {
+            self.outbox.reports.note(now, || Report::Silence(Arc::new(silence.clone())));
+            self.check_after(&silence, now);
+            changed |= self.silences.merge(silence, expires_at, now);
         }
+        changed
+    }
+
+    fn replay_delivered(
+        &mut self,
+        now: Timestamp,
+        id: DeliveryId,
+        has_new_data: bool,
+        key: LogKey,
+        entry: LogEntry,
+    ) {
+        if self.key_of(id).as_ref() == Some(&key) {
+            let data = entry.receiver_data.clone().filter(|_| has_new_data);
+            self.finished(now, id, DeliveryOutcome::Delivered(data));
+        }
+
+        // Log the notification even if the records of its flush were lost, so that it is not
+        // repeated.
+        self.nflog.merge(key, entry, now);
     }
 }

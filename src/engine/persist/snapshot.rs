@@ -100,7 +100,7 @@ pub struct Snapshot {
 
 impl Snapshot {
     pub(in crate::engine) fn of(engine: &Engine) -> Self {
-        let Engine { alerts, ledger, delivery, .. } = engine;
+        let Engine { alerts, ledger, backup, delivery, .. } = engine;
         let stored = alerts.slots().map(|(slot, stored)| {
             let flags =
                 ledger.destinations().iter().map(|state| state.progress(slot).durable()).collect();
@@ -112,9 +112,7 @@ impl Snapshot {
         });
 
         let mut sections = delivery_snapshot::sections(delivery);
-        sections.extend(fallback_snapshot::sections(delivery));
-        sections.extend(fallback_snapshot::section(AWAITED_EVENTS, &engine.awaited));
-        sections.extend(fallback_snapshot::section(MISSED_PAGES, &engine.missed));
+        sections.extend(fallback_snapshot::sections(delivery, backup));
         sections.extend(fallback_snapshot::section(LOST_EVENTS, &ledger.lost_events));
 
         Self {
@@ -347,21 +345,15 @@ impl Snapshot {
             alertname_limit: count_alertnames(&limits, &alerts),
             ledger: Ledger::restore(destinations, self.gone, self.rejected),
             delivery: fallback_snapshot::restore(delivery, &self.delivery)?,
+            backup: fallback_snapshot::restore_backup(&self.delivery)?,
             alerts,
             ..Engine::new(limits)
         };
-        engine.compile_copied_rules();
 
-        if let Some((_, content)) = self.delivery.iter().find(|(it, _)| *it == AWAITED_EVENTS) {
-            engine.awaited = Reader::new(content).value("awaited events")?;
-        }
-        if let Some((_, content)) = self.delivery.iter().find(|(it, _)| *it == MISSED_PAGES) {
-            engine.missed = Reader::new(content).value("missed pages")?;
-        }
         if let Some((_, content)) = self.delivery.iter().find(|(it, _)| *it == LOST_EVENTS) {
             engine.ledger.lost_events = Reader::new(content).value("lost events")?;
         }
-        engine.restore_backup_only();
+        engine.backup_on_restore();
         if self.version <= v9::VERSION {
             v9::upgrade(&mut engine);
         }

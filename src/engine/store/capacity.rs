@@ -15,7 +15,7 @@ impl Engine {
         let dispatcher = &self.delivery.dispatcher;
         self.alerts.bytes()
             + (dispatcher.len() + dispatcher.waiting.len()) * GROUP_BYTES
-            + self.alerts.len() * self.acceptances.entries() * CONFIRMATION_BYTES
+            + self.alerts.len() * self.confirmed_entries() * CONFIRMATION_BYTES
     }
 
     /// What the limits leave for the alerts themselves.

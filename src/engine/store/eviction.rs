@@ -93,12 +93,10 @@ impl Engine {
         outcome: ChangeOutcome,
     ) -> bool {
         let Some(slot) = self.alerts.slot_of_id(id) else { return false };
-        self.close_firings(now, id);
+        self.backup_on_eviction(now, id, slot);
         if let Some(stored) = self.alerts.at(slot) {
             self.delivery.evict(now, id, &stored.alert.labels, outcome);
         }
-        self.forget_source(slot);
-        self.awaited.0.remove(&id);
         self.ledger.release(now, slot, outcome, &self.alerts);
         self.alerts.remove(slot);
         true
@@ -119,8 +117,7 @@ impl Engine {
         self.report_timed_out(due);
         self.swept_at = due;
         self.ledger.expire(&self.alerts, self.limits.end_expiry, self.delivery.grace, due);
-        self.sweep_timed_out(due);
-        self.review_all_outcomes();
+        self.backup_on_sweep(due);
         self.alertname_limit.sweep(&self.alerts);
     }
 

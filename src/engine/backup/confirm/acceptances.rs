@@ -23,7 +23,7 @@ pub(in crate::engine) struct Acceptances {
     /// The Alertmanagers whose last request failed.
     failing: BTreeSet<Destination>,
     /// When an Alertmanager last accepted a request after a failed one.
-    pub(super) returned_at: Timestamp,
+    pub(in crate::engine::backup) returned_at: Timestamp,
 }
 
 #[derive(Debug)]
@@ -45,7 +45,7 @@ impl EntryAcceptances {
 
 impl Acceptances {
     /// Tracks these entries, and forgets the others.
-    pub(super) fn track(&mut self, entries: &[EntryDefinition]) {
+    pub(in crate::engine::backup) fn track(&mut self, entries: &[EntryDefinition]) {
         let mut old = std::mem::take(&mut self.entries);
         // The config loader has compiled the same rules.
         for rules in entries.iter().filter_map(|entry| entry.compile().ok()) {

@@ -8,13 +8,13 @@ use std::sync::Arc;
 
 use super::acceptances::EntryAcceptances;
 use crate::engine::backup::failing::summary::FailingPagers;
-use crate::engine::backup::fallback::overdue::{EntryHash, OverdueChanges};
+use crate::engine::backup::fallback::overdue::EntryHash;
 use crate::engine::backup::fallback::stored_evidence::{AtPager, LastSeen, StaleEntryGuard};
 use crate::engine::backup::outcome::open::{FiringKey, OpenFiring};
 use crate::engine::backup::pagers::copies::Copies;
 use crate::engine::backup::pagers::paging::{Pages, Paging};
 use crate::engine::engine::Engine;
-use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
+use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
 use crate::engine::store::alerts::StoredAlert;
 use crate::model::{Alert, AlertId, Change, LabelSet, Sequence, Timestamp};
 
@@ -93,14 +93,8 @@ impl ForwardedAlert {
 }
 
 impl Engine {
-    /// Records acceptances by the Alertmanagers of these entries, for [`Self::forwarded`].
-    pub fn track_acceptances(&mut self, entries: &[EntryDefinition]) {
-        self.acceptances.track(entries);
-    }
-
-    #[must_use]
-    pub fn forwarded(&self, now: Timestamp) -> Forwarded {
-        let entries = self.acceptances.entries.values();
+    pub(in crate::engine::backup) fn collect_forwarded(&self, now: Timestamp) -> Forwarded {
+        let entries = self.backup.acceptances.entries.values();
         Forwarded {
             open: self.open_firings(),
             running_since: self.delivery.grace.started_at,
@@ -112,7 +106,7 @@ impl Engine {
     }
 
     fn open_firings(&self) -> Vec<(FiringKey, OpenFiring, LabelSet)> {
-        let Some(open) = &self.delivery.outcomes else { return Vec::new() };
+        let Some(open) = &self.backup.outcomes else { return Vec::new() };
         let mut all = Vec::with_capacity(open.all.len());
         for (key, firing) in &open.all {
             if let Some(stored) = self.alerts.get_by_id(key.alert()) {
@@ -122,19 +116,18 @@ impl Engine {
         all
     }
 
-    /// Returns true if, since the read `at` this time, an Alertmanager has returned or has accepted
-    /// a new alert that pages.
-    ///
-    /// A success outweighs a failure in the same read of the counters. A read before the new
-    /// alert's flush keeps an earlier success apart from that flush's failure.
-    #[must_use]
-    pub fn needs_read(&self, at: Timestamp, paging: &Paging) -> bool {
-        if self.acceptances.returned_at > at {
-            return true;
-        }
-
+    /// Returns true if an Alertmanager has accepted a new firing that pages, later than `at`.
+    pub(in crate::engine::backup) fn has_accepted_page_since(
+        &self,
+        at: Timestamp,
+        paging: &Paging,
+    ) -> bool {
         let new = self.alerts.slots().filter(|(slot, stored)| {
-            self.acceptances.entries.values().any(|it| it.accepted_at(*slot, stored) > Some(at))
+            self.backup
+                .acceptances
+                .entries
+                .values()
+                .any(|it| it.accepted_at(*slot, stored) > Some(at))
         });
         new.take(MAX_ROUTED).any(|(_, stored)| paging.of(&stored.alert.labels) == Pages::Routed)
     }
@@ -148,13 +141,7 @@ impl Engine {
             && !fallback.timeouts.is_unconfirmed(stored.id, &stored.alert, now)
     }
 
-    /// The change that ends what an earlier run with `--delivery.confirm` found overdue.
-    #[must_use]
-    pub fn forget_overdue(&self) -> Option<OverdueChanges> {
-        OverdueChanges { removed: self.overdue().collect(), ..Default::default() }.into_option()
-    }
-
-    fn overdue(&self) -> impl Iterator<Item = (AlertId, EntryHash)> {
+    pub(in crate::engine::backup) fn overdue(&self) -> impl Iterator<Item = (AlertId, EntryHash)> {
         self.delivery.fallback.iter().flat_map(|fallback| fallback.overdue.iter())
     }
 

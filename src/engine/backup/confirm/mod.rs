@@ -49,7 +49,7 @@ mod entry;
 mod expectation;
 mod facts;
 mod firing;
-mod forwarded;
+pub(super) mod forwarded;
 mod groups;
 mod last_seen;
 mod listing;

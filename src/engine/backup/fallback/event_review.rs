@@ -14,9 +14,7 @@ use crate::engine::engine::Engine;
 use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record;
 use crate::engine::store::alerts::{AlertSlot, StoredAlert};
-use crate::model::{
-    AlertId, FiringFacts, PageEvidence, PageRoute, PageStage, PagerFacts, Timestamp,
-};
+use crate::model::{AlertId, PageEvidence, PageRoute, PageStage, PagerFacts, Timestamp};
 
 const REVIEW_INTERVAL: Duration = Duration::from_secs(5);
 /// From the event's last push.
@@ -24,12 +22,12 @@ const MAX_WAIT: Duration = Duration::from_hours(24);
 
 impl Engine {
     /// Returns true if the event's page is due, and nothing shows that it has arrived.
-    pub(in crate::engine) fn is_awaited(&self, stored: &StoredAlert) -> bool {
-        self.awaited.0.get(&stored.id) == Some(&EventPage::Due) && self.needs_page(stored)
+    pub(in crate::engine::backup) fn is_awaited(&self, stored: &StoredAlert) -> bool {
+        self.backup.awaited.0.get(&stored.id) == Some(&EventPage::Due) && self.needs_page(stored)
     }
 
-    pub(in crate::engine) fn next_event_review(&self) -> Option<Timestamp> {
-        if self.awaited.0.is_empty() {
+    pub(in crate::engine::backup) fn next_event_review(&self) -> Option<Timestamp> {
+        if self.backup.awaited.0.is_empty() {
             return None;
         }
         let second = self.polled_at.max(self.delivery.grace.started_at).unix_seconds();
@@ -37,9 +35,9 @@ impl Engine {
         Some(Timestamp::from_unix(last, 0) + REVIEW_INTERVAL)
     }
 
-    pub(in crate::engine) fn review_events(&mut self, now: Timestamp) {
+    pub(in crate::engine::backup) fn review_events(&mut self, now: Timestamp) {
         let mut steps = Vec::new();
-        for (id, page) in self.awaited.0.clone() {
+        for (id, page) in self.backup.awaited.0.clone() {
             let Some(stored) = self.alerts.get_by_id(id).cloned() else { continue };
             let step = self.review_event(&stored, page, now);
             if step != EventStep::Advance(page) {
@@ -117,13 +115,9 @@ impl Engine {
         }
     }
 
-    fn facts_of(&self, stored: &StoredAlert) -> Option<&FiringFacts> {
-        Some(self.delivery.outcomes.as_ref()?.latest(stored.id)?)
-    }
-
     /// Of its fastest pager. While that is unknown, the backup's timers stand in.
     fn timers_of(&self, stored: &StoredAlert) -> RouteTimers {
-        let pagers = self.facts_of(stored).into_iter().flat_map(|facts| &facts.pagers);
+        let pagers = self.backup.facts(stored.id).into_iter().flat_map(|facts| &facts.pagers);
         if let Some(at) = pagers.min_by_key(|at| at.group_wait) {
             return RouteTimers { group_wait: at.group_wait, group_interval: at.group_interval };
         }
@@ -143,6 +137,7 @@ impl Engine {
         };
         is_silenced
             || self
+                .backup
                 .copied_rules
                 .as_mut()
                 .is_some_and(|it| it.mute(labels, &self.alerts, grace, at).is_some())
@@ -151,18 +146,19 @@ impl Engine {
     /// Returns true if the event is muted at its timeout, and nothing has failed. It has then joined a
     /// group whose next flush came after the mute began, or tocsin cannot see its inhibitor.
     fn is_explained_by_mute(&mut self, stored: &StoredAlert) -> bool {
-        let (Some(facts), Some(fallback)) = (self.facts_of(stored), &self.delivery.fallback) else {
+        let (Some(facts), Some(fallback)) = (self.backup.facts(stored.id), &self.delivery.fallback)
+        else {
             return false;
         };
         let has_failed = facts.pagers.iter().any(|at| at.obstacle.is_some())
-            || self.acceptances.are_all_failing(&self.ledger);
+            || self.backup.acceptances.are_all_failing(&self.ledger);
         let is_listed_as_muted = fallback.evidence.last_seen(stored.id) == Some(LastSeen::Muted);
         !has_failed && (is_listed_as_muted || self.is_muted_at(stored, stored.valid_until()))
     }
 
     /// Returns true if the event should page, and is neither Paged nor Probably paged.
     fn needs_page(&self, stored: &StoredAlert) -> bool {
-        let Some(facts) = self.facts_of(stored) else { return self.may_be_unsent(stored) };
+        let Some(facts) = self.backup.facts(stored.id) else { return self.may_be_unsent(stored) };
         match facts.route {
             PageRoute::Pending | PageRoute::Unknown => self.may_be_unsent(stored),
             PageRoute::NoOne(_)
@@ -189,7 +185,7 @@ impl Engine {
             || self.alerts.slot_of_id(stored.id).is_some_and(|slot| self.ledger.keeps(slot))
     }
 
-    pub(in crate::engine) fn apply_event_steps(
+    pub(in crate::engine::backup) fn apply_event_steps(
         &mut self,
         now: Timestamp,
         steps: &[(AlertId, EventStep)],
@@ -210,8 +206,8 @@ impl Engine {
             };
 
             match page {
-                Some(page) => self.awaited.0.insert(id, page),
-                None => self.awaited.0.remove(&id),
+                Some(page) => self.backup.awaited.0.insert(id, page),
+                None => self.backup.awaited.0.remove(&id),
             };
             if stored.is_open_ended() && ends_at.max(stored.valid_until()) != old_end {
                 self.move_end(now, slot, ends_at);

@@ -10,13 +10,17 @@ use crate::model::Timestamp;
 
 impl Engine {
     /// `None` unless tocsin is a fallback that confirms.
-    pub(in crate::engine) fn evidence(&self) -> Option<&StoredEvidence> {
+    pub(in crate::engine::backup) fn evidence(&self) -> Option<&StoredEvidence> {
         let policy = self.delivery.plan.as_ref()?.fallback.as_ref()?;
         let fallback = self.delivery.fallback.as_ref()?;
         if policy.confirms { Some(&fallback.evidence) } else { None }
     }
 
-    pub(in crate::engine) fn track_evidence(&mut self, now: Timestamp, changes: &EvidenceChanges) {
+    pub(in crate::engine::backup) fn track_evidence(
+        &mut self,
+        now: Timestamp,
+        changes: &EvidenceChanges,
+    ) {
         let Some(fallback) = &mut self.delivery.fallback else { return };
         fallback.evidence.update_stale_guard(changes);
         let mut slots = Vec::new();
@@ -41,20 +45,20 @@ impl Engine {
     }
 
     /// Derives what pages. Call this after the plan or the copies have changed.
-    pub(in crate::engine) fn compile_copied_rules(&mut self) {
-        self.copied_rules = None;
+    pub(in crate::engine::backup) fn compile_copied_rules(&mut self) {
+        self.backup.copied_rules = None;
         let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
         if let (Some(policy), Some(fallback)) = (policy, &self.delivery.fallback)
             && let Some(flags) = &policy.paging
         {
             let paging = Paging::new(flags.clone(), &policy.entries, &fallback.evidence.copies);
-            self.copied_rules = Some(CopiedRules { paging, mutes: None });
+            self.backup.copied_rules = Some(CopiedRules { paging, mutes: None });
         }
     }
 
     /// A stored alert has a new state, and may inhibit others under the copied rules.
-    pub(in crate::engine) fn update_source(&mut self, slot: AlertSlot) {
-        if let Some(CopiedRules { paging, mutes: Some(mutes) }) = &mut self.copied_rules
+    pub(in crate::engine::backup) fn update_source(&mut self, slot: AlertSlot) {
+        if let Some(CopiedRules { paging, mutes: Some(mutes) }) = &mut self.backup.copied_rules
             && let Some(stored) = self.alerts.at(slot)
         {
             mutes.update(paging, stored);
@@ -62,8 +66,8 @@ impl Engine {
     }
 
     /// An alert is about to leave the store.
-    pub(in crate::engine) fn forget_source(&mut self, slot: AlertSlot) {
-        if let Some(CopiedRules { paging, mutes: Some(mutes) }) = &mut self.copied_rules
+    pub(in crate::engine::backup) fn forget_source(&mut self, slot: AlertSlot) {
+        if let Some(CopiedRules { paging, mutes: Some(mutes) }) = &mut self.backup.copied_rules
             && let Some(stored) = self.alerts.at(slot)
         {
             mutes.forget(paging, stored.id, &stored.alert.labels);
@@ -72,8 +76,8 @@ impl Engine {
 
     /// Applies the copied mutes to the group that is about to flush, as Alertmanager would. A
     /// source or a time interval may have begun or ended since the last push of its alerts.
-    pub(in crate::engine) fn review_mutes(&mut self, now: Timestamp) {
-        let (Some(_), Some(fallback)) = (&self.copied_rules, &self.delivery.fallback) else {
+    pub(in crate::engine::backup) fn review_mutes(&mut self, now: Timestamp) {
+        let (Some(_), Some(fallback)) = (&self.backup.copied_rules, &self.delivery.fallback) else {
             return;
         };
         if fallback.is_all_left_to_alertmanager() {
@@ -86,23 +90,5 @@ impl Engine {
         });
         let slots: Vec<AlertSlot> = ids.filter_map(|id| self.alerts.slot_of_id(id)).collect();
         self.decide(now, slots);
-    }
-
-    /// Returns true if a log may show that an alert has ended, and so keep it from an Alertmanager
-    /// that is about to be sent all firing alerts.
-    #[must_use]
-    pub fn needs_logs_before_refill(&self, now: Timestamp) -> bool {
-        let Some(fallback) = &self.delivery.fallback else { return false };
-        let is_direct = |stored| {
-            let mut all = self.ledger.destinations().iter();
-            all.all(|state| self.delivery.direct.carries(stored, &state.destination))
-        };
-        self.evidence().is_some()
-            && self.alerts.iter().any(|stored| {
-                stored.is_firing_at(now)
-                    && stored.alert.updated_at >= self.delivery.grace.started_at
-                    && fallback.unaccepted_push(stored.id).is_none()
-                    && !is_direct(stored)
-            })
     }
 }

@@ -22,7 +22,7 @@ const MAX_REPORT_AGE: Duration = Duration::from_secs(10);
 impl Engine {
     /// Annotates the stranded alerts, or all alerts of a resolve, and starts no event after its
     /// arrival. The stored alerts do not change.
-    pub(in crate::engine) fn add_fallback_reasons(&self, notification: &mut Notification) {
+    pub(in crate::engine::backup) fn add_fallback_reasons(&self, notification: &mut Notification) {
         let is_resolve = notification.alerts.iter().all(|alert| notification.is_resolved(alert));
         let is_about_misses = PagesMissed::of(&notification.group_labels).is_some();
         let mut status = if is_about_misses {
@@ -64,7 +64,10 @@ impl Engine {
     }
 
     /// Gives the reports of starting requests the reasons that their messages get.
-    pub(in crate::engine) fn report_fallback_reasons(&self, reports: &mut [(Timestamp, Report)]) {
+    pub(in crate::engine::backup) fn report_fallback_reasons(
+        &self,
+        reports: &mut [(Timestamp, Report)],
+    ) {
         for (at, report) in reports {
             if let Report::Notify { request, answer: RequestStatus::InFlight } = report
                 && request.fallback
@@ -89,13 +92,17 @@ impl Engine {
     fn fallback_reason(&self, alert: &Alert) -> Option<String> {
         let id = self.alerts.get(&alert.labels)?.id;
         self.delivery.fallback.as_ref().filter(|it| it.needs_backup(id))?;
-        let facts = self.delivery.outcomes.as_ref().and_then(|open| open.latest(id));
+        let facts = self.backup.outcomes.as_ref().and_then(|open| open.latest(id));
         let facts = facts.cloned().unwrap_or_default();
         Some(facts.reason_on_page(&self.backup_cause(id, &facts)))
     }
 
     /// Why an alert is stranded.
-    pub(in crate::engine) fn backup_cause(&self, id: AlertId, facts: &FiringFacts) -> BackupCause {
+    pub(in crate::engine::backup) fn backup_cause(
+        &self,
+        id: AlertId,
+        facts: &FiringFacts,
+    ) -> BackupCause {
         let fallback = self.delivery.fallback.as_ref();
         if fallback.is_some_and(|it| it.backup_only.contains(&id)) {
             BackupCause::Recorded("A page was or may have been missed".into())
@@ -111,7 +118,7 @@ impl Engine {
     /// Says whether the Alertmanagers could page if these alerts fired again.
     fn status_after(&self, alerts: &[Arc<Alert>]) -> Option<String> {
         self.delivery.fallback.as_ref()?;
-        let has_no_pager = self.copied_rules.as_ref().is_some_and(|copied_rules| {
+        let has_no_pager = self.backup.copied_rules.as_ref().is_some_and(|copied_rules| {
             let paging = &copied_rules.paging;
             paging.matches_nothing()
                 || alerts.iter().any(|alert| {
@@ -129,15 +136,8 @@ impl Engine {
         Some(self.fallback_status().unwrap_or_else(|| otherwise.to_owned()))
     }
 
-    /// Describes an outage of the Alertmanagers, or else their failing pagers.
-    #[must_use]
-    pub fn fallback_status(&self) -> Option<String> {
-        self.outage().map(|cause| cause.words()).or_else(|| self.pager_status())
-    }
-
     /// Names the failing pagers, or else those that may be failing.
-    #[must_use]
-    pub fn pager_status(&self) -> Option<String> {
+    pub(in crate::engine::backup) fn pager_status(&self) -> Option<String> {
         let fallback = self.delivery.fallback.as_ref()?;
         let all = fallback.evidence.failing.values().flatten();
         let failing =
@@ -154,20 +154,14 @@ impl Engine {
         }
     }
 
-    /// Counts the alerts that have timed out, and whose fallback incidents stay open.
-    #[must_use]
-    pub fn held_resolves(&self) -> usize {
-        self.delivery.held_alerts(self.polled_at).len()
-    }
-
     /// Set if every Alertmanager is down.
-    fn outage(&self) -> Option<BackupCause> {
+    pub(in crate::engine::backup) fn outage(&self) -> Option<BackupCause> {
         let policy = self.delivery.plan.as_ref()?.fallback.as_ref()?;
-        let is_down = match self.last_accepted_at {
+        let is_down = match self.backup.last_accepted_at {
             Some(since) => self.polled_at.since(since) >= policy.after,
             None => !self.delivery.fallback.as_ref()?.is_up_outside(&[]),
         };
-        is_down.then_some(BackupCause::Outage { since: self.last_accepted_at })
+        is_down.then_some(BackupCause::Outage { since: self.backup.last_accepted_at })
     }
 }
 

@@ -111,7 +111,7 @@ impl FallbackState {
     }
 
     /// When the oldest push that no Alertmanager has accepted becomes too old, if there is one.
-    pub(super) fn unaccepted_push(&self, id: AlertId) -> Option<Timestamp> {
+    pub(in crate::engine::backup) fn unaccepted_push(&self, id: AlertId) -> Option<Timestamp> {
         if self.withheld.abandoned.contains(&id) {
             return None;
         }
@@ -343,7 +343,11 @@ impl FallbackState {
 
     /// Returns true if a timer has run for longer than a healthy Alertmanager takes. The journal
     /// must then show that tocsin is running, or a crash loop would stop the timer.
-    pub(super) fn is_counting(&self, now: Timestamp, policy: &FallbackPolicy) -> bool {
+    pub(in crate::engine::backup) fn is_counting(
+        &self,
+        now: Timestamp,
+        policy: &FallbackPolicy,
+    ) -> bool {
         let push = self.deadlines.first().map(|(deadline, _)| *deadline);
         let probes = self.alertmanagers.iter().filter_map(|health| health.down_at);
         let mut deadlines = probes.map(|at| at + probe_interval(policy.after)).chain(push);

@@ -11,19 +11,19 @@ use super::withheld::Withheld;
 use crate::engine::engine::Engine;
 use crate::engine::store::alerts::{AlertSlot, Origin, PutResult};
 use crate::engine::store::direct_path::DirectPath;
-use crate::model::{AlertId, Change, ChangeOutcome, Destination, ForwardOutcome, Timestamp};
+use crate::model::{AlertId, Change, Destination, Timestamp};
 
 impl Engine {
     /// Starts, updates or stops the fallback after the delivery configuration or the list of
     /// Alertmanagers has changed.
-    pub(in crate::engine) fn configure_fallback(&mut self, now: Timestamp) {
+    pub(in crate::engine::backup) fn configure_fallback(&mut self, now: Timestamp) {
         let Some(policy) = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref())
         else {
             let held_until =
                 self.delivery.fallback.take().and_then(|fallback| fallback.held_until());
             held_until.into_iter().for_each(|until| self.delivery.flush_held(until, now));
             self.ledger.forget_unaccepted();
-            self.copied_rules = None;
+            self.backup.copied_rules = None;
             return;
         };
         let fallback = self.delivery.fallback.get_or_insert_with(|| FallbackState::new(now));
@@ -38,7 +38,7 @@ impl Engine {
     }
 
     /// Derives what a snapshot leaves out.
-    pub(in crate::engine) fn restore_backup_only(&mut self) {
+    pub(in crate::engine::backup) fn restore_backup_only(&mut self) {
         let Some(fallback) = &mut self.delivery.fallback else { return };
         for stored in self.alerts.iter() {
             if (stored.origin, stored.phase) == (Origin::Backup, Change::Firing) {
@@ -47,8 +47,26 @@ impl Engine {
         }
     }
 
+    /// Records what a fallback needs to know when the alert times out.
+    pub(in crate::engine::backup) fn watch_timeout(&mut self, now: Timestamp, put: &PutResult) {
+        let old_rules = self.old_rules();
+        let Some(fallback) = &mut self.delivery.fallback else { return };
+        let Some(stored) = self.alerts.at(put.slot) else { return };
+
+        fallback.timeouts.record_push(now, stored, put.change, &self.alerts);
+        if stored.is_event() && old_rules.allow_trusting_event_timeouts() {
+            fallback.timeouts.record_event(stored);
+        }
+        self.backup.awaited.record_push(stored);
+    }
+
     /// An alert was pushed.
-    pub(in crate::engine) fn track_push(&mut self, now: Timestamp, id: AlertId, put: &PutResult) {
+    pub(in crate::engine::backup) fn track_push(
+        &mut self,
+        now: Timestamp,
+        id: AlertId,
+        put: &PutResult,
+    ) {
         let (Some(plan), Some(fallback)) = (&self.delivery.plan, &mut self.delivery.fallback)
         else {
             return;
@@ -98,24 +116,9 @@ impl Engine {
         self.decide(now, [put.slot]);
     }
 
-    /// Returns the alerts of which an Alertmanager has accepted the latest push, if there is a
-    /// fallback.
-    pub(in crate::engine) fn accepted_pushes(&self, outcomes: &[ForwardOutcome]) -> Vec<AlertId> {
-        // A resend that arrived while the request was in flight says nothing new; a change does.
-        let is_accepted = |reported: &&ForwardOutcome| {
-            reported.outcome == ChangeOutcome::Delivered
-                && self
-                    .alerts
-                    .get_by_id(reported.id)
-                    .is_some_and(|stored| reported.sequence >= stored.changed)
-        };
-        let outcomes = self.delivery.fallback.iter().flat_map(|_| outcomes);
-        outcomes.filter(is_accepted).map(|reported| reported.id).collect()
-    }
-
     /// An Alertmanager has accepted the latest push of these alerts, or tocsin has kept it from a
     /// restarted one.
-    pub(in crate::engine) fn track_accepted(
+    pub(in crate::engine::backup) fn track_accepted(
         &mut self,
         now: Timestamp,
         by: &Destination,
@@ -151,19 +154,27 @@ impl Engine {
 
     /// The entries whose acceptance does not cover an alert.
     fn bystanders(&self, slot: AlertSlot) -> Vec<EntryHash> {
-        match (&self.copied_rules, self.alerts.at(slot)) {
+        match (&self.backup.copied_rules, self.alerts.at(slot)) {
             (Some(copied_rules), Some(stored)) => copied_rules.bystanders(&stored.alert.labels),
             _ => Vec::new(),
         }
     }
 
-    pub(in crate::engine) fn track_direct_path(&mut self, now: Timestamp, path: &DirectPath) {
+    pub(in crate::engine::backup) fn track_direct_path(
+        &mut self,
+        now: Timestamp,
+        path: &DirectPath,
+    ) {
         self.note_lockouts(path);
         self.delivery.direct.clone_from(path);
         self.decide_all(now);
     }
 
-    pub(in crate::engine) fn track_overdue(&mut self, now: Timestamp, changes: &OverdueChanges) {
+    pub(in crate::engine::backup) fn track_overdue(
+        &mut self,
+        now: Timestamp,
+        changes: &OverdueChanges,
+    ) {
         let Some(fallback) = &mut self.delivery.fallback else { return };
         let mut slots = Vec::new();
         for &(id, entry) in &changes.removed {
@@ -183,7 +194,7 @@ impl Engine {
     /// retried, so an Alertmanager has no chance to accept one that it missed. Such a resend counts
     /// only if it has stranded its alert already. With confirmation, it also counts while the entry
     /// is down, because an alert that was paged is stranded only through such a push.
-    pub(in crate::engine) fn excuse_resends(&mut self, pushed_before: Timestamp) {
+    pub(in crate::engine::backup) fn excuse_resends(&mut self, pushed_before: Timestamp) {
         let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
         let confirms = policy.is_some_and(|policy| policy.confirms);
         for (slot, stored) in self.alerts.slots() {
@@ -207,7 +218,7 @@ impl Engine {
     }
 
     /// A request to an Alertmanager has ended. Returns true if that changed anything.
-    pub(in crate::engine) fn track_attempt(
+    pub(in crate::engine::backup) fn track_attempt(
         &mut self,
         now: Timestamp,
         to: &Destination,
@@ -241,7 +252,7 @@ impl Engine {
     }
 
     /// Fires the timers of the fallback that are due at `now`.
-    pub(in crate::engine) fn fire_fallback_timers(&mut self, now: Timestamp) {
+    pub(in crate::engine::backup) fn fire_fallback_timers(&mut self, now: Timestamp) {
         let Some(fallback) = &mut self.delivery.fallback else { return };
         let expired = fallback.expire_alerts(now);
         if fallback.expire_alertmanagers(now)
@@ -257,7 +268,7 @@ impl Engine {
     }
 
     /// Removes the alerts that have timed out from the stranded and the spared ones.
-    pub(in crate::engine) fn sweep_timed_out(&mut self, now: Timestamp) {
+    pub(in crate::engine::backup) fn sweep_timed_out(&mut self, now: Timestamp) {
         let (grace, Some(fallback)) = (self.delivery.grace, &mut self.delivery.fallback) else {
             return;
         };
@@ -267,19 +278,11 @@ impl Engine {
         let affected = fallback.needing_backup().chain(fallback.withheld.all().keys().copied());
         let timed_out: Vec<AlertId> = affected.filter(|id| !is_firing(*id)).collect();
         timed_out.into_iter().for_each(|id| fallback.set_resolved(id));
-        if let Some(copied_rules) = &mut self.copied_rules
+        if let Some(copied_rules) = &mut self.backup.copied_rules
             && fallback.is_all_left_to_alertmanager()
         {
             copied_rules.mutes = None;
         }
-    }
-
-    /// Returns true if the journal must show that tocsin was running at `now`.
-    pub(in crate::engine) fn is_fallback_counting(&self, now: Timestamp) -> bool {
-        let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
-        policy
-            .zip(self.delivery.fallback.as_ref())
-            .is_some_and(|(policy, fallback)| fallback.is_counting(now, policy))
     }
 
     fn release(&mut self, now: Timestamp) {
@@ -307,7 +310,7 @@ impl Engine {
 
     /// Decides for the alerts in `slots` whether they are stranded, and flushes those that newly
     /// are.
-    pub(in crate::engine) fn decide(
+    pub(in crate::engine::backup) fn decide(
         &mut self,
         now: Timestamp,
         slots: impl IntoIterator<Item = AlertSlot>,
@@ -321,7 +324,7 @@ impl Engine {
             (fallback.needing_backup().len(), fallback.withheld.all().len())
         };
         let before = counts(fallback);
-        let (copied_rules, grace) = (self.copied_rules.as_mut(), self.delivery.grace);
+        let (copied_rules, grace) = (self.backup.copied_rules.as_mut(), self.delivery.grace);
         let mut decider = Decider {
             plan,
             policy,

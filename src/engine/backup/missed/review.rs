@@ -26,8 +26,8 @@ const VALIDITY: Duration = Duration::from_hours(26);
 const RECEIPT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Engine {
-    pub(in crate::engine) fn next_missed_review(&self) -> Option<Timestamp> {
-        let due = self.missed.queues.values().flat_map(|queue| {
+    pub(in crate::engine::backup) fn next_missed_review(&self) -> Option<Timestamp> {
+        let due = self.backup.missed.queues.values().flat_map(|queue| {
             let latest = match queue.state {
                 State::Idle => queue.has_batch_due().then_some(self.polled_at),
                 State::Undelivered(_) => Some(self.polled_at + RECEIPT_CHECK_INTERVAL),
@@ -39,37 +39,37 @@ impl Engine {
     }
 
     /// The timers must have fired up to `now`, as they have in a replay of its records.
-    pub(in crate::engine) fn review_missed(&mut self, now: Timestamp) {
-        if self.missed.queues.is_empty() {
+    pub(in crate::engine::backup) fn review_missed(&mut self, now: Timestamp) {
+        if self.backup.missed.queues.is_empty() {
             return;
         }
 
-        for (receiver, mut queue) in std::mem::take(&mut self.missed.queues) {
+        for (receiver, mut queue) in std::mem::take(&mut self.backup.missed.queues) {
             let before = (queue.state, queue.open.len());
             self.follow_alert(&mut queue, now);
             for (_, id) in queue.open.extract_if(.., |(resolves_at, _)| *resolves_at <= now) {
                 self.resolve_own(id, now);
             }
-            self.missed.is_unrecorded |= (queue.state, queue.open.len()) != before;
+            self.backup.missed.is_unrecorded |= (queue.state, queue.open.len()) != before;
 
             if queue.has_batch_due() {
                 self.raise_next(&receiver, &mut queue, now);
-                self.missed.is_unrecorded = true;
+                self.backup.missed.is_unrecorded = true;
             }
             if queue.state != State::Idle || !queue.open.is_empty() {
-                self.missed.queues.insert(receiver, queue);
+                self.backup.missed.queues.insert(receiver, queue);
             }
         }
 
-        if self.missed.is_unrecorded {
+        if self.backup.missed.is_unrecorded {
             self.fire_timers(now);
             self.record_missed(now);
         }
     }
 
-    pub(in crate::engine) fn record_missed(&mut self, now: Timestamp) {
-        if std::mem::take(&mut self.missed.is_unrecorded) {
-            let queues = DeliveryRecord::Missed(self.missed.queues.clone());
+    pub(in crate::engine::backup) fn record_missed(&mut self, now: Timestamp) {
+        if std::mem::take(&mut self.backup.missed.is_unrecorded) {
+            let queues = DeliveryRecord::Missed(self.backup.missed.queues.clone());
             self.unwritten_records.push(record::delivery(now, &queues));
         }
     }

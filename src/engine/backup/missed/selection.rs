@@ -21,7 +21,7 @@ use crate::model::{FiringFacts, PageEvidence, PageLoss, PageReason, PagerFacts, 
 impl Engine {
     /// Called as a firing ends, because its last push, its acknowledgement and its inhibitor may be
     /// gone by the time that its outcome is final.
-    pub(in crate::engine) fn note_candidate(
+    pub(in crate::engine::backup) fn note_candidate(
         &mut self,
         key: FiringKey,
         facts: &FiringFacts,
@@ -53,12 +53,12 @@ impl Engine {
             || delivery.inhibitor.muted_by(plan, labels, fired.end, &mut Vec::new()).is_some()
             || self.is_acknowledged(fired.end, id);
         if !is_held {
-            self.missed.candidates.insert(key);
+            self.backup.missed.candidates.insert(key);
         }
     }
 
     /// Queues a firing whose outcome is final, if the backup must be told of it.
-    pub(in crate::engine) fn queue_if_missed(
+    pub(in crate::engine::backup) fn queue_if_missed(
         &mut self,
         now: Timestamp,
         key: FiringKey,
@@ -66,7 +66,7 @@ impl Engine {
         fired: Range<Timestamp>,
     ) {
         // A replay lacks some of the evidence, so it takes the queues from the journal.
-        if !self.missed.candidates.remove(&key) || self.is_replaying() {
+        if !self.backup.missed.candidates.remove(&key) || self.is_replaying() {
             return;
         }
 
@@ -102,16 +102,19 @@ impl Engine {
         for route in plan.routes.matching(labels) {
             let Some(to) = plan.integrations_of(route).next() else { continue };
             // After a newer page, the end of this firing would read as that page's resolve.
-            let is_outdated =
-                delivery.outcomes.as_ref().is_some_and(|it| it.has_paged_since(key, &to.receiver));
+            let is_outdated = self
+                .backup
+                .outcomes
+                .as_ref()
+                .is_some_and(|it| it.has_paged_since(key, &to.receiver));
             let is_muted = muting_interval(plan, route, fired.end).is_some();
             if is_outdated || is_muted || !receivers.insert(&to.receiver) {
                 continue;
             }
 
-            let queue = self.missed.queues.entry(Arc::clone(&to.receiver)).or_default();
+            let queue = self.backup.missed.queues.entry(Arc::clone(&to.receiver)).or_default();
             queue.add(Batch::new(&miss, route), fired.end + facts.retry_time(), now);
-            self.missed.is_unrecorded = true;
+            self.backup.missed.is_unrecorded = true;
         }
     }
 }

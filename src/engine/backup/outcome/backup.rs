@@ -41,7 +41,7 @@ pub(in crate::engine) enum Receipt {
 }
 
 impl Engine {
-    pub(in crate::engine) fn backup_receipt(&self, now: Timestamp, id: AlertId) -> Receipt {
+    pub(in crate::engine::backup) fn backup_receipt(&self, now: Timestamp, id: AlertId) -> Receipt {
         let mut members = self.members(id);
         members.retain(|(group, _)| !group.receiver.integrations.is_empty());
 
@@ -57,24 +57,25 @@ impl Engine {
     }
 
     /// Returns true if any integration has the page of the alert's current firing.
-    pub(in crate::engine) fn has_reached_backup(&self, id: AlertId) -> bool {
+    pub(in crate::engine::backup) fn has_reached_backup(&self, id: AlertId) -> bool {
         self.members(id).iter().any(|(_, member)| member.has_paged_any())
     }
 
-    pub(in crate::engine) fn is_acknowledged(&self, now: Timestamp, id: AlertId) -> bool {
+    pub(in crate::engine::backup) fn is_acknowledged(&self, now: Timestamp, id: AlertId) -> bool {
         let silences = &self.delivery.silences;
         self.members(id).iter().any(|(_, member)| member.firing.is_acknowledged(id, silences, now))
     }
 
-    /// The firing alerts that are missed or need the backup, or whose pager's requests fail, with
-    /// their facts. A tocsin that does not confirm knows only the backup's side.
-    #[must_use]
-    pub fn lapses(&self, now: Timestamp) -> Vec<(Arc<Alert>, Arc<FiringFacts>)> {
+    /// See [`Self::lapses`].
+    pub(in crate::engine::backup) fn collect_lapses(
+        &self,
+        now: Timestamp,
+    ) -> Vec<(Arc<Alert>, Arc<FiringFacts>)> {
         let firing = self.alerts.iter().filter(|it| self.delivery.grace.is_firing(&it.alert, now));
         let lapses = firing.filter(|it| it.origin != Origin::Backup).filter_map(|stored| {
             let needs_backup =
                 self.delivery.fallback.as_ref().is_some_and(|it| it.needs_backup(stored.id));
-            let facts = match self.delivery.outcomes.as_ref().and_then(|it| it.latest(stored.id)) {
+            let facts = match self.backup.outcomes.as_ref().and_then(|it| it.latest(stored.id)) {
                 Some(facts) if needs_backup || is_lapse(facts) => Arc::clone(facts),
                 None if needs_backup => {
                     let backup = self.backup_while_needed(now, stored.id, &FiringFacts::default());
@@ -118,7 +119,7 @@ impl Engine {
         // Alertmanager cannot report a mute of an alert that it does not have, so tocsin's copies
         // must show it.
         let is_unwatched = fallback.withheld.all().contains_key(&id)
-            || self.acceptances.are_all_failing(&self.ledger)
+            || self.backup.acceptances.are_all_failing(&self.ledger)
             || facts.pagers.iter().any(|at| at.stage == PageStage::NotAccepted)
             || (facts.phase == FiringPhase::Ended && self.is_unaccepted(id));
         if is_unwatched && let Some(hold) = self.copied_mute(now, id) {
@@ -142,7 +143,7 @@ impl Engine {
 
     /// Returns true if no Alertmanager has accepted the alert's latest firing.
     fn is_unaccepted(&self, id: AlertId) -> bool {
-        let latest = self.delivery.outcomes.as_ref().and_then(|open| open.of(id).next_back());
+        let latest = self.backup.outcomes.as_ref().and_then(|open| open.of(id).next_back());
         latest.is_some_and(|(_, firing)| firing.span.accepted_at.is_none())
     }
 
@@ -189,7 +190,7 @@ impl Engine {
             AtBackup::Held(Hold::Fallback)
         } else if !members.iter().any(|(group, _)| has_error(group)) {
             AtBackup::Due(cause)
-        } else if self.acceptances.are_all_failing(&self.ledger)
+        } else if self.backup.acceptances.are_all_failing(&self.ledger)
             && self.current_lockout(id, facts) == Some(Lockout::Shown)
         {
             // Alertmanager may have paged meanwhile.
@@ -233,13 +234,16 @@ impl Engine {
         // A running Alertmanager gets a skipped alert with its next push.
         if !(is_withheld
             || fallback.is_undecided(id)
-            || self.acceptances.are_all_failing(&self.ledger))
+            || self.backup.acceptances.are_all_failing(&self.ledger))
         {
             return None;
         }
 
-        let waits =
-            facts.pagers.iter().filter(|_| self.copied_rules.is_some()).map(|at| at.group_wait);
+        let waits = facts
+            .pagers
+            .iter()
+            .filter(|_| self.backup.copied_rules.is_some())
+            .map(|at| at.group_wait);
         let alert = &self.alerts.get_by_id(id)?.alert;
         let group_wait = waits.min().unwrap_or_default();
         let waited_at = alert.starts_at.min(alert.updated_at) + group_wait;
@@ -264,8 +268,12 @@ impl Engine {
             return Some(hold);
         }
         let labels = &self.alerts.get_by_id(id)?.alert.labels;
-        let mute =
-            self.copied_rules.as_mut()?.mute(labels, &self.alerts, self.delivery.grace, now)?;
+        let mute = self.backup.copied_rules.as_mut()?.mute(
+            labels,
+            &self.alerts,
+            self.delivery.grace,
+            now,
+        )?;
         Some(Hold::Muted(match mute {
             CopiedMute::Inhibition(source) => UpstreamMute::Inhibition((*source).into()),
             CopiedMute::Time(interval) => UpstreamMute::Time((*interval).into()),

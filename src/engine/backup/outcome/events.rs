@@ -19,43 +19,22 @@ use std::time::Duration;
 
 use super::open::{FactChanges, FiringKey, OpenFiring, OpenFirings, Span};
 use crate::engine::action::Action;
-use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::engine::Engine;
-use crate::engine::event::DeliveryEvent;
 use crate::engine::forwarding::ledger::RecordedOutcome;
 use crate::engine::report::RecordedFacts;
 use crate::engine::store::alerts::Origin;
 use crate::model::{
     Alert, AlertId, AtBackup, Change, ChangeOutcome, FiringFacts, FiringPhase, LostEvidence,
-    PageOutcome, PageStage, PagerFacts, Timestamp, hash_labels,
+    PageStage, PagerFacts, Timestamp, hash_labels,
 };
 
 /// Beyond this, a flapping alert's oldest firing is closed early.
 const MAX_OPEN_PER_ALERT: usize = 16;
 
-impl LocalDelivery {
-    /// How many firings have been closed with each outcome since the startup.
-    #[must_use]
-    pub fn outcome_counts(&self) -> Vec<(PageOutcome, u64)> {
-        let Some(open) = &self.outcomes else { return Vec::new() };
-        PageOutcome::FINAL.map(|it| (it, open.counts.get(&it).copied().unwrap_or_default())).into()
-    }
-}
-
 impl Engine {
-    /// The event that turns outcomes on or off, if one is needed. A tocsin has them if it `confirms`,
-    /// and leaves the notifications to the Alertmanagers.
-    #[must_use]
-    pub fn switch_outcomes(&self, confirms: bool) -> Option<DeliveryEvent> {
-        let is_wanted =
-            confirms && self.delivery.plan.as_ref().is_none_or(|it| it.fallback.is_some());
-        (is_wanted != self.delivery.outcomes.is_some())
-            .then_some(DeliveryEvent::HasOutcomes(is_wanted))
-    }
-
-    pub(in crate::engine) fn set_has_outcomes(&mut self, now: Timestamp, is_on: bool) {
-        self.delivery.outcomes = is_on.then(OpenFirings::default);
-        self.missed.candidates.clear();
+    pub(in crate::engine::backup) fn set_has_outcomes(&mut self, now: Timestamp, is_on: bool) {
+        self.backup.outcomes = is_on.then(OpenFirings::default);
+        self.backup.missed.candidates.clear();
         let firing =
             self.alerts.slots().filter(|(_, it)| self.delivery.grace.is_firing(&it.alert, now));
         let firing: Vec<_> =
@@ -68,19 +47,19 @@ impl Engine {
 
     /// Called after the journal's replay, which has counted the firings of the previous process
     /// again.
-    pub(in crate::engine) fn reset_outcome_counts(&mut self) {
-        self.delivery.outcomes.iter_mut().for_each(|open| open.counts.clear());
+    pub(in crate::engine::backup) fn reset_outcome_counts(&mut self) {
+        self.backup.outcomes.iter_mut().for_each(|open| open.counts.clear());
     }
 
     /// Makes the next `review_outcomes` visit every firing.
-    pub(in crate::engine) fn review_all_outcomes(&mut self) {
-        self.delivery.outcomes.iter_mut().for_each(|open| open.needs_full_review = true);
+    pub(in crate::engine::backup) fn review_all_outcomes(&mut self) {
+        self.backup.outcomes.iter_mut().for_each(|open| open.needs_full_review = true);
     }
 
     /// Reviews every firing if the silences have changed. A new silence or acknowledgement may
     /// withhold the backup's page, once it has been compared with the alerts.
-    pub(in crate::engine) fn review_outcomes_after_silences(&mut self) {
-        let Some(open) = &mut self.delivery.outcomes else { return };
+    pub(in crate::engine::backup) fn review_outcomes_after_silences(&mut self) {
+        let Some(open) = &mut self.backup.outcomes else { return };
         let version = self.delivery.silences.table().next();
         if std::mem::replace(&mut open.silences_version, version) != version {
             open.needs_full_review = true;
@@ -89,25 +68,26 @@ impl Engine {
     }
 
     /// An alert that resumes with its old `startsAt`, as after a timeout, continues its firing.
-    pub(in crate::engine) fn open_firing(
+    pub(in crate::engine::backup) fn open_firing(
         &mut self,
         now: Timestamp,
         id: AlertId,
         alert: &Alert,
         accepted_at: Option<Timestamp>,
     ) {
-        let Some(open) = &mut self.delivery.outcomes else { return };
+        let Some(open) = &mut self.backup.outcomes else { return };
         let key = FiringKey::new(id, alert.starts_at.max(Timestamp::ZERO));
         let resumed = open.all.extract_if(key.onward(), |_, _| true).last();
         let (span, mut facts) = match resumed {
             Some((old_key, old)) => {
-                self.missed.candidates.remove(&old_key);
+                self.backup.missed.candidates.remove(&old_key);
                 (Span { ended_at: None, ..old.span }, FiringFacts::clone(&old.facts))
             }
             None => {
                 let span = Span { began_at: alert.starts_at.min(now), accepted_at, ended_at: None };
                 // An unproven entry's relabeling is not the real one, so the next read routes it.
-                let copied_rules = self.copied_rules.as_ref().filter(|_| !self.is_unproven());
+                let copied_rules =
+                    self.backup.copied_rules.as_ref().filter(|_| !self.is_unproven());
                 let routed = copied_rules.map(|it| it.paging.facts(&alert.labels));
                 (span, routed.unwrap_or_default())
             }
@@ -116,7 +96,7 @@ impl Engine {
         facts.phase = FiringPhase::Firing;
         facts.backup = self.backup_while_firing(now, id, &facts);
 
-        let Some(open) = &mut self.delivery.outcomes else { return };
+        let Some(open) = &mut self.backup.outcomes else { return };
         let facts = open.share(facts);
         open.all.insert(key, OpenFiring { span, facts: Arc::clone(&facts) });
         let excess = open.of(id).nth_back(MAX_OPEN_PER_ALERT).map(|(key, _)| *key);
@@ -126,14 +106,14 @@ impl Engine {
 
     /// Records that the alert's latest firing ended `at` this time. This must run before the groups
     /// and the backup's state learn of the end, because they then forget the firing.
-    pub(in crate::engine) fn end_firing(
+    pub(in crate::engine::backup) fn end_firing(
         &mut self,
         now: Timestamp,
         id: AlertId,
         at: Timestamp,
         pushed_at: Timestamp,
     ) {
-        let Some(open) = &mut self.delivery.outcomes else { return };
+        let Some(open) = &mut self.backup.outcomes else { return };
         let Some(key) = open.of(id).next_back().map(|(key, _)| *key) else { return };
         let Some(firing) = open.all.get_mut(&key).filter(|it| it.span.ended_at.is_none()) else {
             return;
@@ -150,12 +130,12 @@ impl Engine {
         self.set_facts(now, key, facts);
     }
 
-    pub(in crate::engine) fn note_accepted(
+    pub(in crate::engine::backup) fn note_accepted(
         &mut self,
         now: Timestamp,
         recorded: &[RecordedOutcome],
     ) {
-        let Some(open) = &mut self.delivery.outcomes else { return };
+        let Some(open) = &mut self.backup.outcomes else { return };
         for one in recorded
             .iter()
             .filter(|it| (it.change, it.outcome) == (Change::Firing, ChangeOutcome::Delivered))
@@ -166,7 +146,7 @@ impl Engine {
         }
     }
 
-    pub(in crate::engine) fn track_facts(&mut self, now: Timestamp, changes: &FactChanges) {
+    pub(in crate::engine::backup) fn track_facts(&mut self, now: Timestamp, changes: &FactChanges) {
         for (read, keys) in &changes.changed {
             for &key in keys {
                 let Some(old) = self.open(key) else { continue };
@@ -192,9 +172,9 @@ impl Engine {
     }
 
     /// Brings the backup's facts up to date, and ends the firings that have timed out.
-    pub(in crate::engine) fn review_outcomes(&mut self, now: Timestamp) {
+    pub(in crate::engine::backup) fn review_outcomes(&mut self, now: Timestamp) {
         let touched = std::mem::take(&mut self.delivery.outbox.touched);
-        let Some(open) = &mut self.delivery.outcomes else { return };
+        let Some(open) = &mut self.backup.outcomes else { return };
         let keys: Vec<FiringKey> = if std::mem::take(&mut open.needs_full_review) {
             open.forget_unused_facts();
             open.all.keys().copied().collect()
@@ -227,8 +207,8 @@ impl Engine {
     }
 
     /// Closes all firings of an alert that is about to leave the store.
-    pub(in crate::engine) fn close_firings(&mut self, now: Timestamp, id: AlertId) {
-        let open = self.delivery.outcomes.iter().flat_map(|open| open.of(id));
+    pub(in crate::engine::backup) fn close_firings(&mut self, now: Timestamp, id: AlertId) {
+        let open = self.backup.outcomes.iter().flat_map(|open| open.of(id));
         for key in Vec::from_iter(open.map(|(key, _)| *key)) {
             self.close_firing(now, key);
         }
@@ -259,19 +239,19 @@ impl Engine {
         self.queue_if_missed(now, key, &facts, span.began_at..span.ended_at.unwrap_or(now));
 
         self.set_facts(now, key, facts);
-        if let Some(open) = &mut self.delivery.outcomes {
+        if let Some(open) = &mut self.backup.outcomes {
             open.all.remove(&key);
             *open.counts.entry(outcome).or_default() += u64::from(is_counted);
         }
     }
 
     fn open(&self, key: FiringKey) -> Option<OpenFiring> {
-        self.delivery.outcomes.as_ref()?.all.get(&key).cloned()
+        self.backup.outcomes.as_ref()?.all.get(&key).cloned()
     }
 
     /// The history gets only the changes that a view would show.
     fn set_facts(&mut self, now: Timestamp, key: FiringKey, facts: FiringFacts) {
-        let Some(open) = &mut self.delivery.outcomes else { return };
+        let Some(open) = &mut self.backup.outcomes else { return };
         let new = open.share(facts);
         let Some(firing) = open.all.get_mut(&key) else { return };
         let old = std::mem::replace(&mut firing.facts, Arc::clone(&new));

@@ -39,8 +39,8 @@ impl Lockout {
 impl Engine {
     /// Records when Prometheus last delivered where tocsin cannot. This must run before `path` is
     /// stored, because it compares `path` with the previous poll's.
-    pub(in crate::engine) fn note_lockouts(&mut self, path: &DirectPath) {
-        let Some(open) = &mut self.delivery.outcomes else { return };
+    pub(in crate::engine::backup) fn note_lockouts(&mut self, path: &DirectPath) {
+        let Some(open) = &mut self.backup.outcomes else { return };
         let before = &self.delivery.direct.unreached;
         open.needs_full_review |= *before != path.unreached;
         open.locked_out_at.retain(|url, _| path.unreached.contains_key(url));
@@ -64,8 +64,7 @@ impl Engine {
     }
 
     pub(super) fn lockout(&self, id: AlertId, began_at: Timestamp, facts: &FiringFacts) -> Lockout {
-        let (Some(open), Some(stored)) = (&self.delivery.outcomes, self.alerts.get_by_id(id))
-        else {
+        let (Some(open), Some(stored)) = (&self.backup.outcomes, self.alerts.get_by_id(id)) else {
             return Lockout::No;
         };
         let mut lockout = if self.is_unproven() { Lockout::Possible } else { Lockout::No };

@@ -81,7 +81,7 @@ pub(crate) struct OpenFirings {
     /// tocsin could not reach it.
     pub(super) locked_out_at: BTreeMap<Arc<str>, Timestamp>,
     /// How many firings were closed with each outcome since the startup.
-    pub(super) counts: BTreeMap<PageOutcome, u64>,
+    pub(in crate::engine::backup) counts: BTreeMap<PageOutcome, u64>,
 }
 
 pub(in crate::engine) type StoredFirings = Vec<(Arc<FiringFacts>, Vec<(FiringKey, Span)>)>;

@@ -12,7 +12,7 @@ pub(in crate::engine) fn upgrade(engine: &mut Engine) {
 
     if engine.delivery.fallback.is_some() {
         for stored in engine.alerts.iter() {
-            engine.awaited.record_push(stored);
+            engine.backup.awaited.record_push(stored);
         }
     }
 }

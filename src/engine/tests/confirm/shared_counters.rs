@@ -48,7 +48,7 @@ fn each_alert_is_paged_within_90s_while_nothing_succeeds() {
                 world.wait(30);
                 world.resolve(name);
             }
-            let status = world.sidecar.engine.pager_status().unwrap();
+            let status = world.sidecar.engine.fallback_status().unwrap();
             assert!(status.contains("may have been failing to notify team"), "{status}");
         }
     }

@@ -251,7 +251,7 @@ fn another_failing_pager_explains_the_failures_between_two_flushes() {
         world.wait(100);
         world.resolve("b");
         world.run(14);
-        let counts = world.sidecar.engine.delivery().outcome_counts();
+        let counts = world.sidecar.engine.outcome_counts();
         assert!(counts.contains(&(PageOutcome::Missed, 0)), "{counts:?}");
         assert!(counts.contains(&(PageOutcome::BackupPaged, rescued)), "{counts:?}");
     }

@@ -127,13 +127,13 @@ pub(super) fn engine() -> Engine {
     delivery.firings.end("{}:{}", 7, at(56), &delivery.nflog);
     delivery.filled_at = at(57);
     delivery.dispatcher.scheduler.restore(lanes());
-    engine.awaited.record_push(alerts[2]);
+    engine.backup.awaited.record_push(alerts[2]);
     for (name, loss) in variants!(Loss: ArrivedEnded, Undelivered, Rejected) {
         let lost = json!({"at": at(68), "loss": loss, "label_sets": [7]});
         engine.ledger.lost_events.insert(name.to_owned(), serde_json::from_value(lost).unwrap());
     }
-    engine.missed.candidates.insert(FiringKey::new(alerts[2].id, at(58)));
-    engine.missed.queues = super::records::missed_queues();
+    engine.backup.missed.candidates.insert(FiringKey::new(alerts[2].id, at(58)));
+    engine.backup.missed.queues = super::records::missed_queues();
     engine
 }
 

@@ -19,9 +19,9 @@ pub(super) fn assert_recoverable(sim: &Sim) {
 
         // The bytes cover all of these, but their difference is hard to read.
         assert_eq!(copy.delivery.fallback, engine.delivery.fallback, "from the {source}");
-        assert_eq!(copy.awaited, engine.awaited, "from the {source}");
-        assert_eq!(copy.missed, engine.missed, "from the {source}");
-        let firings = |it: &Engine| it.delivery.outcomes.as_ref().map(|open| open.stored());
+        assert_eq!(copy.backup.awaited, engine.backup.awaited, "from the {source}");
+        assert_eq!(copy.backup.missed, engine.backup.missed, "from the {source}");
+        let firings = |it: &Engine| it.backup.outcomes.as_ref().map(|open| open.stored());
         assert_eq!(firings(&copy), firings(engine), "from the {source}");
         assert!(
             copy.snapshot().into_bytes() == snapshot,
@@ -35,8 +35,7 @@ pub(super) fn assert_recoverable(sim: &Sim) {
 /// Of a firing's state at the backup, only the paged receivers are durable. The rest depends on
 /// recent requests to the Alertmanagers, which the journal leaves out.
 fn adopt_backup_states(copy: &mut Engine, engine: &Engine) {
-    let (Some(copy), Some(running)) = (&mut copy.delivery.outcomes, &engine.delivery.outcomes)
-    else {
+    let (Some(copy), Some(running)) = (&mut copy.backup.outcomes, &engine.backup.outcomes) else {
         return;
     };
     let paged = |backup: &AtBackup| match backup {

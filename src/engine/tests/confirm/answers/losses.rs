@@ -44,7 +44,7 @@ fn a_page_that_a_crash_or_a_restart_loses_may_have_been_missed() {
 
         let summary = batches(&world).next().unwrap().summary();
         assert_eq!(summary, "At least 1 page may have been missed: a");
-        let counts = world.sidecar.engine.delivery().outcome_counts();
+        let counts = world.sidecar.engine.outcome_counts();
         assert!(counts.contains(&(PageOutcome::Unknown, 1)), "{counts:?}");
     }
 }

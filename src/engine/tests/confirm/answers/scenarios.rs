@@ -85,7 +85,7 @@ fn a_missed_page_stays_missed_beside_chat_and_after_a_reload() {
         site.world.kill_sidecar();
         site.world.run(10);
         site.assert("noise", "missed", "webhook requests were failing");
-        let counts = site.world.sidecar.engine.delivery().outcome_counts();
+        let counts = site.world.sidecar.engine.outcome_counts();
         assert_eq!(
             Vec::from_iter(counts.into_iter().filter(|(_, count)| *count > 0)),
             [(PageOutcome::Missed, 1)]

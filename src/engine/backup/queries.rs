@@ -1,0 +1,159 @@
+//! Everything that the daemon, the views and the rest of the engine ask the backup. No query changes
+//! the engine's state: `hooks` does that.
+
+use std::sync::Arc;
+
+use super::confirm::forwarded::Forwarded;
+use super::fallback::overdue::OverdueChanges;
+use super::pagers::paging::Paging;
+use crate::engine::engine::Engine;
+use crate::engine::event::DeliveryEvent;
+use crate::engine::report::Report;
+use crate::engine::store::alerts::StoredAlert;
+use crate::model::{
+    Alert, AlertId, ChangeOutcome, FiringFacts, ForwardOutcome, Notification, PageOutcome,
+    Timestamp,
+};
+
+/// For the task that reads the Alertmanagers.
+impl Engine {
+    /// The input of a round of confirmation: what the Alertmanagers have accepted, and when.
+    #[must_use]
+    pub fn forwarded(&self, now: Timestamp) -> Forwarded {
+        self.collect_forwarded(now)
+    }
+
+    /// Returns true if the next round should come early: since the last one, at `read_at`, an
+    /// Alertmanager has returned or has accepted a new alert that pages.
+    ///
+    /// A success outweighs a failure in the same read of the counters. A read before the new
+    /// alert's flush keeps an earlier success apart from that flush's failure.
+    #[must_use]
+    pub fn needs_read(&self, read_at: Timestamp, paging: &Paging) -> bool {
+        self.backup.acceptances.returned_at > read_at
+            || self.has_accepted_page_since(read_at, paging)
+    }
+
+    /// Returns true if the logs should be read before a restarted Alertmanager is sent all firing
+    /// alerts. A log may show that one of them has resolved, and sending that one would page again.
+    #[must_use]
+    pub fn needs_logs_before_refill(&self, now: Timestamp) -> bool {
+        let Some(fallback) = &self.delivery.fallback else { return false };
+        let is_direct = |stored| {
+            let mut all = self.ledger.destinations().iter();
+            all.all(|state| self.delivery.direct.carries(stored, &state.destination))
+        };
+        self.evidence().is_some()
+            && self.alerts.iter().any(|stored| {
+                stored.is_firing_at(now)
+                    && stored.alert.updated_at >= self.delivery.grace.started_at
+                    && fallback.unaccepted_push(stored.id).is_none()
+                    && !is_direct(stored)
+            })
+    }
+}
+
+/// For a startup or a reload.
+impl Engine {
+    /// The event that turns outcomes on or off, if one is needed. A tocsin has outcomes if it
+    /// `confirms`, and leaves the notifications to the Alertmanagers.
+    #[must_use]
+    pub fn switch_outcomes(&self, confirms: bool) -> Option<DeliveryEvent> {
+        let is_wanted =
+            confirms && self.delivery.plan.as_ref().is_none_or(|it| it.fallback.is_some());
+        (is_wanted != self.backup.outcomes.is_some())
+            .then_some(DeliveryEvent::HasOutcomes(is_wanted))
+    }
+
+    /// The change that clears the overdue alerts of an earlier run. Without `--delivery.confirm`,
+    /// no round would ever clear them.
+    #[must_use]
+    pub fn forget_overdue(&self) -> Option<OverdueChanges> {
+        OverdueChanges { removed: self.overdue().collect(), ..Default::default() }.into_option()
+    }
+}
+
+/// For the check, the log and the metrics.
+impl Engine {
+    /// The firing alerts that were missed, that need the backup, or whose pager is failing, each
+    /// with its facts. Without `--delivery.confirm`, the facts cover only the backup's side.
+    #[must_use]
+    pub fn lapses(&self, now: Timestamp) -> Vec<(Arc<Alert>, Arc<FiringFacts>)> {
+        self.collect_lapses(now)
+    }
+
+    /// How many firings have been closed with each outcome since the startup.
+    #[must_use]
+    pub fn outcome_counts(&self) -> Vec<(PageOutcome, u64)> {
+        let Some(open) = &self.backup.outcomes else { return Vec::new() };
+        PageOutcome::FINAL.map(|it| (it, open.counts.get(&it).copied().unwrap_or_default())).into()
+    }
+
+    /// Describes an outage of the Alertmanagers, or else their failing pagers.
+    #[must_use]
+    pub fn fallback_status(&self) -> Option<String> {
+        self.outage().map(|cause| cause.words()).or_else(|| self.pager_status())
+    }
+
+    /// Counts the alerts that have timed out, and whose incidents at the backup stay open.
+    #[must_use]
+    pub fn held_resolves(&self) -> usize {
+        self.delivery.held_alerts(self.polled_at).len()
+    }
+}
+
+/// For the rest of the engine.
+impl Engine {
+    /// When [`Self::backup_on_timer`] is next due.
+    pub(in crate::engine) fn next_backup_timer(&self) -> Option<Timestamp> {
+        self.delivery.fallback.as_ref()?.next_timeout()
+    }
+
+    /// When a live poll must next review the awaited events or the missed pages.
+    pub(in crate::engine) fn next_backup_review(&self) -> Option<Timestamp> {
+        [self.next_event_review(), self.next_missed_review()].into_iter().flatten().min()
+    }
+
+    /// Returns true if the journal must show that tocsin was running at `now`.
+    pub(in crate::engine) fn is_backup_counting(&self, now: Timestamp) -> bool {
+        let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
+        policy
+            .zip(self.delivery.fallback.as_ref())
+            .is_some_and(|(policy, fallback)| fallback.is_counting(now, policy))
+    }
+
+    /// Returns the alerts of which an Alertmanager has accepted the latest push, if there is a
+    /// backup.
+    pub(in crate::engine) fn accepted_pushes(&self, outcomes: &[ForwardOutcome]) -> Vec<AlertId> {
+        // A resend that arrived while the request was in flight says nothing new; a change does.
+        let is_accepted = |reported: &&ForwardOutcome| {
+            reported.outcome == ChangeOutcome::Delivered
+                && self
+                    .alerts
+                    .get_by_id(reported.id)
+                    .is_some_and(|stored| reported.sequence >= stored.changed)
+        };
+        let outcomes = self.delivery.fallback.iter().flat_map(|_| outcomes);
+        outcomes.filter(is_accepted).map(|reported| reported.id).collect()
+    }
+
+    /// Returns false if confirmation shows that the event has paged, or is not due to.
+    pub(in crate::engine) fn may_lack_page(&self, event: &StoredAlert) -> bool {
+        self.evidence().is_none() || self.is_awaited(event)
+    }
+
+    /// At how many entries of `alertmanagers` each alert's delivery is confirmed.
+    pub(in crate::engine) fn confirmed_entries(&self) -> usize {
+        self.backup.acceptances.entries()
+    }
+
+    /// Adds to a notification for the backup why it is sent.
+    pub(in crate::engine) fn explain_to_backup(&self, notification: &mut Notification) {
+        self.add_fallback_reasons(notification);
+    }
+
+    /// Adds the same reasons to the history's reports of those notifications.
+    pub(in crate::engine) fn explain_backup_reports(&self, reports: &mut [(Timestamp, Report)]) {
+        self.report_fallback_reasons(reports);
+    }
+}

@@ -1,0 +1,56 @@
+//! The backup's state in the engine.
+//!
+//! Two more parts are in `LocalDelivery`: `fallback`, which tells every flush which alerts need the
+//! backup, and `direct`, which says where Prometheus sends alerts itself.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::confirm::acceptances::Acceptances;
+use super::fallback::awaited::AwaitedEvents;
+use super::fallback::decision::CopiedRules;
+use super::missed::queue::MissedPages;
+use super::outcome::open::OpenFirings;
+use crate::model::{AlertId, FiringFacts, Timestamp};
+
+/// The fields that are visible outside the backup are the ones that snapshots store.
+#[derive(Debug, Default)]
+pub(in crate::engine) struct Backup {
+    /// When each Alertmanager accepted each firing. Empty without `--delivery.confirm`.
+    pub(super) acceptances: Acceptances,
+    /// When any Alertmanager last accepted a request. A page gives it as the start of the outage.
+    pub(super) last_accepted_at: Option<Timestamp>,
+    /// The Alertmanagers' routes and mutes, compiled from the stored copies of their
+    /// configurations. `None` without `--delivery.pagers`.
+    pub(super) copied_rules: Option<CopiedRules>,
+    /// The events without `endsAt` that may yet need the backup.
+    pub(in crate::engine) awaited: AwaitedEvents,
+    /// The lost pages that the backup has yet to be told of.
+    pub(in crate::engine) missed: MissedPages,
+    /// The facts of each firing whose outcome is not final. `None` unless tocsin is a sidecar that
+    /// confirms delivery.
+    pub(in crate::engine) outcomes: Option<OpenFirings>,
+}
+
+impl Backup {
+    /// The facts of the alert's latest firing.
+    pub(in crate::engine) fn facts(&self, id: AlertId) -> Option<&Arc<FiringFacts>> {
+        self.outcomes.as_ref()?.latest(id)
+    }
+
+    /// Moves the remembered times back with the clock.
+    pub(super) fn set_clock_back(&mut self, by: Duration) {
+        // Without `..`, a new field does not compile until this function handles it.
+        let Self {
+            acceptances: _,
+            last_accepted_at: _,
+            copied_rules: _,
+            awaited,
+            missed,
+            outcomes: _,
+        } = self;
+
+        awaited.set_clock_back(by);
+        missed.set_clock_back(by);
+    }
+}
