@@ -30,11 +30,11 @@ impl Engine {
         let (id, merged) = (stored.id, Arc::clone(&stored.alert));
         if let Some(change) = put.change {
             self.index_change(id, &merged, &put);
-            self.report_change(now, (&merged, hash), change, put.previous.as_ref());
+            self.report_change(now, &merged, hash, change, put.previous.as_ref());
         }
 
         self.backup_on_push_stored(now, &put);
-        self.delivery.put(now, (put.slot, id), &merged, put.change);
+        self.delivery.put(now, put.slot, id, &merged, put.change);
         self.backup_on_push_grouped(now, id, &merged, &put);
 
         let PutResult { received: alert, change, previous, .. } = put;
@@ -70,7 +70,8 @@ impl Engine {
     fn report_change(
         &mut self,
         now: Timestamp,
-        (alert, hash): (&Arc<Alert>, u64),
+        alert: &Arc<Alert>,
+        hash: u64,
         change: Change,
         previous: Option<&Arc<Alert>>,
     ) {

@@ -22,7 +22,8 @@ impl LocalDelivery {
     pub(in crate::engine) fn put(
         &mut self,
         now: Timestamp,
-        (store_slot, id): (AlertSlot, AlertId),
+        store_slot: AlertSlot,
+        id: AlertId,
         alert: &Arc<Alert>,
         change: Option<Change>,
     ) {
@@ -69,7 +70,7 @@ impl LocalDelivery {
 
         let previous = group.insert(id, alert, change, &mut self.balance);
         if (previous.is_none() || change == Some(Change::Firing)) && group.kind().is_routed() {
-            self.firings.begin(group, (id, previous.as_deref()), change, self.grace, now);
+            self.firings.begin(group, id, previous.as_deref(), change, self.grace, now);
         }
         let starts_firing = change == Some(Change::Firing)
             && group.kind().is_routed()

@@ -158,7 +158,7 @@ impl Engine {
 
         // A repeated push gets no outcome, so only its rejection shows the loss.
         if stored.is_firing_at(now) {
-            self.ledger.note_if_lost(now, destination.set, (slot, stored), Loss::Rejected);
+            self.ledger.note_if_lost(now, destination.set, slot, stored, Loss::Rejected);
         }
         true
     }

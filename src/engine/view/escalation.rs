@@ -51,7 +51,7 @@ impl NextEscalations {
                     let (silences, nflog) = (&delivery.silences, &delivery.nflog);
                     *at > now
                         && plan.is_active(rule, *at)
-                        && delivery.firings.review((group, member), silences, nflog, now).due_since
+                        && delivery.firings.review(group, member, silences, nflog, now).due_since
                             == member.firing.due_since
                 });
                 next.extend(later.map(|(member, at)| (member.id, at, rule)));

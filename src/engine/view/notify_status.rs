@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::live_alert::LiveAlert;
 use crate::engine::counts::IntegrationCounts;
 use crate::engine::decision::DecisionReason;
-use crate::engine::dispatch::firing::GroupFiring;
+use crate::engine::dispatch::firing::{GroupFiring, RepeatContext};
 use crate::engine::dispatch::flush::{IntegrationRun, Phase, RunState};
 use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
@@ -96,7 +96,7 @@ impl LocalDelivery {
         let mut groups = Vec::new();
         for group in self.dispatcher.groups() {
             let review =
-                |member| self.firings.review((group, member), &self.silences, &self.nflog, now);
+                |member| self.firings.review(group, member, &self.silences, &self.nflog, now);
             let firing: Vec<_> =
                 firing(group, self.grace, now).map(|member| (member, review(member))).collect();
             for (member, firing) in &firing {
@@ -176,7 +176,7 @@ impl LocalDelivery {
         let is_waiting =
             group.flush.as_ref().is_some_and(|flush| matches!(flush.phase, Phase::Waiting(_)));
         let Some(plan) = self.plan.as_deref().filter(|_| !is_waiting) else { return };
-        let state = (plan, &self.silences, self.grace);
+        let context = RepeatContext { plan, silences: &self.silences, grace: self.grace, now };
         for bit in (0..).take(group.receiver.integrations.len()) {
             let all = firing.iter().zip(&*members);
             let mut new = all.filter(|(_, member)| !member.delivered.contains(bit)).peekable();
@@ -184,8 +184,7 @@ impl LocalDelivery {
                 continue;
             }
             let receipts = Receipts::of(group, bit, &self.nflog);
-            if new.all(|((member, firing), _)| receipts.proves(group, (member, firing), state, now))
-            {
+            if new.all(|((member, firing), _)| receipts.proves(group, member, firing, context)) {
                 members.iter_mut().for_each(|member| member.delivered.insert(bit));
             }
         }
@@ -220,7 +219,7 @@ impl LocalDelivery {
                     true => now,
                     false => self.dispatcher.scheduler.abandons_at(run).min(flush.batch.deadline),
                 };
-                LiveIntegration::running(run, notified_at, error, (now, abandoned_at))
+                LiveIntegration::running(run, notified_at, error, now, abandoned_at)
             }
             None => LiveIntegration {
                 notified_at,
@@ -264,7 +263,8 @@ impl LiveIntegration {
         run: &IntegrationRun,
         notified_at: Option<Timestamp>,
         error: Option<(Arc<str>, FailureReason)>,
-        (now, abandoned_at): (Timestamp, Timestamp),
+        now: Timestamp,
+        abandoned_at: Timestamp,
     ) -> Self {
         let attempt_at = match run.state {
             RunState::BackOff(at) => Some(at),

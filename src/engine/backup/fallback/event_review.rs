@@ -224,7 +224,7 @@ impl Engine {
         let (Some(stored), Some(plan)) = (self.alerts.at(slot), self.delivery.plan.clone()) else {
             return;
         };
-        self.delivery.put(now, (slot, stored.id), &stored.alert, None);
+        self.delivery.put(now, slot, stored.id, &stored.alert, None);
         self.delivery.inhibitor.update(&plan, stored.id, &stored.as_pushed());
     }
 }

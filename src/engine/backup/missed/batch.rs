@@ -126,7 +126,7 @@ impl FiringsOfName {
     /// Such as `DiskFull on db1 fired Jan 6 03:10 to 03:11 UTC: The disk is full`.
     fn line(&self, name: &str) -> String {
         let more = and_more(self.count.saturating_sub(1));
-        let fired = self.fired.map(describe_times).unwrap_or_default();
+        let fired = self.fired.map(|(from, to)| describe_times(from, to)).unwrap_or_default();
         let colon = if self.summary.is_empty() { "" } else { ": " };
         format!("{name}{}{more}{fired}{colon}{}", self.labels, self.summary)
     }
@@ -141,7 +141,7 @@ fn describe_labels(labels: &LabelSet) -> String {
     if others.is_empty() { instance } else { format!("{instance} ({})", others.join(", ")) }
 }
 
-fn describe_times((from, to): (Timestamp, Timestamp)) -> String {
+fn describe_times(from: Timestamp, to: Timestamp) -> String {
     const DATED: &str = "%b %-d %H:%M";
     if utc(from, "%F %R") == utc(to, "%F %R") {
         return format!(" fired {} UTC", utc(from, DATED));

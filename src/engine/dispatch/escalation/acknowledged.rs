@@ -76,7 +76,7 @@ impl LocalDelivery {
         let is_covered = !self.silences.mutes(id, &member.alert.labels, now)
             && self
                 .firings
-                .review((group, member), &self.silences, &self.nflog, now)
+                .review(group, member, &self.silences, &self.nflog, now)
                 .is_acknowledged(id, &self.silences, now);
         is_covered.then_some(starts_at)
     }

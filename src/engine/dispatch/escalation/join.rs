@@ -61,7 +61,7 @@ impl LocalDelivery {
                     continue;
                 }
                 let (due, later) = self.due_alerts(source, derived, now);
-                self.join(&plan, (source, index), due, Some(Change::Firing), now);
+                self.join(&plan, source, index, due, Some(Change::Firing), now);
                 next = next.min(later.unwrap_or(next));
             }
         }
@@ -86,7 +86,7 @@ impl LocalDelivery {
         let mut due = self.due_alerts(source, plan.routes.get(index)?, now).0;
         due.retain(|id| !acknowledged.contains(id));
         for id in &due {
-            if let Some(firing) = self.newly_due((source, slot), *id, now) {
+            if let Some(firing) = self.newly_due(source, slot, *id, now) {
                 self.dispatcher.group_mut(slot)?.set_firing(*id, firing);
             }
         }
@@ -122,7 +122,7 @@ impl LocalDelivery {
             let member =
                 member.filter(|member| !self.silences.mutes(id, &member.alert.labels, now));
             let Some(member) = member else { continue };
-            let firing = self.firings.review((group, member), &self.silences, &self.nflog, now);
+            let firing = self.firings.review(group, member, &self.silences, &self.nflog, now);
             acknowledged.extend(firing.is_acknowledged(id, &self.silences, now).then_some(id));
             group.set_firing(id, firing);
         }
@@ -132,18 +132,20 @@ impl LocalDelivery {
     /// The firing that an alert needs in a derived group, if its page has become due again.
     fn newly_due(
         &mut self,
-        (source, slot): (GroupSlot, GroupSlot),
+        source: GroupSlot,
+        slot: GroupSlot,
         id: AlertId,
         now: Timestamp,
     ) -> Option<GroupFiring> {
         let old = self.dispatcher.group(slot)?.member(id)?.firing;
-        self.derived_firing((source, slot), id, now).filter(|new| new.due_since > old.due_since)
+        self.derived_firing(source, slot, id, now).filter(|new| new.due_since > old.due_since)
     }
 
     /// An alert's firing as the receiver of a derived group sees it.
     fn derived_firing(
         &mut self,
-        (source, slot): (GroupSlot, GroupSlot),
+        source: GroupSlot,
+        slot: GroupSlot,
         id: AlertId,
         now: Timestamp,
     ) -> Option<GroupFiring> {
@@ -237,7 +239,7 @@ impl LocalDelivery {
             .filter(|member| logged.contains(&member.hash))
             .map(|member| member.id)
             .collect();
-        if let Some(slot) = self.join(plan, (source, route_index), ids, None, now) {
+        if let Some(slot) = self.join(plan, source, route_index, ids, None, now) {
             self.abandon_wait(slot);
         }
     }
@@ -260,7 +262,8 @@ impl LocalDelivery {
     fn join(
         &mut self,
         plan: &Plan,
-        (source, route_index): (GroupSlot, usize),
+        source: GroupSlot,
+        route_index: usize,
         ids: Vec<AlertId>,
         change: Option<Change>,
         now: Timestamp,
@@ -278,7 +281,7 @@ impl LocalDelivery {
             .collect();
         let is_due_again = change.is_some()
             && found.is_some_and(|slot| {
-                ids.iter().any(|id| self.newly_due((source, slot), *id, now).is_some())
+                ids.iter().any(|id| self.newly_due(source, slot, *id, now).is_some())
             });
         if new.is_empty() && !is_due_again {
             return None;
@@ -286,7 +289,7 @@ impl LocalDelivery {
 
         let slot = found.or_else(|| self.dispatcher.create(plan, route_index, labels))?;
         for GroupMember { id, alert, .. } in new {
-            let firing = self.derived_firing((source, slot), id, now)?;
+            let firing = self.derived_firing(source, slot, id, now)?;
             self.insert(slot, now, id, &alert, change);
             self.dispatcher.group_mut(slot)?.set_firing(id, firing);
             self.dispatcher.add_unrouted(id, slot);

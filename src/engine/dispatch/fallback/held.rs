@@ -20,7 +20,9 @@ use crate::model::{Alert, LogEntry, Timestamp};
 pub(in crate::engine::dispatch) fn is_held(
     group: &AggregationGroup,
     member: &GroupMember,
-    (fallback, firings, nflog): (Option<&FallbackState>, &Firings, &Nflog),
+    fallback: Option<&FallbackState>,
+    firings: &Firings,
+    nflog: &Nflog,
     at: Timestamp,
 ) -> bool {
     // A peer may have received the resolve.
@@ -44,7 +46,7 @@ impl LocalDelivery {
         at: Timestamp,
     ) -> bool {
         self.grace.is_firing(&member.alert, at)
-            || is_held(group, member, (self.fallback.as_ref(), &self.firings, &self.nflog), at)
+            || is_held(group, member, self.fallback.as_ref(), &self.firings, &self.nflog, at)
     }
 
     /// The held alerts, once for each of their groups.

@@ -29,8 +29,8 @@ impl LocalDelivery {
                 if self.silences.acknowledgements(member.id, now).next().is_none() {
                     continue;
                 }
-                let firing = self.firings.review((group, member), &self.silences, &self.nflog, now);
-                self.outbox.report_acknowledged((member, firing), &self.silences, self.grace, now);
+                let firing = self.firings.review(group, member, &self.silences, &self.nflog, now);
+                self.outbox.report_acknowledged(member, firing, &self.silences, self.grace, now);
             }
         }
     }
@@ -40,7 +40,8 @@ impl Outbox {
     /// Reports the acknowledgements that started during a member's firing, even if either has ended.
     pub(in crate::engine::dispatch) fn report_acknowledged(
         &mut self,
-        (member, firing): (&GroupMember, GroupFiring),
+        member: &GroupMember,
+        firing: GroupFiring,
         silences: &Silences,
         grace: RestartGrace,
         now: Timestamp,

@@ -100,7 +100,8 @@ impl Firings {
     pub(in crate::engine) fn begin(
         &self,
         group: &mut AggregationGroup,
-        (id, previous): (AlertId, Option<&Alert>),
+        id: AlertId,
+        previous: Option<&Alert>,
         change: Option<Change>,
         grace: RestartGrace,
         now: Timestamp,

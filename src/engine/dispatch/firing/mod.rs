@@ -16,3 +16,4 @@ mod waits;
 
 pub(in crate::engine) use self::ends::Firings;
 pub(crate) use self::group_firing::{GroupFiring, acknowledges};
+pub(in crate::engine) use self::review::RepeatContext;

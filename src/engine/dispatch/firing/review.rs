@@ -13,7 +13,8 @@ impl Firings {
     /// The firing of a member of a routed group, as a flush at `now` finds it.
     pub(in crate::engine) fn review(
         &self,
-        (group, member): (&AggregationGroup, &GroupMember),
+        group: &AggregationGroup,
+        member: &GroupMember,
         silences: &Silences,
         nflog: &Nflog,
         now: Timestamp,
@@ -54,6 +55,15 @@ fn end_for(firing: &GroupFiring, acknowledgement: &Silence) -> Timestamp {
     if covers { acknowledgement.ends_at } else { acknowledgement.ends_at.min(firing.began_at) }
 }
 
+/// What [`AggregationGroup::is_repeat`] reads outside the group.
+#[derive(Clone, Copy)]
+pub(in crate::engine) struct RepeatContext<'a> {
+    pub(in crate::engine) plan: &'a Plan,
+    pub(in crate::engine) silences: &'a Silences,
+    pub(in crate::engine) grace: RestartGrace,
+    pub(in crate::engine) now: Timestamp,
+}
+
 impl AggregationGroup {
     /// Replaces a member's firing. Its escalation clock restarts if its page has become due since.
     pub(crate) fn set_firing(&mut self, id: AlertId, firing: GroupFiring) {
@@ -73,9 +83,9 @@ impl AggregationGroup {
         &self,
         member: &GroupMember,
         logged_at: Timestamp,
-        (plan, silences, grace): (&Plan, &Silences, RestartGrace),
-        now: Timestamp,
+        context: RepeatContext<'_>,
     ) -> bool {
+        let RepeatContext { plan, silences, grace, now } = context;
         let has_kept_firing = |other: &GroupMember| {
             !other.orphaned
                 && other.id != member.id

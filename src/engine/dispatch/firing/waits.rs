@@ -15,7 +15,8 @@ impl AggregationGroup {
         &self,
         at: Timestamp,
         alert: &Alert,
-        (reason, until): Wait,
+        reason: DecisionReason,
+        until: Option<Timestamp>,
     ) -> FiringDecision {
         let (alert, receiver) = (hash_labels(&alert.labels), Arc::clone(&self.options.receiver));
         FiringDecision { at, alert, receiver, integration: None, reason, until }
@@ -47,14 +48,14 @@ impl LocalDelivery {
         if member.orphaned || all.is_empty() || !self.grace.is_firing(&member.alert, now) {
             return;
         }
-        let wait = if member.has_paged(all) {
+        let (reason, until) = if member.has_paged(all) {
             (DecisionReason::AlreadyNotified, None)
         } else if self.is_left_to_alertmanager(id) {
             (DecisionReason::Covered, None)
         } else {
             self.next_flush_wait(group)
         };
-        self.outbox.reports.decide(now, group.decision(now, &member.alert, wait));
+        self.outbox.reports.decide(now, group.decision(now, &member.alert, reason, until));
     }
 
     /// Reports the wait of the members with a pending change, after the group's wait has changed.

@@ -15,7 +15,7 @@ pub(super) fn report_held(flush: &Flush, context: &mut FlushContext<'_>) {
     if !context.outbox.reports.is_enabled() {
         return;
     }
-    let wait = match flush.phase {
+    let (reason, until) = match flush.phase {
         Phase::Settling => (DecisionReason::Settling, None),
         Phase::Waiting(until) => (DecisionReason::Peers, Some(until)),
         _ => {
@@ -30,7 +30,7 @@ pub(super) fn report_held(flush: &Flush, context: &mut FlushContext<'_>) {
         let is_notified =
             context.group.member(alert.id).is_some_and(|member| member.has_paged(all));
         if !alert.pending.is_empty() && !is_notified && !context.is_left_to_alertmanager(alert.id) {
-            let decision = context.group.decision(context.now, &alert.alert, wait);
+            let decision = context.group.decision(context.now, &alert.alert, reason, until);
             context.outbox.reports.decide(context.now, decision);
         }
     }
@@ -44,7 +44,7 @@ pub(super) fn report_pending(
     context: &mut FlushContext<'_>,
 ) {
     for alert in batch.firing(run.bit).filter(|alert| alert.pending.contains(run.bit)) {
-        let decision = context.group.decision(context.now, &alert.alert, (reason, None));
+        let decision = context.group.decision(context.now, &alert.alert, reason, None);
         let decision = FiringDecision { integration: Some(run.bit), ..decision };
         context.outbox.reports.decide(context.now, decision);
     }
@@ -62,7 +62,7 @@ pub(super) fn report_sent(
     let receipts = run.receipts(context.group, context.nflog);
     for alert in batch.firing(run.bit) {
         let Some(reason) = special_reason(alert, run, &receipts, batch, context) else { continue };
-        let decision = context.group.decision(batch.at, &alert.alert, (reason, None));
+        let decision = context.group.decision(batch.at, &alert.alert, reason, None);
         let decision = FiringDecision { integration: Some(run.bit), ..decision };
         context.outbox.reports.decide(context.now, decision);
     }

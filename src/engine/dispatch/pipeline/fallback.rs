@@ -19,8 +19,8 @@ pub(super) fn fallback(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
         }
         alert.muted = Some(Suppression::FallbackIdle);
         if fallback.withheld.all().get(&alert.id).is_some_and(Withheld::is_copied_mute) {
-            let wait = (DecisionReason::CopiedMute, None);
-            let decision = context.group.decision(context.now, &alert.alert, wait);
+            let reason = DecisionReason::CopiedMute;
+            let decision = context.group.decision(context.now, &alert.alert, reason, None);
             context.outbox.reports.decide(context.now, decision);
         }
         // An alert that may yet be stranded gets its outcome from a later flush.

@@ -19,8 +19,13 @@ pub(super) fn update_firings(batch: &FlushBatch, context: &mut FlushContext<'_>)
         if alert.resolved || alert.muted.is_some() || context.is_left_to_alertmanager(alert.id) {
             firing.paused_at = context.now;
         } else {
-            let found = (&*context.group, member);
-            firing = context.firings.review(found, context.silences, context.nflog, context.now);
+            firing = context.firings.review(
+                context.group,
+                member,
+                context.silences,
+                context.nflog,
+                context.now,
+            );
         }
         if firing != member.firing {
             context.group.set_firing(alert.id, firing);
@@ -41,6 +46,6 @@ fn report_acknowledged(batch: &FlushBatch, context: &mut FlushContext<'_>) {
     }
     for member in batch.alerts.iter().filter_map(|alert| group.member(alert.id)) {
         silences.compare_acknowledgements(member.id, &member.alert.labels, *now);
-        outbox.report_acknowledged((member, member.firing), silences, *grace, *now);
+        outbox.report_acknowledged(member, member.firing, silences, *grace, *now);
     }
 }

@@ -66,8 +66,9 @@ pub(super) fn refresh_batch(batch: &mut FlushBatch, kept: &[u64], context: &mut 
             continue;
         }
 
-        let evidence = (context.fallback, &*context.firings, &*context.nflog);
-        if resolved && is_held(context.group, member, evidence, now) {
+        if resolved
+            && is_held(context.group, member, context.fallback, context.firings, context.nflog, now)
+        {
             continue;
         }
 

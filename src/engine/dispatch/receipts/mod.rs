@@ -21,14 +21,11 @@ use std::collections::HashSet;
 
 pub(super) use self::standing::{Comparison, Standing};
 use super::batch::FlushBatch;
-use super::firing::{Firings, GroupFiring};
+use super::firing::{Firings, GroupFiring, RepeatContext};
 use super::group::AggregationGroup;
 use super::last_notification::LastNotification;
 use super::member::GroupMember;
 use super::nflog::Nflog;
-use crate::engine::mute::silence::Silences;
-use crate::engine::routing::plan::Plan;
-use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{LogEntry, Timestamp};
 
 /// What one integration of a group is known to have received.
@@ -79,13 +76,13 @@ impl Receipts {
     pub(in crate::engine) fn proves(
         &self,
         group: &AggregationGroup,
-        (member, firing): (&GroupMember, &GroupFiring),
-        state: (&Plan, &Silences, RestartGrace),
-        now: Timestamp,
+        member: &GroupMember,
+        firing: &GroupFiring,
+        context: RepeatContext<'_>,
     ) -> bool {
         self.last.notified_at(member.hash).is_some_and(|at| {
             firing.is_delivered(self.bit, at)
-                || (!self.send_resolved && group.is_repeat(member, at, state, now))
+                || (!self.send_resolved && group.is_repeat(member, at, context))
         })
     }
 

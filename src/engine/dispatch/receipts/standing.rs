@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::Receipts;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
+use crate::engine::dispatch::firing::RepeatContext;
 use crate::engine::dispatch::member::GroupMember;
 use crate::engine::dispatch::pipeline::context::FlushContext;
 use crate::model::Timestamp;
@@ -77,9 +78,10 @@ impl Receipts {
     }
 
     pub(super) fn is_proven(&self, alert: &FlushAlert, context: &FlushContext<'_>) -> bool {
-        let state = (context.plan, &*context.silences, context.grace);
+        let FlushContext { plan, grace, now, .. } = *context;
+        let repeat = RepeatContext { plan, silences: context.silences, grace, now };
         let member = context.group.member(alert.id);
-        member.is_some_and(|m| self.proves(context.group, (m, &m.firing), state, context.now))
+        member.is_some_and(|m| self.proves(context.group, m, &m.firing, repeat))
     }
 
     /// Returns true if a request from `sent_at` got no response, and no peer has notified since.

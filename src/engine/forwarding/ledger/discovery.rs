@@ -68,12 +68,7 @@ impl Ledger {
             self.renew_events(state.destination.set);
             for (slot, stored) in alerts.slots() {
                 if state.progress(slot).is_pending(Change::Firing) && !self.is_pending(slot) {
-                    self.note_if_lost(
-                        now,
-                        state.destination.set,
-                        (slot, stored),
-                        Loss::Undelivered,
-                    );
+                    self.note_if_lost(now, state.destination.set, slot, stored, Loss::Undelivered);
                 }
             }
 

@@ -76,7 +76,7 @@ impl Ledger {
             let Some(slot) = alerts.slot_of_id(*id) else { continue };
             let Some(stored) = alerts.at(slot) else { continue };
             match loss {
-                Some(loss) => self.note_if_lost(now, destination.set, (slot, stored), loss),
+                Some(loss) => self.note_if_lost(now, destination.set, slot, stored, loss),
                 None => self.forget_loss(&stored.alert),
             }
         }
@@ -86,7 +86,7 @@ impl Ledger {
     pub(super) fn review_repeated_resolve(&mut self, slot: AlertSlot, stored: &StoredAlert) {
         if let Some(state) = self.destinations.iter().find(|state| state.has_accepted(slot)) {
             let (now, set) = (stored.alert.updated_at, state.destination.set);
-            self.note_if_lost(now, set, (slot, stored), Loss::ArrivedEnded);
+            self.note_if_lost(now, set, slot, stored, Loss::ArrivedEnded);
         }
     }
 
@@ -95,7 +95,8 @@ impl Ledger {
         &mut self,
         now: Timestamp,
         set: [u8; 16],
-        (slot, stored): (AlertSlot, &StoredAlert),
+        slot: AlertSlot,
+        stored: &StoredAlert,
         loss: Loss,
     ) {
         let alert = &stored.alert;

@@ -173,7 +173,7 @@ impl Ledger {
                 && let Some(stored) = alerts.at(slot)
             {
                 self.note_unnoticed(set, slot, alerts);
-                self.note_if_lost(now, set, (slot, stored), Loss::Undelivered);
+                self.note_if_lost(now, set, slot, stored, Loss::Undelivered);
             }
         }
     }
