@@ -51,7 +51,7 @@ impl LocalDelivery {
         }
     }
 
-    /// Stores an alert's state in a group. A group that `awaits_change` is scheduled at once.
+    /// Stores an alert's state in a group, and brings the group's timers forward if needed.
     pub(super) fn insert(
         &mut self,
         slot: GroupSlot,
@@ -61,26 +61,19 @@ impl LocalDelivery {
         change: Option<Change>,
     ) {
         let Some(group) = self.dispatcher.group_mut(slot) else { return };
+        let is_routed = group.kind().is_routed();
 
-        // It may have come due while it was resolved, or restored with an `endsAt` in the past.
-        let needs_check = group.clocks.is_some()
-            && !alert.is_resolved_at(now)
-            && group.member(id).is_some_and(|member| member.alert.is_resolved_at(now))
-            && group.escalation_check().is_none_or(|at| at > now + RECHECK_DELAY);
-
+        // This compares the new state with the one that `insert` replaces.
+        let needs_check = needs_escalation_check(group, id, alert, now);
         let previous = group.insert(id, alert, change, &mut self.balance);
-        if (previous.is_none() || change == Some(Change::Firing)) && group.kind().is_routed() {
+
+        if is_routed && (previous.is_none() || change == Some(Change::Firing)) {
             self.firings.begin(group, id, previous.as_deref(), change, self.grace, now);
         }
-        let starts_firing = change == Some(Change::Firing)
-            && group.kind().is_routed()
-            && group.member(id).is_some_and(|member| !member.orphaned);
-        let is_awaited = std::mem::take(&mut group.awaits_change);
-
         if previous.is_none() {
             let report = || Report::Grouped { group: group.origin(), alert: Arc::clone(alert) };
             self.outbox.reports.note_event(now, report);
-            if group.kind().is_routed() {
+            if is_routed {
                 self.dispatcher.exempt.remove(&slot);
             }
         }
@@ -88,10 +81,28 @@ impl LocalDelivery {
         if needs_check {
             self.dispatcher.schedule_escalation(slot, Some(now + RECHECK_DELAY));
         }
-        if starts_firing {
+        self.flush_sooner(slot, now, id, change);
+    }
+
+    /// Brings a group's flush forward after a push, if the group is waiting for its resolve to be
+    /// delivered, or for its first push after a downtime.
+    fn flush_sooner(
+        &mut self,
+        slot: GroupSlot,
+        now: Timestamp,
+        id: AlertId,
+        change: Option<Change>,
+    ) {
+        let Some(group) = self.dispatcher.group_mut(slot) else { return };
+        let was_waiting_for_push = std::mem::take(&mut group.awaits_change);
+
+        if change == Some(Change::Firing)
+            && group.kind().is_routed()
+            && group.member(id).is_some_and(|member| !member.orphaned)
+        {
             self.hurry_resolve(slot, now);
         }
-        if is_awaited {
+        if was_waiting_for_push {
             self.dispatcher.schedule(slot, Some(now));
         }
     }
@@ -243,6 +254,20 @@ impl LocalDelivery {
     fn awaits_sources(&self, now: Timestamp) -> bool {
         now < self.filled_at || self.follows_pagers()
     }
+}
+
+/// Returns true if `alert` fires again, and its group has no escalation check soon. The escalation
+/// may have come due while the alert was resolved, or restored with an `endsAt` in the past.
+fn needs_escalation_check(
+    group: &AggregationGroup,
+    id: AlertId,
+    alert: &Alert,
+    now: Timestamp,
+) -> bool {
+    group.clocks.is_some()
+        && !alert.is_resolved_at(now)
+        && group.member(id).is_some_and(|member| member.alert.is_resolved_at(now))
+        && group.escalation_check().is_none_or(|at| at > now + RECHECK_DELAY)
 }
 
 /// When a new group first flushes: after `group_wait`, or at once if an alert started longer ago

@@ -1,4 +1,7 @@
-//! The one wording of outcomes and their reasons.
+//! Puts outcomes and their reasons into sentences.
+//!
+//! The backup's page, the log, `explain`, the history and the web UI all describe the same firing.
+//! They all take their sentences from here, so that they cannot contradict each other.
 
 use std::sync::Arc;
 
@@ -13,6 +16,9 @@ use super::loss::PageLoss;
 use crate::model::confirmation::{ConfirmationSubject, UpstreamMute};
 use crate::model::duration::format_duration;
 use crate::model::time::Timestamp;
+
+/// A time such as `Jan 6 03:10 UTC`.
+const DATED: &str = "%b %-d %H:%M UTC";
 
 /// A judgment as the JSON API has it. The most alarming sorts first.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -45,33 +51,45 @@ impl BackupCause {
     /// The cause while it applies, without a final period.
     #[must_use]
     pub fn words(&self) -> String {
-        self.in_tense(["has", "is", "reports"])
-    }
-
-    fn past(&self) -> String {
-        self.in_tense(["had", "was", "reported"])
-    }
-
-    fn in_tense(&self, [has, is, reports]: [&str; 3]) -> String {
         match self {
             Self::Overdue { pagers, is_certain, failing } => {
-                let has_not = if *is_certain { &format!("{has} not") } else { "may not have" };
+                let has_not = if *is_certain { "has not" } else { "may not have" };
                 let cause = format!("Alertmanager {has_not} notified {}", names(pagers));
                 if failing.is_empty() {
                     return cause;
                 }
-                format!("{cause}, and {reports} failed {} requests", failing.join(" and "))
+                format!("{cause}, and reports failed {} requests", failing.join(" and "))
             }
             Self::Misrouted(to) => format!("Alertmanager routed this alert only to {to}"),
-            Self::Forced => format!("An alert that matches --delivery.fallback-on {is} firing"),
-            Self::Outage { since: None } => format!("Alertmanager {is} down or unreachable"),
+            Self::Forced => "An alert that matches --delivery.fallback-on is firing".to_owned(),
+            Self::Outage { since: None } => "Alertmanager is down or unreachable".to_owned(),
             Self::Outage { since: Some(since) } => {
-                let since = utc(*since, "%b %-d %H:%M UTC");
-                format!("Alertmanager {has} been down or unreachable since {since}")
+                format!("Alertmanager has been down or unreachable since {}", utc(*since, DATED))
             }
-            Self::NotAccepted => format!("No reachable Alertmanager {has} accepted this alert"),
+            Self::NotAccepted => "No reachable Alertmanager has accepted this alert".to_owned(),
             Self::Recorded(text) if text.is_empty() => "The backup was due".to_owned(),
             Self::Recorded(text) => text.to_string(),
+        }
+    }
+
+    /// The cause in hindsight, without a final period.
+    fn past(&self) -> String {
+        match self {
+            Self::Overdue { pagers, is_certain, failing } => {
+                let had_not = if *is_certain { "had not" } else { "may not have" };
+                let cause = format!("Alertmanager {had_not} notified {}", names(pagers));
+                if failing.is_empty() {
+                    return cause;
+                }
+                format!("{cause}, and reported failed {} requests", failing.join(" and "))
+            }
+            Self::Forced => "An alert that matches --delivery.fallback-on was firing".to_owned(),
+            Self::Outage { since: None } => "Alertmanager was down or unreachable".to_owned(),
+            Self::Outage { since: Some(since) } => {
+                format!("Alertmanager had been down or unreachable since {}", utc(*since, DATED))
+            }
+            Self::NotAccepted => "No reachable Alertmanager had accepted this alert".to_owned(),
+            Self::Misrouted(_) | Self::Recorded(_) => self.words(),
         }
     }
 }

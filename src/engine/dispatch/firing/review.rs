@@ -1,4 +1,13 @@
 //! Brings a firing up to date with what peers have logged and what users have acknowledged.
+//!
+//! Two times decide whether a firing is paged: `began_at`, because an acknowledgement applies only to
+//! a firing that had begun, and `due_since`, because only a later notification counts as its page.
+//! This instance's own pushes are not enough to set either.
+//!
+//! Suppose that an alert pages at 03:00, and is acknowledged at 03:05 until 04:00. A new peer that
+//! first receives the alert at 03:30 would take it for a new firing and page again, so `began_at`
+//! moves back to 03:00. At 04:00, the log entry from 03:00 would keep the alert quiet until
+//! `repeat_interval`, so `due_since` moves forward to 04:00.
 
 use super::{Firings, GroupFiring};
 use crate::engine::dispatch::group::AggregationGroup;
@@ -24,35 +33,57 @@ impl Firings {
             return firing;
         }
 
+        // A peer may have logged the resolve of the previous firing since the last flush.
         firing.make_due(self.end_in(&group.key, member.hash).unwrap_or_default());
-        let acknowledgements = || silences.acknowledgements(member.id, now);
 
-        // A peer that notified the alert before it arrived here vouches for its `startsAt`.
+        // If a peer had paged and a user had acknowledged before the alert arrived here, the firing
+        // began at its `startsAt`.
         let earliest = GroupFiring::ongoing(&member.alert).began_at.max(firing.due_since);
-        if acknowledgements()
-            .any(|silence| (earliest..firing.began_at).contains(&silence.starts_at))
-            && group.entries(nflog).any(|entry| {
-                (firing.due_since..firing.began_at).contains(&entry.timestamp)
-                    && entry.firing.contains(&member.hash)
-            })
-        {
+        let was_acknowledged_earlier = silences
+            .acknowledgements(member.id, now)
+            .any(|silence| (earliest..firing.began_at).contains(&silence.starts_at));
+        if was_acknowledged_earlier && was_paged_before_arrival(group, member, &firing, nflog) {
             firing.began_at = earliest;
         }
+
+        // An end in any of the alert's groups also ends the acknowledgements from before it.
         firing.began_at = firing.began_at.max(self.last_end(member.hash).unwrap_or_default());
 
+        // An alert that has lost its acknowledgement is paged again.
         if !firing.is_acknowledged(member.id, silences, now) {
-            let ends = acknowledgements().map(|silence| end_for(&firing, silence));
-            firing.make_due(ends.max().filter(|end| *end > self.tracked_since).unwrap_or_default());
+            let all = silences.acknowledgements(member.id, now);
+            let lost_at = all.map(|silence| applied_until(&firing, silence)).max();
+            if let Some(lost_at) = lost_at.filter(|at| *at > self.tracked_since) {
+                firing.make_due(lost_at);
+            }
         }
         firing
     }
 }
 
-/// When an acknowledgement stopped applying. One from before the firing may have covered the previous
-/// one, or this one before a new peer received it.
-fn end_for(firing: &GroupFiring, acknowledgement: &Silence) -> Timestamp {
-    let covers = firing.began_at <= acknowledgement.starts_at;
-    if covers { acknowledgement.ends_at } else { acknowledgement.ends_at.min(firing.began_at) }
+/// Returns true if the log lists the alert as firing at a time after its page became due, and
+/// before this instance saw it begin.
+fn was_paged_before_arrival(
+    group: &AggregationGroup,
+    member: &GroupMember,
+    firing: &GroupFiring,
+    nflog: &Nflog,
+) -> bool {
+    group.entries(nflog).any(|entry| {
+        (firing.due_since..firing.began_at).contains(&entry.timestamp)
+            && entry.firing.contains(&member.hash)
+    })
+}
+
+/// When an acknowledgement stopped applying. One that is older than the firing stopped at the
+/// firing's start at the latest: it was meant for the previous firing, or for this one before a new
+/// peer received the alert.
+fn applied_until(firing: &GroupFiring, acknowledgement: &Silence) -> Timestamp {
+    if firing.began_at <= acknowledgement.starts_at {
+        acknowledgement.ends_at
+    } else {
+        acknowledgement.ends_at.min(firing.began_at)
+    }
 }
 
 /// What [`AggregationGroup::is_repeat`] reads outside the group.
