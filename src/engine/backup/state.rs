@@ -42,14 +42,18 @@ impl Backup {
     pub(super) fn set_clock_back(&mut self, by: Duration) {
         // Without `..`, a new field does not compile until this function handles it.
         let Self {
-            acceptances: _,
-            last_accepted_at: _,
+            acceptances,
+            last_accepted_at,
+            // Its mutes are rebuilt at their next use.
             copied_rules: _,
             awaited,
             missed,
+            // The open firings keep the times with which the history has recorded them.
             outcomes: _,
         } = self;
 
+        acceptances.set_clock_back(by);
+        *last_accepted_at = last_accepted_at.map(|at| at - by);
         awaited.set_clock_back(by);
         missed.set_clock_back(by);
     }

@@ -9,6 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::engine::backup::fallback::overdue::EntryHash;
 use crate::engine::forwarding::ledger::{Ledger, RecordedOutcome};
@@ -113,6 +114,18 @@ impl Acceptances {
     pub(in crate::engine) fn are_all_failing(&self, ledger: &Ledger) -> bool {
         let mut all = ledger.destinations().iter().map(|state| &state.destination);
         all.all(|to| to.url.is_empty() || self.failing.contains(to))
+    }
+
+    /// An acceptance that stayed in the future would look new to every round, and hasten the next.
+    pub(in crate::engine::backup) fn set_clock_back(&mut self, by: Duration) {
+        // Zero stands for "never" or "before the startup".
+        let move_back = |at: &mut Timestamp| *at = (*at - by).max(Timestamp::ZERO);
+
+        move_back(&mut self.returned_at);
+        for entry in self.entries.values_mut() {
+            entry.firings.iter_mut().for_each(|(_, at)| move_back(at));
+            entry.requests.values_mut().for_each(move_back);
+        }
     }
 
     pub(in crate::engine) fn retain(&mut self, active: &[Destination]) {

@@ -3,6 +3,7 @@
 
 mod answers;
 mod checker;
+mod clock_steps;
 mod counter_simulation;
 mod failing_pagers;
 mod firings;
