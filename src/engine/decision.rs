@@ -34,7 +34,7 @@ pub enum DecisionReason {
     Unmuted,
     /// The notification log has no entry for the group, although the alert was notified.
     LogExpired,
-    /// The fallback's reminder of a stranded alert.
+    /// The one repeat of the backup's page in an outage.
     Reminder,
     /// An alert that matches `--delivery.fallback-on` is firing.
     FallbackOn,

@@ -1,17 +1,24 @@
-//! Decides to page the backup when Alertmanager should have paged and did not.
+//! Decides to page the backup when Alertmanager should have paged and did not. The *backup* is a
+//! second channel to the on-call engineer, which tocsin notifies itself.
 //!
-//! A missed page passes through four modules:
+//! Alertmanager fails to page in two ways: it does not accept the alert, or it accepts the alert
+//! and does not deliver it. Forwarding shows the first. The second takes evidence from
+//! Alertmanager. Suppose that an alert fires at 03:00, and PagerDuty rejects Alertmanager's
+//! requests:
 //!
-//! 1. `pagers` decides from Alertmanager's own configuration that the alert should page.
-//! 2. `failing` finds in Alertmanager's counters that its pager is failing. That shortens the wait.
-//! 3. `confirm` finds no delivery by the deadline, and declares the alert *overdue*.
-//! 4. `fallback` *strands* it, as it does an alert that no Alertmanager accepts. The pipeline then
-//!    lets the alert through to the backup.
+//! 1. `pagers` finds in Alertmanager's own configuration that the alert should reach PagerDuty. An
+//!    integration that wakes a person is a *pager*.
+//! 2. `failing` finds in Alertmanager's counters that this pager is failing. That shortens the
+//!    alert's deadline from 7m30s to 1m15s.
+//! 3. `confirm` finds no delivery in the notification log by 03:01:15, and declares the alert
+//!    *overdue*.
+//! 4. `fallback` decides that the alert *needs the backup*. Local delivery then sends the page.
 //!
-//! `outcome` records what they decide about each firing. If those facts show that an ended firing has
-//! lost its page, `missed` wakes the backup with `PagesMissed`.
+//! `outcome` records what these decide about each firing. If a firing has ended and its page was
+//! lost, `missed` wakes the backup with the alert `PagesMissed`.
 //!
-//! `src/daemon/backup` does the reading for these decisions, and reports the result.
+//! Start with `hooks`, which shows when the backup acts. `state` has what it remembers, and
+//! `queries` what others can ask it. `src/daemon/backup` does the reading for all of this.
 
 pub(super) mod confirm;
 pub(super) mod failing;

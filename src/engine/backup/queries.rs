@@ -76,7 +76,7 @@ impl Engine {
 /// For the check, the log and the metrics.
 impl Engine {
     /// The firing alerts that were missed, that need the backup, or whose pager is failing, each
-    /// with its facts. Without `--delivery.confirm`, the facts cover only the backup's side.
+    /// with its facts. Without `--delivery.confirm`, the facts show only the backup's side.
     #[must_use]
     pub fn lapses(&self, now: Timestamp) -> Vec<(Arc<Alert>, Arc<FiringFacts>)> {
         self.collect_lapses(now)

@@ -10,8 +10,9 @@ use super::pipeline::driver::FlushEvent;
 use crate::model::{NotificationReason, Timestamp};
 
 impl LocalDelivery {
-    /// Handles an alert that has started to fire in a group, or has become stranded. If the group's
-    /// resolve is undelivered, it ranks as a new page, and the group flushes after `group_wait`.
+    /// Handles an alert that has started to fire in a group, or has come to need the backup. If the
+    /// group's resolve is undelivered, it ranks as a new page, and the group flushes after
+    /// `group_wait`.
     pub(super) fn hurry_resolve(&mut self, slot: GroupSlot, now: Timestamp) {
         let Some(group) = self.dispatcher.group(slot) else { return };
         let due = now + group.options.group_wait;

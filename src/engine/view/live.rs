@@ -47,7 +47,7 @@ pub struct StatusView {
     pub alertmanagers: Vec<Arc<str>>,
     /// The reasons for permanent rejections, by alert id and Alertmanager index.
     rejections: HashMap<(AlertId, usize), Arc<str>>,
-    /// Whether tocsin is a fallback with nothing to do: no alert is stranded, and an Alertmanager
+    /// Whether there is a backup and it has nothing to do: no alert needs it, and an Alertmanager
     /// is up.
     pub is_idle: bool,
     /// Whether tocsin is a sidecar that confirms delivery, so that each firing has an outcome.
@@ -207,13 +207,13 @@ impl StatusView {
         id.search_in(&self.alerts, |alert| alert.id).ok()
     }
 
-    /// Why the fallback leaves an alert alone although no Alertmanager covers it.
+    /// Why an alert that is not left to Alertmanager is kept from the backup.
     #[must_use]
     pub fn withheld(&self, id: AlertId) -> Option<&Withheld> {
         self.withheld.get(&id)
     }
 
-    /// How many alerts are stranded; `None` unless the fallback is active.
+    /// How many alerts need the backup. `None` while it has nothing to do.
     #[must_use]
     pub fn stranded(&self) -> Option<usize> {
         self.delivery

@@ -34,7 +34,7 @@ pub struct LiveGroup {
     next_flush: Option<Timestamp>,
     /// Whether no firing alert causes repeats, for example because all are acknowledged.
     is_quiet: bool,
-    /// When the reminders of its stranded alerts are due.
+    /// When the backup's reminders of its alerts are due.
     reminders: Vec<Timestamp>,
 }
 

@@ -1,4 +1,8 @@
-//! The events without `endsAt` that may yet need the backup. `event_review` decides about them.
+//! The events without `endsAt` that may yet need the backup. An *event* is an alert that is not
+//! from a rule engine, such as a cron job's.
+//!
+//! No one resends an event, so it could time out before the backup is due. `event_review` prevents
+//! that, and keeps its progress here.
 //!
 //! Records and snapshots store these types, so the names of their variants are part of the journal
 //! format.
@@ -14,25 +18,25 @@ use crate::model::{AlertId, Timestamp};
 /// Whether an Alertmanager that works would have paged for an event yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum EventPage {
-    GroupWait {
-        since: Timestamp,
-    },
-    /// It was muted at each flush so far, the last `at` this time.
-    Muted {
-        at: Timestamp,
-    },
+    /// The event has been waiting for its first flush `since` this time.
+    GroupWait { since: Timestamp },
+    /// The event was muted at each flush so far, the last `at` this time.
+    Muted { at: Timestamp },
+    /// A flush has found the event unmuted.
     Due,
 }
 
 /// What a review has decided about an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum EventStep {
+    /// The event's page has reached this stage.
     Advance(EventPage),
-    /// It is due and undelivered, and fires beyond its timeout.
+    /// The page is due and undelivered, so the event keeps firing beyond its timeout.
     Hold,
     /// The backup waits no longer, and the event fires until this time.
     Release(Timestamp),
-    /// It was muted until its timeout. A late copy could page after the mute, so none is sent.
+    /// The event was muted until its timeout. A late copy could page after the mute, so none is
+    /// forwarded.
     Discard,
 }
 

@@ -1,7 +1,15 @@
-//! Decides whether a firing alert is stranded.
+//! Decides whether a firing alert needs the backup.
 //!
-//! An alert that no Alertmanager covers, or that is overdue, is stranded unless it is [`Withheld`].
-//! [`Decider::reason_to_withhold`] has the reasons in the order in which they apply.
+//! In an outage, the backup should get the pages that Alertmanager would have sent, and no others.
+//! With `--delivery.pagers`, tocsin knows which those are. Suppose that Alertmanager is down from
+//! 03:00, and three alerts fire at 03:05:
+//!
+//! - A warning that Alertmanager routes to chat is withheld for as long as it fires.
+//! - A page whose route has `group_wait: 10m` is withheld until 03:15, and needs the backup if it
+//!   still fires then.
+//! - Any other page needs the backup at once, unless Alertmanager's configuration would mute it.
+//!
+//! [`Decider::reason_to_withhold`] has all the reasons, in the order in which they apply.
 
 use super::direct;
 use super::overdue::EntryHash;
@@ -19,16 +27,19 @@ use crate::engine::store::direct_path::DirectPath;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{LabelSet, Timestamp};
 
-/// With `--delivery.pagers`: what the fallback derives from the plan and the copied configurations.
+/// With `--delivery.pagers`: the Alertmanagers' routes and mutes, compiled from tocsin's copies of
+/// their configurations.
 #[derive(Debug)]
 pub(in crate::engine) struct CopiedRules {
+    /// Which alerts page.
     pub(in crate::engine) paging: Paging,
-    /// Built when an alert would be stranded, so that it takes no memory while all is well.
+    /// The inhibition rules with their firing sources. They are built at their first use, so that
+    /// they take no memory while all is well.
     pub(super) mutes: Option<CopiedMutes>,
 }
 
 impl CopiedRules {
-    /// What would mute an alert under the copied rules.
+    /// The inhibition rule or time interval with which Alertmanager would mute an alert.
     pub(in crate::engine) fn mute(
         &mut self,
         labels: &LabelSet,
@@ -42,7 +53,8 @@ impl CopiedRules {
         mutes.get_or_insert_with(|| CopiedMutes::new(paging, alerts, grace)).of(paging, labels, now)
     }
 
-    /// The entries whose acceptance does not cover an alert, because its page depends on others.
+    /// The entries of `alertmanagers` that would not page for an alert. That staging's Alertmanager
+    /// has accepted the alert is no help if only production's routes it to a pager.
     pub(super) fn bystanders(&self, labels: &LabelSet) -> Vec<EntryHash> {
         if self.paging.entries().len() < 2 {
             return Vec::new();
@@ -55,6 +67,7 @@ impl CopiedRules {
     }
 }
 
+/// What the decision about each alert reads, borrowed once for many alerts.
 pub(super) struct Decider<'a> {
     pub(super) plan: &'a Plan,
     pub(super) policy: &'a FallbackPolicy,
@@ -69,7 +82,7 @@ pub(super) struct Decider<'a> {
 
 impl Decider<'_> {
     /// `accepted` says for each Alertmanager whether it has accepted the latest push. Returns true
-    /// if the alert is stranded and was not before.
+    /// if the alert needs the backup, and did not before.
     pub(super) fn decide(
         &mut self,
         stored: &StoredAlert,
@@ -118,11 +131,13 @@ impl Decider<'_> {
         if !self.may_page(stored) {
             return Some(Withheld::DoesNotPage);
         }
-        // A running Alertmanager has said that it is alive, unmuted and not delivered.
+        // For an overdue alert, a running Alertmanager has just shown that it is firing, unmuted
+        // and not delivered. None of the reasons below can apply.
         if self.fallback.overdue.contains(stored.id) {
             return None;
         }
 
+        // These reasons only delay a page. They do not take back an alert that needs the backup.
         if !self.fallback.needs_backup(stored.id) {
             let (path, policy) = (self.direct, self.policy);
             let direct = direct::reason_to_withhold(
@@ -148,7 +163,8 @@ impl Decider<'_> {
         self.copied_mute(stored).or_else(|| self.group_wait(stored))
     }
 
-    /// The timers of the alert's routes at the Alertmanagers, and those in the fallback.
+    /// The `group_wait` and `group_interval` of the alert's routes at the Alertmanagers, and those
+    /// of its routes to the backup.
     pub(super) fn timers(&self, stored: &StoredAlert) -> Option<(RouteTimers, RouteTimers)> {
         if !self.policy.old_rules().allow_copied_timers() || self.is_routed_otherwise(stored) {
             return None;
@@ -158,16 +174,18 @@ impl Decider<'_> {
         Some((copied, RouteTimers::own(self.plan, labels)?))
     }
 
+    /// Withholds a new alert for as long as Alertmanager would wait before its first notification.
     fn group_wait(&self, stored: &StoredAlert) -> Option<Withheld> {
         if self.fallback.needs_backup(stored.id) || self.fallback.is_confirmed(stored.id) {
             return None;
         }
         let (copied, own) = self.timers(stored)?;
-        // The fallback's group waits long enough. A wait for each alert would only keep the later
+        // The backup's group waits long enough. A wait for each alert would only keep the later
         // ones out of the group's first page.
         if copied.group_wait <= own.group_wait {
             return None;
         }
+
         // A `startsAt` in the future must not postpone the page, not even with each resend.
         let mut until = stored.alert.starts_at.min(stored.alert.updated_at) + copied.group_wait;
         if let Some(Withheld::GroupWait { until: earlier }) = self.fallback.withheld.get(stored.id)
@@ -177,6 +195,8 @@ impl Decider<'_> {
         if until > self.now { Some(Withheld::GroupWait { until }) } else { None }
     }
 
+    /// Returns true if an Alertmanager lists the alert with other receivers than the copy of its
+    /// configuration predicts. The copy's routes then cannot be trusted for this alert.
     fn is_routed_otherwise(&self, stored: &StoredAlert) -> bool {
         self.fallback.evidence.last_seen(stored.id) == Some(LastSeen::RoutedOtherwise)
     }
@@ -189,8 +209,9 @@ impl Decider<'_> {
             || self.is_unreported_loss(stored)
     }
 
-    /// `ProtectionLost` is meant for the Alertmanagers, but the broken link may be the one to them.
-    /// While Prometheus may still deliver there, that is no reason to wake anyone.
+    /// Returns true for a `ProtectionLost` alert that no Alertmanager has accepted. That alert is
+    /// meant for the Alertmanagers, but the broken link may be the one to them. While Prometheus
+    /// may still deliver there, that is no reason to wake anyone.
     fn is_unreported_loss(&self, stored: &StoredAlert) -> bool {
         self.policy.old_rules().allow_paging_for_protection_lost()
             && stored.alert.name() == PROTECTION_LOST
@@ -198,6 +219,8 @@ impl Decider<'_> {
             && self.alerts.slot_of_id(stored.id).is_some_and(|slot| !self.ledger.is_accepted(slot))
     }
 
+    /// Returns true if the alert has ended without a resolve: its last push was accepted, and has
+    /// since expired or been logged as resolved.
     fn has_ended(&self, stored: &StoredAlert) -> bool {
         if stored.outlives_timeout() {
             return false;

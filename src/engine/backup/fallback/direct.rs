@@ -1,4 +1,14 @@
-//! Spares a direct alert while only tocsin has lost contact with the Alertmanagers.
+//! Withholds an alert that Prometheus can still deliver, while tocsin has lost contact with the
+//! Alertmanagers.
+//!
+//! Prometheus usually sends each alert to the Alertmanagers itself, as well as to tocsin. Such an
+//! alert is *direct*. That tocsin's copy was not accepted then need not mean a lost page:
+//!
+//! - A network policy blocks only tocsin from 03:00, and an alert fires at 03:05. If Prometheus's
+//!   counters show a delivery by 03:07, Alertmanager has the alert, and the backup would page a
+//!   second time. If they do not, the alert needs the backup.
+//! - In an upgrade, Prometheus restarts and the Alertmanagers get new addresses. An alert that was
+//!   accepted before waits for Prometheus to resend it.
 
 use std::time::Duration;
 
@@ -10,7 +20,8 @@ use crate::engine::store::alerts::StoredAlert;
 use crate::engine::store::direct_path::DirectPath;
 use crate::model::Timestamp;
 
-/// Why an uncovered alert can be left to Prometheus. The entries in `bystanders` do not page for it.
+/// Why the alert can be left to Prometheus. The entries of `alertmanagers` in `bystanders` do not
+/// page for it.
 pub(super) fn reason_to_withhold(
     path: &DirectPath,
     policy: &FallbackPolicy,
@@ -35,6 +46,7 @@ pub(super) fn reason_to_withhold(
         if let Some(delivered_at) = unreached.max() {
             // A restarted tocsin has yet to see the counters move.
             let was_delivered = previous == Some(&Withheld::LockedOut { until: None });
+            // `too_old_at - policy.after` is when the unaccepted push arrived.
             if was_delivered || *delivered_at >= Some(too_old_at - policy.after) {
                 return Some(Withheld::LockedOut { until: None });
             }

@@ -1,8 +1,17 @@
-//! Keeps an event without `endsAt` firing until a pager or the backup has it.
+//! Keeps an event without `endsAt` firing until a pager or the backup has it. An *event* is an
+//! alert that is not from a rule engine, so no one resends it.
 //!
-//! Its timeout is shorter than a deadline, so it would otherwise end before the backup is due. The
-//! events are reviewed every few seconds, and each review decides what comes due before the next.
-//! The journal has those decisions, because they depend on how far the silences have been compared.
+//! Suppose that a cron job fails at 03:00, and Alertmanager does not deliver the page. The event
+//! times out at 03:05, after `resolve_timeout`. Its deadline is 03:07:30, so it would end before
+//! the backup is due, and no one would learn of the failure. tocsin therefore keeps it firing until
+//! the backup has the page, and then for another 5m.
+//!
+//! An event that Alertmanager would not have paged for, such as a silenced one, ends at its
+//! timeout.
+//!
+//! The events are reviewed every few seconds, and each review decides what comes due before the
+//! next. The journal records those decisions, because they depend on how far the silences have been
+//! compared.
 
 use std::time::Duration;
 
@@ -17,7 +26,7 @@ use crate::engine::store::alerts::{AlertSlot, StoredAlert};
 use crate::model::{AlertId, PageEvidence, PageRoute, PageStage, PagerFacts, Timestamp};
 
 const REVIEW_INTERVAL: Duration = Duration::from_secs(5);
-/// From the event's last push.
+/// How long an event keeps firing at most, from its last push.
 const MAX_WAIT: Duration = Duration::from_hours(24);
 
 impl Engine {
@@ -26,6 +35,7 @@ impl Engine {
         self.backup.awaited.0.get(&stored.id) == Some(&EventPage::Due) && self.needs_page(stored)
     }
 
+    /// The next multiple of [`REVIEW_INTERVAL`], while any event is awaited.
     pub(in crate::engine::backup) fn next_event_review(&self) -> Option<Timestamp> {
         if self.backup.awaited.0.is_empty() {
             return None;
@@ -77,6 +87,8 @@ impl Engine {
         if timeout > next_review {
             return EventStep::Advance(page);
         }
+
+        // The event times out before the next review, so it must be held now or never.
         if !self.needs_page(stored) {
             return release;
         }
@@ -89,7 +101,8 @@ impl Engine {
         }
     }
 
-    /// Follows the flushes that a group of the event's own would have `until` this time.
+    /// Advances `page` through the flushes that Alertmanager would have had `until` this time, if
+    /// the event had a group of its own.
     fn page_by(
         &mut self,
         stored: &StoredAlert,
@@ -115,7 +128,8 @@ impl Engine {
         }
     }
 
-    /// Of its fastest pager. While that is unknown, the backup's timers stand in.
+    /// The timers of the event's fastest pager. While that is unknown, the backup's timers stand
+    /// in.
     fn timers_of(&self, stored: &StoredAlert) -> RouteTimers {
         let pagers = self.backup.facts(stored.id).into_iter().flat_map(|facts| &facts.pagers);
         if let Some(at) = pagers.min_by_key(|at| at.group_wait) {
@@ -125,7 +139,7 @@ impl Engine {
         plan.and_then(|plan| RouteTimers::own(plan, &stored.alert.labels)).unwrap_or_default()
     }
 
-    /// By tocsin's copies of the silences and the configurations.
+    /// Judges by tocsin's copies of the Alertmanagers' silences and configurations.
     fn is_muted_at(&mut self, stored: &StoredAlert, at: Timestamp) -> bool {
         let (labels, silences, grace) =
             (&stored.alert.labels, &self.delivery.silences, self.delivery.grace);
@@ -156,7 +170,7 @@ impl Engine {
         !has_failed && (is_listed_as_muted || self.is_muted_at(stored, stored.valid_until()))
     }
 
-    /// Returns true if the event should page, and is neither Paged nor Probably paged.
+    /// Returns true if the event should page, and its outcome is neither Paged nor Probably paged.
     fn needs_page(&self, stored: &StoredAlert) -> bool {
         let Some(facts) = self.backup.facts(stored.id) else { return self.may_be_unsent(stored) };
         match facts.route {
@@ -177,7 +191,8 @@ impl Engine {
         }
     }
 
-    /// Without evidence of pages: returns true unless an Alertmanager has had it for its whole timeout.
+    /// For an event whose pagers are unknown: returns true unless an Alertmanager has had it for
+    /// its whole timeout.
     fn may_be_unsent(&self, stored: &StoredAlert) -> bool {
         let needs_backup =
             self.delivery.fallback.as_ref().is_some_and(|it| it.needs_backup(stored.id));
@@ -217,6 +232,8 @@ impl Engine {
         self.decide(now, moved);
     }
 
+    /// Changes the event's end in the store and in its groups. As an inhibition source, it keeps
+    /// the end with which it was pushed.
     fn move_end(&mut self, now: Timestamp, slot: AlertSlot, ends_at: Timestamp) {
         self.revision += 1;
         self.alerts.set_end(slot, ends_at);

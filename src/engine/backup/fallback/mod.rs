@@ -1,21 +1,31 @@
-//! Fallback: tocsin notifies the alerts that no Alertmanager has accepted, or that are overdue.
+//! Decides which firing alerts need the backup. Flags and metrics call this the *fallback*.
 //!
-//! Every alert is grouped all the time. `FallbackState` tracks which ones are *stranded*, from what
-//! the Alertmanagers have accepted and what their logs show; `decider` has the rules. The
-//! pipeline's `fallback` stage drops the others. Fallback notifications have group keys of their
-//! own, so neither side can close the other's incident.
+//! Paging the backup whenever Alertmanager falters would wake someone for every restart, and for
+//! alerts that Alertmanager sends only to chat. So each firing alert is in one of three states:
+//!
+//! | State | Meaning |
+//! |---|---|
+//! | Left to Alertmanager | An Alertmanager that is up has the alert, or still has time to accept it, and it is not overdue |
+//! | Withheld | It is not left to Alertmanager, but a reason such as a mute keeps it from the backup |
+//! | Needs the backup | Neither of those |
+//!
+//! Every alert is in tocsin's own groups all the time, and the pipeline's `fallback` stage drops
+//! those that do not need the backup. The groups have keys of their own, so neither tocsin nor
+//! Alertmanager can close the other's incident.
 //!
 //! | Question | Module |
 //! |---|---|
-//! | When is an Alertmanager down, and which alerts does it cover? | `coverage` |
-//! | Which uncovered alerts page, and after which `group_wait`? | `decider` |
-//! | How long is an alert spared that was already paged, or muted? | `paged_or_muted` |
+//! | When is an Alertmanager down, and which alerts are left to it? | `state` |
+//! | Which of the other alerts are withheld? | `decision`, `withheld` |
+//! | How long is an alert withheld that was already paged, or muted? | `paged_or_muted` |
 //! | What is left to Prometheus while it restarts, or tocsin is locked out? | `direct` |
+//! | What makes tocsin decide again? | `updates`, `reads` |
 //! | When is an outage's page repeated? | `reminder` |
 //! | Has an alert that timed out really ended? | `timeouts` |
 //! | How long does an event without `endsAt` wait for the backup? | `awaited`, `event_review` |
 //! | Which reason does a page give? | `reason` |
-//! | What outlasts a restart? | `evidence`, `overdue`, `withheld` |
+//! | What is kept of what was read from the Alertmanagers? | `stored_evidence`, `overdue` |
+//! | What do the flags say? | `policy` |
 
 pub(in crate::engine) mod awaited;
 pub(in crate::engine) mod decision;

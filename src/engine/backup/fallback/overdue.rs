@@ -1,4 +1,8 @@
-//! The alerts that an Alertmanager has accepted and not delivered in time.
+//! The *overdue* alerts: those that an Alertmanager has accepted, and has not delivered by their
+//! deadline.
+//!
+//! The `Confirmer` finds them, and forgets them in a restart. They are stored here, so that the
+//! backup's page does not have to wait for a second deadline.
 //!
 //! Records and snapshots store these types, so the order of their fields is part of the journal
 //! format.
@@ -14,7 +18,8 @@ pub(in crate::engine) type EntryHash = [u8; 16];
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OverdueChanges {
-    /// Each with the sequence number of its firing, which may have ended while the logs were read.
+    /// Each alert has the sequence number of its firing, which may have ended while the logs were
+    /// read.
     pub(in crate::engine) added: Vec<(AlertId, EntryHash, u64)>,
     pub(in crate::engine) removed: Vec<(AlertId, EntryHash)>,
 }
@@ -26,6 +31,7 @@ impl OverdueChanges {
     }
 }
 
+/// Each overdue alert, with the entry of `alertmanagers` that has failed to deliver it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Overdue(pub(in crate::engine) BTreeSet<(AlertId, EntryHash)>);
 

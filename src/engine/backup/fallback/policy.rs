@@ -1,4 +1,4 @@
-//! The fallback's settings, compiled from the flags and `prometheus.yml`.
+//! The backup's settings, compiled from the flags and `prometheus.yml`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,24 +11,25 @@ use crate::engine::routing::definition::{
 };
 use crate::model::{LabelSet, Matchers, PagesMissed, Regex};
 
-/// The fallback settings of a plan, compiled.
+/// The backup's part of a plan.
 #[derive(Debug)]
 pub(crate) struct FallbackPolicy {
     /// `--delivery.fallback-after`
     pub(crate) after: Duration,
     /// `--delivery.fallback-on`: one list of matchers per flag.
     triggers: Vec<Matchers>,
+    /// The entries of `alertmanagers`, with their `alert_relabel_configs`.
     pub(crate) entries: Arc<[AlertmanagerEntry]>,
     /// `--delivery.confirm`
     pub(in crate::engine) confirms: bool,
-    /// `None` without `--delivery.pagers`.
+    /// The flags that say what pages. `None` without `--delivery.pagers`.
     pub(super) paging: Option<PagingFlags>,
     /// See [`Options::paging_revision`].
     revision: u8,
 }
 
 impl FallbackPolicy {
-    /// Returns `None` if the plan is not a fallback.
+    /// Returns `None` if the plan is not a backup's.
     pub(crate) fn new(definition: &PlanDefinition) -> Result<Option<Self>, PlanError> {
         let options = &definition.options;
         let (Some(after), Some(_)) = (options.fallback_after, &options.fallback_name) else {
@@ -52,7 +53,8 @@ impl FallbackPolicy {
         OldRules(OfPlan { revision: self.revision })
     }
 
-    /// Returns true if the alert strands all alerts while it fires.
+    /// Returns true if the alert matches `--delivery.fallback-on`. While it fires, no alert is left
+    /// to Alertmanager.
     pub(crate) fn is_trigger(&self, labels: &LabelSet) -> bool {
         self.triggers.iter().any(|matchers| matchers.matches(labels))
             && PagesMissed::of(labels).is_none()

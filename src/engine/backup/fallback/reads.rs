@@ -1,4 +1,10 @@
-//! Keeps the fallback up to date with what confirmation has learned from the Alertmanagers.
+//! Applies what tocsin has read from the Alertmanagers, and keeps the copies of their mutes
+//! current.
+//!
+//! In an outage, tocsin cannot ask Alertmanager whether an alert is muted, so it applies
+//! Alertmanager's inhibition rules and time intervals itself. Suppose that an alert is withheld
+//! because `ZoneDown` inhibits it, and `ZoneDown` resolves at 03:10. The alert itself has not
+//! changed, but it must be paged at its group's next flush.
 
 use super::decision::CopiedRules;
 use super::stored_evidence::{EvidenceChanges, StoredEvidence};
@@ -9,13 +15,16 @@ use crate::engine::store::alerts::AlertSlot;
 use crate::model::Timestamp;
 
 impl Engine {
-    /// `None` unless tocsin is a fallback that confirms.
+    /// What is stored of the Alertmanagers' logs and configurations. `None` unless there is a
+    /// backup and `--delivery.confirm`.
     pub(in crate::engine::backup) fn evidence(&self) -> Option<&StoredEvidence> {
         let policy = self.delivery.plan.as_ref()?.fallback.as_ref()?;
         let fallback = self.delivery.fallback.as_ref()?;
         if policy.confirms { Some(&fallback.evidence) } else { None }
     }
 
+    /// Stores the result of a round. A change for a firing that has ended during the round is
+    /// dropped.
     pub(in crate::engine::backup) fn track_evidence(
         &mut self,
         now: Timestamp,
@@ -35,6 +44,8 @@ impl Engine {
                 fallback.evidence.set_at_pagers(*id, *entry, at_pagers);
             }
         }
+
+        // A new configuration can change whether any alert pages.
         if let Some(copies) = &changes.copies {
             fallback.evidence.copies = copies.clone();
             self.compile_copied_rules();

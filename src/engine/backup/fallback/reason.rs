@@ -1,4 +1,9 @@
-//! Tells the reader of a fallback page why it was sent, and that of its resolve what is still broken.
+//! Tells the reader of the backup's page why it was sent, and the reader of its resolve what is
+//! still broken.
+//!
+//! A page on an unusual channel at 03:02 shows two problems: the alert, and that normal paging has
+//! failed. The annotation `fallback_reason` names the second. When the alert resolves at 03:30,
+//! paging may still be broken, and the annotation `fallback_status` says so.
 
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
@@ -20,8 +25,8 @@ const REPAIR_UNKNOWN: &str = "It is unknown whether paging works again";
 const MAX_REPORT_AGE: Duration = Duration::from_secs(10);
 
 impl Engine {
-    /// Annotates the stranded alerts, or all alerts of a resolve, and starts no event after its
-    /// arrival. The stored alerts do not change.
+    /// Annotates the alerts that need the backup, or all alerts of a resolve. Also keeps an event's
+    /// `startsAt` from being later than its arrival. The stored alerts do not change.
     pub(in crate::engine::backup) fn add_fallback_reasons(&self, notification: &mut Notification) {
         let is_resolve = notification.alerts.iter().all(|alert| notification.is_resolved(alert));
         let is_about_misses = PagesMissed::of(&notification.group_labels).is_some();
@@ -97,7 +102,7 @@ impl Engine {
         Some(facts.reason_on_page(&self.backup_cause(id, &facts)))
     }
 
-    /// Why an alert is stranded.
+    /// Why an alert needs the backup.
     pub(in crate::engine::backup) fn backup_cause(
         &self,
         id: AlertId,
@@ -154,11 +159,12 @@ impl Engine {
         }
     }
 
-    /// Set if every Alertmanager is down.
+    /// The cause to give if every Alertmanager is down.
     pub(in crate::engine::backup) fn outage(&self) -> Option<BackupCause> {
         let policy = self.delivery.plan.as_ref()?.fallback.as_ref()?;
         let is_down = match self.backup.last_accepted_at {
             Some(since) => self.polled_at.since(since) >= policy.after,
+            // No request has been accepted since the startup, so only the stored timers can tell.
             None => !self.delivery.fallback.as_ref()?.is_up_outside(&[]),
         };
         is_down.then_some(BackupCause::Outage { since: self.backup.last_accepted_at })

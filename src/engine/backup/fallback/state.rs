@@ -1,10 +1,18 @@
-//! Which Alertmanagers are down, and which alerts are stranded.
+//! Tracks which Alertmanagers are down, which pushes none has accepted, and which alerts need the
+//! backup.
 //!
-//! An Alertmanager is *down* when it has accepted no request for `--delivery.fallback-after`. A
-//! firing alert is *covered* while an Alertmanager that is not down has accepted its latest push,
-//! or while its oldest unaccepted push is younger than that limit and addressed to an Alertmanager
-//! that is not down. `decider` decides about the other alerts, and about overdue ones. Time counts
-//! only while tocsin runs.
+//! One failed request proves little: Alertmanager may be restarting, and would page seconds later.
+//! But an Alertmanager that responds may still reject one alert forever. So there are two timers,
+//! and both last `--delivery.fallback-after` (2m):
+//!
+//! - An Alertmanager is *down* once it has accepted no request for that long. If the only one stops
+//!   at 03:00, no alert is left to it from 03:02, not even one that fired at 03:01:50.
+//! - A push is *too old* once no Alertmanager has accepted it for that long. An alert that is
+//!   rejected from 03:00 on is not left to Alertmanager from 03:02, although other requests
+//!   succeed.
+//!
+//! `decision` decides whether such an alert needs the backup. Both timers pause while tocsin itself
+//! is down, because no Alertmanager could accept anything from it then.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,62 +28,71 @@ use crate::engine::store::alerts::StoredAlert;
 use crate::engine::store::direct_path::DirectPath;
 use crate::model::{AlertId, Destination, Timestamp};
 
-/// After a startup, notifications wait at most this long for each Alertmanager to be tried.
+/// After a startup, the backup's pages wait at most this long for a first request to each
+/// Alertmanager. An outage may have ended while tocsin was down.
 const MAX_HOLD: Duration = Duration::from_secs(10);
 /// How much running time a crash may take from the timers.
 const PRECISION: Duration = Duration::from_secs(1);
-/// For an alert that is stranded only because it is overdue: its Alertmanager does not time it out.
+/// In place of a reminder's time, for an alert that is only overdue. Its Alertmanager still
+/// receives it, and so sends no false resolve.
 const NEVER: Timestamp = Timestamp::MAX;
 
-/// The state of the fallback.
+/// The timers, and the state of each alert that is not left to Alertmanager. Snapshots store this
+/// type, so the order of its fields is part of the journal format.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct FallbackState {
-    /// In the order of the ledger's destinations.
+    /// Whether each Alertmanager is up, in the order of the ledger's destinations.
     alertmanagers: Vec<AlertmanagerHealth>,
     /// For each alert with an unaccepted push: when the oldest such push becomes too old.
     unaccepted: BTreeMap<AlertId, Timestamp>,
-    /// The deadlines of `unaccepted` that have not passed.
+    /// The times in `unaccepted` that have not passed, earliest first.
     deadlines: BTreeSet<(Timestamp, AlertId)>,
-    /// For each stranded alert: the time that its reminder follows by one `group_interval`.
+    /// The alerts that need the backup. The page of each is repeated once, a `group_interval` after
+    /// this time: see `reminder`.
     needing_backup: BTreeMap<AlertId, Timestamp>,
-    /// When the last alert that matches `--delivery.fallback-on` times out.
+    /// When the last alert that matches `--delivery.fallback-on` times out. Until then, no alert is
+    /// left to Alertmanager.
     pub(crate) forced_until: Option<Timestamp>,
-    /// Until when notifications wait for the first request to each Alertmanager.
+    /// After a startup: until when the backup's pages wait. See [`MAX_HOLD`].
     held_until: Option<Timestamp>,
-    /// Stored in a snapshot section of its own.
+    /// Which alerts that timed out have really ended. This field and the next three have snapshot
+    /// sections of their own.
     #[serde(skip)]
     pub(crate) timeouts: Timeouts,
-    /// Likewise.
+    /// The alerts that an Alertmanager has accepted, and has not delivered by their deadline.
     #[serde(skip)]
     pub(crate) overdue: Overdue,
-    /// Likewise.
+    /// What else tocsin has read from the Alertmanagers.
     #[serde(skip)]
     pub(crate) evidence: StoredEvidence,
-    /// Likewise.
+    /// The alerts that are kept from the backup for a reason.
     #[serde(skip)]
     pub(crate) withheld: WithheldAlerts,
-    /// The firing `PagesMissed` alerts, derived from the store. They are notified like stranded ones,
-    /// but count as none, because they do not show that anything still fails.
+    /// The firing `PagesMissed` alerts, derived from the store. They need the backup, but are not
+    /// counted among the alerts that do, because they do not show that anything still fails.
     #[serde(skip)]
     pub(super) backup_only: BTreeSet<AlertId>,
 }
 
-/// Whether a firing alert can be left to the Alertmanagers.
+/// How a firing alert stands at the Alertmanagers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum AtAlertmanager {
+    /// An Alertmanager that is up has the alert or still has time to accept it. The alert is left
+    /// to Alertmanager.
     OnTime,
-    /// An Alertmanager has it, and has not delivered it in time.
+    /// An Alertmanager has the alert, and has not delivered it in time.
     Overdue,
-    /// No Alertmanager has it, or `--delivery.fallback-on` applies.
+    /// No Alertmanager that is up has the alert, or `--delivery.fallback-on` applies.
     Missing,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct AlertmanagerHealth {
     destination: Destination,
-    /// When it is down unless it accepts a request; `None` while it is down.
+    /// When the Alertmanager will count as down, unless it accepts a request. `None` while it is
+    /// down.
     down_at: Option<Timestamp>,
-    /// Whether a request to it has ended since the startup.
+    /// Whether a request to the Alertmanager has ended since the startup.
     is_tried: bool,
 }
 
@@ -86,7 +103,7 @@ impl AlertmanagerHealth {
 }
 
 impl FallbackState {
-    /// The state of a fallback that has just been turned on.
+    /// The state of a backup that has just been turned on.
     pub(crate) fn new(now: Timestamp) -> Self {
         Self { held_until: Some(now + MAX_HOLD), ..Self::default() }
     }
@@ -95,12 +112,13 @@ impl FallbackState {
         self.needing_backup.contains_key(&id) || self.backup_only.contains(&id)
     }
 
-    /// The stranded alerts. One that has timed out stays among them until the next sweep.
+    /// The alerts that need the backup. One that has timed out stays among them until the next
+    /// sweep.
     pub(crate) fn needing_backup(&self) -> impl ExactSizeIterator<Item = AlertId> {
         self.needing_backup.keys().copied()
     }
 
-    /// Returns true if no alert is stranded or spared.
+    /// Returns true if no alert needs the backup or is withheld.
     pub(super) fn is_all_left_to_alertmanager(&self) -> bool {
         self.needing_backup.is_empty() && self.withheld.all().is_empty()
     }
@@ -118,7 +136,7 @@ impl FallbackState {
         self.unaccepted.get(&id).copied()
     }
 
-    /// When the alert is stranded if no Alertmanager accepts it meanwhile.
+    /// When the alert will need the backup if no Alertmanager accepts it meanwhile.
     pub(in crate::engine) fn needs_backup_at(&self, id: AlertId) -> Option<Timestamp> {
         if let Some(withheld) = self.withheld.get(id) {
             return withheld.until();
@@ -132,20 +150,20 @@ impl FallbackState {
         self.alertmanagers.iter().map(|health| (&health.destination, health.is_up()))
     }
 
-    /// Returns true if an Alertmanager outside these entries is up.
+    /// Returns true if an Alertmanager is up whose entry of `alertmanagers` is not one of these.
     pub(super) fn is_up_outside(&self, bystanders: &[EntryHash]) -> bool {
         let is_responsible =
             |health: &&AlertmanagerHealth| !bystanders.contains(&health.destination.set);
         self.alertmanagers.iter().filter(is_responsible).any(AlertmanagerHealth::is_up)
     }
 
-    /// Returns true if the alert is covered only because its unaccepted push is still young.
+    /// Returns true if the alert has an unaccepted push that is not too old yet.
     pub(crate) fn is_undecided(&self, id: AlertId) -> bool {
         self.unaccepted.get(&id).is_some_and(|deadline| self.deadlines.contains(&(*deadline, id)))
     }
 
-    /// When a stranded alert is due for its one reminder: by then a cut-off Alertmanager has
-    /// reported it as resolved.
+    /// When the alert's page is due to be repeated. By then, a cut-off Alertmanager has reported
+    /// the alert as resolved.
     pub(crate) fn reminder_at(&self, id: AlertId, group_interval: Duration) -> Option<Timestamp> {
         self.needing_backup.get(&id).filter(|at| **at != NEVER).map(|at| *at + group_interval)
     }
@@ -207,8 +225,8 @@ impl FallbackState {
         }
     }
 
-    /// Ends the hold after a startup, if every Alertmanager was tried or the hold has expired.
-    /// Returns its deadline if so.
+    /// Lets the backup's pages go after a startup, if every Alertmanager was tried or `held_until`
+    /// has passed. Returns `held_until` if so.
     pub(crate) fn release(&mut self, now: Timestamp) -> Option<Timestamp> {
         let mut alertmanagers = self.alertmanagers.iter();
         let are_tried = alertmanagers.len() > 0 && alertmanagers.all(|health| health.is_tried);
@@ -223,10 +241,12 @@ impl FallbackState {
         });
     }
 
-    /// A firing alert was pushed. Unless it is accepted, that is too old at `deadline`.
+    /// A firing alert was pushed. Unless an Alertmanager accepts the push, it is too old at
+    /// `deadline`.
     pub(super) fn record_push(&mut self, id: AlertId, deadline: Timestamp) {
-        // The clock that began when its Alertmanagers left goes on only if it is about to strand
-        // the alert, or has. An alert that was paged, muted or had ended waits from this push.
+        // A timer began when the Alertmanagers that had the alert left discovery. It goes on only
+        // if it is about to send the alert to the backup, or has. An alert that was paged, muted or
+        // had ended gets a new timer from this push.
         if self.withheld.abandoned.remove(&id)
             && (self.evidence.last_seen(id).is_some()
                 || !(self.is_undecided(id) || self.needs_backup(id)))
@@ -243,8 +263,8 @@ impl FallbackState {
         }
     }
 
-    /// `accepted` says for each Alertmanager whether it has accepted the latest push. Those of the
-    /// `bystanders` do not count.
+    /// `accepted` says for each Alertmanager whether it has accepted the latest push. `bystanders`
+    /// are the entries of `alertmanagers` that would not page for this alert, so they do not count.
     pub(super) fn at_alertmanager(
         &mut self,
         policy: &FallbackPolicy,
@@ -259,7 +279,8 @@ impl FallbackState {
         let mut all = self.alertmanagers.iter().zip(accepted.clone());
         let is_held = all.any(|(health, accepted)| accepted && counts(health));
 
-        // The only Alertmanager that had the alert has left discovery.
+        // The only Alertmanager that had the alert has left discovery. The others get the same time
+        // to accept the alert as they do for a push.
         if !is_held && !self.unaccepted.contains_key(&id) {
             self.add_unaccepted(id, now + policy.after);
             if policy.confirms || self.alertmanagers().any(|(to, _)| direct.carries(stored, to)) {
@@ -293,8 +314,9 @@ impl FallbackState {
         self.withheld.insert(id, reason);
     }
 
-    /// The reminder follows `remind_from` by one `group_interval`. That is `None` if the alert is
-    /// only overdue. The first such time stays. Returns true if the alert was not stranded before.
+    /// The page is repeated one `group_interval` after `remind_from`, which is `None` if the alert
+    /// is only overdue. The first such time stays. Returns true if the alert did not need the
+    /// backup before.
     pub(super) fn set_needs_backup(&mut self, id: AlertId, remind_from: Option<Timestamp>) -> bool {
         self.withheld.remove(id);
         let known = self.needing_backup.get(&id).copied();
@@ -335,7 +357,7 @@ impl FallbackState {
     }
 
     /// Returns the alerts whose oldest unaccepted push has become too old at `now`, and those that
-    /// were spared until then.
+    /// were withheld until then.
     pub(super) fn expire_alerts(&mut self, now: Timestamp) -> Vec<AlertId> {
         let expired = self.deadlines.extract_if(..=(now, AlertId(u64::MAX)), |_| true);
         expired.map(|(_, id)| id).chain(self.withheld.expire(now)).collect()

@@ -1,4 +1,10 @@
-//! What confirmation has learned from the Alertmanagers, kept so that a restart forgets none of it.
+//! Stores what tocsin has read from the Alertmanagers, so that it outlasts an outage and a restart.
+//!
+//! The evidence matters most when it cannot be read again. Suppose that Alertmanager pages for an
+//! alert at 03:00 and stops at 03:10, and that tocsin restarts at 03:11. Without this state, tocsin
+//! would not know of that page, nor which alerts Alertmanager routes to a pager.
+//!
+//! The `Confirmer` reads the Alertmanagers in *rounds*, and sends the changes of each round here.
 //!
 //! Records and snapshots store these types, so the order of their fields and the names of their
 //! variants are part of the journal format.
@@ -18,20 +24,21 @@ use crate::model::{AlertId, IntegrationId, Timestamp};
 /// What the Alertmanagers last showed about a firing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::engine) enum LastSeen {
-    /// Every pager has confirmed it, the first at this time.
+    /// Every pager has delivered the firing, the first at this time.
     Paged(Timestamp),
-    /// A pager has confirmed it, and the others mute it.
+    /// A pager has delivered the firing, and the others mute it.
     PagedOrMuted,
-    /// Every pager mutes it.
+    /// Every pager mutes the firing.
     Muted,
-    /// A log lists it as resolved after its push of this time.
+    /// A notification log lists the alert as resolved after its push of this time.
     Ended(Timestamp),
-    /// An Alertmanager routes it to other receivers than its configuration shows.
+    /// An Alertmanager routes the alert to other receivers than its configuration shows.
     RoutedOtherwise,
-    /// A pager has yet to deliver it. Its deadline began at this time.
+    /// A pager has yet to deliver the firing. The wait for the deadline began at this time.
     Waiting(Timestamp),
-    /// Without the log: the deadline that began at this time has passed with a success of each
-    /// pager's series, and it is not overdue.
+    /// There is no notification log, and the firing was probably delivered. The wait that began at
+    /// this time has passed, Alertmanager has counted a success for each pager, and the firing is
+    /// not overdue.
     NoFailureSeen(Timestamp),
 }
 
@@ -45,52 +52,57 @@ impl LastSeen {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::engine) struct AtPager {
     pub(in crate::engine) pager: IntegrationId,
+    /// Whether this pager has missed the firing's deadline.
     pub(in crate::engine) is_overdue: bool,
+    /// The successes and failures that Alertmanager has counted while the firing waited.
     pub(in crate::engine) counted: CountedResults,
 }
 
 /// When an alert did not fire.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::engine) struct Pauses {
-    /// When it ended, unless it has fired again.
+    /// When the alert ended, unless it has fired again.
     pub(in crate::engine) ended_at: Option<Timestamp>,
-    /// The start and the end of its last pause that outlasted a deadline.
+    /// The start and the end of the alert's last pause that outlasted a deadline.
     pub(in crate::engine) earlier: Option<(Timestamp, Timestamp)>,
 }
 
-/// What keeps an old log entry from confirming a new firing. It outlasts the alerts in the store.
+/// What keeps an old entry of the notification log from confirming a new firing. The log knows an
+/// alert only by its labels, so it may still list the previous firing. This outlasts the alerts in
+/// the store.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::engine) struct StaleEntryGuard {
-    /// By the alert's hash in the log.
+    /// When each alert did not fire, by its hash in the log.
     pub(in crate::engine) pauses: BTreeMap<u64, Pauses>,
-    /// By a hash of the log's key: the time of its newest entry. An Alertmanager that has crashed
-    /// returns with older ones.
+    /// The time of the newest entry under each key of the log, by a hash of the key. An
+    /// Alertmanager that has crashed returns with older entries.
     pub(in crate::engine) newest: BTreeMap<u64, Timestamp>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct StoredEvidence {
+    /// The Alertmanagers' configurations.
     pub(in crate::engine) copies: Copies,
     pub(in crate::engine) last_seen: BTreeMap<AlertId, LastSeen>,
     pub(in crate::engine) stale_guard: Arc<StaleEntryGuard>,
-    /// Stored in a snapshot section of its own.
+    /// The pagers that are failing. This field and the next have snapshot sections of their own.
     #[serde(skip)]
     pub(in crate::engine) failing: FailingPagers,
-    /// Likewise.
+    /// Each firing's progress at its pagers, for each entry of `alertmanagers`.
     #[serde(skip)]
     pub(in crate::engine) at_pagers: BTreeMap<(AlertId, EntryHash), Arc<[AtPager]>>,
 }
 
-/// The result of a round of confirmation. `None` removes an item.
+/// What a round has changed in [`StoredEvidence`]. `None` removes an item.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct EvidenceChanges {
     /// Set if a configuration has changed.
     pub(in crate::engine) copies: Option<Copies>,
-    /// Each with the sequence number of its firing, which may have ended while the logs were read.
+    /// Each change has the sequence number of its firing, which may have ended during the round.
     pub(in crate::engine) last_seen: Vec<(AlertId, u64, Option<LastSeen>)>,
     pub(in crate::engine) pauses: Vec<(u64, Option<Pauses>)>,
     pub(in crate::engine) newest: Vec<(u64, Option<Timestamp>)>,
-    /// Each with the sequence number of its firing.
+    /// Each change has the sequence number of its firing too.
     #[serde(default)]
     pub(in crate::engine) at_pagers: Vec<(AlertId, EntryHash, u64, Arc<[AtPager]>)>,
 }
@@ -130,7 +142,7 @@ impl StoredEvidence {
 }
 
 impl EvidenceChanges {
-    /// Notes what turns the `stored` ends into the `current` ones.
+    /// Notes what turns the `stored` guard into the `current` one.
     pub(in crate::engine) fn compare_stale_guard(
         &mut self,
         stored: &StaleEntryGuard,

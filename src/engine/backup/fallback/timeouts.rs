@@ -1,11 +1,18 @@
 //! Decides whether an alert that timed out has really ended.
 //!
-//! A timeout may mean only that the rule engine is down, or has restarted and waits for the rule's
-//! `for`. It is *confirmed* once that rule engine has pushed for three of the alert's validities
-//! without it, or after a day. A pause that is longer than the validity restarts the count, and so
-//! does such a downtime of tocsin. The daemon may also confirm it from the polled Prometheus's rules.
+//! Alertmanager resolves an alert when its `endsAt` passes. But the rule engine may only be down,
+//! or may have restarted and be waiting for the rule's `for`. The backup would then close an
+//! incident whose problem persists.
 //!
-//! An event's timeout needs no confirmation, unless its sender has shown that it resends.
+//! So a timeout must be *confirmed*: the same rule engine has to keep pushing other alerts, without
+//! this one, for three of the alert's validities. The *validity* is the time from a push to its
+//! `endsAt`. Suppose that it is 4m, and that Prometheus dies at 03:00 and returns at 03:10 without
+//! the alert. The alert times out at 03:04, and its timeout is confirmed at about 03:22.
+//!
+//! A pause in the pushes that is longer than the validity restarts the count, and so does such a
+//! downtime of tocsin. Any timeout is confirmed after a day, and the daemon may confirm one from
+//! the polled Prometheus's rules. An *event*, which is an alert that is not from a rule engine,
+//! needs no confirmation unless its sender has shown that it resends.
 //!
 //! Snapshots store these types, so the order of their fields is part of the journal format.
 
@@ -27,11 +34,11 @@ const MAX_SCAN_INTERVAL: Duration = Duration::from_mins(15);
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Timeouts {
-    /// The one that pushed last comes first.
+    /// The rule engines. The one that pushed last comes first.
     senders: Vec<Sender>,
     /// The alerts that their rule engine has stopped sending. They may have yet to time out.
     confirmed: BTreeSet<AlertId>,
-    /// The first push from this time on scans the store.
+    /// The first push from this time on scans the store for timeouts to confirm.
     scan_at: Timestamp,
 }
 
@@ -41,10 +48,10 @@ struct Sender {
     name: Box<str>,
     first_push_at: Timestamp,
     last_push_at: Timestamp,
-    /// The length and the end of each pause that no longer one has followed, oldest first. What
-    /// counts as an interruption depends on the alert.
+    /// The length and the end of pauses between pushes, oldest first. Each alert has its own
+    /// validity, so any length may matter. A pause is dropped once a longer one follows.
     pauses: Vec<(Duration, Timestamp)>,
-    /// Whether its resends have kept an event firing for three validities.
+    /// Whether the sender's resends have kept an event firing for three validities.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     resends_events: bool,
 }
@@ -61,7 +68,8 @@ impl Sender {
         self.last_push_at = now;
     }
 
-    /// How long it has pushed after `since`, without a pause that is longer than `validity`.
+    /// How long the sender has pushed after `since`, without a pause that is longer than
+    /// `validity`.
     fn pushed_for(&self, since: Timestamp, validity: Duration) -> Duration {
         let interruption = self.pauses.iter().rfind(|(length, _)| *length > validity);
         let resumed_at = interruption.map_or(self.first_push_at, |(_, end)| *end);
@@ -90,6 +98,8 @@ impl Timeouts {
         if self.confirmed.remove(&stored.id) || change == Some(Change::Firing) {
             self.scan_at = self.scan_at.min(now + absence_needed(stored));
         }
+
+        // The alerts of one push share its time, so only the first needs to be recorded.
         let is_recorded =
             |sender: &Sender| sender.last_push_at == now && has_name(&stored.alert, &sender.name);
         if self.senders.first().is_some_and(is_recorded) {
@@ -102,7 +112,8 @@ impl Timeouts {
         }
     }
 
-    /// Follows [`Self::record_push`] for an event.
+    /// Confirms an event's timeout in advance, unless its sender resends. Call this after
+    /// [`Self::record_push`].
     pub(in crate::engine) fn record_event(&mut self, stored: &StoredAlert) {
         let Some(sender) = self.senders.first_mut() else { return };
         if !is_resent(&stored.alert) || !has_name(&stored.alert, &sender.name) {

@@ -1,4 +1,8 @@
 //! Keeps [`FallbackState`] up to date with pushes, requests to the Alertmanagers and time.
+//!
+//! Each function records one fact, and then decides again about the alerts that the fact can
+//! affect. A push affects one alert. An Alertmanager that goes down at 03:02 affects them all, and
+//! they must reach the backup then, not at their next push.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,8 +18,7 @@ use crate::engine::store::direct_path::DirectPath;
 use crate::model::{AlertId, Change, Destination, Timestamp};
 
 impl Engine {
-    /// Starts, updates or stops the fallback after the delivery configuration or the list of
-    /// Alertmanagers has changed.
+    /// Starts, updates or stops the backup after the plan or the list of Alertmanagers has changed.
     pub(in crate::engine::backup) fn configure_fallback(&mut self, now: Timestamp) {
         let Some(policy) = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref())
         else {
@@ -37,7 +40,7 @@ impl Engine {
         self.decide_all(now);
     }
 
-    /// Derives what a snapshot leaves out.
+    /// Finds the firing `PagesMissed` alerts in the store, because a snapshot does not list them.
     pub(in crate::engine::backup) fn restore_backup_only(&mut self) {
         let Some(fallback) = &mut self.delivery.fallback else { return };
         for stored in self.alerts.iter() {
@@ -47,7 +50,7 @@ impl Engine {
         }
     }
 
-    /// Records what a fallback needs to know when the alert times out.
+    /// Records what the backup needs to know when the alert times out.
     pub(in crate::engine::backup) fn watch_timeout(&mut self, now: Timestamp, put: &PutResult) {
         let old_rules = self.old_rules();
         let Some(fallback) = &mut self.delivery.fallback else { return };
@@ -60,7 +63,8 @@ impl Engine {
         self.backup.awaited.record_push(stored);
     }
 
-    /// An alert was pushed.
+    /// Starts the timer within which an Alertmanager must accept a push, and decides about the
+    /// alert.
     pub(in crate::engine::backup) fn track_push(
         &mut self,
         now: Timestamp,
@@ -92,19 +96,21 @@ impl Engine {
         if had_timed_out {
             fallback.forget(id);
         }
-        // A restored alert outlasts its `endsAt` in tocsin, but not at the Alertmanagers.
+        // What was seen of the previous firing says nothing about a new one. That also holds for a
+        // restored alert, which outlasts its `endsAt` in tocsin but not at the Alertmanagers.
         if put.change == Some(Change::Firing) {
             fallback.evidence.forget(id);
         }
 
         self.ledger.set_unaccepted(put.slot);
-        // A resolve starts no clock, because it may be held back on purpose.
+        // A resolve starts no timer, because tocsin may hold it back on purpose.
         if is_firing {
             fallback.record_push(id, now + policy.after);
         }
 
         if policy.is_trigger(&stored.alert.labels) {
-            // A restored trigger fires for the whole grace period, until it is pushed again.
+            // A mere resend of a `--delivery.fallback-on` alert changes nothing for the other
+            // alerts. A restored one fires for the whole grace period, until it is pushed again.
             let previous_end = put.previous.as_ref().map(|alert| self.delivery.grace.end_of(alert));
             let is_extended = is_firing && previous_end <= Some(stored.alert.ends_at);
             match &mut fallback.forced_until {
@@ -152,7 +158,7 @@ impl Engine {
         }
     }
 
-    /// The entries whose acceptance does not cover an alert.
+    /// The entries of `alertmanagers` that would not page for an alert.
     fn bystanders(&self, slot: AlertSlot) -> Vec<EntryHash> {
         match (&self.backup.copied_rules, self.alerts.at(slot)) {
             (Some(copied_rules), Some(stored)) => copied_rules.bystanders(&stored.alert.labels),
@@ -190,10 +196,13 @@ impl Engine {
         self.decide(now, slots);
     }
 
-    /// Called at startup, and when an Alertmanager returns. Resends from before the startup are not
-    /// retried, so an Alertmanager has no chance to accept one that it missed. Such a resend counts
-    /// only if it has stranded its alert already. With confirmation, it also counts while the entry
-    /// is down, because an alert that was paged is stranded only through such a push.
+    /// Stops the timers of the resends from before a startup. tocsin does not retry those, so an
+    /// Alertmanager that missed one has no chance to accept it, and the backup would be paged for
+    /// nothing. This runs at startup, and when an Alertmanager returns.
+    ///
+    /// Such a resend still counts if its alert needs the backup already. With confirmation, it also
+    /// counts while the Alertmanagers are down, because an alert that was paged reaches the backup
+    /// only through an unaccepted push.
     pub(in crate::engine::backup) fn excuse_resends(&mut self, pushed_before: Timestamp) {
         let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
         let confirms = policy.is_some_and(|policy| policy.confirms);
@@ -251,10 +260,11 @@ impl Engine {
         Some((self.ledger.index_of(destination)?, Timestamp::from_unix(down_at, 0)))
     }
 
-    /// Fires the timers of the fallback that are due at `now`.
+    /// Fires the timers of [`FallbackState`] that are due at `now`.
     pub(in crate::engine::backup) fn fire_fallback_timers(&mut self, now: Timestamp) {
         let Some(fallback) = &mut self.delivery.fallback else { return };
         let expired = fallback.expire_alerts(now);
+        // `|` and not `||`, because both sides must take effect.
         if fallback.expire_alertmanagers(now)
             | fallback.forced_until.take_if(|until| *until <= now).is_some()
         {
@@ -267,7 +277,7 @@ impl Engine {
         self.release(now);
     }
 
-    /// Removes the alerts that have timed out from the stranded and the spared ones.
+    /// Forgets the alerts that have timed out, among those that need the backup or are withheld.
     pub(in crate::engine::backup) fn sweep_timed_out(&mut self, now: Timestamp) {
         let (grace, Some(fallback)) = (self.delivery.grace, &mut self.delivery.fallback) else {
             return;
@@ -285,6 +295,7 @@ impl Engine {
         }
     }
 
+    /// Flushes the pages that have waited since the startup, once they may go.
     fn release(&mut self, now: Timestamp) {
         if let Some(held_until) =
             self.delivery.fallback.as_mut().and_then(|fallback| fallback.release(now))
@@ -308,8 +319,8 @@ impl Engine {
         self.decide(now, slots);
     }
 
-    /// Decides for the alerts in `slots` whether they are stranded, and flushes those that newly
-    /// are.
+    /// Decides which of the alerts in `slots` need the backup, and flushes the groups of those that
+    /// did not before.
     pub(in crate::engine::backup) fn decide(
         &mut self,
         now: Timestamp,

@@ -1,4 +1,7 @@
-//! The alerts that no Alertmanager covers, and that the fallback leaves alone all the same.
+//! The reasons to keep an alert from the backup, although it is not left to Alertmanager.
+//!
+//! `decision` chooses the reason. Some reasons end at a known time, and the alert is then decided
+//! again. Otherwise an alert that is withheld until 03:15 would wait for its next push.
 //!
 //! Snapshots store these types, so the order of their fields and the names of their variants are
 //! part of the journal format.
@@ -10,33 +13,36 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::{AlertId, Timestamp};
 
-/// Why an alert is not stranded, although no Alertmanager covers it.
+/// Why an alert is kept from the backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Withheld {
-    /// Alertmanager would not page for it. `Paging::of` says why.
+    /// Alertmanager would not page for the alert. `Paging::of` says why.
     DoesNotPage,
-    /// Its last push was accepted, and it has since expired or been logged as resolved.
+    /// The alert's last push was accepted, and has since expired or been logged as resolved.
     Ended,
-    /// Alertmanager has paged for it. It is stranded at `until`, when a cut-off Alertmanager would
-    /// resolve the incident. That is `None` while no push is unaccepted.
+    /// Alertmanager has paged for the alert. The backup is needed at `until`, when a cut-off
+    /// Alertmanager would resolve the incident. `until` is `None` while every push has been
+    /// accepted.
     AlreadyPaged { until: Option<Timestamp> },
-    /// It was muted when the Alertmanagers were last read.
+    /// The alert was muted when the Alertmanagers were last read.
     WasMuted { until: Timestamp },
-    /// A copied inhibition rule mutes it while an alert with this name fires.
+    /// One of Alertmanager's inhibition rules mutes the alert while an alert with this name fires.
     Inhibited { source: Arc<str> },
-    /// A copied time interval mutes its routes to pagers.
+    /// One of Alertmanager's time intervals mutes the alert's routes to pagers.
     TimeMuted { interval: Arc<str> },
-    /// Alertmanager would still wait for the `group_wait` of its routes to pagers.
+    /// Alertmanager would still wait for the `group_wait` of the alert's routes to pagers.
     GroupWait { until: Timestamp },
-    /// It is direct, an Alertmanager has accepted it, and Prometheus has yet to resend it to those
-    /// that run now. `until` is set once tocsin should be able to reach them.
+    /// Prometheus sends the alert to the Alertmanagers itself. One has accepted it, and Prometheus
+    /// has yet to resend it to those that run now. `until` is set once tocsin should be able to
+    /// reach them.
     AwaitsResend { until: Option<Timestamp> },
-    /// It is direct, and only tocsin fails to reach the Alertmanager. `until` is set while
-    /// Prometheus's counters have yet to show its delivery.
+    /// Prometheus sends the alert to the Alertmanager itself, and only tocsin fails to reach that.
+    /// `until` is set while Prometheus's counters have yet to show a delivery.
     LockedOut { until: Option<Timestamp> },
 }
 
 impl Withheld {
+    /// When the reason ends, if that is known.
     pub(super) fn until(&self) -> Option<Timestamp> {
         match self {
             Self::AlreadyPaged { until }
@@ -56,7 +62,7 @@ impl Withheld {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct WithheldAlerts {
     reasons: BTreeMap<AlertId, Withheld>,
-    /// When reasons end.
+    /// When each reason with a known end ends, earliest first.
     timers: BTreeSet<(Timestamp, AlertId)>,
     /// The alerts whose last push was accepted, but only by Alertmanagers that have left discovery.
     pub(super) abandoned: BTreeSet<AlertId>,

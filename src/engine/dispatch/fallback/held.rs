@@ -1,8 +1,11 @@
-//! Keeps a fallback incident open while the timeout of its alert is unconfirmed.
+//! Keeps an incident at the backup open while its alert has only timed out.
 //!
-//! Such an alert is *held*: it counts as firing for the integrations that were sent it, and for no
-//! others. It is not stranded, so it causes no repeats or escalations. Everywhere else, including
-//! inhibition, it has ended.
+//! Suppose that the backup is paged at 03:02, and Prometheus dies at 03:10. The alert times out at
+//! 03:14. Alertmanager would send a resolve then, although nothing has been fixed.
+//!
+//! Until `engine::backup::fallback::timeouts` confirms that the alert has ended, it is *held*: it
+//! counts as firing for the integrations that were sent it, and for no others. It causes no repeats
+//! or escalations. Everywhere else, including inhibition, it has ended.
 
 use std::sync::Arc;
 

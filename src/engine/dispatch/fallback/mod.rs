@@ -1,5 +1,5 @@
-//! What local delivery does differently as a fallback, apart from the pipeline's `fallback` stage.
-//! `engine::backup::fallback` decides which alerts are stranded.
+//! What local delivery does differently when it pages the backup, apart from the pipeline's
+//! `fallback` stage. `engine::backup::fallback` decides which alerts need the backup.
 
 pub(super) mod held;
 mod schedule;

@@ -1,4 +1,10 @@
-//! When groups flush because of the fallback.
+//! Flushes a group early when one of its alerts comes to need the backup.
+//!
+//! An alert is in its group from its arrival, and the group's flushes send nothing while the alert
+//! is left to Alertmanager. Suppose that it fires at 03:00, and the group first flushes at
+//! 03:00:30. If the alert needs the backup from 03:02, the page would wait for `group_interval`,
+//! until 03:05:30. So the group flushes at 03:02, unless it has notified within the last
+//! `group_interval`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,8 +19,8 @@ use crate::model::{Alert, AlertId, Timestamp};
 const MIN_FLUSH_INTERVAL: Duration = Duration::from_secs(1);
 
 impl LocalDelivery {
-    /// Flushes the groups of alerts that have just become stranded. `are_first` is true if no alert
-    /// was stranded before.
+    /// Flushes the groups of alerts that have just come to need the backup. `are_first` is true if
+    /// no alert needed it before.
     pub(in crate::engine) fn flush_for_backup(
         &mut self,
         alerts: &[(AlertId, Arc<Alert>)],
@@ -30,7 +36,8 @@ impl LocalDelivery {
         let peer_timeout =
             self.plan.as_ref().map(|plan| plan.options().peer_timeout).unwrap_or_default();
         let unseen = self.unseen_groups(&members);
-        // An alert that is stranded as it arrives may be followed by a source that inhibits it.
+        // An alert that needs the backup as it arrives may be followed by a source that inhibits
+        // it.
         let awaits_sources =
             self.follows_pagers() && alerts.iter().all(|(_, alert)| alert.updated_at == now);
 
@@ -38,7 +45,8 @@ impl LocalDelivery {
             self.hurry_resolve(slot, now);
             if let Some(mut at) = self.early_flush(slot, awaits_sources, now) {
                 if !unseen.is_empty() && !unseen.contains(&slot) {
-                    // The unseen alerts get the receiver's burst allowance.
+                    // The groups that no one has been paged for go first, before a rate limit can
+                    // stop them.
                     at = at + Duration::from_nanos(1);
                 }
                 self.dispatcher.schedule(slot, Some(at));
@@ -53,7 +61,8 @@ impl LocalDelivery {
         members.into_iter().for_each(|(slot, id)| self.report_wait(slot, id, now));
     }
 
-    /// The groups in which one of `members` has not been delivered by an Alertmanager.
+    /// The groups in which one of `members` has not been delivered by an Alertmanager, so that no
+    /// one has seen it.
     fn unseen_groups(&self, members: &[(GroupSlot, AlertId)]) -> BTreeSet<GroupSlot> {
         let Some(fallback) = &self.fallback else { return BTreeSet::new() };
         let unseen = members.iter().filter(|(_, id)| !fallback.is_confirmed(*id));

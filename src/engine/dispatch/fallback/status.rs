@@ -1,4 +1,5 @@
-//! Whether tocsin is sending notifications itself, and the state of the fallback.
+//! Tells the metrics and the views whether tocsin sends notifications itself, and how many alerts
+//! need the backup.
 
 use std::collections::BTreeSet;
 
@@ -9,21 +10,23 @@ use crate::model::{AlertId, Timestamp};
 /// Whether tocsin itself sends notifications.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum DeliveryRole {
-    /// There is no plan, tocsin is a shadow, or the fallback is idle.
+    /// There is no plan, tocsin is a shadow, or the backup is not needed.
     #[default]
     Inactive,
-    /// In place of the Alertmanagers, because alerts are stranded or every Alertmanager is down.
+    /// tocsin notifies in place of the Alertmanagers, because alerts need the backup or every
+    /// Alertmanager is down.
     Fallback,
-    /// Regardless of any Alertmanager.
+    /// tocsin notifies regardless of any Alertmanager.
     Always,
 }
 
-/// The stranded alerts, apart from those of the shipped rules that report them.
+/// The alerts that need the backup, which the metrics call *stranded*. The shipped rules' own
+/// alerts about them are not counted, or those would keep themselves firing.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct StrandedCounts {
     pub all: usize,
-    /// They page and are not muted or acknowledged, and neither an Alertmanager nor the fallback has
-    /// delivered them.
+    /// The alerts among `all` that page and are not muted or acknowledged, and that neither an
+    /// Alertmanager nor tocsin has delivered.
     pub unreached: usize,
 }
 
@@ -38,13 +41,14 @@ impl LocalDelivery {
         }
     }
 
-    /// Returns true if tocsin is a fallback with nothing to do: no alert is stranded, and an
+    /// Returns true if there is a backup and it has nothing to do: no alert needs it, and an
     /// Alertmanager is up.
     pub(in crate::engine) fn is_idle(&self) -> bool {
         self.fallback.as_ref().is_some_and(|fallback| !fallback.is_active())
     }
 
-    /// Returns true if tocsin is a fallback, and leaves the alert to the Alertmanagers.
+    /// Returns true if there is a backup and the alert does not need it. For delivery, a withheld
+    /// alert is left to Alertmanager too.
     pub(in crate::engine) fn is_left_to_alertmanager(&self, id: AlertId) -> bool {
         self.fallback.as_ref().is_some_and(|fallback| !fallback.needs_backup(id))
     }
@@ -55,7 +59,7 @@ impl LocalDelivery {
         self.fallback.as_ref().is_some_and(|fallback| fallback.forced_until.is_some())
     }
 
-    /// `None` unless tocsin is a fallback.
+    /// `None` if there is no backup.
     #[must_use]
     pub fn stranded_counts(&self, now: Timestamp) -> Option<StrandedCounts> {
         let fallback = self.fallback.as_ref()?;
@@ -91,7 +95,7 @@ impl LocalDelivery {
         Some(StrandedCounts { all: all.len(), unreached: paging.difference(&served).count() })
     }
 
-    /// How many alerts are stranded.
+    /// How many alerts need the backup.
     #[must_use]
     pub fn stranded(&self) -> usize {
         self.fallback.as_ref().map_or(0, |fallback| fallback.needing_backup().len())

@@ -1,5 +1,11 @@
-//! Reports which firings each acknowledgement covers. It uses the cached matches, so a new
-//! acknowledgement is reported when the comparisons in the background are done.
+//! Reports to the history which firings each acknowledgement applies to.
+//!
+//! An acknowledgement is stored as a silence, but applies only to the firings that exist when it
+//! starts. If one lasts from 03:05 to 04:00, its matchers alone would also claim a firing that
+//! begins at 03:30.
+//!
+//! This uses the cached matches, so a new acknowledgement is reported when the comparisons in the
+//! background are done.
 
 use std::sync::Arc;
 

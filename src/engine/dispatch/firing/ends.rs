@@ -1,5 +1,9 @@
-//! Remembers when firings ended, and begins the next ones. A group forgets an alert that has
-//! resolved, and the log does not record a resolve that was muted.
+//! Remembers when firings ended, and begins the next ones.
+//!
+//! Nothing else shows that an alert has fired before: a group forgets an alert that has resolved,
+//! and the notification log does not record a resolve that was muted. Suppose that an alert pages
+//! at 03:00, resolves under a silence at 03:30, and fires again at 04:00. The end at 03:30 shows
+//! that the log entry from 03:00 belongs to another firing, so the alert pages again.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -26,9 +30,11 @@ pub(in crate::engine) struct Firings {
     /// Nothing that happened up to this time makes a page due, so that an upgrade notifies no one.
     /// `Timestamp::MAX` while the journal of a version without firings is being read.
     pub(super) tracked_since: Timestamp,
-    /// The end of the last grace period that an earlier run completed.
+    /// The end of the last grace period that an earlier run of tocsin completed. The *grace period*
+    /// is the time after a startup within which the rule engines resend all firing alerts.
     complete_at: Timestamp,
-    /// By alert hash for the end in any routed group, and by `in_group` for the end in one group.
+    /// When each alert last ended. The key is the alert's hash for its end in any routed group, and
+    /// `in_group` for its end in one group.
     #[serde(with = "sorted")]
     ends: HashedMap<Timestamp>,
 }
@@ -69,7 +75,7 @@ impl Firings {
         if self.ends.is_empty() { None } else { self.ends.get(&in_group(group_key, hash)).copied() }
     }
 
-    /// When it last ended in any of its routed groups.
+    /// When the alert with this hash last ended in any of its routed groups.
     pub(super) fn last_end(&self, hash: u64) -> Option<Timestamp> {
         self.ends.get(&hash).copied()
     }
@@ -116,16 +122,18 @@ impl Firings {
                 GroupFiring { began_at: ongoing.began_at, ..member.firing }
             }
             None if alert.is_resolved_at(now) => due_since(Timestamp::ZERO),
-            // A reload has moved it.
+            // A reload has moved the alert here, and its firing goes on.
             None if change.is_none() => {
                 GroupFiring { due_since: ended_at.unwrap_or_default(), ..ongoing }
             }
             None => {
-                // Whatever was firing at a startup arrived within its grace period.
+                // Whatever was firing at a startup arrived within the grace period. So a log entry
+                // from before the end of that period is about an earlier firing.
                 let unseen =
                     if grace.ends_at() <= now { grace.ends_at() } else { self.complete_at };
                 due_since(ended_at.map_or(unseen, |end| end.max(ongoing.began_at).max(unseen)))
             }
+            // The alert fires again. Unless a flush or a peer has seen it end, that is a flap.
             Some(previous) => match ended_at.filter(|end| *end > member.firing.due_since) {
                 Some(end) => due_since(end.max(ongoing.began_at)),
                 None if is_new_after_downtime(previous, alert, grace) => {

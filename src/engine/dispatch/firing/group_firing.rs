@@ -1,4 +1,4 @@
-//! An alert's current firing in one group.
+//! An alert's current firing in one group: when it began, and whether its page has been delivered.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,11 +10,12 @@ use crate::model::{Alert, AlertId, Silence, SilenceState, Timestamp};
 /// part of the journal format.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GroupFiring {
-    /// An acknowledgement covers the firing if it starts at this time or later.
+    /// When the firing began. An acknowledgement applies to it if it starts at this time or later.
     pub(crate) began_at: Timestamp,
-    /// When its page became due: after the previous firing, or at the end of an acknowledgement.
+    /// When the firing's page became due: after the previous firing, or at the end of an
+    /// acknowledgement. Only a later notification counts as that page.
     pub(crate) due_since: Timestamp,
-    /// The last flush that found it muted, resolved or left to the Alertmanagers.
+    /// The last flush that found the alert muted, resolved or left to Alertmanager.
     pub(crate) paused_at: Timestamp,
     /// The integrations that have accepted that page, from this instance or a peer.
     pub(crate) delivered: IntegrationSet,
@@ -23,7 +24,8 @@ pub(crate) struct GroupFiring {
 }
 
 impl GroupFiring {
-    /// A firing whose beginning was not seen. It has nothing due beyond what the log lacks.
+    /// A firing whose beginning was not seen. Any log entry that lists the alert counts as its
+    /// page.
     pub(crate) fn ongoing(alert: &Alert) -> Self {
         // An alert that is pushed without `startsAt` starts at its `endsAt`, but fires on arrival.
         let has_started = alert.starts_at <= alert.updated_at;

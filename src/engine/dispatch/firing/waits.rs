@@ -1,4 +1,8 @@
-//! Reports what a due page is waiting for, when it becomes due and whenever that changes.
+//! Reports to the history what a due page is waiting for, when it becomes due and whenever that
+//! changes.
+//!
+//! An alert that fires at 03:01 and is sent at 03:05:30 may have waited for `group_interval`, for a
+//! running flush or for the group limit. `tocsin explain` could only guess from the times.
 
 use std::sync::Arc;
 

@@ -50,7 +50,7 @@ impl FlushContext<'_> {
         self.outbox.touched.extend(touched.map(|alert| alert.id));
     }
 
-    /// Returns true if tocsin is a fallback and an Alertmanager covers the alert.
+    /// Returns true if there is a backup and the alert does not need it.
     pub(super) fn is_left_to_alertmanager(&self, id: AlertId) -> bool {
         self.fallback.is_some_and(|fallback| !fallback.needs_backup(id))
     }

@@ -60,7 +60,7 @@ fn needs_update(found: Comparison, send_resolved: bool, is_repeat_due: bool) -> 
     }
 }
 
-/// Returns true if `repeat_interval` has elapsed since the last notification, or a stranded alert's
+/// Returns true if `repeat_interval` has elapsed since the last notification, or the backup's
 /// reminder has come due. Restored alerts and quiet ones cause neither.
 fn is_repeat_due(
     logged_at: Timestamp,

@@ -8,8 +8,8 @@ use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::model::{ChangeOutcome, Suppression};
 
-/// Keeps the stranded alerts that are not acknowledged, and those that tocsin or a peer has notified
-/// as firing.
+/// Keeps the unacknowledged alerts that need the backup, and those that tocsin or a peer has
+/// notified as firing.
 pub(super) fn fallback(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
     let Some(fallback) = context.fallback else { return };
     context.group.mark_logged(context.nflog);
@@ -23,7 +23,7 @@ pub(super) fn fallback(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
             let decision = context.group.decision(context.now, &alert.alert, reason, None);
             context.outbox.reports.decide(context.now, decision);
         }
-        // An alert that may yet be stranded gets its outcome from a later flush.
+        // An alert that may yet need the backup gets its outcome from a later flush.
         if alert.resolved || !fallback.is_undecided(alert.id) {
             let outcome = ChangeOutcome::Suppressed(Suppression::FallbackIdle);
             record_outcome(context.balance, outcome, std::mem::take(&mut alert.pending));

@@ -69,8 +69,8 @@ fn report_muted(batch: &FlushBatch, context: &mut FlushContext<'_>) {
         let by = match &alert.muted_by {
             // The idle fallback would have sent nothing anyway.
             _ if has_nothing_to_send(alert, context) => None,
-            // The Alertmanagers' silences apply to a covered alert, but tocsin's inhibition rules
-            // and time intervals do not.
+            // The Alertmanagers' silences apply to an alert that is left to them, but tocsin's
+            // inhibition rules and time intervals do not.
             Some(MutedBy::Inhibition { .. } | MutedBy::Time(_))
                 if context.is_left_to_alertmanager(alert.id) =>
             {

@@ -66,7 +66,7 @@ fn begin_ticket(run: &mut IntegrationRun, batch: &FlushBatch, context: &FlushCon
         due.retain(|alert| !fallback.is_confirmed(alert.id));
     }
     if due.iter().any(|alert| run.ticket.lacks(alert.hash)) {
-        // A fallback strands old and new alerts at the same moment.
+        // In an outage, old and new alerts come to need the backup at the same moment.
         let starts_at = match context.fallback {
             Some(_) => due.iter().map(|alert| alert.alert.starts_at).max(),
             None => None,
