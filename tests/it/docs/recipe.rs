@@ -33,8 +33,8 @@ fn every_example_has_the_flags_of_the_permanent_recipe() {
     let commented: Vec<_> = recipe.lines().skip(1).map(|line| format!("#{line}")).collect();
     assert!(read("packaging/default").contains(&commented.join("\n")), "{commented:?}");
 
-    // Each platform has its own addresses.
-    let words = recipe.split(['"', ' ', '\n']);
+    // Each platform has its own addresses, and only the installed service has a `jobs.yml`.
+    let words = recipe.split(['"', ' ', '\n']).filter(|word| !word.ends_with("/jobs.yml"));
     let flags: Vec<_> =
         words.filter(|word| word.starts_with("--") && !word.contains("url=")).collect();
     assert!(flags.contains(&"--delivery.pagers=pagerduty"), "{flags:?}");
