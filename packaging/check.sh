@@ -126,12 +126,12 @@ installed() {
   ls /usr/share/doc/tocsin/{copyright,NOTICE,THIRD-PARTY-LICENSES} >/dev/null
   ls /usr/share/tocsin/schemas/{tocsin.schema,tests.schema,openapi}.json >/dev/null
   systemd-analyze verify --man=no /usr/lib/systemd/system/tocsin.{service,socket}
-  tocsin check-config /etc/tocsin/prometheus.yml
+  tocsin check-config /etc/tocsin/{prometheus,jobs}.yml
   tocsin demo --write /tmp/demo >/dev/null
   rm -f /tmp/demo/{fallback,tocsin}.yml
   cp -r /tmp/demo/. /etc/tocsin
   [ "$(stat -c %a:%U /etc/tocsin/fallback.yml)" = 600:tocsin ]
-  echo '# edited' >>/etc/tocsin/fallback.yml
+  echo '# edited' | tee -a /etc/tocsin/{fallback,jobs}.yml
   sed -i 's|^ARGS="|&--config.file=/etc/tocsin/alertmanager.yml --delivery.local=always --log.level=error |' \
     /etc/default/tocsin
   start
@@ -145,6 +145,7 @@ installed() {
   stop
 
   grep -q '# edited' /etc/tocsin/fallback.yml
+  grep -q '# edited' /etc/tocsin/jobs.yml
 
   case $1 in
     deb) dpkg -r tocsin ;;
@@ -154,7 +155,7 @@ installed() {
   [ -n "$(ls /var/lib/tocsin)" ]
   if [ "$1" = deb ]; then
     dpkg -P tocsin
-    for path in /var/lib/tocsin /etc/tocsin/{prometheus,fallback}.yml; do [ ! -e "$path" ]; done
+    for path in /var/lib/tocsin /etc/tocsin/{prometheus,fallback,jobs}.yml; do [ ! -e "$path" ]; done
     ! getent passwd tocsin
   fi
 }

@@ -14,3 +14,17 @@ for name in fallback.yml heartbeat.url tocsin.yml; do
   file=/etc/tocsin/$name
   [ -e "$file" ] || [ -L "$file" ] || install -D -m 600 -o tocsin -g root "$1/$name" "$file"
 done
+
+# It is no package's configuration file, because a user's own jobs.yml would then stop an upgrade with a question.
+jobs=/etc/tocsin/jobs.yml
+if [ ! -e $jobs ] && [ ! -L $jobs ]; then
+  cat >$jobs <<'END'
+# The jobs that must keep running. tocsin reloads this file when it changes.
+expected_alerts:
+#  - name: export
+#    matchers: [alertname=ExportFailed]
+#    count_resolved: true
+#    within: 27h
+END
+  chmod 644 $jobs
+fi

@@ -2,7 +2,7 @@
 //! notification ends instantly, and succeeds unless its receiver has an outage.
 
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,23 +22,20 @@ const UPTIME: Duration = Duration::from_hours(1);
 /// How long a silence is kept after it ends.
 const SILENCE_RETENTION: Duration = Duration::from_hours(1);
 
-/// Loads an `alertmanager.yml` and a `tocsin.yml`, and compiles their plan. The returned file's
+/// Loads an `alertmanager.yml` and any `tocsin.yml`, and compiles their plan. The returned file's
 /// receivers include the extra ones. The `expected_alerts` are not part of the plan.
 pub(super) fn load(
     path: &Path,
-    tocsin: Option<&Path>,
+    tocsin: &[PathBuf],
     expand_env: bool,
 ) -> anyhow::Result<(AlertmanagerFile, Arc<Plan>, Vec<ExpectedAlertConfig>)> {
     let mut file = AlertmanagerFile::load(path, MatcherMode::default(), expand_env)?;
     let mut definition = PlanDefinition::from_config(&file, Options::default());
-    let mut expected_alerts = Vec::new();
-    if let Some(path) = tocsin {
-        let tocsin = TocsinFile::load(path, MatcherMode::default(), expand_env, &file)?;
-        definition.extend(&tocsin);
-        file.receivers.extend(tocsin.extra_receivers);
-        expected_alerts = tocsin.expected_alerts;
-    }
-    Ok((file, Arc::new(Plan::new(definition)?), expected_alerts))
+
+    let tocsin = TocsinFile::load(tocsin, MatcherMode::default(), expand_env, &file)?;
+    definition.extend(&tocsin);
+    file.receivers.extend(tocsin.extra_receivers);
+    Ok((file, Arc::new(Plan::new(definition)?), tocsin.expected_alerts))
 }
 
 /// The longest that a route and an escalation rule can delay the notification of a change.

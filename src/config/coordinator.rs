@@ -14,14 +14,14 @@ use super::warning::{Remarks, Warning};
 use super::yaml::Input;
 use crate::model::{MatcherMode, Timestamp};
 
-/// The current configuration, with at most one file of each kind.
+/// The current configuration.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Config {
     /// From a `prometheus.yml`. Enables forwarding.
     pub prometheus: Option<Arc<PrometheusConfig>>,
     /// From an `alertmanager.yml`. Enables routing and notifications.
     pub alertmanager: Option<Arc<AlertmanagerFile>>,
-    /// From a `tocsin.yml`.
+    /// From every file in the format of `tocsin.yml`.
     pub tocsin: Option<Arc<TocsinFile>>,
     /// The source files, each with its MD5.
     pub files: Vec<(FileKind, PathBuf, String)>,
@@ -245,7 +245,7 @@ impl Config {
         findings
     }
 
-    /// Reads files, at most one of each kind, without applying them.
+    /// Reads files without applying them.
     pub fn load(
         paths: &[PathBuf],
         environment: &dyn Fn(&str) -> Option<String>,
@@ -268,7 +268,7 @@ fn load(
     let lookup = expand_env.then_some(environment);
     let mut config = Config::default();
     let mut errors = Vec::new();
-    let mut tocsin = None;
+    let mut tocsin_texts = Vec::new();
     let mut digest = md5::Context::new();
 
     for (index, path) in paths.iter().enumerate() {
@@ -285,7 +285,9 @@ fn load(
                     is: kind.name(),
                 });
             }
-            if let Some((_, first, _)) = config.files.iter().find(|(seen, ..)| *seen == kind) {
+            if kind != FileKind::Tocsin
+                && let Some((_, first, _)) = config.files.iter().find(|(seen, ..)| *seen == kind)
+            {
                 return Err(ConfigError::DuplicateKind {
                     kind: kind.name(),
                     first: first.clone(),
@@ -301,7 +303,7 @@ fn load(
                 FileKind::Alertmanager => AlertmanagerFile::parse(path, input, mode)
                     .map(|alertmanager| config.alertmanager = Some(Arc::new(alertmanager))),
                 FileKind::Tocsin => {
-                    tocsin = Some((path, text.to_string()));
+                    tocsin_texts.push((path.as_path(), text.to_string()));
                     Ok(())
                 }
             }
@@ -318,14 +320,10 @@ fn load(
         return Err(ConfigError::Invalid(errors));
     }
 
-    // It extends the `alertmanager.yml`, so it comes last.
-    if let Some((path, text)) = tocsin {
-        let file = TocsinFile::parse(
-            path,
-            Input::new(&text, lookup),
-            mode,
-            config.alertmanager.as_deref(),
-        )?;
+    // They extend the `alertmanager.yml`, so they come last.
+    if !tocsin_texts.is_empty() {
+        let files = tocsin_texts.iter().map(|(path, text)| (*path, Input::new(text, lookup)));
+        let file = TocsinFile::join(files, mode, config.alertmanager.as_deref())?;
         config.tocsin = Some(Arc::new(file));
     }
 

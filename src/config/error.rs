@@ -19,8 +19,8 @@ pub enum ConfigError {
     /// The file is invalid.
     #[error("{}", lines(.0))]
     Invalid(Vec<Diagnostic>),
-    /// Two files of one kind were given.
-    #[error("{} and {} are both {kind} files: pass at most one of each kind", .first.display(), .second.display())]
+    /// Two files were given of a kind that cannot be joined.
+    #[error("{} and {} are both {kind} files: pass at most one", .first.display(), .second.display())]
     DuplicateKind {
         /// `prometheus.yml` or `alertmanager.yml`.
         kind: &'static str,

@@ -79,7 +79,8 @@ impl FileKind {
             alertmanager.into_iter().partition(|key| prometheus.contains(key));
         let prometheus: Vec<_> =
             prometheus.into_iter().filter(|key| !shared.contains(key)).collect();
-        let tocsin = known_keys(|fields| TocsinFile::decode(fields, MatcherMode::default(), None));
+        let tocsin =
+            known_keys(|fields| TocsinFile::default().decode(fields, MatcherMode::default(), None));
         let kinds = [
             (Self::Alertmanager, alertmanager),
             (Self::Prometheus, prometheus),

@@ -24,6 +24,10 @@ pub(super) fn from_process(expand_env: bool) -> Option<Lookup<'static>> {
 pub struct Variables(BTreeMap<String, Secret>);
 
 impl Variables {
+    pub(super) fn append(&mut self, other: Self) {
+        self.0.extend(other.0);
+    }
+
     /// Replaces each `${NAME}` or `${NAME:-default}` with its value, and each `$${NAME}` with
     /// `${NAME}`. Any other `$` is kept, so template variables and `${1}` survive. Fails with the
     /// names that are not set.

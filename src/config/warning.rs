@@ -124,6 +124,15 @@ pub struct Remarks {
     pub variables: Variables,
 }
 
+impl Remarks {
+    /// Adds those of another file.
+    pub(super) fn append(&mut self, other: Self) {
+        self.warnings.extend(other.warnings);
+        self.files.extend(other.files);
+        self.variables.append(other.variables);
+    }
+}
+
 /// A file that a configuration names.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FileReference {

@@ -203,7 +203,7 @@ mod tests {
             escalation: None,
         };
         let text =
-            scenario.as_test(load(&config, None, false).unwrap().1.definition().clone()).unwrap();
+            scenario.as_test(load(&config, &[], false).unwrap().1.definition().clone()).unwrap();
         std::fs::write(&test, &text).unwrap();
         let result = crate::cli::test::Test::of(test, Some(config), false).run().unwrap();
         assert_eq!(result, std::process::ExitCode::SUCCESS, "{text}");
@@ -270,7 +270,7 @@ mod tests {
             }),
         };
         change(&mut scenario);
-        let plan = load(&config, Some(&rules), false).unwrap().1.definition().clone();
+        let plan = load(&config, &[rules], false).unwrap().1.definition().clone();
         let text = scenario.as_test(plan).unwrap();
         std::fs::write(&test, &text).unwrap();
         let result = crate::cli::test::Test::of(test, Some(config), false).run().unwrap();

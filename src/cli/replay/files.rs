@@ -11,7 +11,7 @@ use crate::history::HistoryReader;
 #[derive(Debug)]
 pub(super) struct ConfigFiles {
     pub(super) alertmanager: PathBuf,
-    pub(super) tocsin: Option<PathBuf>,
+    pub(super) tocsin: Vec<PathBuf>,
 }
 
 /// Returns the baseline and the new side. The baseline is `old`, or else the running configuration.
@@ -22,12 +22,16 @@ pub(super) fn select(
     new: &[PathBuf],
 ) -> anyhow::Result<[ConfigFiles; 2]> {
     let (alertmanager, tocsin, sums) = if old.is_empty() {
-        let alertmanager = recording.configuration(FileKind::Alertmanager)?;
+        let alertmanager = recording.configuration(FileKind::Alertmanager)?.pop();
         let tocsin = recording.configuration(FileKind::Tocsin)?;
         let sums: Vec<_> = alertmanager.iter().chain(&tocsin).cloned().collect();
-        (alertmanager.map(|(file, _)| file), tocsin.map(|(file, _)| file), sums)
+        (
+            alertmanager.map(|(file, _)| file),
+            tocsin.into_iter().map(|(file, _)| file).collect(),
+            sums,
+        )
     } else {
-        let [alertmanager, tocsin] = by_kind(old)?;
+        let (alertmanager, tocsin) = by_kind(old)?;
         (alertmanager, tocsin, Vec::new())
     };
     let alertmanager = alertmanager.context(if old.is_empty() {
@@ -50,29 +54,30 @@ pub(super) fn select(
     }
     sums.iter().try_for_each(|(file, md5)| is_as_loaded(file, md5))?;
 
-    let [new_alertmanager, new_tocsin] = by_kind(new)?;
+    let (new_alertmanager, new_tocsin) = by_kind(new)?;
     let new = ConfigFiles {
         alertmanager: new_alertmanager.unwrap_or_else(|| alertmanager.clone()),
-        tocsin: new_tocsin.or_else(|| tocsin.clone()),
+        tocsin: if new_tocsin.is_empty() { tocsin.clone() } else { new_tocsin },
     };
     Ok([ConfigFiles { alertmanager, tocsin }, new])
 }
 
-/// Returns the `alertmanager.yml` and the `tocsin.yml` among `files`. Any other file counts as the
+/// Returns the `alertmanager.yml` and each `tocsin.yml` among `files`. Any other file counts as the
 /// former, whose loader reports what is wrong with it.
-fn by_kind(files: &[PathBuf]) -> anyhow::Result<[Option<PathBuf>; 2]> {
-    let mut found = [None, None];
+fn by_kind(files: &[PathBuf]) -> anyhow::Result<(Option<PathBuf>, Vec<PathBuf>)> {
+    let (mut alertmanager, mut tocsin) = (None, Vec::new());
     for file in files {
-        let is_tocsin = FileKind::of_file(file) == Some(FileKind::Tocsin);
-        if let Some(first) = found[usize::from(is_tocsin)].replace(file.clone()) {
+        if FileKind::of_file(file) == Some(FileKind::Tocsin) {
+            tocsin.push(file.clone());
+        } else if let Some(first) = alertmanager.replace(file.clone()) {
             bail!(
-                "pass at most one alertmanager.yml and one tocsin.yml, not both {} and {}",
+                "pass at most one alertmanager.yml, not both {} and {}",
                 first.display(),
                 file.display()
             );
         }
     }
-    Ok(found)
+    Ok((alertmanager, tocsin))
 }
 
 /// Fails if the file was edited after tocsin loaded it, because it is then not the running

@@ -136,7 +136,7 @@ fn compare<'a>(
     expand_env: bool,
 ) -> anyhow::Result<Comparison<'a>> {
     let firings = FiringIndex::new(recorded);
-    let load = |files: &ConfigFiles| load(&files.alertmanager, files.tocsin.as_deref(), expand_env);
+    let load = |files: &ConfigFiles| load(&files.alertmanager, &files.tocsin, expand_env);
     let files = [load(old)?, load(new)?].map(|(file, plan, _)| (file, plan));
     let mut escalations = files.iter().flat_map(|(_, plan)| &plan.definition().escalations);
     let has_undelivered_rules = escalations.any(|rule| rule.when == EscalateWhen::Undelivered);

@@ -83,7 +83,7 @@ fn compared(recorded: &RecordedPeriod, old: &str, new: &str) -> (String, Vec<Fai
         let alertmanager = file(name, parts.next().unwrap());
         ConfigFiles {
             alertmanager,
-            tocsin: parts.next().map(|text| file(&format!("t-{name}"), text)),
+            tocsin: parts.map(|text| file(&format!("t-{name}"), text)).collect(),
         }
     };
     let found = compare(recorded, &[side("old.yml", old), side("new.yml", new)], false).unwrap();

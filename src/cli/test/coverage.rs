@@ -1,7 +1,7 @@
 //! Tracks which routes, inhibition rules and escalation rules the tests cover.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::cases::{Case, TestAlert};
@@ -24,7 +24,7 @@ pub(super) struct RouteCoverage {
 impl RouteCoverage {
     pub(super) fn load(
         config: &Path,
-        tocsin: Option<&Path>,
+        tocsin: &[PathBuf],
         expand_env: bool,
     ) -> anyhow::Result<Self> {
         let (file, plan, expected_alerts) = load(config, tocsin, expand_env)?;

@@ -107,7 +107,7 @@ impl Test {
         let coverage = match known.entry((config.clone(), file.tocsin.clone())) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => {
-                new.insert(RouteCoverage::load(config, file.tocsin.as_deref(), self.expand_env)?)
+                new.insert(RouteCoverage::load(config, file.tocsin.as_slice(), self.expand_env)?)
             }
         };
 

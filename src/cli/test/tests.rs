@@ -173,7 +173,7 @@ escalations:
   - {from: [pager], to: lead, when: unacknowledged, after: 15m}";
     std::fs::write(&config, CONFIG).unwrap();
     std::fs::write(&tocsin, rules).unwrap();
-    let mut coverage = RouteCoverage::load(&config, Some(&tocsin), false).unwrap();
+    let mut coverage = RouteCoverage::load(&config, &[tocsin], false).unwrap();
     let outage = "
     alerts: [{labels: {severity: critical}}]
     failures: [{receiver: pager, until: 8m}]
@@ -203,7 +203,7 @@ receiver_tests: [{receiver: pager, every: 1m}]";
     let routes = "  routes:\n    - {matchers: [alertname=Up], receiver: nobody}\n";
     std::fs::write(&config, CONFIG.replace("  routes:\n", routes) + "  - {name: nobody}").unwrap();
     std::fs::write(&tocsin, entries).unwrap();
-    let mut coverage = RouteCoverage::load(&config, Some(&tocsin), false).unwrap();
+    let mut coverage = RouteCoverage::load(&config, &[tocsin], false).unwrap();
     let gap = "
     watch_expected_alerts: [eu]
     alerts: [{labels: {alertname: Up}, until: 10m}, {labels: {alertname: Up, n: b}, from: 1h}]

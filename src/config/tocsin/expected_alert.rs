@@ -1,10 +1,11 @@
 //! `expected_alerts`: alerts that must keep arriving.
 
 use std::cell::RefCell;
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::time::Duration;
 
 use crate::config::alertmanager::decode_matchers;
+use crate::config::position::Position;
 use crate::config::warning::WarningCode;
 use crate::config::yaml::{Decode, Fields};
 use crate::model::{LabelSet, MatcherMode, Matchers};
@@ -25,20 +26,31 @@ pub struct ExpectedAlertConfig {
     pub count_resolved: bool,
     /// Added to the alert that is raised.
     pub labels: LabelSet,
+    pub position: Position,
 }
 
-pub(super) fn decode_all(fields: &mut Fields<'_>, mode: MatcherMode) -> Vec<ExpectedAlertConfig> {
-    let names = RefCell::new(HashSet::new());
+/// `earlier` has the entries of other files.
+pub(super) fn decode_all(
+    fields: &mut Fields<'_>,
+    mode: MatcherMode,
+    earlier: &[ExpectedAlertConfig],
+) -> Vec<ExpectedAlertConfig> {
+    let names = earlier.iter().map(|entry| (entry.name.clone(), entry.position.clone()));
+    let names = RefCell::new(names.collect::<HashMap<_, _>>());
     let entries = fields.blocks("expected_alerts", |fields| {
         let entry = decode(fields, mode);
-        if !entry.name.is_empty() && !names.borrow_mut().insert(entry.name.clone()) {
-            let message = format!("{:?} is already in use; choose a unique name", entry.name);
+        let name = &entry.name;
+        if !name.is_empty()
+            && let Some(other) = names.borrow_mut().insert(name.clone(), entry.position.clone())
+        {
+            let message = format!("{name:?} is already in use at {other}; choose a unique name");
             fields.error_at_value("name", &message);
         }
         entry
     });
-    if entries.len() > MAX_ENTRIES {
-        let message = format!("more than {MAX_ENTRIES} entries");
+
+    if earlier.len() + entries.len() > MAX_ENTRIES {
+        let message = format!("more than {MAX_ENTRIES} entries in all files");
         fields.error_at_value("expected_alerts", &message);
     }
     entries
@@ -79,6 +91,7 @@ fn decode(fields: &mut Fields<'_>, mode: MatcherMode) -> ExpectedAlertConfig {
             mode,
             ("expected", "tocsin sets this label to the entry's name"),
         ),
+        position: fields.position(),
     }
 }
 

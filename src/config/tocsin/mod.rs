@@ -4,7 +4,8 @@ mod escalation;
 mod expected_alert;
 mod receiver_test;
 
-use std::path::Path;
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
 
 pub use escalation::EscalationConfig;
 pub use expected_alert::ExpectedAlertConfig;
@@ -13,12 +14,16 @@ pub use receiver_test::ReceiverTestConfig;
 use self::escalation::Receivers;
 use super::alertmanager::{AlertmanagerFile, ReceiverConfig};
 use super::error::{ConfigError, read_file};
+use super::position::Position;
 use super::variables;
 use super::warning::Remarks;
-use super::yaml::{Decode as _, Fields, Input, read_with_remarks};
+use super::yaml::{Decode as _, Fields, Input, Value, read_with_remarks};
 use crate::model::{LabelSet, MatcherMode};
 
-/// A `tocsin.yml`.
+/// These keys name receivers. Unlike `expected_alerts`, each may be in only one file.
+const RECEIVER_KEYS: [&str; 3] = ["extra_receivers", "escalations", "receiver_tests"];
+
+/// A `tocsin.yml`, or several that are joined.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TocsinFile {
     pub extra_receivers: Vec<ReceiverConfig>,
@@ -29,42 +34,58 @@ pub struct TocsinFile {
 }
 
 impl TocsinFile {
-    /// Reads and parses a file.
+    /// Reads and joins files.
     pub fn load(
-        path: &Path,
+        paths: &[PathBuf],
         mode: MatcherMode,
         expand_env: bool,
         alertmanager: &AlertmanagerFile,
     ) -> Result<Self, ConfigError> {
-        let text = read_file(path)?;
-        Self::parse(
-            path,
-            Input::new(&text, variables::from_process(expand_env)),
-            mode,
-            Some(alertmanager),
-        )
+        let texts = paths.iter().map(|path| read_file(path)).collect::<Result<Vec<_>, _>>()?;
+        let lookup = variables::from_process(expand_env);
+        let inputs = texts.iter().map(|text| Input::new(text, lookup));
+        Self::join(paths.iter().map(PathBuf::as_path).zip(inputs), mode, Some(alertmanager))
     }
 
     /// Parses `text`, the contents of `path`. `alertmanager` is the file that it extends.
+    #[cfg(test)]
     pub fn parse<'a>(
         path: &Path,
         text: impl Into<Input<'a>>,
         mode: MatcherMode,
         alertmanager: Option<&AlertmanagerFile>,
     ) -> Result<Self, ConfigError> {
-        let (file, remarks) = read_with_remarks(path, text.into(), None, |root| {
-            // A receiver's paths must mean the same in both files.
-            let file = root
-                .resolving_paths(false)
-                .fields(|fields| Self::decode(fields, mode, alertmanager))?;
-            if let Some((value, alertmanager)) = root.get("extra_receivers").zip(alertmanager)
-                && !root.has_errors()
-            {
-                alertmanager.check_extra_receivers(&value, &file.extra_receivers);
-            }
-            Some(file)
-        })?;
-        Ok(Self { remarks, ..file })
+        Self::join([(path, text.into())], mode, alertmanager)
+    }
+
+    /// Parses files as one. `alertmanager` is the file that they extend.
+    pub(super) fn join<'p, 't>(
+        files: impl IntoIterator<Item = (&'p Path, Input<'t>)>,
+        mode: MatcherMode,
+        alertmanager: Option<&AlertmanagerFile>,
+    ) -> Result<Self, ConfigError> {
+        // The extra receivers come first, because another file's rules and tests can name them.
+        let mut files = Vec::from_iter(files);
+        files.sort_by_cached_key(|(path, input)| !has_extra_receivers(path, input.text));
+
+        let mut joined = Self::default();
+        let mut seen_keys = HashMap::new();
+        for (path, input) in files {
+            let ((), remarks) = read_with_remarks(path, input, None, |root| {
+                reject_repeated_keys(root, &mut seen_keys);
+                // A receiver's paths must mean the same as in the `alertmanager.yml`.
+                root.resolving_paths(false)
+                    .fields(|fields| joined.decode(fields, mode, alertmanager))?;
+                if let Some((value, alertmanager)) = root.get("extra_receivers").zip(alertmanager)
+                    && !root.has_errors()
+                {
+                    alertmanager.check_extra_receivers(&value, &joined.extra_receivers);
+                }
+                Some(())
+            })?;
+            joined.remarks.append(remarks);
+        }
+        Ok(joined)
     }
 
     /// Returns true if a rule escalates to this receiver.
@@ -79,14 +100,18 @@ impl TocsinFile {
         self.receiver_tests.iter().find(|test| test.receiver == receiver)
     }
 
+    /// Adds the settings of one file.
     pub(super) fn decode(
+        &mut self,
         fields: &mut Fields<'_>,
         mode: MatcherMode,
         alertmanager: Option<&AlertmanagerFile>,
-    ) -> Self {
-        let expected_alerts = expected_alert::decode_all(fields, mode);
+    ) {
+        let expected = expected_alert::decode_all(fields, mode, &self.expected_alerts);
+        self.expected_alerts.extend(expected);
+
         let Some(alertmanager) = alertmanager else {
-            for key in ["extra_receivers", "escalations", "receiver_tests"] {
+            for key in RECEIVER_KEYS {
                 if !fields.items(key).is_empty() {
                     let message = format!(
                         "{key} need an alertmanager.yml with receivers; pass one together with \
@@ -95,14 +120,33 @@ impl TocsinFile {
                     fields.error_at_keys(&[key], &message);
                 }
             }
-            return Self { expected_alerts, ..Self::default() };
+            return;
         };
-        let extra_receivers = decode_receivers(fields, alertmanager);
-        let receivers = Receivers { alertmanager, extra: &extra_receivers };
-        let escalations = escalation::decode_all(fields, mode, &receivers);
-        let receiver_tests =
-            receiver_test::decode_all(fields, mode, alertmanager, &extra_receivers);
-        Self { extra_receivers, escalations, expected_alerts, receiver_tests, ..Self::default() }
+
+        self.extra_receivers.extend(decode_receivers(fields, alertmanager));
+        let extra = &self.extra_receivers;
+        let receivers = Receivers { alertmanager, extra };
+        self.escalations.extend(escalation::decode_all(fields, mode, &receivers));
+        self.receiver_tests.extend(receiver_test::decode_all(fields, mode, alertmanager, extra));
+    }
+}
+
+fn has_extra_receivers(path: &Path, text: &str) -> bool {
+    let find = |root: &Value<'_>| root.get("extra_receivers").map(drop);
+    read_with_remarks(path, text.into(), None, find).is_ok()
+}
+
+/// `seen` has the keys of the earlier files, and gets this file's.
+fn reject_repeated_keys(root: &Value<'_>, seen: &mut HashMap<&'static str, Position>) {
+    for key in RECEIVER_KEYS {
+        if let Some(value) = root.get(key)
+            && let Some(first) = seen.insert(key, value.position())
+        {
+            value.key_error_with_help(
+                format!("already set in {}", first.file().display()),
+                "move both lists into one file: only expected_alerts can be in several",
+            );
+        }
     }
 }
 
@@ -156,6 +200,58 @@ mod tests {
         let base = AlertmanagerFile::parse(path, base, mode).unwrap();
         let schema = include_str!("../../../schemas/tocsin.schema.json");
         assert_schema_has_the_keys(schema, |text| TocsinFile::parse(path, text, mode, Some(&base)));
+    }
+
+    /// The files are called `0.yml`, `1.yml` and so on.
+    fn join(texts: &[&str]) -> Result<TocsinFile, String> {
+        let mode = MatcherMode::default();
+        let base = "{route: {receiver: a}, receivers: [{name: a}]}";
+        let base = AlertmanagerFile::parse(Path::new("a.yml"), base, mode).unwrap();
+        let paths = Vec::from_iter((0..texts.len()).map(|n| PathBuf::from(format!("{n}.yml"))));
+        let lookup: variables::Lookup<'_> = &|_name| Some("hunter22".to_owned());
+        let inputs = texts.iter().map(|text| Input::new(text, Some(lookup)));
+        let files = paths.iter().map(PathBuf::as_path).zip(inputs);
+        TocsinFile::join(files, mode, Some(&base)).map_err(|error| error.to_string())
+    }
+
+    fn expecting(names: impl IntoIterator<Item = impl std::fmt::Display>) -> String {
+        let entry = |name| format!("\n- {{name: '{name}', matchers: [a=b], within: 5m}}");
+        String::from("expected_alerts:") + &String::from_iter(names.into_iter().map(entry))
+    }
+
+    const EXTRA: &str = "extra_receivers: [{name: x, webhook_configs: [{url: 'http://x/'}]}]";
+    const ESCALATIONS: &str = "escalations: [{from: [a], to: x, when: unacknowledged, after: 5m}]";
+    const TESTS: &str = "receiver_tests: [{receiver: x, every: 1w}]";
+
+    #[test]
+    fn several_files_mean_the_same_as_one_in_any_order() {
+        let (first, second) = (expecting(["${NAME}"]), expecting(["b", "c"]));
+        let whole = [EXTRA, ESCALATIONS, TESTS, &expecting(["${NAME}", "b", "c"])].join("\n");
+        let whole = join(&[&whole]).unwrap();
+        assert_eq!(whole.expected_alerts.len(), 3);
+        assert_eq!(whole.remarks.variables.redact("hunter22"), "${NAME}");
+
+        for texts in [
+            [EXTRA, ESCALATIONS, TESTS, &first, "expected_alerts:", &second],
+            [&first, TESTS, ESCALATIONS, &second, EXTRA, "expected_alerts: []"],
+        ] {
+            assert_eq!(join(&texts).unwrap(), whole);
+        }
+    }
+
+    #[test]
+    fn a_repeated_key_or_name_is_an_error_that_names_both_files() {
+        for text in [EXTRA, ESCALATIONS, TESTS, &expecting(["a"])] {
+            let error = join(&[text, "expected_alerts:", text]).unwrap_err();
+            assert!(error.starts_with("2.yml:") && error.contains(" 0.yml"), "{error}");
+        }
+    }
+
+    #[test]
+    fn the_limit_counts_the_entries_of_all_files() {
+        assert!(join(&[&expecting(0..999), &expecting(999..1000)]).is_ok());
+        let error = join(&[&expecting(0..999), &expecting(999..1001)]).unwrap_err();
+        assert!(error.contains("more than 1000 entries"), "{error}");
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rusqlite::{Connection, OptionalExtension as _, Row};
+use rusqlite::{Connection, Row};
 
 use crate::config::FileKind;
 use crate::history::error::HistoryError;
@@ -72,13 +72,16 @@ impl HistoryReader {
         Self { connection, is_copy: false }
     }
 
-    /// Returns the path and MD5 of the file of this kind in the most recent configuration.
-    pub fn configuration(&self, kind: FileKind) -> Result<Option<(PathBuf, String)>, HistoryError> {
-        let last = "SELECT file, md5 FROM configurations \
+    /// Returns the path and MD5 of each file of this kind in the most recent configuration.
+    pub fn configuration(&self, kind: FileKind) -> Result<Vec<(PathBuf, String)>, HistoryError> {
+        // Two reloads can share a time. With `max`, SQLite returns the MD5 of a file's last row.
+        let last = "SELECT file, md5, max(rowid) AS last FROM configurations \
                     WHERE kind = ? AND at = (SELECT at FROM configurations ORDER BY rowid DESC LIMIT 1) \
-                    ORDER BY rowid DESC";
+                    GROUP BY file ORDER BY last";
         let read = |row: &Row<'_>| Ok((PathBuf::from(row.get::<_, String>(0)?), row.get(1)?));
-        Ok(self.connection.query_row(last, [kind.name()], read).optional()?)
+        let mut statement = self.connection.prepare(last)?;
+        let files = statement.query_map([kind.name()], read)?;
+        Ok(files.collect::<Result<_, _>>()?)
     }
 
     /// Returns the time of the last recorded event.

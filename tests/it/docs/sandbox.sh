@@ -336,7 +336,7 @@ after_permanent() {
   # An upgrade keeps the user's files.
   cd "$work" || return
   sed -i 's/^route: {/&group_wait: 0s, /' /etc/tocsin/fallback.yml
-  sed s/27h/1s/ /etc/tocsin/jobs.yml >>/etc/tocsin/tocsin.yml
+  sed -i s/27h/1s/ /etc/tocsin/jobs.yml
   sha256sum /etc/tocsin/* /etc/default/tocsin >edited
   sudo packaging/install.sh .cargo/bin/tocsin
   sha256sum --check edited

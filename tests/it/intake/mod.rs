@@ -2,6 +2,7 @@
 
 mod attacks;
 mod heartbeats;
+mod jobs;
 mod limits;
 pub(crate) mod odd_input;
 mod pushes;
