@@ -36,15 +36,15 @@ macro_rules! embedded {
 }
 
 /// Every file in `src/api/ui`. A test checks that the list is complete.
-const EMBEDDED: [(&str, &[u8]); 53] = embedded!(
+const EMBEDDED: [(&str, &[u8]); 54] = embedded!(
     "ack.css" "ack.js" "acknowledgements.js" "actions.js" "address.js" "alert.js" "alert_list.js"
     "alerts.css" "alerts.js" "app.js" "author.js" "base.css" "check.js" "delivery.js" "feed.js"
     "filters.css" "history.js" "history_entries.js" "history_range.js" "html.js" "icon.svg"
-    "icons.js" "index.html" "layout.css" "links.js" "matchers.js" "on_demand.js" "panel.css"
-    "panel_focus.js" "parts.js" "path.css" "pending.js" "report.css" "report.js" "report_charts.js"
-    "routes.js" "row_labels.js" "rules.js" "screen.js" "search.js" "settings.js" "silence_form.js"
-    "silence_preview.js" "silences.css" "silences.js" "strip.css" "strip.js" "time.js"
-    "time_field.js" "trial.js" "upstream.js" "verdict.js" "views.css"
+    "icons.js" "index.html" "jobs.js" "layout.css" "links.js" "matchers.js" "on_demand.js"
+    "panel.css" "panel_focus.js" "parts.js" "path.css" "pending.js" "report.css" "report.js"
+    "report_charts.js" "routes.js" "row_labels.js" "rules.js" "screen.js" "search.js" "settings.js"
+    "silence_form.js" "silence_preview.js" "silences.css" "silences.js" "strip.css" "strip.js"
+    "time.js" "time_field.js" "trial.js" "upstream.js" "verdict.js" "views.css"
 );
 
 /// The web UI's static files.

@@ -30,7 +30,7 @@ pub(crate) use backup::prometheus::{PolledRules, Rule, RuleHealth, RuleState};
 pub(crate) use backup::prometheus::{PushCounters, SimulatedPolls, unproven_entry};
 pub use check::{DrillError, DrillResult, Link, LinkId, LinkStatus, Verdict};
 pub(crate) use check::{Level, RECEIVER_NAMES, RuleAnswer, RuleOutcome, count};
-pub(crate) use expected_alerts::monitor::Monitor as ExpectedAlertMonitor;
+pub(crate) use expected_alerts::monitor::{JobStatus, Monitor as ExpectedAlertMonitor};
 pub use features::{Features, matcher_mode};
 pub use handle::{Handle, PushOutcome, SilenceEditError};
 pub use host::systemd;

@@ -11,6 +11,7 @@ import { launch } from './browser.mjs';
 import { testFeatures } from './features.mjs';
 import { testForwarder } from './forwarder.mjs';
 import { testHtml } from './html.mjs';
+import { testJobs } from './jobs.mjs';
 import { alertmanagerYml, alerts, silences } from './night.mjs';
 import { testPaging } from './paging.mjs';
 import { ALL, takePictures } from './pictures.mjs';
@@ -77,6 +78,7 @@ if (isWanted('html') || isWanted('pictures')) {
 if (isWanted('stories')) await tellStories(browser, startNight, receivers, flags.save, report);
 if (isWanted('features')) await testFeatures(browser, flags.save, report);
 if (isWanted('features')) await testForwarder(browser, receivers, report);
+if (isWanted('features')) await testJobs(browser, receivers, flags.save, report);
 if (isWanted('paging')) await testPaging(browser, receivers, flags.save, report);
 if (isWanted('rules')) await testRules(browser, receivers, flags.save, report);
 for (const tocsin of running) await tocsin.remove();

@@ -3,6 +3,7 @@
 import { html } from './html.js';
 import { currentPath, findingLine, pathPicture } from './check.js';
 import { icon } from './icons.js';
+import { jobSection } from './jobs.js';
 import { distance, number, plural, waitingFor } from './parts.js';
 import { pendingList } from './pending.js';
 import { ruleSection, rulesUrl } from './rules.js';
@@ -39,6 +40,7 @@ export const delivery = {
       ${check.data ? pathPicture(path, 'full', open) : waitingFor(check)}
       ${missing !== 0 && missingWarning(missing)}
       ${open && (queues ? partDetails(open, queues, check.data) : waitingFor(answer))}
+      ${jobSection(queues?.expectedAlerts ?? [], params)}
       ${rules && ruleSection(rules, params)}
     `;
   },

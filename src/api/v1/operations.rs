@@ -10,10 +10,10 @@ use super::error::shutting_down;
 use super::params::filter;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::{self, Response};
-use crate::daemon::{Handle, Queues};
+use crate::daemon::{Handle, JobStatus, Queues};
 use crate::engine::PendingChange;
 use crate::explain::{RelabelDrop, RelabelDrops};
-use crate::model::{Change, MatcherMode};
+use crate::model::{Change, MatcherMode, Timestamp};
 
 const MAX_PENDING_CHANGES: usize = 100;
 
@@ -94,6 +94,7 @@ pub(crate) struct QueuesData {
 pub(crate) async fn queues(daemon: &Handle, drops: &RelabelDrops, query: Option<&str>) -> Response {
     let data = QueuesData { queues: daemon.queues().await, relabel_drops: drops.list() };
     let mut body = json!({ "status": "success", "data": data });
+    body["data"]["expectedAlerts"] = daemon.jobs().await.iter().map(job_json).collect();
 
     // This scans the store, which a health check should not pay for.
     if Query::new(query).boolean("pending", false) {
@@ -103,6 +104,17 @@ pub(crate) async fn queues(daemon: &Handle, drops: &RelabelDrops, query: Option<
         body["data"]["hasMorePending"] = json!(changes.len() > MAX_PENDING_CHANGES);
     }
     response::json(StatusCode::OK, format!("{body}\n"))
+}
+
+fn job_json(job: &JobStatus) -> Value {
+    json!({
+        "name": job.name,
+        "matchers": job.matchers,
+        "lastRunAt": job.last_run_at.map(Timestamp::to_rfc3339_millis),
+        "failed": job.has_failed,
+        "dueAt": job.due_at.to_rfc3339_millis(),
+        "overdue": job.is_overdue,
+    })
 }
 
 fn pending_json(PendingChange { alert, change, alertmanagers }: &PendingChange) -> Value {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use smol_str::SmolStr;
 use tokio::sync::{mpsc, oneshot, watch};
 
+use crate::daemon::expected_alerts::monitor::Monitor;
 use crate::daemon::receiver_tests::ReceiverUpdate;
 use crate::daemon::storage::state_files::SharedState;
 use crate::daemon::telemetry::queues::ForwardingView;
@@ -49,6 +50,7 @@ pub(crate) struct ReadState<'a> {
     pub(crate) engine: &'a Engine,
     pub(crate) now: Timestamp,
     pub(crate) counters: &'a TaskCounters,
+    pub(crate) expected_alerts: &'a Monitor,
 }
 
 pub(crate) enum Command {

@@ -64,6 +64,7 @@ impl Checker {
             (LinkId::Configuration, "Configuration", observed.configuration.clone()),
             (LinkId::RuleEngine, engine, observed.rule_engine.clone()),
             (LinkId::Pushes, "Pushes", observed.pushes.clone()),
+            (LinkId::Jobs, "Jobs", observed.jobs.clone()),
             (LinkId::Alertmanagers, "Alertmanagers", observed.alertmanagers.clone()),
             (LinkId::Pagers, "Pagers", pager_findings(&watched, &pagers, facts)),
             (LinkId::Confirmation, "Confirmation", self.confirmation(facts)),

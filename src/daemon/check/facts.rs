@@ -7,7 +7,7 @@ use std::sync::{Arc, LazyLock};
 use super::alertmanagers::{self, Forwarding};
 use super::pushes::lost_event_findings;
 use super::receivers::{RoutedIntegration, routed};
-use super::senders::{SeenSenders, Senders};
+use super::senders::{SeenSenders, Senders, jobs};
 use super::settings::SettingsHasher;
 use super::verdict::Finding;
 use super::{rule_engine, setup, storage};
@@ -85,6 +85,7 @@ pub(super) struct Observed {
     pub(super) configuration: Vec<Finding>,
     pub(super) rule_engine: Vec<Finding>,
     pub(super) pushes: Vec<Finding>,
+    pub(super) jobs: Vec<Finding>,
     pub(super) alertmanagers: Vec<Finding>,
     pub(super) peers: Vec<Finding>,
     pub(super) storage: Vec<Finding>,
@@ -172,6 +173,7 @@ impl Facts {
             configuration: setup::configuration(daemon, options),
             rule_engine,
             pushes: [daemon.check.rejected.findings(now), lost_event_findings(&lost, now)].concat(),
+            jobs: jobs::findings(&daemon.jobs().await),
             alertmanagers,
             peers: setup::peers(daemon, options),
             ..Observed::default()

@@ -1,5 +1,7 @@
 //! The Senders link, without `--prometheus.url`: whether anything pushes to tocsin.
 
+pub(super) mod jobs;
+
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::config::ExpectedAlertConfig;
-use crate::model::{Alert, LabelSet, Timestamp, format_duration};
+use crate::model::{Alert, LabelSet, Timestamp, format_duration, utc};
 
 /// After a startup or a clock gap, senders get this long to push again.
 const MAX_GRACE: Duration = Duration::from_mins(5);
@@ -19,11 +19,14 @@ const VALIDITY: Duration = Duration::from_hours(24);
 pub(crate) type States = BTreeMap<String, State>;
 
 /// The state of one entry. This is a stored format; times are Unix seconds.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct State {
     pub(crate) first_loaded: i64,
     pub(crate) last_received: Option<i64>,
+    /// With `count_resolved`: whether the last match was firing. 0.11.0 did not store it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) last_failed: Option<bool>,
     pub(crate) missing: bool,
     /// The labels of the raised alert, which are needed to resolve it once the entry is gone.
     pub(crate) labels: BTreeMap<String, String>,
@@ -52,6 +55,19 @@ impl State {
     }
 }
 
+/// What the check and the web UI show of one entry.
+#[derive(Debug)]
+pub(crate) struct JobStatus {
+    pub(crate) name: String,
+    pub(crate) matchers: String,
+    pub(crate) last_run_at: Option<Timestamp>,
+    /// `None` if that is unknown, or if only firing alerts count.
+    pub(crate) has_failed: Option<bool>,
+    /// When `ExpectedAlertMissing` fires, or was due to.
+    pub(crate) due_at: Timestamp,
+    pub(crate) is_overdue: bool,
+}
+
 /// Each method returns the alerts to push. A resolve is returned even if the alert is not known to
 /// be firing, because a crash can leave the stored state behind the journal.
 #[derive(Debug, Default)]
@@ -69,6 +85,27 @@ impl Monitor {
 
     pub(crate) fn states(&self) -> &States {
         &self.states
+    }
+
+    /// In the order of the configuration.
+    pub(crate) fn jobs(&self) -> Vec<JobStatus> {
+        let jobs = self.entries.iter().filter_map(|entry| {
+            let state = self.states.get(&entry.name)?;
+            let due_at = if state.missing {
+                state.waiting_since() + entry.within
+            } else {
+                deadline(entry, state, self.resumed_at)
+            };
+            Some(JobStatus {
+                name: entry.name.clone(),
+                matchers: entry.matchers.to_string(),
+                last_run_at: state.last_received.map(|seconds| Timestamp::from_unix(seconds, 0)),
+                has_failed: state.last_failed,
+                due_at,
+                is_overdue: state.missing,
+            })
+        });
+        jobs.collect()
     }
 
     /// Starts the grace period after a startup or a clock gap.
@@ -92,10 +129,7 @@ impl Monitor {
                     resolved.extend((state.labels != labels).then(|| state.resolve(now)));
                     State { labels, ..state }
                 }
-                None => {
-                    let first_loaded = round_up(now);
-                    State { first_loaded, last_received: None, missing: false, labels }
-                }
+                None => State { first_loaded: round_up(now), labels, ..State::default() },
             };
             self.states.insert(entry.name.clone(), state);
         }
@@ -110,14 +144,16 @@ impl Monitor {
     pub(crate) fn receive(&mut self, now: Timestamp, alerts: &[Alert]) -> Vec<Alert> {
         let mut resolved = Vec::new();
         for entry in &self.entries {
-            let counts = |alert: &Alert| {
-                entry.matchers.matches(&alert.labels)
-                    && (entry.count_resolved || !alert.is_resolved_at(now))
-            };
-            if alerts.iter().any(counts)
+            let matches = |alert: &Alert| entry.matchers.matches(&alert.labels);
+            let Some(first) = alerts.iter().position(matches) else { continue };
+            let is_firing =
+                alerts[first..].iter().any(|alert| !alert.is_resolved_at(now) && matches(alert));
+
+            if (is_firing || entry.count_resolved)
                 && let Some(state) = self.states.get_mut(&entry.name)
             {
                 state.last_received = Some(round_up(now));
+                state.last_failed = entry.count_resolved.then_some(is_firing);
                 state.missing = false;
                 resolved.push(state.resolve(now));
             }
@@ -178,14 +214,31 @@ fn labels_of(entry: &ExpectedAlertConfig) -> BTreeMap<String, String> {
 }
 
 fn annotations_of(entry: &ExpectedAlertConfig, state: &State) -> LabelSet {
-    let summary = format!("The expected alert {} is missing", entry.name);
-    let description = format!(
-        "An alert matching {} is expected every {}, but none has arrived since {}. Check that its \
-         sender is running and can reach tocsin.",
-        entry.matchers,
-        format_duration(entry.within),
-        state.waiting_since().to_rfc3339_millis()
-    );
+    let ExpectedAlertConfig { name, matchers, .. } = entry;
+    let within = format_duration(entry.within);
+    let since = state.waiting_since();
+
+    // A job's alert means a failure, so its page must not say that the alert is expected.
+    let (summary, description) = if entry.count_resolved {
+        let cause = if state.last_received.is_some() {
+            "Check its cron line or timer, and whether it hangs."
+        } else {
+            "tocsin has never seen a run. Check its cron line or timer, and the entry's matchers."
+        };
+        (
+            format!("{name} has not run since {}", utc(since, "%Y-%m-%d %H:%M UTC")),
+            format!("A run that matches {matchers} must end at least every {within}. {cause}"),
+        )
+    } else {
+        (
+            format!("The expected alert {name} is missing"),
+            format!(
+                "An alert matching {matchers} is expected every {within}, but none has arrived \
+                 since {}. Check that its sender is running and can reach tocsin.",
+                since.to_rfc3339_millis()
+            ),
+        )
+    };
     LabelSet::from_iter([("summary", summary), ("description", description)])
 }
 
@@ -271,6 +324,48 @@ mod tests {
 
         push(&mut monitor, 9, "Up", 1000);
         assert_eq!(firing(&mut monitor, 9..=14), [14]);
+    }
+
+    #[test]
+    fn a_jobs_status_has_its_last_run_and_when_it_pages() {
+        const JOB: &str = "within: 1h, count_resolved: true";
+        let status = |monitor: &Monitor| {
+            let job = monitor.jobs().remove(0);
+            (job.last_run_at, job.has_failed, job.due_at, job.is_overdue)
+        };
+        let mut monitor = started(&States::new(), 0, JOB);
+        assert_eq!(status(&monitor), (None, None, minute(60), false));
+        push(&mut monitor, 1, "Up", 1000);
+        assert_eq!(status(&monitor), (Some(minute(1)), Some(true), minute(61), false));
+        push(&mut monitor, 2, "Up", 1);
+        assert_eq!(status(&monitor), (Some(minute(2)), Some(false), minute(62), false));
+
+        // The grace period after a startup moves the due time, unless the job is already missing.
+        let mut monitor = started(monitor.states(), 60, JOB);
+        assert_eq!(status(&monitor).2, minute(65));
+        assert_eq!(firing(&mut monitor, 60..=65), [65]);
+        let monitor = started(monitor.states(), 90, JOB);
+        assert_eq!(status(&monitor), (Some(minute(2)), Some(false), minute(62), true));
+
+        // A firing Watchdog is no failure.
+        let mut monitor = started(&States::new(), 0, "within: 5m");
+        push(&mut monitor, 1, "Up", 1000);
+        assert_eq!(status(&monitor), (Some(minute(1)), None, minute(6), false));
+    }
+
+    #[test]
+    fn the_page_says_since_when_a_job_has_not_run() {
+        let text = |monitor: &mut Monitor, at, name| {
+            monitor.poll(minute(at))[0].annotations.get(name).unwrap().to_owned()
+        };
+        let mut monitor = started(&States::new(), 0, "within: 5m, count_resolved: true");
+        assert!(text(&mut monitor, 5, "description").contains("never seen a run"));
+        push(&mut monitor, 7, "Up", 6);
+        assert_eq!(text(&mut monitor, 12, "summary"), "eu has not run since 2027-01-15 08:07 UTC");
+        assert!(!text(&mut monitor, 13, "description").contains("never"));
+
+        let mut monitor = started(&States::new(), 0, "within: 5m");
+        assert_eq!(text(&mut monitor, 5, "summary"), "The expected alert eu is missing");
     }
 
     #[test]

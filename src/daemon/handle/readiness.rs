@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Handle;
+use crate::daemon::JobStatus;
 use crate::daemon::reload::reloader::NO_DELIVERY_WARNING;
 use crate::daemon::storage::fallback_name;
 use crate::engine::DeliveryRole;
@@ -194,6 +195,11 @@ impl Handle {
             )
         });
         lines.collect::<Vec<_>>().join("; ")
+    }
+
+    /// The entries of `expected_alerts`.
+    pub(crate) async fn jobs(&self) -> Vec<JobStatus> {
+        self.engine.read(|state| state.expected_alerts.jobs()).await.unwrap_or_default()
     }
 
     fn expected_alerts_state(&self) -> Option<String> {

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use tokio::process::Command;
 
-use crate::harness::{Sink, TocsinBuilder, binary, eventually};
+use crate::harness::{Sink, Tocsin, TocsinBuilder, binary, eventually, wait_for_check};
 
 /// A `jobs.yml` with a name and a `within` for each job. The name is also its `alertname`.
 fn jobs_yml(jobs: &[(&str, &str)]) -> String {
@@ -17,6 +17,45 @@ fn jobs_yml(jobs: &[(&str, &str)]) -> String {
 fn forwarder(alertmanager: &Sink, jobs: &[(&str, &str)]) -> TocsinBuilder {
     let builder = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]);
     builder.file("jobs.yml", jobs_yml(jobs)).flag("--config.file=jobs.yml")
+}
+
+/// Pushes what `alert-on-failure` does after a run.
+async fn report_run(tocsin: &Tocsin, name: &str, has_failed: bool) {
+    let ends_at = if has_failed { "2100-01-01T00:00:00Z" } else { "2000-01-01T00:00:00Z" };
+    let alert = json!([{ "labels": { "alertname": name }, "endsAt": ends_at }]);
+    assert_eq!(tocsin.push(&alert).await, Ok(200));
+}
+
+async fn listed(tocsin: &Tocsin) -> Value {
+    tocsin.json("/api/v1/queues").await["data"]["expectedAlerts"].take()
+}
+
+#[tokio::test]
+async fn the_check_names_the_jobs_that_are_overdue_or_have_matched_nothing() {
+    let alertmanager = Sink::start().await;
+    let jobs = [("export", "27h"), ("mistyped", "27h"), ("stopped", "1s")];
+    let tocsin = forwarder(&alertmanager, &jobs).start().await;
+    report_run(&tocsin, "export", true).await;
+    report_run(&tocsin, "stopped", false).await;
+
+    let line = "! Jobs           3 watched; overdue: stopped; no run seen yet: mistyped\n";
+    wait_for_check(&tocsin, 1, &[line, "Forwarding works, with warnings"]).await;
+    let output = tocsin.command(&["check", "--forwarding"]).await;
+    assert!(output.status.success(), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stdout).contains(line), "{output:?}");
+
+    let rows = listed(&tocsin).await;
+    let row = |index: usize| json!([rows[index]["failed"], rows[index]["overdue"]]);
+    assert_eq!(
+        json!([row(0), row(1), row(2)]),
+        json!([[true, false], [null, false], [false, true]])
+    );
+
+    tocsin.set_file("jobs.yml", &jobs_yml(&jobs[..1]));
+    assert_eq!(tocsin.reload().await.0, 200);
+    let text = tocsin.printed(&["check", "--forwarding"]).await;
+    assert!(text.starts_with("Forwarding works\n"), "{text}");
+    assert!(text.contains("✓ Jobs           1 watched, none overdue\n"), "{text}");
 }
 
 #[tokio::test]

@@ -278,7 +278,12 @@ impl EngineTask {
                 ));
             }
             Command::Read(read) => {
-                read(&ReadState { engine: &self.deps.engine, now, counters: &self.counters });
+                read(&ReadState {
+                    engine: &self.deps.engine,
+                    now,
+                    counters: &self.counters,
+                    expected_alerts: &self.deps.expected_alerts,
+                });
             }
             Command::Confirmed { reports, events, reply } => {
                 self.confirmed(now, reports, events);

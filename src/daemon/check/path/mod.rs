@@ -70,7 +70,7 @@ impl PartId {
         match link {
             // Coverage fails if the backup would not be paged. Its warnings are about the rules.
             LinkId::Coverage if status == LinkStatus::Failed => Self::Receivers,
-            LinkId::RuleEngine | LinkId::Pushes | LinkId::Coverage => Self::Senders,
+            LinkId::RuleEngine | LinkId::Pushes | LinkId::Jobs | LinkId::Coverage => Self::Senders,
             LinkId::Configuration
             | LinkId::Peers
             | LinkId::Storage

@@ -11,6 +11,7 @@ pub enum LinkId {
     Configuration,
     RuleEngine,
     Pushes,
+    Jobs,
     Alertmanagers,
     Pagers,
     Confirmation,
@@ -48,7 +49,7 @@ impl Link {
     /// Returns true if `tocsin check --forwarding` shows it.
     pub(crate) fn is_about_forwarding(&self) -> bool {
         match self.id {
-            LinkId::Alertmanagers | LinkId::Heartbeat => true,
+            LinkId::Alertmanagers | LinkId::Jobs | LinkId::Heartbeat => true,
             LinkId::Pushes | LinkId::Storage | LinkId::Server => self.status != LinkStatus::Ok,
             LinkId::Mode
             | LinkId::Configuration
