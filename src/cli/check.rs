@@ -44,7 +44,7 @@ pub(super) struct Check {
     /// that accepts alerts, and tocsin can write its journal.
     #[arg(long, conflicts_with = "drill")]
     forwarding: bool,
-    /// Repeat the check for this long, until it passes.
+    /// Repeat the check for this long, until it passes and the first heartbeat has a result.
     #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = parse_flag_duration)]
     wait: Duration,
     /// Also list each rule with its receivers and its backup.
@@ -93,8 +93,9 @@ impl Check {
         }
 
         // After a failed drill the exit code is 1 whatever the verdict, so stop waiting.
-        let verdict =
-            self.repeat(began, &mut progress, |verdict| self.passes(verdict) || !is_delivered)?;
+        let verdict = self.repeat(began, &mut progress, |verdict| {
+            !is_delivered || (self.passes(verdict) && !verdict.heartbeat_pending)
+        })?;
 
         if self.json {
             let rules = self.rules.then(|| self.read_rules()).transpose()?;
@@ -134,6 +135,9 @@ impl Check {
                 return verdict;
             }
             match verdict {
+                Ok(verdict) if self.passes(&verdict) => {
+                    progress.print_once("Waiting for the first heartbeat's result.".to_owned());
+                }
                 Ok(verdict) if self.forwarding => {
                     progress.print_once(format!("Waiting. {}", verdict.forwarding_headline()));
                 }
@@ -227,7 +231,7 @@ fn render(verdict: &Verdict, is_forwarding_only: bool) -> String {
 
     let mut lines = headlines(verdict, is_forwarding_only);
     for mut links in sections {
-        links.retain(|link| !is_forwarding_only || link.is_about_forwarding());
+        links.retain(|link| !is_forwarding_only || link.forwarding_status().is_some());
         if !links.is_empty() {
             lines.push(String::new());
             lines.extend(links.iter().flat_map(link_lines));

@@ -145,7 +145,7 @@ impl CheckTask {
         let mut checked_at = Instant::now();
 
         loop {
-            let Some((verdict, returned)) = self.compute(&daemon, checker).await else {
+            let Some((mut verdict, returned)) = self.compute(&daemon, checker).await else {
                 return daemon.check.gauge.set(0);
             };
             checker = returned;
@@ -157,6 +157,7 @@ impl CheckTask {
             log_changes(previous.as_deref(), &verdict);
             if let Some(heartbeat) = &mut self.heartbeat {
                 heartbeat.follow(&verdict, &daemon.prepared.borrow());
+                verdict.heartbeat_pending = heartbeat.is_pending();
             }
 
             // A suspended process was not running.

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use self::ping::Ping;
 use super::flags::expect_protection;
-use super::verdict::{Finding, Verdict, ago};
+use super::verdict::{Finding, Subject, Verdict, ago};
 use crate::daemon::backup::timers::scaled;
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::{Options, clock};
@@ -73,6 +73,11 @@ impl Heartbeat {
         }
     }
 
+    /// Returns true until [`Self::finding`] has the result of the first request, once that has begun.
+    pub(super) fn is_pending(&self) -> bool {
+        self.last.is_none() && !self.running.is_empty()
+    }
+
     /// Starts a request if one is due.
     fn beat(&mut self, prepared: &PreparedDelivery) {
         let now = Instant::now();
@@ -110,7 +115,8 @@ impl Heartbeat {
                 Finding::ok(format!("paused until {condition}; last sent {}", ago(now, *at)))
             }
             Some(Ok(at)) => Finding::ok(format!("last sent {}", ago(now, *at))),
-            None => Finding::ok(format!("runs while {condition}; none sent yet")),
+            None => Finding::ok(format!("runs while {condition}; none sent yet"))
+                .about(Subject::Untried),
         }
     }
 

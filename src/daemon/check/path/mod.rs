@@ -90,7 +90,7 @@ fn headline(verdict: &Verdict, facts: &Facts, worst: Option<&Part>) -> (&'static
         return ("Shadow mode", passing);
     }
     if verdict.forwarder {
-        return match verdict.forwarding_links().map(|link| link.status).max() {
+        return match verdict.forwarding_links().map(|(status, _)| status).max() {
             Some(LinkStatus::Ok | LinkStatus::Warning) => ("Forwarding works", passing),
             Some(LinkStatus::Unknown) | None => ("Forwarding is untested", LinkStatus::Unknown),
             Some(LinkStatus::Failed) => ("Forwarding fails", LinkStatus::Failed),

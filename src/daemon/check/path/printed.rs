@@ -12,6 +12,9 @@ impl Printed {
         let Shown { mut links, notes } = shown;
         for link in &mut links {
             link.findings = merge_replicas(std::mem::take(&mut link.findings));
+            if link.findings.iter().all(|finding| matches!(finding.subject, Subject::Untried)) {
+                link.status = LinkStatus::Unknown;
+            }
             follow_part(link, path);
         }
 

@@ -51,8 +51,11 @@ impl Shown {
                 Subject::Alertmanager { ref url, .. } => {
                     finding.message = finding.message.replace(url, ui_url(url));
                 }
-                Subject::Link | Subject::Lapse | Subject::WorkingMembers | Subject::Receiver(_) => {
-                }
+                Subject::Link
+                | Subject::Untried
+                | Subject::Lapse
+                | Subject::WorkingMembers
+                | Subject::Receiver(_) => {}
             }
             findings.push(finding);
         }

@@ -57,6 +57,8 @@ pub(crate) enum Subject {
     Link,
     /// A limit of a valid setup, or a state that ends by itself. Nothing needs a repair.
     Normal,
+    /// It passes, but has no evidence yet, so `tocsin check` gives it no tick.
+    Untried,
     /// A warning that marks no part, because every part works. It is shown under this name.
     Note(&'static str),
     /// Firing alerts that Alertmanager has not paged for.

@@ -8,23 +8,24 @@ impl Verdict {
     #[must_use]
     pub fn is_forwarding(&self) -> bool {
         self.has_link(&LinkId::Alertmanagers)
-            && self.forwarding_links().all(|link| link.status.passes())
+            && self.forwarding_links().all(|(status, _)| status.passes())
     }
 
-    pub(crate) fn forwarding_links(&self) -> impl Iterator<Item = &Link> {
-        self.links.iter().filter(|link| link.is_about_forwarding())
+    /// Each with its [`Link::forwarding_status`].
+    pub(crate) fn forwarding_links(&self) -> impl Iterator<Item = (LinkStatus, &Link)> {
+        self.links.iter().filter_map(|link| Some((link.forwarding_status()?, link)))
     }
 
     #[must_use]
     pub fn forwarding_headline(&self) -> String {
         let is_on = self.has_link(&LinkId::Alertmanagers) || self.has_link(&LinkId::Server);
-        let worst = self.forwarding_links().min_by_key(|link| std::cmp::Reverse(link.status));
-        let Some(worst) = worst.filter(|_| is_on) else {
+        let worst = self.forwarding_links().min_by_key(|(status, _)| std::cmp::Reverse(*status));
+        let Some((status, worst)) = worst.filter(|_| is_on) else {
             return "Forwarding is off: no Alertmanager is configured".to_owned();
         };
 
         let reason = worst.findings.first().map_or("", |finding| &finding.message);
-        match worst.status {
+        match status {
             LinkStatus::Ok => "Forwarding works".to_owned(),
             LinkStatus::Warning => "Forwarding works, with warnings".to_owned(),
             LinkStatus::Unknown => format!("Forwarding is untested: {reason}"),

@@ -46,20 +46,23 @@ impl Link {
         Some(Self { id, name: name.to_owned(), status, findings })
     }
 
-    /// Returns true if `tocsin check --forwarding` shows it.
-    pub(crate) fn is_about_forwarding(&self) -> bool {
+    /// What it means for `tocsin check --forwarding`, or `None` if that does not show it.
+    pub(crate) fn forwarding_status(&self) -> Option<LinkStatus> {
+        let at_most_a_warning = self.status.min(LinkStatus::Warning);
+        let has_problem = self.status != LinkStatus::Ok;
         match self.id {
-            LinkId::Alertmanagers | LinkId::Jobs | LinkId::Heartbeat => true,
-            LinkId::Pushes | LinkId::Storage | LinkId::Server => self.status != LinkStatus::Ok,
+            LinkId::Alertmanagers => Some(self.status),
+            LinkId::Storage | LinkId::Server => has_problem.then_some(self.status),
+            LinkId::Jobs | LinkId::Heartbeat => Some(at_most_a_warning),
+            LinkId::Configuration | LinkId::Pushes => has_problem.then_some(at_most_a_warning),
             LinkId::Mode
-            | LinkId::Configuration
             | LinkId::RuleEngine
             | LinkId::Pagers
             | LinkId::Confirmation
             | LinkId::Coverage
             | LinkId::Receivers
             | LinkId::Peers
-            | LinkId::Other(_) => false,
+            | LinkId::Other(_) => None,
         }
     }
 }

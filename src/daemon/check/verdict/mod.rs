@@ -42,6 +42,9 @@ pub struct Verdict {
     /// The items of `--delivery.pagers` that match nothing, while others match.
     #[serde(default)]
     pub unmatched_pagers: Vec<String>,
+    /// Whether the first heartbeat since startup has been sent, and has no result yet.
+    #[serde(default)]
+    pub heartbeat_pending: bool,
     /// For the web UI. The commands do not read it.
     #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
     pub path: Option<PagingPath>,
@@ -100,6 +103,7 @@ impl Verdict {
             pagers: Vec::new(),
             last_page: None,
             unmatched_pagers: Vec::new(),
+            heartbeat_pending: false,
             path: None,
             printed: None,
         }

@@ -4,10 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
+use serde_json::{Value, json};
+
+use super::setup::with_read_only_data;
 use super::{mock_prometheus, paging};
 use crate::harness::{
-    Authority, LOOPBACK, MockServer, Reply, Sink, Tocsin, TocsinBuilder, eventually, firing, ok,
-    wait_for_check,
+    Authority, LOOPBACK, MockServer, Reply, Sink, Tocsin, TocsinBuilder, eventually, firing,
+    free_addr, ok, wait_for_check,
 };
 
 /// With this, the heartbeat is due at every verdict.
@@ -61,7 +64,7 @@ async fn standalone(sink: &Sink, flag: String) -> Tocsin {
 async fn the_heartbeat_follows_the_verdict() {
     let (sink, switch) = (Sink::start().await, Switch::start().await);
     let tocsin = standalone(&sink, format!("--heartbeat.url={}", switch.url("a"))).await;
-    wait_for_check(&tocsin, 1, &["✓ Heartbeat      runs while tocsin is protected; none sent yet"])
+    wait_for_check(&tocsin, 1, &["? Heartbeat      runs while tocsin is protected; none sent yet"])
         .await;
     assert_eq!(switch.beats(), 0);
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
@@ -101,6 +104,92 @@ async fn a_forwarders_heartbeat_runs_while_forwarding_works() {
     let output = tocsin.command(&["check", "--forwarding"]).await;
     assert!(output.status.success());
     assert!(String::from_utf8_lossy(&output.stdout).contains("404 Not Found"), "{output:?}");
+}
+
+/// Waits until `check --forwarding` prints `problem`. The exit code and the heartbeat must then both
+/// follow `is_working`.
+async fn assert_forwarding(tocsin: &Tocsin, switch: &Switch, problem: &str, is_working: bool) {
+    let output = eventually(problem, || async {
+        let output = tocsin.command(&["check", "--forwarding"]).await;
+        let text = String::from_utf8_lossy(&output.stdout);
+        let is_settled =
+            text.contains(problem) && text.starts_with("Forwarding works") == is_working;
+        is_settled.then_some(output)
+    })
+    .await;
+    assert_eq!(output.status.code(), Some(i32::from(!is_working)), "{output:?}");
+
+    if is_working {
+        switch.wait_for_beat().await;
+    } else {
+        // Each verdict that allows a heartbeat starts one before the response.
+        let verdict = tocsin.json("/api/v1/check").await;
+        assert!(
+            verdict["heartbeatPending"] == false && switch.beats() == 0,
+            "{problem}: {verdict}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn the_same_problems_fail_the_forwarding_check_and_stop_the_heartbeat() {
+    let (up, failing, hung) = (Sink::start().await, Sink::start().await, Sink::start().await);
+    failing.set_handler(|_| Reply::Status(503));
+    hung.set_handler(|_| Reply::Never);
+    let [up, failing, hung] = [&up, &failing, &hung].map(|sink| sink.address().to_string());
+    let down = free_addr().to_string();
+
+    let entry = |targets: &[&String]| json!({ "static_configs": [{ "targets": targets }] });
+    let to = |entries: &[&[&String]]| {
+        let entries = Value::from_iter(entries.iter().copied().map(entry));
+        TocsinBuilder::new(&json!({ "alerting": { "alertmanagers": entries } }).to_string())
+    };
+    let working = || to(&[&[&up]]);
+    let jobs = "expected_alerts: [{name: export, matchers: [alertname=Export], within: 1s}]";
+
+    for (builder, problem, is_working) in [
+        (to(&[&[&down]]), "connection refused", false),
+        (to(&[&[&failing]]), "503", false),
+        (to(&[&[&hung]]), "? Alertmanagers", false),
+        (to(&[&[&up], &[&down]]), "connection refused", false),
+        (TocsinBuilder::forwarding_to(&[]), "✗ Alertmanagers", false),
+        (with_read_only_data(working()), "✓ Alertmanagers  1 of 1 accept alerts\n✗ Storage", false),
+        (to(&[&[&up, &down]]), "! Alertmanagers", true),
+        (working().flag("--alerts.timeout-grace-except='A'"), "✗ Configuration", true),
+        (working().file("jobs.yml", jobs).flag("--config.file=jobs.yml"), "overdue: export", true),
+    ] {
+        let switch = Switch::start().await;
+        let builder = builder.flag(FAST).flag(format!("--heartbeat.url={}", switch.url("a")));
+        assert_forwarding(&builder.start().await, &switch, problem, is_working).await;
+    }
+}
+
+#[tokio::test]
+async fn the_forwarding_check_shows_a_failed_reload_until_the_file_is_repaired() {
+    let (alertmanager, switch) = (Sink::start().await, Switch::start().await);
+    let builder = forwarder(&alertmanager, &switch).file("jobs.yml", "expected_alerts:");
+    let tocsin = builder.flag("--config.file=jobs.yml").start().await;
+
+    tocsin.set_file("jobs.yml", "expected_alerts: [{name: a, matchers: [b=c], within: 27 hours}]");
+    let warning = "Forwarding works, with warnings\n\n! Configuration  the last reload failed";
+    assert_forwarding(&tocsin, &switch, warning, true).await;
+
+    tocsin.set_file("jobs.yml", "expected_alerts:");
+    assert_forwarding(&tocsin, &switch, "Forwarding works\n\n✓ Alertmanagers", true).await;
+}
+
+/// With the default poll interval, the command's own request causes the first heartbeat.
+#[tokio::test]
+async fn the_check_waits_for_the_first_heartbeats_result() {
+    let (alertmanager, switch) = (Sink::start().await, Switch::start().await);
+    for (url, line) in [(String::new(), "! Heartbeat"), (switch.url("a"), SENT[0])] {
+        let builder = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]);
+        let tocsin = builder.file("url", url).flag("--heartbeat.url-file=url").start().await;
+
+        let output = tocsin.command(&["check", "--forwarding", "--wait=1m"]).await;
+        let has_line = String::from_utf8_lossy(&output.stdout).contains(line);
+        assert!(output.status.success() && has_line, "{output:?}");
+    }
 }
 
 #[tokio::test]

@@ -45,7 +45,7 @@ async fn a_failed_reload_is_a_warning_about_the_configuration() {
     assert!(printed.contains("prometheus.yml:1:") && printed.contains("missing"), "{printed}");
 }
 
-fn with_read_only_data(builder: TocsinBuilder) -> TocsinBuilder {
+pub(super) fn with_read_only_data(builder: TocsinBuilder) -> TocsinBuilder {
     let data = builder.directory().join("data");
     fs::create_dir_all(&data).expect("a directory");
     fs::set_permissions(&data, fs::Permissions::from_mode(0o555)).expect("a mode");
