@@ -270,9 +270,8 @@ async fn assemble(
     let history = start_history(options, &wiring.delivery.borrow(), history_is_behind);
     let (expected_alert_states, expected_alerts) =
         watch::channel(state_file::load(&options.storage_path).await);
-    let storage = options.storage_path.as_path().into();
     let saving_expected_alerts =
-        tokio::spawn(state_file::save_changes(storage, expected_alerts.clone()));
+        tokio::spawn(state_file::save_changes(&options.storage_path, expected_alerts.clone()));
     let handle = Arc::new(Handle {
         id: wiring.id,
         rules: wiring.rules,

@@ -14,6 +14,8 @@ const MAX_GRACE: Duration = Duration::from_mins(5);
 const RESEND_INTERVAL: Duration = Duration::from_mins(1);
 /// Long, so that the alert does not look resolved while tocsin is down.
 const VALIDITY: Duration = Duration::from_hours(24);
+/// For how long after a stored match further matches can stay unsaved.
+pub(super) const MAX_UNSAVED: Duration = Duration::from_mins(10);
 
 /// What survives a restart, by entry name.
 pub(crate) type States = BTreeMap<String, State>;
@@ -27,6 +29,9 @@ pub(crate) struct State {
     /// With `count_resolved`: whether the last match was firing. 0.11.0 did not store it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) last_failed: Option<bool>,
+    /// Whether a crash may have lost matches of up to [`MAX_UNSAVED`] after `last_received`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) may_be_stale: bool,
     pub(crate) missing: bool,
     /// The labels of the raised alert, which are needed to resolve it once the entry is gone.
     pub(crate) labels: BTreeMap<String, String>,
@@ -154,6 +159,7 @@ impl Monitor {
             {
                 state.last_received = Some(round_up(now));
                 state.last_failed = entry.count_resolved.then_some(is_firing);
+                state.may_be_stale = false;
                 state.missing = false;
                 resolved.push(state.resolve(now));
             }
@@ -194,7 +200,12 @@ impl Monitor {
 }
 
 fn deadline(entry: &ExpectedAlertConfig, state: &State, resumed_at: Timestamp) -> Timestamp {
-    (state.waiting_since() + entry.within).max(resumed_at + entry.within.min(MAX_GRACE))
+    let mut since = state.waiting_since();
+    if state.may_be_stale {
+        // Assume the latest match that can have been lost, so that a crash causes no false page.
+        since = since.max((since + MAX_UNSAVED).min(resumed_at));
+    }
+    (since + entry.within).max(resumed_at + entry.within.min(MAX_GRACE))
 }
 
 /// Rounds up to Unix seconds, so that an alert is never reported missing early.

@@ -93,3 +93,81 @@ async fn adding_a_backup_keeps_the_jobs() {
     assert!(status == 500 && error.contains("jobs.yml:1:"), "{error}");
     assert!(error.contains("already in use at tocsin.yml:1:"), "{error}");
 }
+
+fn stored(tocsin: &Tocsin) -> Value {
+    let text = std::fs::read(tocsin.directory().join("data/expected_alerts.json"));
+    serde_json::from_slice(&text.unwrap_or_default()).unwrap_or_default()
+}
+
+/// Waits until the file has `value` at `pointer`, and expects the jobs to be the same after a crash.
+async fn assert_survives_a_crash(tocsin: &mut Tocsin, pointer: &str, value: Value) {
+    let has_value = || *stored(tocsin).pointer(pointer).unwrap_or(&Value::Null) == value;
+    eventually(pointer, || async { has_value().then_some(()) }).await;
+
+    let before = listed(tocsin).await;
+    tocsin.crash_and_restart().await;
+    let mut after = listed(tocsin).await;
+    for (index, job) in after.as_array_mut().expect("a list").iter_mut().enumerate() {
+        // A run may have been lost, so a job that has run can be due later.
+        let was_due_at = &before[index]["dueAt"];
+        if !job["lastRunAt"].is_null() && job["dueAt"].as_str() > was_due_at.as_str() {
+            job["dueAt"] = was_due_at.clone();
+        }
+    }
+    assert_eq!(after, before, "{pointer}");
+}
+
+#[tokio::test]
+async fn each_change_of_a_job_survives_a_crash() {
+    let alertmanager = Sink::start().await;
+    let tocsin = &mut forwarder(&alertmanager, &[("export", "27h")]).start().await;
+    assert_survives_a_crash(tocsin, "/export/missing", json!(false)).await;
+
+    for has_failed in [false, true, false] {
+        report_run(tocsin, "export", has_failed).await;
+        assert_survives_a_crash(tocsin, "/export/lastFailed", json!(has_failed)).await;
+    }
+
+    let reload = async |tocsin: &Tocsin, text: &str| {
+        tocsin.set_file("jobs.yml", text);
+        assert_eq!(tocsin.reload().await.0, 200);
+    };
+    let both = jobs_yml(&[("export", "27h"), ("prune", "1h")]);
+    reload(tocsin, &both).await;
+    assert_survives_a_crash(tocsin, "/prune/missing", json!(false)).await;
+
+    reload(tocsin, &both.replace("1h", "1s")).await;
+    assert_survives_a_crash(tocsin, "/prune/missing", json!(true)).await;
+
+    let labeled = both.replace(r#""name":"prune""#, r#""name":"prune","labels":{"team":"db"}"#);
+    reload(tocsin, &labeled).await;
+    assert_survives_a_crash(tocsin, "/prune/labels/team", json!("db")).await;
+
+    report_run(tocsin, "prune", false).await;
+    assert_survives_a_crash(tocsin, "/prune/missing", json!(false)).await;
+
+    reload(tocsin, &jobs_yml(&[("export", "27h")])).await;
+    assert_survives_a_crash(tocsin, "/prune", Value::Null).await;
+}
+
+#[tokio::test]
+async fn a_repeated_run_is_written_only_at_shutdown() {
+    let alertmanager = Sink::start().await;
+    let mut tocsin = forwarder(&alertmanager, &[("export", "27h")]).start().await;
+    report_run(&tocsin, "export", false).await;
+    let last_stored = |tocsin: &Tocsin| stored(tocsin)["export"]["lastReceived"].as_i64();
+    let first = eventually("the first run", || async { last_stored(&tocsin) }).await;
+
+    let earlier = listed(&tocsin).await;
+    let later = eventually("a run in another second", || async {
+        report_run(&tocsin, "export", false).await;
+        Some(listed(&tocsin).await).filter(|jobs| *jobs != earlier)
+    })
+    .await;
+    tocsin.printed(&["check"]).await;
+    assert_eq!(last_stored(&tocsin), Some(first));
+
+    tocsin.stop().await;
+    tocsin.start().await;
+    assert_eq!(listed(&tocsin).await, later);
+}
