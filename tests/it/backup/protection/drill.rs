@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::paging;
-use crate::harness::{Reply, Sink, Tocsin, TocsinBuilder, wait_for_check};
+use crate::harness::{Reply, Sink, Tocsin, TocsinBuilder, eventually, wait_for_check};
 
 const RESOLVE_DELAY: Duration = Duration::from_millis(300);
 
@@ -73,6 +73,38 @@ async fn a_drill_right_after_a_reload_proves_the_new_settings() {
     assert_eq!(tocsin.reload().await.0, 200);
     drill(&tocsin).await;
     wait_for_check(&tocsin, 1, &["✓ Backup"]).await;
+}
+
+#[tokio::test]
+async fn the_result_of_a_drill_or_a_scheduled_test_survives_a_crash() {
+    let delivered = (200, "deliveredAt", ["✓ Backup", "delivered"]);
+    let rejected = (401, "401", ["✗ Backup", "401"]);
+    for (is_drill, (status, stored, lines)) in
+        [(true, delivered), (true, rejected), (false, delivered), (false, rejected)]
+    {
+        let sink = Sink::start().await;
+        sink.set_handler(move |_| Reply::Status(status));
+        let config = paging(&sink, "/pager").replace("{url:", "{send_resolved: false, url:");
+        let builder = sidecar(&config).file("tocsin.yml", "receiver_tests:");
+        let mut tocsin = builder.flag("--config.file=tocsin.yml").start().await;
+        wait_for_check(&tocsin, 1, &["has never delivered"]).await;
+
+        if is_drill {
+            drill(&tocsin).await;
+        } else {
+            tocsin.set_file("tocsin.yml", "receiver_tests: [{receiver: pager, every: 1w}]");
+        }
+        for (file, part) in [("data/receivers.json", stored), ("data/check.json", "pager/")] {
+            let read = || std::fs::read_to_string(tocsin.directory().join(file)).ok();
+            eventually(file, || async { read().filter(|text| text.contains(part)) }).await;
+        }
+
+        // No new test may supply the result.
+        tocsin.kill().await;
+        tocsin.set_file("tocsin.yml", "receiver_tests:");
+        tocsin.start().await;
+        wait_for_check(&tocsin, 1, &lines).await;
+    }
 }
 
 #[tokio::test]
