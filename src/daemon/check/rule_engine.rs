@@ -68,16 +68,6 @@ pub(super) fn findings(
     findings
 }
 
-/// How to get a first push from a Prometheus that tocsin does not poll.
-pub(super) fn first_push_fix(address: Option<SocketAddr>) -> String {
-    if address.is_none() {
-        return NO_TCP.to_owned();
-    }
-    format!(
-        "Add tocsin to Prometheus's alerting.alertmanagers. If no alert is firing: {TEMPORARY_RULE}"
-    )
-}
-
 /// An earlier push, or another rule's, does not show that every alert arrives.
 fn missing_pushes(daemon: &Handle, observed: &Observation, now: Timestamp) -> Option<Finding> {
     if !observed.lacking.is_empty() {

@@ -6,7 +6,6 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::rule_engine::first_push_fix;
 use super::verdict::{Finding, ago};
 use crate::daemon::Handle;
 use crate::daemon::reload::delivery::PreparedDelivery;
@@ -69,4 +68,17 @@ impl Senders {
         };
         Finding::unknown("no sender has ever pushed", &fix)
     }
+}
+
+/// How to get a first push. tocsin does not know which rule engine sends to it.
+fn first_push_fix(address: Option<SocketAddr>) -> String {
+    let prometheus = if address.is_some() {
+        "For Prometheus, add tocsin to alerting.alertmanagers."
+    } else {
+        "Prometheus cannot use a Unix socket, and also needs --web.listen-address=127.0.0.1:9095."
+    };
+    format!(
+        "Let your rule engine post an alert to tocsin's /api/v2/alerts. If none is firing, add a \
+         Watchdog alert that always fires, and route it to an empty receiver. {prometheus}"
+    )
 }

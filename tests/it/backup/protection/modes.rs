@@ -232,7 +232,7 @@ async fn waiting_says_what_for_and_what_to_do_before_the_drill() {
     let sink = Sink::start().await;
     let config = paging(&sink, "/pager").replace("{url:", "{send_resolved: false, url:");
     let tocsin = TocsinBuilder::new(&config).flag("--prometheus.poll-interval=200ms").start().await;
-    let reason = "Waiting. Senders: no sender has ever pushed\n         Add tocsin to";
+    let reason = "Waiting. Senders: no sender has ever pushed\n         Let your rule engine post";
     for arguments in [&["check", "--wait=1s"][..], &["check", "--drill", "--wait=1s"]] {
         eventually("the reason", || async {
             tocsin.command(arguments).await.stderr.starts_with(reason.as_bytes()).then_some(())
