@@ -77,6 +77,13 @@ pub struct Options {
         default_value_if("prometheus_url", ArgPredicate::IsPresent, None))]
     pub config_files: Vec<PathBuf>,
 
+    /// When tocsin notifies the receivers of its alertmanager.yml. fallback: only for alerts that no
+    /// Alertmanager accepts or delivers, or for all if tocsin does not forward. always: for all alerts.
+    /// shadow: never, but `tocsin history` shows what it would have sent.
+    #[arg(long = "delivery.local", help_heading = CONFIGURATION, value_name = "WHEN",
+        default_value = "fallback")]
+    pub local: DeliveryMode,
+
     /// URL of the Prometheus to protect. tocsin pages when it is down, and turns on
     /// --delivery.confirm. Without a prometheus.yml, tocsin forwards to its Alertmanagers.
     #[arg(long = "prometheus.url", help_heading = CONFIGURATION, value_name = "URL",
@@ -327,13 +334,6 @@ pub struct Options {
     #[arg(long = "alertmanager.resolved-retention", help_heading = FORWARDING,
         value_name = "DURATION", default_value = "1d", value_parser = parse_duration)]
     pub resolved_retention: Duration,
-
-    /// When tocsin notifies the receivers of its alertmanager.yml. fallback: only for alerts that no
-    /// Alertmanager accepts or delivers, or for all if tocsin does not forward. always: for all alerts.
-    /// shadow: never, but `tocsin history` shows what it would have sent.
-    #[arg(long = "delivery.local", help_heading = DELIVERY, value_name = "WHEN",
-        default_value = "fallback")]
-    pub local: DeliveryMode,
 
     /// How long tocsin waits before it pages the backup for an alert that no Alertmanager accepts.
     /// It is also the extra time that Alertmanager gets, after its group timers, to deliver a page.
