@@ -16,7 +16,7 @@ global:
   external_labels: {cluster: example}
 alerting:
   alert_relabel_configs:
-  - {source_labels: [severity], separator: ;, regex: debug|none, replacement: $1, action: drop}
+  - {source_labels: [severity], separator: ;, regex: debug, replacement: $1, action: drop}
 ";
 
 #[derive(Default)]

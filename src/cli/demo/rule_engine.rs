@@ -27,12 +27,12 @@ struct Incident {
 
 const INCIDENTS: [Incident; 14] = [
     Incident {
-        name: "Watchdog",
+        name: "DebugLoggingEnabled",
         // The demo's configuration drops this severity.
-        severity: "none",
+        severity: "debug",
         labels: &[],
-        expression: "vector(1)",
-        summary: "Always fires, to prove that alerting works",
+        expression: "log_level{level=\"debug\"} == 1",
+        summary: "A service logs at the debug level",
         hours: -24.0..24.0,
     },
     Incident {

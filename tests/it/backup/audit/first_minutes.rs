@@ -36,8 +36,10 @@ async fn the_commands_that_the_demo_prints_find_nothing_wrong_with_its_setup() {
         Vec::from_iter(line.expect("the command").split(' '))
     };
     let audited = run(&command("audit --")).await;
-    audited
-        .assert(0, &["sends to 1 Alertmanager.", "pager (webhook) 4", "not notified 1 Watchdog"]);
+    audited.assert(
+        0,
+        &["sends to 1 Alertmanager.", "pager (webhook) 4", "not notified 1 DebugLoggingEnabled"],
+    );
     // The pager is broken on purpose.
     let checked = run(&command("check --")).await;
     checked.assert(0, &["✓ Prometheus", "✓ Coverage 4 of"]);
