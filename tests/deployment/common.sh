@@ -69,6 +69,7 @@ save() {
       ;;
     'alertmanager.yml, additions')
       grep '^    - ' <<<"$2" | sudo sed -i '/^  routes:$/r /dev/stdin' /etc/prometheus/alertmanager.yml
+      sed -n '/^  - /p' <<<"$2" | sudo sed -i '/^receivers:$/r /dev/stdin' /etc/prometheus/alertmanager.yml
       curl -fsS -X POST localhost:9093/-/reload
       ;;
     /etc/prometheus/prometheus.yml) sudo tee "$1" <<<"$2rule_files: [rules.yml]" ;;

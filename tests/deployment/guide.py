@@ -13,7 +13,7 @@ def command(language: str, text: str) -> str:
             return f"save {shlex.quote(first.removeprefix('# '))} {shlex.quote(rest)}\n"
         case "console":
             return f"retry prints {shlex.quote(rest.splitlines()[0])} {first.removeprefix('$ ')}\n"
-        case "text":
+        case "sh" | "text":
             return ":\n"
     raise ValueError(f"No rule for a {language} block:\n{text}")
 

@@ -56,9 +56,13 @@ pub(crate) struct Page {
 
 impl Page {
     pub(crate) fn read(path: impl AsRef<Path>) -> Self {
+        Self::parse(&read(path))
+    }
+
+    pub(super) fn parse(text: &str) -> Self {
         let mut page = Self { prose: Vec::new(), blocks: Vec::new() };
         let mut open: Option<Block> = None;
-        for line in read(path).lines() {
+        for line in text.lines() {
             match (line.trim_start().strip_prefix("```"), &mut open) {
                 (Some(language), None) => {
                     let introduction = page.prose.iter().rfind(|text| !text.is_empty());

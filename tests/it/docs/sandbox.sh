@@ -124,6 +124,13 @@ start_tocsin_service() {
   chmod "$(unit_value SocketMode)" "${addresses[0]}"
 }
 
+# Runs the command of the notifier guide's unit, as an unprivileged user with the unit's groups.
+start_rule_engine_service() {
+  local file=/etc/systemd/system/rule-engine.service
+  setpriv --reuid=$service_user --regid=$service_user --groups="$(sed -n 's/^SupplementaryGroups=//p' $file)" \
+    sh -c "$(sed -n 's/^ExecStart=//p' $file)" 2>"$work/rule-engine.log" &
+}
+
 # Prints a part of the service tocsin in the Compose example, as Compose resolves it. $1 is a Python expression.
 compose_value() {
   "$COMPOSE" --file="$ROOT/examples/compose/compose.yml" config --format=json |
@@ -147,6 +154,7 @@ docker() {
 
 # Stands in for systemd. For Alertmanager, it runs the last ExecStart of Debian's unit and its drop-ins as an unprivileged user.
 systemctl() {
+  [ "$*" != "enable --now rule-engine" ] || { start_rule_engine_service; return; }
   [[ $1 != @(daemon-reload|enable) ]] || return 0
   [ "$*" != "reload prometheus" ] || { kill -HUP "$prometheus_pid"; return; }
   [ "$*" != "restart tocsin" ] || { start_tocsin_service; return; }
@@ -356,6 +364,38 @@ after_permanent() {
   retry paged ExpectedAlertMissing 'on-call (pagerduty)'
   # The heartbeats before the first test page are the forwarder's.
   retry grep -qz 'TocsinTestNotification.*heartbeat from' "$work/webhook.log"
+}
+
+# Two Alertmanagers, and a disk for the rule engine to watch. Prometheus does not send to tocsin.
+before_service() {
+  with_prometheus
+  with_checkout
+  sed -i s/revoked/pager/ paging.yml
+  mount -t tmpfs -o size=1m none /srv
+}
+
+# Succeeds if the local route and the Alertmanagers' pager have got DiskAlmostFull: with the status $1, and the action $2.
+both_paths_got() {
+  grep -q "^{[^{]*\"status\":\"$1\".*DiskAlmostFull" "$work/webhook.log" &&
+    grep -q "\"event_action\":\"$2\".*DiskAlmostFull" "$work/webhook.log"
+}
+
+after_service() {
+  curl --fail -X POST alertmanager-{0,1}:9093/-/reload
+  sed -i 's/^route:$/&\n  group_wait: 0s\n  group_interval: 1s/' /etc/tocsin/routes.yml
+  sed 's|\[examples/|[|' "$ROOT/prometheus.yml.example" >/etc/tocsin/prometheus.yml
+  curl --fail -X POST localhost:9095/-/reload
+
+  fallocate --length 1m /srv/full
+  retry both_paths_got firing trigger
+  rm /srv/full
+  retry both_paths_got resolved resolve
+
+  # The example's relabeling keeps Watchdog, and the local routes discard it.
+  retry shows 'alertmanager-1:9093/api/v2/alerts?filter=cluster=example' Watchdog
+  [ "$(grep -c '^{[^{]*"status":.*Watchdog' "$work/webhook.log")" = 0 ]
+  [ ! -s "$work/rule-engine.log" ]
+  setpriv --reuid=$service_user --regid=tocsin --clear-groups test -e /etc/tocsin/routes.yml -a ! -r /etc/tocsin/routes.yml
 }
 
 before_deployment() {

@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use tokio::process::Command;
 
-use super::markdown::{Block, Page, root};
+use super::markdown::{Block, Page, read, root};
 use crate::harness::{DEADLINE, Release, program};
 
 /// Quotes `text` for the shell.
@@ -110,11 +110,25 @@ async fn the_migration_and_its_rollback_work() {
     follow("migration", &["docs/replacing-alertmanager/migration.md"]).await;
 }
 
+/// The scripts of the notifier's guide: its walkthrough, and its recipe for the service.
+fn notifier_scripts() -> (String, String) {
+    let text = read("docs/notifier/README.md");
+    let (walkthrough, service) = text.split_once("## Run it as a service").expect("the recipe");
+    (script(&Page::parse(walkthrough)), script(&Page::parse(service)))
+}
+
 #[tokio::test]
 #[ignore = "needs real peers, and `cargo build --example rule_engine`"]
 async fn the_notifier_works_without_root() {
-    let steps = script(&Page::read("docs/notifier/README.md"));
+    let (steps, _) = notifier_scripts();
     run_in_sandbox("notifier", &format!("without_root {}\n", quote(&steps))).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers and systemd"]
+async fn the_notifier_works_as_a_service_with_the_python_rule_engine() {
+    let (_, steps) = notifier_scripts();
+    run_in_sandbox("service", &steps).await;
 }
 
 /// `.ci/run` runs the README's demo and test commands.
