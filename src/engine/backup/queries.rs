@@ -1,5 +1,5 @@
-//! Everything that the daemon, the views and the rest of the engine ask the backup. No query changes
-//! the engine's state: `hooks` does that.
+//! Everything that the daemon, the views and the rest of the engine ask the backup. No query
+//! changes the engine's state: `hooks` does that.
 
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! Brings a firing up to date with what peers have logged and what users have acknowledged.
 //!
-//! Two times decide whether a firing is paged: `began_at`, because an acknowledgement applies only to
-//! a firing that had begun, and `due_since`, because only a later notification counts as its page.
-//! This instance's own pushes are not enough to set either.
+//! Two times decide whether a firing is paged: `began_at`, because an acknowledgement applies only
+//! to a firing that had begun, and `due_since`, because only a later notification counts as its
+//! page. This instance's own pushes are not enough to set either.
 //!
 //! Suppose that an alert pages at 03:00, and is acknowledged at 03:05 until 04:00. A new peer that
 //! first receives the alert at 03:30 would take it for a new firing and page again, so `began_at`
@@ -108,8 +108,11 @@ impl AggregationGroup {
     }
 
     /// Returns true if a new firing counts as a repeat for an integration without `send_resolved`,
-    /// whose log entry from `logged_at` lists it. That keeps Alertmanager's noise level while another
-    /// alert has held the incident open, unless an acknowledgement or an escalation is involved.
+    /// whose log entry from `logged_at` lists the alert.
+    ///
+    /// Suppose that A and B have paged, and A resolves and fires again while B keeps the incident
+    /// open. Alertmanager sends A only with the next repeat, and so does tocsin, unless A was
+    /// acknowledged or can escalate.
     pub(in crate::engine) fn is_repeat(
         &self,
         member: &GroupMember,
