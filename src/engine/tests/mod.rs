@@ -11,6 +11,7 @@ mod hung_requests;
 mod inhibition;
 mod live;
 mod log;
+mod partitions;
 mod peers;
 mod property;
 mod reload;

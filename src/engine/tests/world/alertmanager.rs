@@ -45,6 +45,10 @@ pub(crate) struct Alertmanager {
     pub(crate) started_at: Option<Timestamp>,
     /// Whether its timers stand still, until [`Self::thaw`].
     pub(crate) is_frozen: bool,
+    /// The requests that wait in its sockets while it is frozen, even if their senders time out.
+    pub(crate) unread: Vec<Vec<Alert>>,
+    /// Whether its status lists peers that it has lost, as it does just after a freeze.
+    pub(crate) lists_lost_peers: bool,
     /// Whether an old alert's group is flushed before the next alert of the request arrives. In a
     /// real Alertmanager, that is a race.
     pub(crate) flushes_at_once: bool,
@@ -88,6 +92,8 @@ impl Alertmanager {
             destination: Destination { set: ENTRY, url },
             started_at: Some(now),
             is_frozen: false,
+            unread: Vec::new(),
+            lists_lost_peers: false,
             flushes_at_once: false,
             broken: BTreeSet::new(),
             conditions: [None; 2],
@@ -152,6 +158,11 @@ impl Alertmanager {
             }
         }
         self.advance_to(now);
+
+        for mut alerts in std::mem::take(&mut self.unread) {
+            alerts.iter_mut().for_each(|alert| alert.updated_at = now);
+            self.receive(alerts, now);
+        }
     }
 
     /// Takes a forwarder's request, and returns the status of the response.

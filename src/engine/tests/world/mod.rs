@@ -8,6 +8,7 @@
 //! | What must survive a crash? | `recovery` |
 //! | What happens to a request of the forwarder? | `network` |
 //! | What does an Alertmanager send, count and list? | `alertmanager` |
+//! | How does a replica leave and rejoin its cluster? | `cluster` |
 //! | When and how are the Alertmanagers read? | `rounds` |
 //! | What do the views answer? | `views` |
 //!
@@ -15,6 +16,7 @@
 //! and valid for 4m, and `--delivery.fallback-after` is 2m.
 
 mod alertmanager;
+mod cluster;
 mod network;
 mod prometheus;
 mod recovery;

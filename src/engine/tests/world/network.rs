@@ -47,6 +47,10 @@ fn refused() -> ForwardError {
     ForwardError::new(FailureReason::Unreachable, "connection refused")
 }
 
+fn timed_out() -> PostError {
+    PostError::Failed(ForwardError::new(FailureReason::ContextDeadlineExceeded, "timeout"))
+}
+
 impl Client {
     pub(super) fn new(
         sidecar: usize,
@@ -87,6 +91,17 @@ impl Client {
         self.process.runs().await;
     }
 
+    /// Waits while the Alertmanager is frozen. Returns false if that outlasts `timeout`.
+    async fn thaws_within(&self, url: &str, timeout: Duration) -> bool {
+        for _ in 0..timeout.as_secs() {
+            if !self.at(url, |it| it.is_frozen) {
+                return true;
+            }
+            self.wait(secs(1)).await;
+        }
+        false
+    }
+
     async fn send(self, request: PostRequest) -> Result<PostResponse, PostError> {
         self.process.runs().await;
         let (url, now) = (request.url, self.process.now());
@@ -106,12 +121,18 @@ impl Client {
                 return Ok(PostResponse { status: 200, is_web_page: true, ..Default::default() });
             }
             (_, None) => return Err(PostError::Failed(refused())),
+            _ if self.at(&url, |it| it.is_frozen) => {
+                self.at(&url, |it| it.unread.push(alerts.clone()));
+                if !self.thaws_within(&url, request.timeout).await {
+                    return Err(timed_out());
+                }
+                Some(200)
+            }
             _ => Some(self.at(&url, |it| it.post(&alerts, now))),
         };
         let Some(status) = status.filter(|_| condition != Some(Condition::LosesResponses)) else {
             self.wait(request.timeout).await;
-            let error = ForwardError::new(FailureReason::ContextDeadlineExceeded, "timeout");
-            return Err(PostError::Failed(error));
+            return Err(timed_out());
         };
         if condition == Some(Condition::Slow) {
             self.wait(secs(2)).await;
@@ -145,7 +166,10 @@ impl Post for Client {
                 (Some(Condition::Unavailable), _) => Api::Unknown,
                 (Some(Condition::LoginPage), _) => Api::Other,
                 (_, None) => return Err(refused()),
-                (_, Some(started_at)) => Api::V2 { started_at },
+                (_, Some(started_at)) if this.thaws_within(&url, secs(3)).await => {
+                    Api::V2 { started_at }
+                }
+                _ => Api::Unknown,
             };
             this.note_status(url, api);
             Ok(StatusResponse { api, ..StatusResponse::default() })

@@ -1,0 +1,105 @@
+//! What a returning replica must be spared, and the harms that holding its alerts could do.
+
+use super::checker::{Harms, harms, messages};
+use super::run::{Path, notifications, play};
+use super::script::{Fault, Firing, INHIBITED, INHIBITOR, Script};
+use crate::engine::tests::sim::START;
+
+const FOREVER: u64 = u64::MAX;
+
+fn harms_through_tocsin(script: &Script) -> Harms {
+    harms(script, &messages(script, Path::Reference), &messages(script, Path::Tocsin))
+}
+
+/// The second in which the first replica first accepts the alert.
+fn accepted_at(script: &Script, name: &str) -> u64 {
+    let world = play(script, Path::Tocsin);
+    let mut requests = world.alertmanagers[0].accepted.iter();
+    let found =
+        requests.find(|(.., alerts)| alerts.iter().any(|it| it.labels.get("name") == Some(name)));
+    found.unwrap().0.since(START).as_secs()
+}
+
+#[test]
+fn a_returning_replica_repeats_no_page() {
+    for (fault, rejoins_after) in
+        [(Fault::Unreachable, 10), (Fault::PacketLoss, 10), (Fault::Frozen, 4)]
+    {
+        for replicas in [2, 3] {
+            let firings = vec![
+                Firing::new("Old", "old", 10..FOREVER),
+                Firing::new("Ended", "ended", 10..50),
+                Firing::new("New", "new", 120..FOREVER),
+            ];
+            let script =
+                Script { fault, rejoins_after, replicas, ..Script::partition(60..180, firings) };
+            assert_eq!(harms_through_tocsin(&script), [], "{fault:?}, {replicas} replicas");
+        }
+    }
+}
+
+/// The last resend of db2 follows the resolve of db1.
+#[test]
+fn a_resolve_does_not_overtake_a_firing_of_its_group() {
+    for fault in [Fault::Unreachable, Fault::ApiUnreachable] {
+        let firings =
+            vec![Firing::new("Disk", "db1", 70..140), Firing::new("Disk", "db2", 80..FOREVER)];
+        let script = Script { fault, ..Script::partition(60..180, firings) };
+        assert_eq!(harms_through_tocsin(&script), [], "{fault:?}");
+    }
+}
+
+#[test]
+fn a_flapping_link_does_not_starve_the_replica() {
+    let outages = Vec::from_iter((0..20).map(|n| 60 + n * 15..67 + n * 15));
+    let mut firings = Vec::from_iter((0..15).map(|n| {
+        // Their resends make tocsin notice each outage.
+        Firing::new("Old", &format!("old{n}"), 1 + n * 3..FOREVER)
+    }));
+    firings.push(Firing::new("New", "new", 62..FOREVER));
+
+    let script = Script { outages, ..Script::partition(0..0, firings) };
+    assert!(accepted_at(&script, "new") < 100);
+}
+
+/// Only the returning Alertmanager is left to page.
+#[test]
+fn an_unclustered_alertmanager_pages_for_a_short_alert() {
+    let partition = Script::partition(60..180, vec![Firing::new("Short", "short", 150..185)]);
+    let script = Script { is_clustered: false, peer_stops_at: Some(179), ..partition };
+    assert_eq!(harms_through_tocsin(&script), []);
+}
+
+/// The second alert is pushed during the hold, before any peer has accepted it.
+#[test]
+fn an_inhibited_alert_does_not_overtake_its_inhibitor() {
+    for start in [120, 186] {
+        let firings = vec![
+            Firing::new(INHIBITOR, "inhibitor", 100..FOREVER),
+            Firing::new(INHIBITED, "inhibited", start..FOREVER),
+        ];
+        let script = Script::partition(60..180, firings);
+        assert!(accepted_at(&script, "inhibitor") <= accepted_at(&script, "inhibited"));
+        assert_eq!(harms_through_tocsin(&script), []);
+    }
+}
+
+/// The replica flushes the group at 5m40s, 6s after its return. db1 has resolved or timed out there.
+#[test]
+fn a_firing_is_not_held_from_a_group_that_would_close_without_it() {
+    for (ends_at, outage) in [(200, 210..334), (100, 60..334)] {
+        let firings =
+            vec![Firing::new("Disk", "db1", 10..ends_at), Firing::new("Disk", "db2", 250..FOREVER)];
+        let world = play(&Script::partition(outage, firings), Path::Tocsin);
+
+        let sent = Vec::from_iter(notifications(&world).iter().map(|it| it.names().join(" ")));
+        assert!(!sent.contains(&"-db1".to_owned()), "{ends_at}: {sent:?}");
+    }
+}
+
+#[test]
+fn the_hold_ends_after_20s_if_the_replica_does_not_rejoin() {
+    let partition = Script::partition(60..180, vec![Firing::new("New", "new", 120..FOREVER)]);
+    let at = accepted_at(&Script { rejoins_after: 300, ..partition }, "new");
+    assert!((200..=205).contains(&at), "{at}");
+}
