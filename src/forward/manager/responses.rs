@@ -11,9 +11,9 @@ use super::Manager;
 use super::sets::log_own_address;
 use super::state::{SendResult, State, TaskResult};
 use crate::config::ConfigHash;
-use crate::forward::alertmanager::{Batch, RejectedAlert};
+use crate::forward::alertmanager::{Alertmanager, Batch, RejectedAlert};
 use crate::forward::health::{LastResponse, OutageChange};
-use crate::forward::post::PostVerdict;
+use crate::forward::post::{ForwardError, PostVerdict};
 use crate::model::{
     AlertId, ChangeOutcome, Destination, ForwardOutcome, PendingAlerts, Refill, Timestamp,
 };
@@ -61,20 +61,7 @@ impl Manager {
         sent: SendResult,
         (now, instant): (Timestamp, Instant),
     ) {
-        if let SendResult::Responded { tocsin: Some(tocsin), .. } = &sent
-            && tocsin.id == self.0.options.id
-        {
-            drop_self(state, &destination);
-            self.0.metrics.remove(&destination.url);
-        }
-
-        // The stored start times tell a restart of the Alertmanager from one of tocsin.
-        let mut refill = Refill::Nothing;
-        if let SendResult::Restarted(at) = sent {
-            state.update_known(|known| known.set_served_api(&destination.url));
-            refill = state.known.borrow().refill(&destination.url, at);
-        }
-
+        let refill = self.identify(state, &destination, &sent);
         let jitter = state.random.f64();
         let Some(alertmanager) = state.find(&destination) else { return };
         let sent_at = alertmanager.in_flight.take().map_or(now, |it| now - (instant - it.since));
@@ -93,20 +80,11 @@ impl Manager {
                 }
             }
             SendResult::Unreachable(error) => {
-                let verdict = PostVerdict::Failed { error, blames_server: true, retry_after: None };
-                // Count the alerts that the request would have carried.
-                let count =
-                    alertmanager.len().max(batch.ids.len()).min(self.0.options.max_batch_size);
-                let response = self.record_response(&destination, count, &verdict, Duration::ZERO);
-                alertmanager.health.last_response = Some(response);
-                alertmanager.handle_verdict(batch, verdict, jitter, now, instant);
-                alertmanager.mark_unreachable();
+                self.finish_unreachable(alertmanager, batch, error, jitter, (now, instant));
             }
             SendResult::Responded { verdict, tocsin, took } => {
                 alertmanager.tocsin = tocsin.or_else(|| alertmanager.tocsin.take());
-                let count = batch.ids.len();
-                alertmanager.health.last_response =
-                    Some(self.record_response(&destination, count, &verdict, took));
+                self.record_response(alertmanager, batch.ids.len(), &verdict, took);
                 rejected = alertmanager.handle_verdict(batch, verdict, jitter, now, instant);
             }
         }
@@ -115,6 +93,43 @@ impl Manager {
         if let Some(rejected) = rejected {
             self.reject(destination, rejected).await;
         }
+    }
+
+    /// Records which process has responded. Returns whose firing alerts that process needs again.
+    fn identify(&self, state: &mut State, destination: &Destination, sent: &SendResult) -> Refill {
+        match sent {
+            SendResult::Responded { tocsin: Some(tocsin), .. }
+                if tocsin.id == self.0.options.id =>
+            {
+                drop_self(state, destination);
+                self.0.metrics.remove(&destination.url);
+                Refill::Nothing
+            }
+            // The stored start times tell a restart of the Alertmanager from one of tocsin.
+            SendResult::Restarted(at) => {
+                state.update_known(|known| known.set_served_api(&destination.url));
+                state.known.borrow().refill(&destination.url, *at)
+            }
+            _ => Refill::Nothing,
+        }
+    }
+
+    /// Applies a failed connection like a failed request.
+    fn finish_unreachable(
+        &self,
+        alertmanager: &mut Alertmanager,
+        batch: Batch,
+        error: ForwardError,
+        jitter: f64,
+        (now, instant): (Timestamp, Instant),
+    ) {
+        // Count the alerts that the request would have carried.
+        let count = alertmanager.len().max(batch.ids.len()).min(self.0.options.max_batch_size);
+        let verdict = PostVerdict::Failed { error, blames_server: true, retry_after: None };
+        self.record_response(alertmanager, count, &verdict, Duration::ZERO);
+
+        alertmanager.handle_verdict(batch, verdict, jitter, now, instant);
+        alertmanager.mark_unreachable();
     }
 
     /// Tells the store whether the Alertmanager is failing, after a request that was `sent_at`.
@@ -139,15 +154,15 @@ impl Manager {
         }
     }
 
-    /// Updates the metrics for a finished request.
+    /// Updates the metrics and the last response for a finished request.
     fn record_response(
         &self,
-        destination: &Destination,
+        alertmanager: &mut Alertmanager,
         count: usize,
         verdict: &PostVerdict,
         took: Duration,
-    ) -> LastResponse {
-        let (metrics, url) = (&self.0.metrics, &*destination.url);
+    ) {
+        let (metrics, url) = (&self.0.metrics, &*alertmanager.destination.url);
         let error = match verdict {
             PostVerdict::Delivered if count > 0 => {
                 metrics.sent.with_label_values(&[url]).inc_by(count as f64);
@@ -160,7 +175,9 @@ impl Manager {
                 Some(error)
             }
         };
-        LastResponse::new((self.0.options.clock)(), error)
+
+        let now = (self.0.options.clock)();
+        alertmanager.health.last_response = Some(LastResponse::new(now, error));
     }
 
     /// Counts, logs and stores a permanent rejection.
