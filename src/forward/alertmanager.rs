@@ -13,7 +13,7 @@ use super::observed::Observed;
 use super::post::{Api, PostVerdict, StatusResponse};
 use super::queue::Queue;
 use super::restart::{Handshake, Restart, Traffic};
-use crate::model::{AlertId, Destination, PendingAlerts, Refill, Sequence, Timestamp};
+use crate::model::{Accepted, AlertId, Destination, PendingAlerts, Refill, Sequence, Timestamp};
 
 /// After this many consecutive failures, including those of empty requests, bisecting stops and the
 /// suspects return to the queue. The Alertmanager is down, so no alert is to blame.
@@ -34,6 +34,19 @@ pub(super) struct Batch {
     pub(super) ids: Vec<AlertId>,
     /// The highest sequence number among their states.
     pub(super) newest: Sequence,
+    /// Whether it was rejected, and the verification of that was left for later.
+    pub(super) is_unverified: bool,
+}
+
+impl Batch {
+    /// `states` are in the order received.
+    pub(super) fn of(states: &[Accepted]) -> Self {
+        Self {
+            ids: states.iter().map(|state| state.id).collect(),
+            newest: states.last().map(|state| state.sequence).unwrap_or_default(),
+            ..Self::default()
+        }
+    }
 }
 
 /// An alert that the Alertmanager rejected permanently in a request of its own.
@@ -139,6 +152,12 @@ impl Alertmanager {
         self.health.is_failing()
     }
 
+    /// Returns true if `step` posts a part of a batch, and empty lists are known to be accepted.
+    pub(super) fn defers_verification(&self, step: &Step) -> bool {
+        let Step::Post(ids) = step else { return false };
+        self.carries_suspects && !self.bisector.is_isolated(ids) && !self.is_failing()
+    }
+
     /// When the next timer expires: backoff, suspect retry, hold check or probe.
     pub(super) fn next_timeout(&self, now: Instant, probe_interval: Duration) -> Option<Instant> {
         if let Some(until) = self.health.backoff(now) {
@@ -205,7 +224,8 @@ impl Alertmanager {
     fn next_request(&mut self, max: usize, is_probe_due: bool, now: Instant) -> Option<Step> {
         // Probes alternate with alerts: an Alertmanager that fails on every queued alert may still
         // be up.
-        let probe_goes_first = is_probe_due && self.is_failing() && !self.was_probed;
+        let is_in_doubt = self.is_failing() || self.carries_suspects;
+        let probe_goes_first = is_probe_due && is_in_doubt && !self.was_probed;
         if !probe_goes_first && let Some(batch) = self.next_batch(max, now) {
             self.was_probed = false;
             return Some(Step::Post(batch));
@@ -338,6 +358,10 @@ impl Alertmanager {
         match verdict {
             PostVerdict::Delivered | PostVerdict::Looped => {
                 self.mark_accepted(&batch.ids, now, instant);
+                None
+            }
+            PostVerdict::Rejected { .. } if batch.is_unverified => {
+                self.bisector.record_unverified(batch.ids, instant);
                 None
             }
             PostVerdict::Rejected { error, permanent } => {

@@ -3,8 +3,11 @@
 //! The alerts of a failed batch are *suspects*. They get requests of their own, which alternate
 //! with the queue, so they never block other alerts. Each failure splits the batch in half.
 //!
-//! An alert that fails alone is rejected immediately if the status blames it, which
-//! `Manager::verify_rejection` has checked. Otherwise it is rejected after [`MAX_ATTEMPTS`], and only
+//! An alert that fails alone is *isolated*. Isolated alerts are retried after all parts of batches, so
+//! that verifying 400 rejections does not delay the one valid alert among them.
+//!
+//! An isolated alert is rejected if the status blames it, which `Manager::verify_rejection` has
+//! checked. Otherwise it is rejected after [`MAX_ATTEMPTS`], and only
 //! if other alerts were accepted meanwhile. If an Alertmanager fails an empty request too, or accepts
 //! an alert that failed alone before, its failures do not count for [`DISTRUST_PERIOD`]. A rejected
 //! alert is retried, alone, each time the rule engine resends it.
@@ -135,11 +138,39 @@ impl Bisector {
         removed.fold(false, |any, isolated| any | !isolated.is_rejected)
     }
 
+    /// Returns true if this is the request of an isolated alert.
+    pub(super) fn is_isolated(&self, ids: &[AlertId]) -> bool {
+        matches!(ids, [id] if self.isolated.contains_key(id))
+    }
+
+    /// Records a rejected part of a batch. An alert that is alone in it is due for verification.
+    pub(super) fn record_unverified(&mut self, ids: Vec<AlertId>, now: Instant) {
+        match ids[..] {
+            [id] => self.isolate(id).due = Some(now),
+            _ => self.split(ids),
+        }
+    }
+
+    fn split(&mut self, mut ids: Vec<AlertId>) {
+        let second = ids.split_off(ids.len().div_ceil(2));
+        self.parts.extend([ids, second]);
+    }
+
+    fn isolate(&mut self, id: AlertId) -> &mut Isolated {
+        if self.isolated.len() >= MAX_ISOLATED {
+            self.isolated.retain(|_, isolated| !isolated.is_rejected);
+        }
+
+        let accepted_before = self.accepted_batches;
+        let new = Isolated { attempts: 0, accepted_before, due: None, is_rejected: false };
+        self.isolated.entry(id).or_insert(new)
+    }
+
     /// Records a failed batch; `permanent` if the status blames the alerts. Returns the alert to
     /// reject, if any, and whether it was rejected before.
     pub(super) fn record_failure(
         &mut self,
-        mut ids: Vec<AlertId>,
+        ids: Vec<AlertId>,
         permanent: bool,
         now: Instant,
     ) -> Option<(AlertId, bool)> {
@@ -149,23 +180,18 @@ impl Bisector {
         }
 
         let [id] = ids[..] else {
-            let second = ids.split_off(ids.len().div_ceil(2));
-            self.parts.extend([ids, second]);
+            self.split(ids);
             return None;
         };
 
-        if self.isolated.len() >= MAX_ISOLATED {
-            self.isolated.retain(|_, isolated| !isolated.is_rejected);
-        }
-        let accepted_before = self.accepted_batches;
-        let new = Isolated { attempts: 0, accepted_before, due: None, is_rejected: false };
-        let isolated = self.isolated.entry(id).or_insert(new);
+        let is_trusted = self.distrusted_until.is_none_or(|until| until <= now);
+        let accepted_batches = self.accepted_batches;
+        let isolated = self.isolate(id);
         isolated.attempts += 1;
 
         // A rejection loses the page, so the alert must have failed while others got through.
-        let is_trusted = self.distrusted_until.is_none_or(|until| until <= now);
         let is_culprit = isolated.attempts >= MAX_ATTEMPTS
-            && self.accepted_batches > isolated.accepted_before
+            && accepted_batches > isolated.accepted_before
             && is_trusted;
         if permanent || is_culprit {
             isolated.due = None;

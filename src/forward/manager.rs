@@ -270,6 +270,7 @@ impl Manager {
                     observed: alertmanager.observed.clone(),
                     healthy_since: alertmanager.health.healthy_since,
                     is_failing: alertmanager.is_failing(),
+                    defers_verification: alertmanager.defers_verification(&step),
                 };
 
                 let store = Arc::clone(&self.0.store);

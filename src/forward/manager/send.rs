@@ -40,8 +40,6 @@ impl Manager {
 
         let (states, later) = first_request(states);
         let through = states.first().and_then(|first| first.path.clone());
-        let newest = states.last().map(|state| state.sequence).unwrap_or_default();
-        let batch = Batch { ids: states.iter().map(|state| state.id).collect(), newest };
         let own = &self.0.options.id;
         let path = match through {
             Some(through) => Arc::from(format!("{through},{own}")),
@@ -50,7 +48,10 @@ impl Manager {
 
         self.require_recent_status(&to, &states);
         let sent = self.post_alerts(&to, &states, &path).await;
-        let sent = if sent.is_rejected() {
+        let is_unverified = sent.is_rejected() && to.defers_verification;
+        let sent = if is_unverified {
+            sent
+        } else if sent.is_rejected() {
             self.verify_rejection(&to, sent, &states, &path).await
         } else {
             self.diagnose_failure(&to, sent, &path).await
@@ -68,6 +69,7 @@ impl Manager {
                 store.report(destination.clone(), outcomes(&states, outcome), notifies).await;
             }
         }
+        let batch = Batch { is_unverified, ..Batch::of(&states) };
         TaskResult::Posted { destination: to.destination, batch, later, sent }
     }
 

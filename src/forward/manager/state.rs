@@ -47,6 +47,8 @@ pub(super) struct Recipient {
     pub(super) healthy_since: Timestamp,
     /// Whether the last request failed.
     pub(super) is_failing: bool,
+    /// Whether a rejection is verified only once the other parts of the batch have been tried.
+    pub(super) defers_verification: bool,
 }
 
 impl Recipient {

@@ -40,7 +40,7 @@ enum Behavior {
     Up,
     Down,
     Status(u16),
-    /// Responds to the next posts with these statuses, and is then up.
+    /// Responds to the next posts with these statuses, and is then up. Status 0 drops the connection.
     Statuses(Vec<u16>),
     /// A proxy that responds with 200 and a login page.
     LoginPage,
@@ -220,7 +220,10 @@ impl Post for Client {
                     return Err(failed("connection refused"));
                 }
                 Behavior::Status(code) => return Ok(status(code)),
-                Behavior::Statuses(_) => response = status(network.take_status(&request.url)),
+                Behavior::Statuses(_) => match network.take_status(&request.url) {
+                    0 => return Err(failed("connection lost")),
+                    code => response = status(code),
+                },
                 Behavior::LoginPage => {
                     return Ok(PostResponse { is_web_page: true, ..status(200) });
                 }

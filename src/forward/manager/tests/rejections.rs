@@ -243,22 +243,54 @@ async fn a_proxy_that_rejects_everything_is_one_outage_and_costs_no_alert() {
     }
 }
 
-/// In each case, the second request is the empty list.
+/// Returns how many of `count` alerts are delivered, and how many are dropped.
+async fn after_responses(codes: &[u16], count: usize) -> (usize, usize) {
+    let rig = Rig::with(&["am"], |_| {}).await;
+    rig.network.set("am", Behavior::Statuses(codes.to_vec()));
+    rig.push(rig.firing(numbered(0..count)));
+    tokio::time::sleep(Duration::from_secs(30)).await;
+
+    let counts = (rig.network.names("am").len(), rig.rejected().len());
+    rig.stop().await;
+    counts
+}
+
+/// Every sequence of four responses. The 200s that follow make those include the shorter ones.
 #[tokio::test(start_paused = true)]
-async fn an_accepted_empty_list_does_not_prove_an_alert_invalid() {
-    for codes in [
-        vec![400, 200],
-        vec![400, 200, 400],
-        vec![400, 200, 400, 502],
-        vec![500, 200, 500, 500, 500],
-    ] {
-        let rig = Rig::with(&["am"], |_| {}).await;
-        rig.network.set("am", Behavior::Statuses(codes.clone()));
-        rig.push(rig.firing(numbered(0..1)));
-        tokio::time::sleep(Duration::from_secs(30)).await;
-        assert_eq!(rig.network.names("am"), numbered(0..1), "{codes:?}");
-        assert_eq!(rig.rejected(), [], "{codes:?}");
+async fn only_one_rejection_before_an_accepted_empty_list_and_two_after_it_drop_an_alert() {
+    for number in 0..256 {
+        let codes = [1, 4, 16, 64].map(|place| [200, 400, 502, 0][number / place % 4]);
+        let expected = if codes == [400, 200, 400, 400] { (0, 1) } else { (1, 0) };
+        assert_eq!(after_responses(&codes, 1).await, expected, "{codes:?}");
+        assert_eq!(after_responses(&codes, 2).await, (2, 0), "{codes:?}, two alerts");
     }
+}
+
+/// The second request is the empty list.
+#[tokio::test(start_paused = true)]
+async fn an_accepted_empty_list_does_not_prove_that_an_alert_causes_errors() {
+    assert_eq!(after_responses(&[500, 200, 500, 500, 500], 1).await, (1, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_valid_alert_is_delivered_before_the_rejections_of_its_batch_are_verified() {
+    let rig = Rig::with(&["am"], |_| {}).await;
+    rig.manager.set_probe_interval(Some(Duration::from_secs(10)));
+    rig.network.set("am", Behavior::RejectsSlowly("alert"));
+    rig.store.attempted.lock().unwrap().clear();
+    rig.push(rig.firing([numbered(0..7), vec!["valid".to_owned()]].concat()));
+
+    while rig.network.names("am").is_empty() {
+        assert_eq!(rig.rejected(), []);
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    assert_eq!(rig.network.attempts("am"), 15 + 1, "each part, and the first verification");
+    // Otherwise the fallback would take the Alertmanager for unreachable.
+    let attempted = rig.store.attempted.lock().unwrap().clone();
+    assert!(attempted.windows(4).all(|it| it.contains(&true)), "{attempted:?}");
+
+    tokio::time::sleep(Duration::from_secs(200)).await;
+    assert!(!rig.rejected().is_empty());
 }
 
 #[tokio::test(start_paused = true)]
