@@ -12,8 +12,12 @@ use super::health::Health;
 use super::observed::Observed;
 use super::post::{Api, PostVerdict, StatusResponse};
 use super::queue::Queue;
+use super::recovery::{Phase, Recovery};
 use super::restart::{Handshake, Restart, Traffic};
-use crate::model::{Accepted, AlertId, Destination, PendingAlerts, Refill, Sequence, Timestamp};
+use crate::model::{
+    Accepted, AlertId, Change, Destination, FailureReason, Peers, PendingAlerts, Refill, Sequence,
+    Timestamp,
+};
 
 /// After this many consecutive failures, including those of empty requests, bisecting stops and the
 /// suspects return to the queue. The Alertmanager is down, so no alert is to blame.
@@ -36,6 +40,10 @@ pub(super) struct Batch {
     pub(super) newest: Sequence,
     /// Whether it was rejected, and the verification of that was left for later.
     pub(super) is_unverified: bool,
+    /// Whether it has a pending resolve.
+    pub(super) has_resolve: bool,
+    /// Whether an empty list was posted in its place.
+    pub(super) is_withheld: bool,
 }
 
 impl Batch {
@@ -44,6 +52,7 @@ impl Batch {
         Self {
             ids: states.iter().map(|state| state.id).collect(),
             newest: states.last().map(|state| state.sequence).unwrap_or_default(),
+            has_resolve: states.iter().any(|state| state.change == Some(Change::Resolved)),
             ..Self::default()
         }
     }
@@ -67,6 +76,8 @@ pub(super) enum Step {
     Handshake,
     /// Fetch up to `limit` of its pending alerts from the store.
     FetchBacklog { refill: Refill, limit: usize },
+    /// Find out whether its alerts still wait for it to rejoin its cluster.
+    CheckRejoin,
     /// Post an empty list.
     Probe,
     /// Post these alerts.
@@ -79,6 +90,7 @@ pub(super) struct Alertmanager {
     pub(super) queue: Queue,
     pub(super) in_flight: Option<InFlight>,
     restart: Restart,
+    recovery: Recovery,
     pub(super) observed: Observed,
     pub(super) health: Health,
     /// Whether its pending alerts have yet to be fetched from the store.
@@ -111,6 +123,7 @@ impl Alertmanager {
             queue: Queue::new(capacity),
             in_flight: None,
             restart: Restart::new(started_at),
+            recovery: Recovery::new(),
             observed,
             needs_backlog: true,
             bisector: Bisector::default(),
@@ -124,6 +137,24 @@ impl Alertmanager {
 
     pub(super) fn restart(&self) -> &Restart {
         &self.restart
+    }
+
+    pub(super) fn recovery(&self) -> &Recovery {
+        &self.recovery
+    }
+
+    /// Whether it accepts alerts, and none are withheld from it.
+    pub(super) fn is_working(&self) -> bool {
+        self.recovery.phase() == Phase::Steady && self.health.blocked.is_none()
+    }
+
+    /// Its cluster, if its pending firings may wait for it to rejoin that.
+    pub(super) fn peers(&self, working: &[Destination], now: Instant) -> Option<Peers> {
+        // A backlog that overflows the queue would leave no room for the resends.
+        if working.is_empty() || !self.recovery.may_hold(now) || self.queue.is_behind() {
+            return None;
+        }
+        Some(Peers { working: working.to_vec(), grouping: self.observed.cluster_grouping()? })
     }
 
     /// The store may have pending alerts for it that no push has announced.
@@ -168,8 +199,8 @@ impl Alertmanager {
         }
 
         let probe_at = self.probe_at(probe_interval, now);
-        let timers = [self.bisector.next_due(), self.restart.hold_check_at(), Some(probe_at)];
-        timers.into_iter().flatten().min()
+        let checks = [self.restart.hold_check_at(), self.recovery.check_at()];
+        checks.into_iter().chain([self.bisector.next_due(), Some(probe_at)]).flatten().min()
     }
 
     fn probe_at(&self, interval: Duration, now: Instant) -> Instant {
@@ -187,8 +218,13 @@ impl Alertmanager {
         if self.in_flight.is_some() || self.health.backoff(now).is_some() {
             return None;
         }
-        if self.needs_backlog && !self.restart.is_resend_due() {
+
+        let needs_backlog = self.needs_backlog || self.recovery.phase() == Phase::Returned;
+        if needs_backlog && !self.restart.is_resend_due() {
             return Some(self.fetch_backlog());
+        }
+        if self.recovery.check_at().is_some_and(|at| at <= now) {
+            return Some(Step::CheckRejoin);
         }
 
         match self.restart.take_handshake() {
@@ -239,7 +275,11 @@ impl Alertmanager {
     fn fetch_backlog(&mut self) -> Step {
         self.needs_backlog = false;
         self.queue.set_behind(false);
-        let refill = self.restart.take_refill();
+
+        let refill = match (self.restart.take_refill(), self.recovery.take_return()) {
+            (Refill::Nothing, true) => Refill::Missed,
+            (refill, _) => refill,
+        };
         Step::FetchBacklog { refill, limit: self.queue.capacity() }
     }
 
@@ -301,7 +341,7 @@ impl Alertmanager {
 
     /// Records a status that was read outside the manager. Unless it shows the known process, the
     /// next request reads its own.
-    pub(super) fn note_status(&mut self, status: StatusResponse) {
+    pub(super) fn note_status(&mut self, status: &StatusResponse) {
         self.observed.record(&self.destination.url, status);
         if let Api::V2 { started_at } = status.api {
             if self.restart.started_at() == Some(started_at) {
@@ -322,6 +362,19 @@ impl Alertmanager {
     ) {
         self.health.mark_healthy(now);
         self.restart.on_process(started_at, needs, has_fallback);
+        if needs.resends() {
+            self.recovery.on_restart();
+        }
+    }
+
+    /// A handshake has found the known process.
+    pub(super) fn mark_connected(&mut self, now: Timestamp, instant: Instant) {
+        self.health.mark_healthy(now);
+        self.recovery.on_status(self.observed.lists_peer(), instant);
+    }
+
+    pub(super) fn end_hold(&mut self) {
+        self.recovery.end_hold();
     }
 
     pub(super) fn mark_unreachable(&mut self) {
@@ -367,6 +420,8 @@ impl Alertmanager {
             PostVerdict::Rejected { error, permanent } => {
                 self.health.mark_healthy(now);
                 let rejected = self.bisector.record_failure(batch.ids, permanent, instant);
+                // It has accepted the empty list that followed.
+                self.note_accepted_post(instant);
                 if permanent || rejected.is_some() {
                     self.health.mark_unblocked();
                 } else {
@@ -377,6 +432,7 @@ impl Alertmanager {
                 Some(RejectedAlert { id, sequence: batch.newest, reason: error.message, is_repeat })
             }
             PostVerdict::Failed { error, blames_server, retry_after } => {
+                self.note_failed_post(&batch, error.reason);
                 if blames_server {
                     self.put_back(batch.ids, now, instant);
                 } else if (self.health.failures() + 1).is_multiple_of(BISECT_RESET_FAILURES) {
@@ -401,14 +457,38 @@ impl Alertmanager {
         self.health.mark_healthy(now);
         self.accepted_at = Some(instant);
 
-        let has_more = self.len() > 0 || self.queue.is_behind();
-        self.restart.on_accepted(if has_more { Traffic::Busy } else { Traffic::Idle });
+        self.restart.on_accepted(if self.has_more() { Traffic::Busy } else { Traffic::Idle });
+        self.note_accepted_post(instant);
 
         // An accepted probe does not show that alerts get through.
         if !ids.is_empty() {
             self.health.mark_unblocked();
             self.bisector.record_success(ids, instant);
         }
+    }
+
+    fn has_more(&self) -> bool {
+        self.len() > 0 || self.queue.is_behind() || self.recovery.is_rejoining()
+    }
+
+    fn note_accepted_post(&mut self, instant: Instant) {
+        if !self.has_more() {
+            self.recovery.on_drained();
+        } else if self.recovery.phase() == Phase::Away {
+            self.recovery.on_accepted(self.observed.cluster_grouping().is_some(), instant);
+        }
+    }
+
+    fn note_failed_post(&mut self, batch: &Batch, reason: FailureReason) {
+        // The store returns what a hold has left out of the queue. It also puts the firing alerts
+        // first, or withheld resolves would block them at a target that fails every empty list.
+        self.needs_backlog |= self.recovery.is_rejoining() || batch.is_withheld;
+
+        // A frozen process reads the request later, and its group then needs the firing alerts.
+        if batch.has_resolve && reason == FailureReason::ContextDeadlineExceeded {
+            self.recovery.waive_hold();
+        }
+        self.recovery.on_failure();
     }
 
     /// Recovers from a panic of its task. The alerts in flight are fetched from the store again.

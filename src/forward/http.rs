@@ -9,6 +9,7 @@ use serde::Deserialize;
 use tokio::time::Instant;
 
 use super::chain::{PeerInfo, TOCSIN_PATH};
+use super::grouping::read_grouping;
 use super::post::{
     Api, BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, PostResponse,
     StatusResponse,
@@ -177,6 +178,8 @@ struct Status {
     uptime: String,
     #[serde(default)]
     config: serde_json::Value,
+    #[serde(default)]
+    cluster: serde_json::Value,
 }
 
 impl Status {
@@ -195,7 +198,11 @@ impl StatusResponse {
         let clock_offset = response.date().map(|date| date.unix_seconds() - now.unix_seconds());
         let status: Option<Status> = serde_json::from_slice(&response.body).ok();
         let resolve_timeout = status.as_ref().and_then(Status::resolve_timeout);
-        Self { api: api_of(response, status), clock_offset, resolve_timeout }
+        let peers =
+            status.as_ref().and_then(|it| it.cluster["peers"].as_array()).map_or(0, Vec::len);
+        let config = status.as_ref().and_then(|it| it.config["original"].as_str());
+        let grouping = config.filter(|_| peers > 0).map(read_grouping).unwrap_or_default();
+        Self { api: api_of(response, status), clock_offset, resolve_timeout, peers, grouping }
     }
 }
 

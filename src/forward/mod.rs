@@ -8,12 +8,13 @@
 //! when it is sent. The store tracks which alerts are pending for each Alertmanager.
 //!
 //! A restarted Alertmanager gets the firing alerts again before any resolve. `restart.rs` describes
-//! that sequence, and why it is needed.
+//! that sequence, and why it is needed. `recovery.rs` does so for one that returns without a restart.
 
 mod alertmanager;
 mod bisect;
 mod chain;
 mod config;
+mod grouping;
 mod health;
 mod http;
 mod json;
@@ -23,6 +24,7 @@ mod metrics;
 mod observed;
 mod post;
 mod queue;
+mod recovery;
 mod restart;
 mod set;
 mod store;

@@ -119,7 +119,7 @@ impl Restart {
         }
     }
 
-    /// Whether resolves wait until a restarted process has the firing alerts again.
+    /// Whether resolves wait for firing alerts that it has lost or missed.
     pub(super) fn holds_resolves(&self) -> bool {
         self.is_resend_due() || self.resolves != Resolves::Released
     }

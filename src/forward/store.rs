@@ -10,7 +10,8 @@ use super::config::SetConfig;
 use super::known_targets::KnownTargets;
 use super::post::{BoxFuture, Post};
 use crate::model::{
-    Accepted, AlertId, Destination, ForwardOutcome, PendingAlerts, Refill, Timestamp,
+    Accepted, AlertId, Destination, ForwardOutcome, Peers, PendingAlerts, Refill, Timestamp,
+    Withheld,
 };
 
 /// The wall clock.
@@ -49,6 +50,14 @@ pub trait Store: Send + Sync {
         ids: Vec<AlertId>,
         healthy_since: Timestamp,
     ) -> BoxFuture<Vec<Accepted>>;
+    /// Returns what a request to `destination` must leave out after an outage. `peers` is given if
+    /// it may wait for its cluster.
+    fn withheld(
+        &self,
+        destination: Destination,
+        healthy_since: Timestamp,
+        peers: Option<Peers>,
+    ) -> BoxFuture<Withheld>;
     /// Reports what happened to states at `destination`. `notifies` is true if the destination, or
     /// an instance behind it, notifies receivers.
     fn report(

@@ -84,8 +84,10 @@ pub struct QueueView {
     pub oldest: Option<String>,
     /// Whether more alerts wait in the store because the queue was full.
     pub behind: bool,
-    /// Whether it has restarted, and resolves wait until it has the firing alerts again.
+    /// Whether resolves wait until it has the firing alerts, after a restart or an outage.
     pub holds_resolves: bool,
+    /// Whether its pending changes wait until it has rejoined its cluster.
+    pub rejoining: bool,
     /// Whether requests are failing. Rejecting individual alerts does not count.
     pub failing: bool,
     #[serde(rename = "lastAnswer")]
@@ -111,6 +113,7 @@ impl QueueView {
             oldest: alertmanager.oldest().map(Timestamp::to_rfc3339_millis),
             behind: alertmanager.queue.is_behind(),
             holds_resolves: alertmanager.restart().holds_resolves(),
+            rejoining: alertmanager.recovery().is_rejoining(),
             failing: alertmanager.is_failing() || alertmanager.health.blocked.is_some(),
             // An accepted probe must not hide that alerts are blocked.
             last_response: match (&alertmanager.health.last_response, &alertmanager.health.blocked)

@@ -2,8 +2,10 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use smol_str::SmolStr;
 
 use super::{Alert, LabelSet, Timestamp};
 
@@ -237,12 +239,14 @@ pub struct ForwardOutcome {
     pub outcome: ChangeOutcome,
 }
 
-/// Whose alerts a new or restarted Alertmanager is sent again.
+/// Whose alerts a new, restarted or returning Alertmanager is sent before any resolve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Refill {
     /// It has not restarted.
     #[default]
     Nothing,
+    /// It has returned from an outage, and needs only what it has missed. Resolves wait for that.
+    Missed,
     /// Only the events. The rule engines may have restarted too.
     Events,
     /// The others. This follows [`Self::Events`] at the next push.
@@ -259,6 +263,47 @@ impl Refill {
     pub fn is_restart(self) -> bool {
         matches!(self, Self::Events | Self::All)
     }
+
+    /// Returns true if the Alertmanager is sent alerts that it had accepted before.
+    #[must_use]
+    pub fn resends(self) -> bool {
+        !matches!(self, Self::Nothing | Self::Missed)
+    }
+}
+
+/// What a request to a returning Alertmanager must leave out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Withheld {
+    #[default]
+    Nothing,
+    /// They wait for the firing alerts.
+    Resolves,
+    /// The resolves and the pending firings. They wait until it has rejoined its cluster.
+    Changes,
+}
+
+/// The cluster that an Alertmanager is about to rejoin.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Peers {
+    /// The other Alertmanagers of its entry that are being sent every alert.
+    pub working: Vec<Destination>,
+    pub grouping: Grouping,
+}
+
+/// What all routes of an Alertmanager have in common.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Grouping {
+    /// The labels that are in every `group_by`.
+    pub labels: Vec<SmolStr>,
+    /// The longest `group_interval`.
+    pub interval: Duration,
+}
+
+/// Alertmanager's defaults.
+impl Default for Grouping {
+    fn default() -> Self {
+        Self { labels: Vec::new(), interval: Duration::from_mins(5) }
+    }
 }
 
 /// The alerts that are pending for a destination, in send order.
@@ -269,7 +314,7 @@ pub struct PendingAlerts {
     /// Whether more alerts are pending, to be requested once these are sent.
     pub more: bool,
     /// Set while resolves are held back: the delay before the next request.
-    pub retry_after: Option<std::time::Duration>,
+    pub retry_after: Option<Duration>,
 }
 
 /// An alert that an Alertmanager rejected permanently.

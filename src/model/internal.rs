@@ -3,7 +3,7 @@
 pub use super::alert::{prefetch, summary};
 pub use super::change::{
     Accepted, AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome,
-    PendingAlerts, Refill, RejectedAlert, Sequence, Suppression, ui_url,
+    Grouping, Peers, PendingAlerts, Refill, RejectedAlert, Sequence, Suppression, Withheld, ui_url,
 };
 pub use super::confirmation::{
     Confirmation, ConfirmationState, ConfirmationSubject, Precedence, Unreceived, UpstreamMute,

@@ -14,7 +14,8 @@ use crate::daemon::storage::known_targets;
 use crate::engine::Event;
 use crate::forward::{BoxFuture, KnownTargets, Store};
 use crate::model::{
-    Accepted, AlertId, Destination, ForwardOutcome, PendingAlerts, Refill, Timestamp,
+    Accepted, AlertId, Destination, ForwardOutcome, Peers, PendingAlerts, Refill, Timestamp,
+    Withheld,
 };
 
 pub(crate) struct ForwardStore {
@@ -62,7 +63,7 @@ impl Store for ForwardStore {
         let upstream = Arc::clone(&self.upstream);
         Box::pin(async move {
             // Another rule engine may have resolved an alert that is about to be sent again.
-            if refill != Refill::Nothing {
+            if refill.resends() {
                 let asked = engine.read(|state| state.engine.needs_logs_before_refill(state.now));
                 if asked.await == Some(true) {
                     upstream.rounds.read_logs().await;
@@ -83,6 +84,21 @@ impl Store for ForwardStore {
             let batch = engine
                 .read(move |state| state.engine.batch(state.now, &destination, &ids, works_since));
             batch.await.unwrap_or_default()
+        })
+    }
+
+    fn withheld(
+        &self,
+        destination: Destination,
+        works_since: Timestamp,
+        peers: Option<Peers>,
+    ) -> BoxFuture<Withheld> {
+        let engine = self.engine.clone();
+        Box::pin(async move {
+            let withheld = engine.read(move |state| {
+                state.engine.withheld(state.now, &destination, works_since, peers.as_ref())
+            });
+            withheld.await.unwrap_or_default()
         })
     }
 

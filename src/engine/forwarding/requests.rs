@@ -11,7 +11,8 @@ use crate::engine::persist::record;
 use crate::engine::report::Report;
 use crate::engine::store::alerts::{AlertSlot, StoredAlert};
 use crate::model::{
-    Accepted, AlertId, Destination, LabelSet, PendingAlerts, Refill, RejectedAlert, Timestamp,
+    Accepted, AlertId, Destination, LabelSet, Peers, PendingAlerts, Refill, RejectedAlert,
+    Timestamp, Withheld,
 };
 
 impl Engine {
@@ -25,10 +26,13 @@ impl Engine {
         refill: Refill,
         limit: usize,
     ) -> PendingAlerts {
-        if refill != Refill::Nothing {
+        if refill.resends() {
             self.refill(now, destination, works_since, refill);
         }
         let to = Recipient::new(destination, works_since, &self.delivery.direct);
+        if refill == Refill::Missed {
+            self.ledger.await_missed(now, to, &self.alerts);
+        }
         self.ledger.backlog(now, to, refill, self.delivery.grace, limit, &self.alerts)
     }
 
@@ -79,6 +83,18 @@ impl Engine {
         works_since: Timestamp,
     ) -> Vec<Accepted> {
         self.ledger.batch(now, destination, works_since, ids, &self.alerts)
+    }
+
+    /// What must wait if a destination returns from its outage now.
+    #[must_use]
+    pub fn withheld(
+        &self,
+        now: Timestamp,
+        destination: &Destination,
+        works_since: Timestamp,
+        peers: Option<&Peers>,
+    ) -> Withheld {
+        self.ledger.withheld(now, destination, works_since, peers, &self.alerts)
     }
 
     /// A request to an Alertmanager has ended. Returns true if that changed any durable state.

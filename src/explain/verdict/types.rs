@@ -289,7 +289,7 @@ pub(crate) enum Caveat<'a> {
     /// The alert had ended this long before it first arrived.
     FirstSeenResolved(Duration),
     Disagreement(&'a Disagreement),
-    /// These Alertmanagers have restarted, and the alert's resolve waits for their firing alerts.
+    /// These Alertmanagers have restarted or returned, and the alert's resolve waits for their firing alerts.
     ResolveHeldFor(Vec<&'a str>),
     /// The error of the last attempt before the first delivery.
     Retried(&'a str),

@@ -86,8 +86,7 @@ impl Sentences<'_> {
                 host(&found.fired_by)
             ),
             Caveat::ResolveHeldFor(urls) => format!(
-                "tocsin holds the resolve until the restarted {} has the firing alerts again, for \
-                 15m at most.",
+                "tocsin holds the resolve until {} has the firing alerts, for 15m at most.",
                 list(&Vec::from_iter(urls.iter().map(|url| host(url))))
             ),
             Caveat::ForwardedFirst => {

@@ -45,7 +45,12 @@ impl Manager {
     }
 
     pub(super) async fn probe(self, to: Recipient) -> TaskResult {
-        let mut sent = self.post_empty(&to, &self.0.options.id, to.entry.config.timeout).await;
+        let sent = self.post_probe(&to).await;
+        to.without_alerts(sent)
+    }
+
+    pub(super) async fn post_probe(&self, to: &Recipient) -> SendResult {
+        let mut sent = self.post_empty(to, &self.0.options.id, to.entry.config.timeout).await;
         // No alert is to blame for the failure of an empty list.
         if let SendResult::Responded { verdict, .. } = &mut sent {
             match verdict {
@@ -60,7 +65,7 @@ impl Manager {
                 PostVerdict::Delivered | PostVerdict::Looped => {}
             }
         }
-        to.without_alerts(sent)
+        sent
     }
 
     /// Runs `task`, and tells the store whether its request was accepted.
@@ -84,6 +89,7 @@ impl Manager {
             SendResult::Nothing
             | SendResult::Restarted(_)
             | SendResult::Outdated
+            | SendResult::CannotWait
             | SendResult::Connected => return,
         };
         self.0.store.attempted(destination.clone(), accepted).await;

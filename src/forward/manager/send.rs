@@ -23,7 +23,7 @@ const REJECTION_RETRIES: usize = 2;
 impl Manager {
     /// Sends the latest states of these alerts to one Alertmanager, and reports the outcomes to the
     /// store.
-    pub(super) async fn send_one(self, to: Recipient, ids: Vec<AlertId>) -> TaskResult {
+    pub(super) async fn send_one(self, to: Recipient, mut ids: Vec<AlertId>) -> TaskResult {
         let (store, destination) = (&self.0.store, &to.destination);
         let states = store.batch(destination.clone(), ids.clone(), to.healthy_since).await;
         let (states, dropped) = to.entry.relabel(states);
@@ -32,6 +32,31 @@ impl Manager {
             store.report(destination.clone(), outcomes, true).await;
         }
 
+        let (mut states, mut withheld) = self.withhold(&to, states).await;
+        if states.is_empty() && !withheld.is_empty() {
+            match self.probe_instead(&to).await {
+                Some(sent) => return to.probed(Batch::of(&withheld).ids, sent),
+                None => states = std::mem::take(&mut withheld),
+            }
+        }
+
+        let withheld = Batch::of(&withheld).ids;
+        ids.retain(|id| !withheld.contains(id));
+        let mut result = self.send_states(to, ids, states).await;
+        if let TaskResult::Posted { later, .. } = &mut result {
+            later.extend(withheld);
+        }
+        result
+    }
+
+    /// Sends `states`, which are those of `ids` that are due.
+    async fn send_states(
+        &self,
+        to: Recipient,
+        ids: Vec<AlertId>,
+        states: Vec<Accepted>,
+    ) -> TaskResult {
+        let (store, destination) = (&self.0.store, &to.destination);
         let states = match self.without_outdated(&to, states).await {
             Ok(states) if states.is_empty() => return to.unsent(ids, SendResult::Nothing),
             Ok(states) => states,

@@ -32,6 +32,7 @@
 
 mod backlog;
 mod discovery;
+mod ends;
 pub(crate) mod kept_event_state;
 mod kept_events;
 pub(crate) mod lost_events;
@@ -42,6 +43,7 @@ mod rejected;
 mod stale_resolves;
 pub(crate) mod state;
 pub(crate) mod unnoticed;
+mod withheld;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -122,7 +124,7 @@ impl Ledger {
         &self.gone
     }
 
-    /// The push URLs of the restarted Alertmanagers whose resolves are held back.
+    /// The push URLs of the Alertmanagers whose resolves are held back.
     pub(in crate::engine) fn holding_resolves(&self) -> Vec<Arc<str>> {
         let holding = self
             .destinations
@@ -264,6 +266,7 @@ impl Ledger {
     /// Applies the forwarder's outcomes, and returns the changes that they ended.
     pub(in crate::engine) fn record_outcomes(
         &mut self,
+        now: Timestamp,
         destination: &Destination,
         outcomes: &[ForwardOutcome],
         alerts: &Alerts,
@@ -273,6 +276,10 @@ impl Ledger {
         for outcome in outcomes {
             let Some(slot) = alerts.slot_of_id(outcome.id) else { continue };
             let Some(stored) = alerts.at(slot) else { continue };
+
+            if outcome.outcome == ChangeOutcome::Delivered {
+                self.destinations[index].note_end(slot, stored, outcome, now);
+            }
 
             let ended = self.ended_changes(index, slot, stored, outcome);
             for (change, outcome) in ended.into_iter().flatten() {
@@ -285,7 +292,7 @@ impl Ledger {
             }
 
             let progress = self.destinations[index].progress_mut(slot);
-            progress.set_lost_in_restart(false);
+            progress.set_awaited(false);
             // A push that arrived during the request must still be sent.
             if outcome.sequence >= stored.newest {
                 progress.clear_unsent();
@@ -387,6 +394,7 @@ impl Ledger {
         self.lost_events.values_mut().for_each(|lost| lost.at = lost.at - by);
         for state in &mut self.destinations {
             state.kept_events.values_mut().for_each(|kept| kept.set_clock_back(by));
+            state.ends.set_clock_back(by);
             state.refilled_at = state.refilled_at - by;
             state.resolves_held_until = state.resolves_held_until.map(|until| until - by);
             if let Some(stale) = &mut state.stale_resolves {
@@ -396,8 +404,9 @@ impl Ledger {
     }
 
     /// Called at startup, after which resends are no longer due.
-    pub(in crate::engine) fn forget_resends(&mut self) {
+    pub(in crate::engine) fn forget_resends(&mut self, now: Timestamp) {
         self.all_progress().for_each(Progress::clear_unsent);
+        self.destinations.iter_mut().for_each(|state| state.assume_ends(now));
     }
 
     /// Returns true if a change of this alert is pending for any destination.
@@ -423,6 +432,7 @@ impl Ledger {
         self.close_resolve(slot, outcome);
         for state in &mut self.destinations {
             *state.progress_mut(slot) = Progress::default();
+            state.ends.forget(slot);
         }
     }
 }

@@ -10,11 +10,11 @@
 //! | Firing accepted | The firing is delivered | It fires again |
 //! | Change accepted | Its latest change is delivered | It changes, is rejected or is renewed |
 //! | Unsent | It is pushed, refilled or retried by a user | The forwarder reports its latest state, a refill skips it, or tocsin restarts |
-//! | Lost in restart | A refill finds it firing | The forwarder reports any of its states, or it resolves |
+//! | Awaited | A refill finds it firing, and lost or missed | The forwarder reports any of its states, or it resolves |
 //! | Skipped | A refill leaves its pending firing to the rule engine | It changes |
 //! | Push unaccepted | It is pushed to a fallback | Something that notifies accepts that push, or it is excused |
 //!
-//! Snapshots store the byte, without Unsent and Lost in restart.
+//! Snapshots store the byte, without Unsent and Awaited.
 
 use crate::model::Change;
 
@@ -23,12 +23,12 @@ const RESOLVE_PENDING: u8 = 2;
 const CHANGE_ACCEPTED: u8 = 4;
 const FIRING_ACCEPTED: u8 = 8;
 const UNSENT: u8 = 16;
-const LOST_IN_RESTART: u8 = 32;
+const AWAITED: u8 = 32;
 const PUSH_UNACCEPTED: u8 = 64;
 const SKIPPED: u8 = 128;
 
 const PENDING: u8 = FIRING_PENDING | RESOLVE_PENDING;
-const NOT_STORED: u8 = UNSENT | LOST_IN_RESTART;
+const NOT_STORED: u8 = UNSENT | AWAITED;
 
 /// With the default value, the Alertmanager has nothing of the alert, and is due nothing.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -102,8 +102,8 @@ impl Progress {
     }
 
     /// Returns true if resolves wait for this firing alert.
-    pub(super) fn is_lost_in_restart(self) -> bool {
-        self.has_any(LOST_IN_RESTART)
+    pub(super) fn is_awaited(self) -> bool {
+        self.has_any(AWAITED)
     }
 
     pub(super) fn is_skipped(self) -> bool {
@@ -114,7 +114,7 @@ impl Progress {
     pub(super) fn on_push(&mut self, change: Option<Change>) {
         let remaining = match change {
             None => self.0,
-            Some(Change::Firing) => self.0 & LOST_IN_RESTART,
+            Some(Change::Firing) => self.0 & AWAITED,
             Some(Change::Resolved) => self.0 & (FIRING_PENDING | FIRING_ACCEPTED),
         };
         self.0 = remaining | UNSENT;
@@ -148,8 +148,8 @@ impl Progress {
         self.set(UNSENT, false);
     }
 
-    pub(super) fn set_lost_in_restart(&mut self, is_lost: bool) {
-        self.set(LOST_IN_RESTART, is_lost);
+    pub(super) fn set_awaited(&mut self, is_awaited: bool) {
+        self.set(AWAITED, is_awaited);
     }
 
     /// The pending firing is not retried, and goes out with the next push.

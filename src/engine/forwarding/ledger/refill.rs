@@ -1,5 +1,7 @@
 //! The *refill* of a restarted Alertmanager: the firing alerts that it is sent again, and the hold
 //! on resolves until it has them. `src/forward/restart.rs` drives the sequence.
+//!
+//! One that returns without a restart gets the same hold, for the firing alerts that it has missed.
 
 use std::time::Duration;
 
@@ -14,6 +16,8 @@ use crate::model::{AlertId, Change, ChangeOutcome, Destination, Refill, Timestam
 const RESOLVE_RESEND_WINDOW: Duration = Duration::from_mins(15);
 /// The longest that resolves are held back from a restarted Alertmanager.
 const MAX_HOLD: Duration = Duration::from_mins(15);
+/// Likewise after an outage. A firing alert that keeps failing must not delay them for longer.
+const MAX_HOLD_AFTER_OUTAGE: Duration = Duration::from_secs(25);
 /// A hold that runs out ends this much sooner. The refill starts the Alertmanager's flushes, and 15m is
 /// a multiple of the usual `group_interval`. A replica that flushed just before a resolve would reopen
 /// the incident that a peer closes while it waits for its turn.
@@ -83,7 +87,7 @@ impl Ledger {
         for (slot, stored) in alerts.slots() {
             if stored.is_event() && refill == Refill::RuleEngines {
                 // The first half of this refill has marked it.
-                has_lost_firing |= self.destinations[index].progress(slot).is_lost_in_restart();
+                has_lost_firing |= self.destinations[index].progress(slot).is_awaited();
                 continue;
             }
 
@@ -101,8 +105,8 @@ impl Ledger {
             };
 
             let progress = self.destinations[index].progress_mut(slot);
-            progress.set_lost_in_restart(matches!(need, Need::Firing | Need::NextPush));
-            has_lost_firing |= progress.is_lost_in_restart();
+            progress.set_awaited(matches!(need, Need::Firing | Need::NextPush));
+            has_lost_firing |= progress.is_awaited();
 
             let has_turn = stored.is_event() || refill != Refill::Events;
             if has_turn && matches!(need, Need::Firing | Need::Resolve) {
@@ -113,6 +117,28 @@ impl Ledger {
         self.destinations[index].refilled_at = now;
         self.destinations[index].resolves_held_until =
             has_lost_firing.then_some(now + MAX_HOLD - FLUSH_MARGIN);
+    }
+
+    /// Holds the resolves of an Alertmanager that has returned, until it has the due firing alerts.
+    pub(in crate::engine) fn await_missed(
+        &mut self,
+        now: Timestamp,
+        to: Recipient<'_>,
+        alerts: &Alerts,
+    ) {
+        let Some(index) = self.index_of(to.destination) else { return };
+
+        // The hold after a restart may still be running, and keeps what it waits for.
+        let running = self.destinations[index].resolves_held_until.filter(|until| now < *until);
+        for (slot, stored) in alerts.slots() {
+            let is_missed = stored.phase == Change::Firing
+                && self.is_due(index, to.works_since, slot, stored, now);
+            let progress = self.destinations[index].progress_mut(slot);
+            progress.set_awaited(is_missed || (running.is_some() && progress.is_awaited()));
+        }
+
+        self.destinations[index].resolves_held_until =
+            running.max(Some(now + MAX_HOLD_AFTER_OUTAGE));
     }
 
     fn need_of_event(
@@ -197,7 +223,7 @@ impl Ledger {
         }
     }
 
-    /// Ends the hold on resolves once every lost firing alert has been accepted or rejected, or has
+    /// Ends the hold on resolves once every awaited firing alert has been accepted or rejected, or has
     /// timed out. A direct alert is awaited even after its timeout, because a restarted Prometheus
     /// sends nothing for the rule's `for`. Returns how long the hold may still last.
     pub(super) fn check_hold(
@@ -211,7 +237,7 @@ impl Ledger {
         let state = &self.destinations[index];
         let mut until = state.resolves_held_until?;
         let is_awaited = |(slot, stored): (AlertSlot, &StoredAlert)| {
-            if !state.progress(slot).is_lost_in_restart() {
+            if !state.progress(slot).is_awaited() {
                 return false;
             }
             let alert = &stored.alert;

@@ -99,8 +99,8 @@ fn push(world: &mut World, alerts: Vec<Alert>, path: Path) {
 
     let now = world.now();
     for one in &mut world.alertmanagers {
-        if one.is_frozen {
-            one.unread.push(alerts.clone());
+        if let Some(unread) = &mut one.unread {
+            unread.push(alerts.clone());
         } else if one.has(Link::Push) && one.conditions[0].is_none() {
             one.receive(alerts.clone(), now);
         }
@@ -142,7 +142,11 @@ fn begin(world: &mut World, script: &Script) {
             replica.broken.insert(Link::Push);
         }
         Fault::PacketLoss => replica.conditions[0] = Some(Condition::Cut),
-        Fault::Frozen => (replica.is_frozen, replica.lists_lost_peers) = (true, true),
+        Fault::Frozen => {
+            replica.is_frozen = true;
+            replica.unread = Some(Vec::new());
+            replica.lists_lost_peers = true;
+        }
     }
 
     if !script.reaches_pager {

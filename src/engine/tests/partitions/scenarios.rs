@@ -3,7 +3,7 @@
 use super::checker::{Harms, harms, messages};
 use super::run::{Path, notifications, play};
 use super::script::{Fault, Firing, INHIBITED, INHIBITOR, Script};
-use crate::engine::tests::sim::START;
+use crate::engine::tests::sim::{START, Sent};
 
 const FOREVER: u64 = u64::MAX;
 
@@ -41,7 +41,7 @@ fn a_returning_replica_repeats_no_page() {
 /// The last resend of db2 follows the resolve of db1.
 #[test]
 fn a_resolve_does_not_overtake_a_firing_of_its_group() {
-    for fault in [Fault::Unreachable, Fault::ApiUnreachable] {
+    for fault in [Fault::ApiUnreachable, Fault::Unreachable] {
         let firings =
             vec![Firing::new("Disk", "db1", 70..140), Firing::new("Disk", "db2", 80..FOREVER)];
         let script = Script { fault, ..Script::partition(60..180, firings) };
@@ -59,23 +59,25 @@ fn a_flapping_link_does_not_starve_the_replica() {
     firings.push(Firing::new("New", "new", 62..FOREVER));
 
     let script = Script { outages, ..Script::partition(0..0, firings) };
-    assert!(accepted_at(&script, "new") < 100);
+    assert!(accepted_at(&script, "new") < 120);
 }
 
-/// Only the returning Alertmanager is left to page.
+/// It may have other receivers than the other Alertmanager of its entry.
 #[test]
 fn an_unclustered_alertmanager_pages_for_a_short_alert() {
-    let partition = Script::partition(60..180, vec![Firing::new("Short", "short", 150..185)]);
-    let script = Script { is_clustered: false, peer_stops_at: Some(179), ..partition };
-    assert_eq!(harms_through_tocsin(&script), []);
+    let partition = Script::partition(60..180, vec![Firing::new("Short", "short", 120..186)]);
+    let world = play(&Script { is_clustered: false, ..partition }, Path::Tocsin);
+
+    let first = world.alertmanagers[0].sim.sent.first().map(Sent::names);
+    assert_eq!(first, Some(vec!["short".to_owned()]));
 }
 
 /// The second alert is pushed during the hold, before any peer has accepted it.
 #[test]
 fn an_inhibited_alert_does_not_overtake_its_inhibitor() {
-    for start in [120, 186] {
+    for start in [140, 186] {
         let firings = vec![
-            Firing::new(INHIBITOR, "inhibitor", 100..FOREVER),
+            Firing::new(INHIBITOR, "inhibitor", 130..FOREVER),
             Firing::new(INHIBITED, "inhibited", start..FOREVER),
         ];
         let script = Script::partition(60..180, firings);

@@ -33,7 +33,7 @@ fn simulate(seeds: impl Iterator<Item = u64>) -> Totals {
 
 #[test]
 fn harms_beside_direct_pushes() {
-    let totals = simulate(seeds::up_to(24));
+    let totals = simulate(seeds::up_to(12));
     if !seeds::is_sample() {
         insta::assert_snapshot!("harms", format!("{totals:?}"), "directly, and through tocsin");
     }

@@ -18,8 +18,8 @@ use crate::forward::{
     BoxFuture, KnownTargets, Manager, Metrics, Options, Post, Prepared, QueueView, SetConfig, Store,
 };
 use crate::model::{
-    Accepted, Alert, AlertId, Destination, ForwardOutcome, LabelSet, PendingAlerts, Refill,
-    Timestamp,
+    Accepted, Alert, AlertId, Destination, ForwardOutcome, LabelSet, Peers, PendingAlerts, Refill,
+    Timestamp, Withheld,
 };
 
 /// The virtual time in which the forwarders run.
@@ -139,6 +139,15 @@ impl Store for Process {
         since: Timestamp,
     ) -> BoxFuture<Vec<Accepted>> {
         self.call(move |sim| sim.engine.batch(sim.now, &to, &ids, since))
+    }
+
+    fn withheld(
+        &self,
+        to: Destination,
+        since: Timestamp,
+        peers: Option<Peers>,
+    ) -> BoxFuture<Withheld> {
+        self.call(move |sim| sim.engine.withheld(sim.now, &to, since, peers.as_ref()))
     }
 
     fn report(

@@ -10,10 +10,12 @@ use crate::engine::store::restart_grace::RestartGrace;
 use crate::engine::tests::sim::Sim;
 use crate::engine::{
     Action, Cluster, ClusterState, Counters, DeliveryEvent, Event, ListedAlert, NoLog,
-    PlanDefinition, Question, Reading, Series, SeriesCounts, UnknownReason, alert_hash,
+    PlanDefinition, Question, Reading, RouteDefinition, Series, SeriesCounts, UnknownReason,
+    alert_hash,
 };
 use crate::model::{
-    Alert, Destination, LogEntry, LogKey, NotifiedBy, Silence, Timestamp, UpstreamMute,
+    Alert, Destination, GroupBy, Grouping, LogEntry, LogKey, NotifiedBy, Silence, Timestamp,
+    UpstreamMute,
 };
 
 pub(crate) const ENTRY: [u8; 16] = [1; 16];
@@ -45,8 +47,9 @@ pub(crate) struct Alertmanager {
     pub(crate) started_at: Option<Timestamp>,
     /// Whether its timers stand still, until [`Self::thaw`].
     pub(crate) is_frozen: bool,
-    /// The requests that wait in its sockets while it is frozen, even if their senders time out.
-    pub(crate) unread: Vec<Vec<Alert>>,
+    /// Set while a freeze stops its API too: the requests that wait in its sockets, even if their
+    /// senders time out.
+    pub(crate) unread: Option<Vec<Vec<Alert>>>,
     /// Whether its status lists peers that it has lost, as it does just after a freeze.
     pub(crate) lists_lost_peers: bool,
     /// Whether an old alert's group is flushed before the next alert of the request arrives. In a
@@ -92,7 +95,7 @@ impl Alertmanager {
             destination: Destination { set: ENTRY, url },
             started_at: Some(now),
             is_frozen: false,
-            unread: Vec::new(),
+            unread: None,
             lists_lost_peers: false,
             flushes_at_once: false,
             broken: BTreeSet::new(),
@@ -159,7 +162,7 @@ impl Alertmanager {
         }
         self.advance_to(now);
 
-        for mut alerts in std::mem::take(&mut self.unread) {
+        for mut alerts in self.unread.take().unwrap_or_default() {
             alerts.iter_mut().for_each(|alert| alert.updated_at = now);
             self.receive(alerts, now);
         }
@@ -183,6 +186,17 @@ impl Alertmanager {
 
     pub(crate) fn definition(&self) -> PlanDefinition {
         self.sim.engine.delivery().plan().unwrap().definition().clone()
+    }
+
+    /// What tocsin reads from its status. With several routes, any two alerts may share a group.
+    pub(super) fn grouping(&self) -> Grouping {
+        let definition = self.sim.engine.delivery().plan().unwrap().definition();
+        let labels = match &definition.routes[..] {
+            [RouteDefinition { group_by: Some(GroupBy::Labels(labels)), .. }] => labels.clone(),
+            _ => Vec::new(),
+        };
+        let intervals = definition.routes.iter().filter_map(|route| route.group_interval);
+        Grouping { labels, interval: intervals.max().unwrap_or(Grouping::default().interval) }
     }
 
     pub(crate) fn reload(&mut self, definition: &PlanDefinition) {

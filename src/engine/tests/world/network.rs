@@ -73,6 +73,17 @@ impl Client {
         })
     }
 
+    /// How many peers the Alertmanager's status lists, including itself.
+    fn listed_peers(&self, url: &str) -> usize {
+        let all = self.network.lock().unwrap();
+        match all.iter().find(|it| *it.destination.url == *url).filter(|it| it.is_clustered) {
+            None => 0,
+            Some(one) if one.lists_lost_peers => all.len(),
+            Some(one) if !one.has(Link::Gossip) => 1,
+            Some(_) => all.iter().filter(|it| it.has(Link::Gossip)).count(),
+        }
+    }
+
     fn note_status(&self, url: Arc<str>, api: Api) {
         let has_served_api = self.at(&url, |it| {
             it.has_served_api[self.sidecar] |= matches!(api, Api::V2 { .. });
@@ -94,7 +105,7 @@ impl Client {
     /// Waits while the Alertmanager is frozen. Returns false if that outlasts `timeout`.
     async fn thaws_within(&self, url: &str, timeout: Duration) -> bool {
         for _ in 0..timeout.as_secs() {
-            if !self.at(url, |it| it.is_frozen) {
+            if !self.at(url, |it| it.unread.is_some()) {
                 return true;
             }
             self.wait(secs(1)).await;
@@ -121,8 +132,8 @@ impl Client {
                 return Ok(PostResponse { status: 200, is_web_page: true, ..Default::default() });
             }
             (_, None) => return Err(PostError::Failed(refused())),
-            _ if self.at(&url, |it| it.is_frozen) => {
-                self.at(&url, |it| it.unread.push(alerts.clone()));
+            _ if self.at(&url, |it| it.unread.is_some()) => {
+                self.at(&url, |it| it.unread.get_or_insert_default().push(alerts.clone()));
                 if !self.thaws_within(&url, request.timeout).await {
                     return Err(timed_out());
                 }
@@ -171,8 +182,13 @@ impl Post for Client {
                 }
                 _ => Api::Unknown,
             };
-            this.note_status(url, api);
-            Ok(StatusResponse { api, ..StatusResponse::default() })
+            this.note_status(Arc::clone(&url), api);
+            if !matches!(api, Api::V2 { .. }) {
+                return Ok(StatusResponse { api, ..StatusResponse::default() });
+            }
+
+            let (peers, grouping) = (this.listed_peers(&url), this.at(&url, |it| it.grouping()));
+            Ok(StatusResponse { api, peers, grouping, ..StatusResponse::default() })
         })
     }
 

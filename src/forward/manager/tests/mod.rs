@@ -30,8 +30,8 @@ use crate::forward::post::{
 use crate::forward::store::Clock;
 use crate::model::{
     Accepted, Alert, ChangeOutcome, Destination, FailureReason, ForwardOutcome, LabelSet,
-    NameValidation, PendingAlerts, Refill, RelabelAction, RelabelConfig, RelabelRule, Suppression,
-    Timestamp,
+    NameValidation, Peers, PendingAlerts, Refill, RelabelAction, RelabelConfig, RelabelRule,
+    Suppression, Timestamp, Withheld,
 };
 
 /// How a mock Alertmanager responds.
@@ -81,6 +81,8 @@ struct Network {
     firing: Mutex<BTreeMap<String, Timestamp>>,
     /// Overrides their `startsAt`.
     firing_since: Mutex<Option<Timestamp>>,
+    /// How many peers each status lists.
+    peers: Mutex<usize>,
     /// The URL of each status request.
     status_requests: Mutex<Vec<String>>,
 }
@@ -281,12 +283,12 @@ impl Post for Client {
         let started = network.started.lock().expect("lock is not poisoned");
         let at = started.iter().find(|(host, _)| url.contains(*host)).map_or(0, |(_, at)| *at);
         let api = Api::V2 { started_at: Timestamp::from_unix(at, 0) };
-        let behavior = network.behavior(&url);
+        let (behavior, peers) = (network.behavior(&url), *network.peers.lock().unwrap());
         Box::pin(async move {
             if let Behavior::SlowStatus(pause) = behavior {
                 tokio::time::sleep(pause).await;
             }
-            Ok(StatusResponse { api, ..StatusResponse::default() })
+            Ok(StatusResponse { api, peers, ..StatusResponse::default() })
         })
     }
 
@@ -355,6 +357,17 @@ impl Store for EngineStore {
     ) -> BoxFuture<Vec<Accepted>> {
         let engine = self.engine.lock().expect("lock is not poisoned");
         Box::pin(std::future::ready(engine.batch((self.clock)(), &to, &ids, healthy_since)))
+    }
+
+    fn withheld(
+        &self,
+        to: Destination,
+        healthy_since: Timestamp,
+        peers: Option<Peers>,
+    ) -> BoxFuture<Withheld> {
+        let engine = self.engine.lock().expect("lock is not poisoned");
+        let withheld = engine.withheld((self.clock)(), &to, healthy_since, peers.as_ref());
+        Box::pin(std::future::ready(withheld))
     }
 
     fn report(

@@ -200,3 +200,115 @@ async fn each_latest_state_arrives_once_after_a_minute_of_errors() {
         assert_eq!(balance.pending, 0, "{code}");
     }
 }
+
+/// `a` has fired. During an outage it resolves, and then `firing` begin.
+async fn outage_with_a_resolve(firing: &[&str], batch_size: usize) -> Rig {
+    let rig = Rig::with(&["am"], |options| options.max_batch_size = batch_size).await;
+    rig.push(rig.firing(["a".to_owned()]));
+    rig.settle().await;
+
+    rig.network.set("am", Behavior::Down);
+    rig.push(rig.resolved(["a".to_owned()]));
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    rig.push(rig.firing(firing.iter().map(|name| (*name).to_owned())));
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    rig
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_an_outage_resolves_follow_the_firing_alerts_in_a_later_request() {
+    for (batch_size, behavior) in
+        [(256, Behavior::Up), (1, Behavior::Up), (1, Behavior::RejectsProbes)]
+    {
+        let rig = outage_with_a_resolve(&["b", "c"], batch_size).await;
+        rig.network.set("am", behavior.clone());
+        while rig.network.names("am").len() < 3 {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        if behavior == Behavior::Up {
+            assert_eq!(rig.network.names("am"), ["a", "b", "c"], "batches of {batch_size}");
+        }
+
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert_eq!(rig.network.names("am").len(), 4, "{behavior:?}");
+
+        // The hold is over.
+        rig.push(rig.resolved(["b".to_owned()]));
+        rig.settle().await;
+        assert_eq!(rig.network.names("am").len(), 5, "{behavior:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_firing_alert_that_keeps_failing_delays_resolves_for_25s() {
+    let rig = outage_with_a_resolve(&["bad"], 256).await;
+    rig.network.set("am", Behavior::FailsOn("bad", 500));
+    tokio::time::sleep(Duration::from_secs(24)).await;
+    assert_eq!(rig.network.names("am"), ["a"]);
+    assert!(rig.manager.queues().await[0].holds_resolves);
+
+    tokio::time::sleep(Duration::from_secs(7)).await;
+    assert_eq!(rig.network.names("am"), ["a", "a"]);
+}
+
+/// `two` has returned from an outage, in which only `one` accepted `new`.
+async fn rejoining() -> Rig {
+    let rig = Rig::new(|_| {});
+    *rig.network.peers.lock().unwrap() = 2;
+    rig.apply(vec![set(1)]);
+    rig.discover(&[(1, &["one", "two"])]).await;
+    rig.settle().await;
+    rig.push(rig.firing(["old".to_owned()]));
+    rig.settle().await;
+
+    *rig.network.peers.lock().unwrap() = 1;
+    rig.network.set("two", Behavior::Down);
+    rig.push(rig.firing(["new".to_owned()]));
+    tokio::time::sleep(Duration::from_secs(20)).await;
+
+    rig.network.set("two", Behavior::Up);
+    tokio::time::sleep(Duration::from_secs(6)).await;
+    assert!(rig.manager.queues().await[1].rejoining);
+    rig
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rejoining_replica_gets_only_resends_until_it_lists_a_peer() {
+    let rig = rejoining().await;
+    rig.push(rig.firing(["old", "new", "newer"].map(String::from)));
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert_eq!(rig.network.names("two"), ["old", "old"]);
+
+    *rig.network.peers.lock().unwrap() = 2;
+    tokio::time::sleep(Duration::from_millis(1100)).await;
+    assert_eq!(rig.network.names("two"), ["old", "old", "new", "newer"]);
+    assert!(!rig.manager.queues().await[1].rejoining);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failing_peer_or_a_restart_ends_the_hold() {
+    for has_restarted in [false, true] {
+        let rig = rejoining().await;
+        if has_restarted {
+            rig.network.restart("two");
+        } else {
+            rig.network.set("one", Behavior::Down);
+        }
+        rig.push(rig.firing(["newer".to_owned()]));
+
+        tokio::time::sleep(Duration::from_millis(1100)).await;
+        assert!(rig.network.names("two").ends_with(&["new", "newer"].map(String::from)));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn held_alerts_survive_another_outage() {
+    let rig = rejoining().await;
+    rig.network.set("two", Behavior::Down);
+    tokio::time::sleep(Duration::from_secs(30)).await;
+
+    rig.network.set("two", Behavior::Up);
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert_eq!(rig.network.names("two"), ["old", "new"]);
+}
