@@ -1,13 +1,13 @@
 //! Startup and shutdown of everything behind the HTTP server.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use anyhow::Context as _;
 use prometheus::Registry;
-use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -22,7 +22,7 @@ use super::check::CheckTask;
 use super::cluster::ClusterPeer;
 use super::expected_alerts::monitor::{Monitor, States};
 use super::expected_alerts::state_file;
-use super::handle::Handle;
+use super::handle::{Handle, Scrapes};
 use super::host::allocator::release_freed_memory;
 use super::host::systemd;
 use super::receiver_tests::ReceiverTests;
@@ -37,7 +37,6 @@ use super::storage::state_files::SharedState;
 use super::storage::unreadable::UnreadableFiles;
 use super::telemetry::delivery_metrics::DeliveryMetrics;
 use super::telemetry::discovery_log;
-use super::telemetry::metrics::DaemonMetrics;
 use super::{DeliveryMode, Options, clock};
 use crate::discovery::{ManagerTask, TargetSets};
 use crate::engine::{Cluster, DeliveryEvent, Engine, Event, WorkBudget};
@@ -284,11 +283,9 @@ async fn assemble(
         prometheus: prometheus_handle,
         pushes: Pushes::default(),
         check: check_handle,
-        metrics: DaemonMetrics::new(registry)?,
+        scrapes: Scrapes::new(registry)?,
         delivery_metrics: Arc::new(DeliveryMetrics::new(registry, options.features.series)?),
         ready: AtomicBool::new(true),
-        metrics_lock: Semaphore::new(1),
-        metrics_updated_at: Mutex::default(),
         engine,
         live: LiveCache::new(),
         unreadable: UnreadableFiles::watch(&options.storage_path)?,

@@ -4,11 +4,10 @@ use std::collections::HashMap;
 
 use prometheus::core::{Collector, Desc};
 use prometheus::proto::MetricFamily;
-use prometheus::proto::MetricType::{COUNTER, GAUGE};
 
 use super::peer::{Peer, Snapshot};
 use super::transport::TlsCounters;
-use crate::metrics::{family, sample};
+use crate::metrics::Families;
 
 const MEMBERS_HELP: &str = "Peers in the cluster as this instance sees it, including itself.";
 
@@ -46,8 +45,9 @@ impl Collector for ClusterCollector {
             1.0,
         );
         let help = "Always 1. The peer label holds this instance's name in the cluster.";
-        let info = sample(GAUGE, Some(("peer", &self.peer.view().name)), 1.0);
-        families.0.push(family("alertmanager_cluster_peer_info", help, GAUGE, vec![info]));
+        families
+            .gauges("alertmanager_cluster_peer_info", help, &["peer"])
+            .add(&[&self.peer.view().name], 1.0);
         gauges(&mut families, &snapshot);
         messages(&mut families, &snapshot);
         peers(&mut families, &snapshot);
@@ -56,25 +56,6 @@ impl Collector for ClusterCollector {
             transport(&mut families, tls);
         }
         families.0
-    }
-}
-
-#[derive(Default)]
-struct Families(Vec<MetricFamily>);
-
-impl Families {
-    fn gauge(&mut self, name: &str, help: &str, value: f64) {
-        self.0.push(family(name, help, GAUGE, vec![sample(GAUGE, None, value)]));
-    }
-
-    fn counter(&mut self, name: &str, help: &str, value: u64) {
-        self.0.push(family(name, help, COUNTER, vec![sample(COUNTER, None, value as f64)]));
-    }
-
-    fn by_label(&mut self, name: &str, help: &str, label: &'static str, values: &[(&str, u64)]) {
-        let series =
-            values.iter().map(|&(of, value)| sample(COUNTER, Some((label, of)), value as f64));
-        self.0.push(family(name, help, COUNTER, series.collect()));
     }
 }
 

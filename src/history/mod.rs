@@ -52,7 +52,6 @@ pub use rules::{Rule, Rules};
 pub use types::Firing;
 pub use types::{Gap, RecordedFiring, Settings};
 pub use write::muted::mute_reason;
-pub use write::queue::Health;
 pub use write::receiver_tests::RECEIVER_TEST;
 pub(crate) use zone::Zone;
 

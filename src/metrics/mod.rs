@@ -7,11 +7,11 @@ mod summary;
 
 use prometheus::core::Collector;
 use prometheus::{
-    Gauge, GaugeVec, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec,
-    Opts, Registry, Result,
+    GaugeVec, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts,
+    Registry, Result,
 };
 
-pub use family::{family, sample};
+pub use family::{Families, Latest};
 pub use process::ProcessMetrics;
 pub use summary::SummaryVec;
 
@@ -34,11 +34,7 @@ impl Instruments<'_> {
         register(self.0, IntGaugeVec::new(Opts::new(name, help), labels)?)
     }
 
-    /// A floating-point gauge.
-    pub fn float(self, name: &str, help: &str) -> Result<Gauge> {
-        register(self.0, Gauge::new(name, help)?)
-    }
-
+    /// Floating-point gauges.
     pub fn floats(self, name: &str, help: &str, labels: &[&str]) -> Result<GaugeVec> {
         register(self.0, GaugeVec::new(Opts::new(name, help), labels)?)
     }

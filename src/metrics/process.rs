@@ -4,11 +4,11 @@ use std::collections::HashMap;
 use std::fs::{read_dir, read_to_string};
 
 use prometheus::core::{Collector, Desc};
-use prometheus::proto::{MetricFamily, MetricType};
+use prometheus::proto::MetricFamily;
 use rlimit::Resource;
 use rustix::param::{clock_ticks_per_second, page_size};
 
-use super::family::{family, sample};
+use super::family::Families;
 
 /// Reads the values from `/proc` on each scrape.
 #[derive(Debug)]
@@ -37,12 +37,15 @@ impl Collector for ProcessMetrics {
     }
 
     fn collect(&self) -> Vec<MetricFamily> {
-        let known = readings().into_iter().filter_map(|(name, help, value)| {
-            let kind =
-                if name.ends_with("_total") { MetricType::COUNTER } else { MetricType::GAUGE };
-            Some(family(name, help, kind, vec![sample(kind, None, value?)]))
-        });
-        known.collect()
+        let mut families = Families::default();
+        for (name, help, value) in readings() {
+            match value {
+                Some(total) if name.ends_with("_total") => families.counter(name, help, total),
+                Some(value) => families.gauge(name, help, value),
+                None => {}
+            }
+        }
+        families.0
     }
 }
 

@@ -7,13 +7,13 @@ mod readiness;
 mod scrape;
 mod silences;
 
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex};
 
-use tokio::sync::{Semaphore, watch};
-use tokio::time::Instant;
+use tokio::sync::watch;
 
 pub use self::alerts::PushOutcome;
+pub(super) use self::scrape::Scrapes;
 pub use self::silences::SilenceEditError;
 use super::actor::live_cache::LiveCache;
 use super::actor::mailbox::EngineHandle;
@@ -28,7 +28,6 @@ use super::reload::intake_rules::IntakeRules;
 use super::reload::reloader::Reloader;
 use super::storage::unreadable::UnreadableFiles;
 use super::telemetry::delivery_metrics::DeliveryMetrics;
-use super::telemetry::metrics::DaemonMetrics;
 use crate::config::AlertmanagerFile;
 use crate::discovery::Failures;
 use crate::event_recorder::Recorder;
@@ -63,15 +62,11 @@ pub struct Handle {
     pub(super) check: CheckHandle,
     pub(super) reloader: Reloader,
     pub(super) cluster: Option<ClusterPeer>,
-    pub(super) metrics: DaemonMetrics,
+    pub(super) scrapes: Scrapes,
     pub(super) delivery_metrics: Arc<DeliveryMetrics>,
     pub(super) started: Timestamp,
     /// True until shutdown begins.
     pub(super) ready: AtomicBool,
-    /// Serializes metric updates, so that concurrent scrapes share one.
-    pub(super) metrics_lock: Semaphore,
-    /// When the last metric update began.
-    pub(super) metrics_updated_at: Mutex<Option<Instant>>,
 }
 
 impl Handle {

@@ -3,76 +3,37 @@
 
 use std::collections::BTreeMap;
 
-use prometheus::{
-    Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Registry,
-};
+use prometheus::{Histogram, HistogramOpts, IntCounter, IntGauge, Registry};
 
-use super::escalation_metrics::EscalationMetrics;
-use super::metrics::set_counter;
 use super::stats::{DeliveryStats, EngineStats};
 use crate::daemon::storage::state_files::Written;
 use crate::engine::{AlertState, IntegrationCounts, Stopwatch};
-use crate::metrics::{Instruments, SummaryVec, register};
+use crate::metrics::{Families, Instruments, SummaryVec, register};
 use crate::model::{FailureReason, IntegrationId, Suppression};
 use crate::notify::{KINDS, SeriesLabels};
 
-/// The counters with an `integration` label.
+/// The metrics that record events as they happen. All others are built at the scrape.
 #[derive(Debug)]
-struct IntegrationMetrics {
+pub(crate) struct DeliveryMetrics {
     labels: SeriesLabels,
-    notifications: IntCounterVec,
-    failed: IntCounterVec,
-    requests: IntCounterVec,
-    requests_failed: IntCounterVec,
-    withheld: IntCounterVec,
+    nflog: StateMetrics,
+    silences: StateMetrics,
+    processing: SummaryVec,
 }
 
 /// The metrics that silences and the notification log each have.
 #[derive(Debug)]
 struct StateMetrics {
+    /// The name of the state's file, which is also in its metrics' names.
+    file: &'static str,
+    /// What the help texts call the state.
+    what: &'static str,
     snapshot_size: IntGauge,
     snapshot_duration: SummaryVec,
     gc_duration: SummaryVec,
     maintenance: IntCounter,
     maintenance_errors: IntCounter,
-    queries: IntCounter,
-    query_errors: IntCounter,
     query_duration: Histogram,
-    propagated: IntCounter,
-}
-
-#[derive(Debug)]
-struct SilenceMetrics {
-    state: StateMetrics,
-    by_state: IntGaugeVec,
-    sizes: [IntGauge; 3],
-    scanned: IntCounter,
-    compile_errors: IntCounterVec,
-}
-
-/// Updated on each scrape.
-#[derive(Debug)]
-pub(crate) struct DeliveryMetrics {
-    alerts: IntGaugeVec,
-    groups: IntGauge,
-    stranded: IntGauge,
-    /// It has no series unless tocsin is a fallback.
-    unreached: IntGaugeVec,
-    /// It has no series unless tocsin is a sidecar that confirms delivery.
-    outcomes: IntCounterVec,
-    group_limit_reached: IntCounter,
-    receivers: IntGauge,
-    integrations: IntGauge,
-    inhibition_rules: IntGauge,
-    suppressed: IntCounterVec,
-    by_integration: IntegrationMetrics,
-    escalations: EscalationMetrics,
-    nflog: StateMetrics,
-    silences: SilenceMetrics,
-    alertname_limit: IntGauge,
-    limited: IntCounter,
-    subscriber_writes: IntCounterVec,
-    processing: SummaryVec,
 }
 
 /// The `reason` label of each kind of suppression.
@@ -110,74 +71,14 @@ impl DeliveryMetrics {
         registry: &Registry,
         labels: SeriesLabels,
     ) -> Result<Self, prometheus::Error> {
-        let instruments = Instruments(registry);
-        for (name, help) in ALWAYS_ZERO {
-            instruments.counter(name, help)?;
-        }
-
         Ok(Self {
-            alertname_limit: instruments.gauge(
-                "alertmanager_alerts_per_alert_limit",
-                "The value of --alerts.per-alertname-limit; 0 means unlimited.",
-            )?,
-            limited: instruments.counter(
-                "alertmanager_alerts_limited_total",
-                "New alerts dropped by --alerts.per-alertname-limit.",
-            )?,
-            subscriber_writes: instruments.counters(
-                "alertmanager_alerts_subscriber_channel_writes_total",
-                "Alert updates passed to the dispatcher and to the inhibitor.",
-                &["subscriber"],
-            )?,
-            processing: instruments.summary(
+            labels,
+            nflog: StateMetrics::new(registry, "nflog", "notification log")?,
+            silences: StateMetrics::new(registry, "silences", "silence store")?,
+            processing: Instruments(registry).summary(
                 "alertmanager_dispatcher_alert_processing_duration_seconds",
                 "Time spent storing, routing and grouping accepted alerts.",
             )?,
-            alerts: instruments.gauges(
-                "alertmanager_alerts",
-                "Firing alerts in local delivery: active, suppressed or unprocessed.",
-                &["state"],
-            )?,
-            groups: instruments.gauge(
-                "alertmanager_dispatcher_aggregation_groups",
-                "Aggregation groups that currently exist.",
-            )?,
-            stranded: instruments
-                .gauge("tocsin_fallback_stranded_alerts", "Firing alerts that need the backup.")?,
-            unreached: instruments.gauges(
-                "tocsin_fallback_unreached_alerts",
-                "Alerts that need the backup, and have not reached it either.",
-                &[],
-            )?,
-            outcomes: instruments.counters(
-                "tocsin_page_outcomes_total",
-                "Ended firings by their final outcome.",
-                &["outcome"],
-            )?,
-            group_limit_reached: instruments.counter(
-                "alertmanager_dispatcher_aggregation_group_limit_reached_total",
-                "Aggregation groups not created because of --dispatch.max-aggregation-groups.",
-            )?,
-            receivers: instruments
-                .gauge("alertmanager_receivers", "Receivers that at least one route uses.")?,
-            integrations: instruments.gauge(
-                "alertmanager_integrations",
-                "Integrations of the receivers that at least one route uses.",
-            )?,
-            inhibition_rules: instruments.gauge(
-                "alertmanager_inhibition_rules",
-                "Entries of inhibit_rules in the loaded alertmanager.yml.",
-            )?,
-            suppressed: instruments.counters(
-                "alertmanager_notifications_suppressed_total",
-                "Alerts left out of a notification by a silence, an inhibition rule or a time \
-                 interval.",
-                &["reason"],
-            )?,
-            by_integration: IntegrationMetrics::new(registry, labels)?,
-            escalations: EscalationMetrics::new(registry)?,
-            nflog: StateMetrics::new(registry, "nflog", "notification log")?,
-            silences: SilenceMetrics::new(registry)?,
         })
     }
 
@@ -188,67 +89,44 @@ impl DeliveryMetrics {
 
     /// Times the engine's silence queries.
     pub(crate) fn silence_queries(&self) -> Stopwatch {
-        self.silences.state.stopwatch()
+        self.silences.stopwatch()
     }
 
-    pub(crate) fn set(&self, engine: &EngineStats) {
+    pub(crate) fn scrape(&self, families: &mut Families, engine: &EngineStats) {
         let EngineStats { delivery: stats, counters, .. } = engine;
-        self.alerts.reset();
+        self.processing.advance_to(&[], counters.processed, counters.processing_time.as_secs_f64());
+
+        for (name, help) in ALWAYS_ZERO {
+            families.counter(name, help, 0.0);
+        }
+        alerts(families, engine);
+        dispatcher(families, stats);
+        backup(families, stats);
+        escalations(families, stats);
+        silences(families, stats);
         if stats.running {
-            for state in [AlertState::Active, AlertState::Suppressed, AlertState::Unprocessed] {
-                let count = stats.alerts.get(&state).copied().unwrap_or_default();
-                self.alerts.with_label_values(&[state.as_str()]).set(gauge_value(count));
-            }
+            notifications(families, self.labels, &stats.pipeline.integrations);
         }
 
-        self.alertname_limit.set(gauge_value(engine.per_alertname_limit));
-        set_counter(&self.limited, counters.limited);
-        let inhibitor = stats.pipeline.inhibitor_writes;
-        let dispatcher = stats.pipeline.dispatcher_writes;
-        for (subscriber, count) in [("inhibitor", inhibitor), ("dispatcher", dispatcher)] {
-            set_counter(&self.subscriber_writes.with_label_values(&[subscriber]), count);
-        }
-        let seconds = counters.processing_time.as_secs_f64();
-        self.processing.advance_to(&[], counters.processed, seconds);
-
-        self.groups.set(gauge_value(stats.groups));
-        self.stranded.set(gauge_value(stats.stranded.unwrap_or_default().all));
-        match stats.stranded {
-            Some(counts) => {
-                self.unreached.with_label_values::<&str>(&[]).set(gauge_value(counts.unreached));
-            }
-            None => self.unreached.reset(),
-        }
-        for (outcome, count) in &stats.outcomes {
-            set_counter(&self.outcomes.with_label_values(&[outcome.name()]), *count);
-        }
-
-        set_counter(&self.group_limit_reached, stats.pipeline.group_limit_reached);
-        self.receivers.set(gauge_value(stats.receivers));
-        self.integrations.set(gauge_value(stats.integrations));
-        self.inhibition_rules.set(gauge_value(stats.inhibit_rules));
-        for (suppression, reason) in SUPPRESSIONS {
-            let count = stats.pipeline.suppressed.get(&suppression).copied().unwrap_or_default();
-            set_counter(&self.suppressed.with_label_values(&[reason]), count);
-        }
-
-        if stats.running {
-            self.by_integration.set(&stats.pipeline.integrations);
-        }
-        self.nflog.set(stats.log_queries, stats.log_misses, stats.pipeline.entries_propagated);
-        self.silences.set(stats);
-        self.escalations.set(stats);
+        let pipeline = &stats.pipeline;
+        self.nflog.scrape(
+            families,
+            stats.log_queries,
+            stats.log_misses,
+            pipeline.entries_propagated,
+        );
+        self.silences.scrape(families, stats.silence_queries, 0, pipeline.silences_propagated);
     }
 
     /// Records a write of `silences` or `nflog`. `written` is `None` if it failed.
     pub(crate) fn record_write(&self, file: &str, written: Option<Written>) {
-        let state = if file == "nflog" { &self.nflog } else { &self.silences.state };
+        let state = if file == "nflog" { &self.nflog } else { &self.silences };
         state.maintenance.inc();
         // The engine drops expired entries itself at the same interval, in negligible time.
         state.gc_duration.observe(&[], 0.0);
         match written {
             Some(written) => {
-                state.snapshot_size.set(gauge_value(written.size));
+                state.snapshot_size.set(i64::try_from(written.size).unwrap_or(i64::MAX));
                 state.snapshot_duration.observe(&[], written.duration.as_secs_f64());
             }
             None => state.maintenance_errors.inc(),
@@ -256,137 +134,172 @@ impl DeliveryMetrics {
     }
 }
 
-impl SilenceMetrics {
-    fn new(registry: &Registry) -> Result<Self, prometheus::Error> {
-        let instruments = Instruments(registry);
-        Ok(Self {
-            state: StateMetrics::new(registry, "silences", "silence store")?,
-            by_state: instruments.gauges(
-                "alertmanager_silences",
-                "Stored silences: active, pending or expired.",
-                &["state"],
-            )?,
-            sizes: [
-                instruments.gauge(
-                    "alertmanager_silences_state_size",
-                    "Stored silences, including expired ones.",
-                )?,
-                instruments.gauge(
-                    "alertmanager_silences_matcher_index_size",
-                    "Silences in the matcher index.",
-                )?,
-                instruments.gauge(
-                    "alertmanager_silences_version_index_size",
-                    "Equal to alertmanager_silences_state_size: tocsin has no separate version \
-                     index.",
-                )?,
-            ],
-            scanned: instruments.counter(
-                "alertmanager_silences_query_silences_scanned_total",
-                "Comparisons of a silence with an alert's labels.",
-            )?,
-            compile_errors: instruments.counters(
-                "alertmanager_silences_matcher_compile_errors_total",
-                "Silence matcher sets that failed to compile.",
-                &["stage"],
-            )?,
-        })
+fn alerts(families: &mut Families, engine: &EngineStats) {
+    let stats = &engine.delivery;
+    let help = "Firing alerts in local delivery: active, suppressed or unprocessed.";
+    let mut family = families.gauges("alertmanager_alerts", help, &["state"]);
+    if stats.running {
+        for state in [AlertState::Active, AlertState::Suppressed, AlertState::Unprocessed] {
+            family.add(&[state.as_str()], stats.alerts.get(&state).copied().unwrap_or_default());
+        }
     }
 
-    fn set(&self, stats: &DeliveryStats) {
-        self.state.set(stats.silence_queries, 0, stats.pipeline.silences_propagated);
-        set_counter(&self.scanned, stats.silences_scanned);
-        let silences = stats.silences;
-        let by_state = [
-            ("active", silences.active),
-            ("pending", silences.pending),
-            ("expired", silences.expired),
-        ];
-        for (state, count) in by_state {
-            self.by_state.with_label_values(&[state]).set(gauge_value(count));
-        }
-        let all = silences.active + silences.pending + silences.expired;
-        self.sizes.iter().for_each(|gauge| gauge.set(gauge_value(all)));
-        set_counter(
-            &self.compile_errors.with_label_values(&["index"]),
-            stats.silence_compile_errors,
-        );
-        self.compile_errors.with_label_values(&["load_snapshot"]);
+    let help = "The value of --alerts.per-alertname-limit; 0 means unlimited.";
+    families.gauge("alertmanager_alerts_per_alert_limit", help, engine.per_alertname_limit);
+    let help = "New alerts dropped by --alerts.per-alertname-limit.";
+    families.counter("alertmanager_alerts_limited_total", help, engine.counters.limited);
+
+    let name = "alertmanager_alerts_subscriber_channel_writes_total";
+    let help = "Alert updates passed to the dispatcher and to the inhibitor.";
+    let mut family = families.counters(name, help, &["subscriber"]);
+    family.add(&["inhibitor"], stats.pipeline.inhibitor_writes);
+    family.add(&["dispatcher"], stats.pipeline.dispatcher_writes);
+}
+
+fn dispatcher(families: &mut Families, stats: &DeliveryStats) {
+    let help = "Aggregation groups that currently exist.";
+    families.gauge("alertmanager_dispatcher_aggregation_groups", help, stats.groups);
+    let name = "alertmanager_dispatcher_aggregation_group_limit_reached_total";
+    let help = "Aggregation groups not created because of --dispatch.max-aggregation-groups.";
+    families.counter(name, help, stats.pipeline.group_limit_reached);
+
+    let help = "Receivers that at least one route uses.";
+    families.gauge("alertmanager_receivers", help, stats.receivers);
+    let help = "Integrations of the receivers that at least one route uses.";
+    families.gauge("alertmanager_integrations", help, stats.integrations);
+    let help = "Entries of inhibit_rules in the loaded alertmanager.yml.";
+    families.gauge("alertmanager_inhibition_rules", help, stats.inhibit_rules);
+
+    let name = "alertmanager_notifications_suppressed_total";
+    let help =
+        "Alerts left out of a notification by a silence, an inhibition rule or a time interval.";
+    let mut family = families.counters(name, help, &["reason"]);
+    for (suppression, reason) in SUPPRESSIONS {
+        let count = stats.pipeline.suppressed.get(&suppression).copied().unwrap_or_default();
+        family.add(&[reason], count);
     }
 }
 
-impl IntegrationMetrics {
-    fn new(registry: &Registry, labels: SeriesLabels) -> Result<Self, prometheus::Error> {
-        let counters = |name, help, more: &[_]| {
-            Instruments(registry).counters(name, help, &labels.names(more))
-        };
-        Ok(Self {
-            labels,
-            notifications: counters(
-                "alertmanager_notifications_total",
-                "Notifications started. One notification can take several requests.",
-                &[],
-            )?,
-            failed: counters(
-                "alertmanager_notifications_failed_total",
-                "Notifications that were not delivered after all retries, by reason.",
-                &["reason"],
-            )?,
-            requests: counters(
-                "alertmanager_notification_requests_total",
-                "Requests sent to integrations, including retries.",
-                &[],
-            )?,
-            requests_failed: counters(
-                "alertmanager_notification_requests_failed_total",
-                "Requests to integrations that failed, including those that were retried.",
-                &[],
-            )?,
-            withheld: counters(
-                "tocsin_notifications_withheld_total",
-                "Notifications recorded but not sent because of --delivery.local=shadow.",
-                &[],
-            )?,
-        })
+fn backup(families: &mut Families, stats: &DeliveryStats) {
+    let help = "Firing alerts that need the backup.";
+    families.gauge("tocsin_fallback_stranded_alerts", help, stats.stranded.unwrap_or_default().all);
+    if let Some(counts) = stats.stranded {
+        let help = "Alerts that need the backup, and have not reached it either.";
+        families.gauge("tocsin_fallback_unreached_alerts", help, counts.unreached);
     }
 
-    fn set(&self, counts: &BTreeMap<IntegrationId, IntegrationCounts>) {
-        let mut sums: BTreeMap<Vec<&str>, IntegrationCounts> = BTreeMap::new();
-        if self.labels == SeriesLabels::Integration {
-            sums.extend(KINDS.iter().map(|kind| (vec![kind.name], IntegrationCounts::default())));
-        }
+    let help = "Ended firings by their final outcome.";
+    let mut family = families.counters("tocsin_page_outcomes_total", help, &["outcome"]);
+    for (outcome, count) in &stats.outcomes {
+        family.add(&[outcome.name()], *count);
+    }
+}
 
-        for (id, counts) in counts {
-            let sum = sums.entry(self.labels.values(id)).or_default();
-            sum.notifications += counts.notifications;
-            sum.requests += counts.requests;
-            sum.requests_failed += counts.requests_failed;
-            sum.withheld += counts.withheld;
-            for (reason, count) in &counts.failed {
-                *sum.failed.entry(*reason).or_default() += count;
+fn escalations(families: &mut Families, stats: &DeliveryStats) {
+    let help = "Alerts that an escalation rule has delivered to its receiver.";
+    let mut family = families.counters("tocsin_escalations_total", help, &["from", "to", "when"]);
+    for ((from, to, when), count) in &stats.pipeline.escalations {
+        family.add(&[&**from, &**to, when.as_str()], *count);
+    }
+
+    let help = "Escalation rules that name a receiver that does not exist.";
+    families.gauge("tocsin_escalation_rules_broken", help, stats.broken_escalation_rules);
+}
+
+fn silences(families: &mut Families, stats: &DeliveryStats) {
+    let counts = stats.silences;
+    let help = "Stored silences: active, pending or expired.";
+    let mut family = families.gauges("alertmanager_silences", help, &["state"]);
+    family.add(&["active"], counts.active);
+    family.add(&["pending"], counts.pending);
+    family.add(&["expired"], counts.expired);
+
+    let all = counts.active + counts.pending + counts.expired;
+    let help = "Stored silences, including expired ones.";
+    families.gauge("alertmanager_silences_state_size", help, all);
+    let help = "Silences in the matcher index.";
+    families.gauge("alertmanager_silences_matcher_index_size", help, all);
+    let help = "Equal to alertmanager_silences_state_size: tocsin has no separate version index.";
+    families.gauge("alertmanager_silences_version_index_size", help, all);
+
+    let name = "alertmanager_silences_query_silences_scanned_total";
+    let help = "Comparisons of a silence with an alert's labels.";
+    families.counter(name, help, stats.silences_scanned);
+    let name = "alertmanager_silences_matcher_compile_errors_total";
+    let errors = [("index", stats.silence_compile_errors), ("load_snapshot", 0)];
+    families.by_label(name, "Silence matcher sets that failed to compile.", "stage", &errors);
+}
+
+/// The counters with an `integration` label.
+fn notifications(
+    families: &mut Families,
+    labels: SeriesLabels,
+    counts: &BTreeMap<IntegrationId, IntegrationCounts>,
+) {
+    let sums = sum_by_series(labels, counts);
+    let names = labels.names(&[]);
+    let mut counter = |name: &str, help: &str, total: fn(&IntegrationCounts) -> Option<u64>| {
+        let mut family = families.counters(name, help, &names);
+        for (values, sum) in &sums {
+            if let Some(total) = total(sum) {
+                family.add(values, total);
             }
         }
+    };
 
-        for (mut labels, sum) in sums {
-            set_counter(&self.notifications.with_label_values(&labels), sum.notifications);
-            set_counter(&self.requests.with_label_values(&labels), sum.requests);
-            set_counter(&self.requests_failed.with_label_values(&labels), sum.requests_failed);
-            if sum.withheld > 0 {
-                set_counter(&self.withheld.with_label_values(&labels), sum.withheld);
-            }
-            for reason in FailureReason::ALL {
-                labels.push(reason.as_str());
-                let count = sum.failed.get(&reason).copied().unwrap_or_default();
-                set_counter(&self.failed.with_label_values(&labels), count);
-                labels.pop();
-            }
+    let help = "Notifications started. One notification can take several requests.";
+    counter("alertmanager_notifications_total", help, |sum| Some(sum.notifications));
+    let help = "Requests sent to integrations, including retries.";
+    counter("alertmanager_notification_requests_total", help, |sum| Some(sum.requests));
+    let help = "Requests to integrations that failed, including those that were retried.";
+    counter("alertmanager_notification_requests_failed_total", help, |sum| {
+        Some(sum.requests_failed)
+    });
+    let help = "Notifications recorded but not sent because of --delivery.local=shadow.";
+    counter("tocsin_notifications_withheld_total", help, |sum| {
+        (sum.withheld > 0).then_some(sum.withheld)
+    });
+
+    let names = labels.names(&["reason"]);
+    let help = "Notifications that were not delivered after all retries, by reason.";
+    let mut family = families.counters("alertmanager_notifications_failed_total", help, &names);
+    for (values, sum) in &sums {
+        for reason in FailureReason::ALL {
+            let values = [values.as_slice(), &[reason.as_str()]].concat();
+            family.add(&values, sum.failed.get(&reason).copied().unwrap_or_default());
         }
     }
+}
+
+fn sum_by_series(
+    labels: SeriesLabels,
+    counts: &BTreeMap<IntegrationId, IntegrationCounts>,
+) -> BTreeMap<Vec<&str>, IntegrationCounts> {
+    let mut sums: BTreeMap<Vec<&str>, IntegrationCounts> = BTreeMap::new();
+    if labels == SeriesLabels::Integration {
+        sums.extend(KINDS.iter().map(|kind| (vec![kind.name], IntegrationCounts::default())));
+    }
+
+    for (id, counts) in counts {
+        let sum = sums.entry(labels.values(id)).or_default();
+        sum.notifications += counts.notifications;
+        sum.requests += counts.requests;
+        sum.requests_failed += counts.requests_failed;
+        sum.withheld += counts.withheld;
+        for (reason, count) in &counts.failed {
+            *sum.failed.entry(*reason).or_default() += count;
+        }
+    }
+    sums
 }
 
 impl StateMetrics {
-    fn new(registry: &Registry, state: &str, what: &str) -> Result<Self, prometheus::Error> {
-        let name = |rest: &str| format!("alertmanager_{state}_{rest}");
+    fn new(
+        registry: &Registry,
+        file: &'static str,
+        what: &'static str,
+    ) -> Result<Self, prometheus::Error> {
+        let name = |rest: &str| format!("alertmanager_{file}_{rest}");
         let counter = |rest: &str, help: String| Instruments(registry).counter(&name(rest), &help);
         let summary = |rest: &str, help: String| Instruments(registry).summary(&name(rest), &help);
         let duration = HistogramOpts::new(
@@ -395,13 +308,15 @@ impl StateMetrics {
         );
 
         Ok(Self {
+            file,
+            what,
             snapshot_size: Instruments(registry).gauge(
                 &name("snapshot_size_bytes"),
-                &format!("Bytes in the `{state}` file when it was last written."),
+                &format!("Bytes in the `{file}` file when it was last written."),
             )?,
             snapshot_duration: summary(
                 "snapshot_duration_seconds",
-                format!("Time spent writing the `{state}` file."),
+                format!("Time spent writing the `{file}` file."),
             )?,
             gc_duration: summary(
                 "gc_duration_seconds",
@@ -412,24 +327,13 @@ impl StateMetrics {
             )?,
             maintenance: counter(
                 "maintenance_total",
-                format!("Attempts to write the `{state}` file."),
+                format!("Attempts to write the `{file}` file."),
             )?,
             maintenance_errors: counter(
                 "maintenance_errors_total",
-                format!("Failed attempts to write the `{state}` file."),
-            )?,
-            queries: counter("queries_total", format!("Lookups in the {what}."))?,
-            query_errors: counter(
-                "query_errors_total",
-                format!("Lookups in the {what} that returned an error, such as a missing entry."),
+                format!("Failed attempts to write the `{file}` file."),
             )?,
             query_duration: register(registry, Histogram::with_opts(duration)?)?,
-            propagated: counter(
-                "gossip_messages_propagated_total",
-                format!(
-                    "Updates to the {what} that came from a peer and were passed on to the others."
-                ),
-            )?,
         })
     }
 
@@ -438,13 +342,17 @@ impl StateMetrics {
         Stopwatch::new(move |query| histogram.observe_closure_duration(query))
     }
 
-    fn set(&self, queries: u64, errors: u64, propagated: u64) {
-        set_counter(&self.queries, queries);
-        set_counter(&self.query_errors, errors);
-        set_counter(&self.propagated, propagated);
-    }
-}
+    fn scrape(&self, families: &mut Families, queries: u64, errors: u64, propagated: u64) {
+        let Self { file, what, .. } = self;
+        let name = |rest: &str| format!("alertmanager_{file}_{rest}");
 
-fn gauge_value(count: usize) -> i64 {
-    i64::try_from(count).unwrap_or(i64::MAX)
+        families.counter(&name("queries_total"), &format!("Lookups in the {what}."), queries);
+        let help =
+            format!("Lookups in the {what} that returned an error, such as a missing entry.");
+        families.counter(&name("query_errors_total"), &help, errors);
+        let help = format!(
+            "Updates to the {what} that came from a peer and were passed on to the others."
+        );
+        families.counter(&name("gossip_messages_propagated_total"), &help, propagated);
+    }
 }

@@ -3,7 +3,6 @@
 pub(super) mod debug_log;
 pub(super) mod delivery_metrics;
 pub(super) mod discovery_log;
-mod escalation_metrics;
 mod last_delivered;
 pub(super) mod late_resends;
 pub(super) mod log;
