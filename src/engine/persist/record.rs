@@ -18,6 +18,7 @@
 //! - 12 joined: length-prefixed records that must be written atomically.
 //! - 13 compressed: a large alerts record, compressed with LZ4.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::alerts_record::{AlertEntry, read_entries};
@@ -25,7 +26,7 @@ use super::codec::{
     DecodeError, Reader, VERSION, Writer, read_destination, read_id, write_destination, write_id,
 };
 use super::delivery_record::DeliveryRecord;
-use super::legacy::{v2, v3, v4, v5, v6, v7, v8, v9, v10};
+use super::legacy::{v2, v5};
 use super::record_kind::{
     ALERTS, ATTEMPTED, COMPRESSED, DELIVERY, DESTINATIONS, JOINED, OUTCOMES, REJECTED, RESTARTED,
     UNREACHABLE, begin_record,
@@ -35,18 +36,7 @@ use crate::lz4::decompress_block;
 use crate::model::{AlertId, Change, ChangeOutcome, Destination, Timestamp};
 
 /// The versions that share this layout. Version 1 has a reader of its own.
-pub(super) const READABLE: [u8; 10] = [
-    v2::VERSION,
-    v3::VERSION,
-    v4::VERSION,
-    v5::VERSION,
-    v6::VERSION,
-    v7::VERSION,
-    v8::VERSION,
-    v9::VERSION,
-    v10::VERSION,
-    VERSION,
-];
+pub(super) const READABLE: RangeInclusive<u8> = v2::VERSION..=VERSION;
 
 /// A decoded record.
 #[derive(Debug, Clone, PartialEq)]
@@ -151,7 +141,8 @@ pub(crate) fn parts(record: &[u8]) -> Result<Vec<&[u8]>, DecodeError> {
 
 /// The bytes after the version and the kind, if the record is of this kind.
 fn content_of(record: &[u8], kind: u8) -> Option<&[u8]> {
-    READABLE.into_iter().find_map(|version| record.strip_prefix(&[version, kind]))
+    let (version, rest) = record.split_first()?;
+    if READABLE.contains(version) { rest.strip_prefix(&[kind]) } else { None }
 }
 
 /// Returns the record's time and content.
