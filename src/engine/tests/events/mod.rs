@@ -2,8 +2,8 @@
 
 mod backup;
 mod checker;
-mod kept;
 mod observed;
+mod outlasting_outages;
 mod resolves;
 mod run;
 mod scenarios;
