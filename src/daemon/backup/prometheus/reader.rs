@@ -58,6 +58,16 @@ pub(super) struct Reader {
     unlisted_since: Option<Instant>,
 }
 
+/// The circumstances of one poll, which decide what it reads.
+#[derive(Debug, Clone, Copy)]
+struct Poll {
+    now: Instant,
+    /// Prometheus was not ready at the previous poll.
+    has_returned: bool,
+    /// A user waits for the result.
+    is_asked: bool,
+}
+
 /// What Prometheus's metrics say about its configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Reload {
@@ -116,49 +126,67 @@ impl Reader {
             return false;
         }
 
-        let now = Instant::now();
-        if has_returned {
-            self.read_settings_at = now;
-        }
-
+        let poll = Poll { now: Instant::now(), has_returned, is_asked };
         // The settings are read after the list, so they are at least as new as a new target.
         let has_new_target = self.read_list().await;
-        let mut reload = Reload::None;
-        if has_returned || is_asked || now >= self.read_metrics_at {
-            reload = self.read_metrics().await;
-        }
-        if now >= self.overflow_ends_at {
-            self.observed.overflowed_capacity = None;
-        }
-
-        let has_failed = self.observed.settings_error.is_some();
-        let may_be_stale = has_failed || reload == Reload::Unknown;
-        if reload == Reload::Happened
-            || has_new_target
-            || (has_failed && is_asked)
-            || (may_be_stale && now >= self.read_settings_at)
-        {
-            self.read_settings().await;
-        }
+        let reload = self.poll_metrics(poll).await;
+        self.poll_settings(poll, reload, has_new_target).await;
 
         if matches!(self.observed.list, List::Empty | List::Read) {
             self.identify_targets(own_id, statuses, is_asked).await;
-            if !self.observed.state.targets.has_alertmanager_among(&self.listed) {
-                let since = *self.unlisted_since.insert(unlisted_since.unwrap_or(now));
-                let is_new = now - since < MAX_EMPTY_AT_STARTUP;
-                self.observed.listed = if is_new { Listed::NoneYet } else { Listed::None };
-            }
+            self.note_missing_alertmanagers(unlisted_since, poll.now);
             self.update_targets();
         }
 
-        let are_rules_new = has_returned || reload == Reload::Happened;
-        if !are_rules_new && !is_asked && now < self.read_rules_at {
+        self.poll_rules(poll, reload).await
+    }
+
+    async fn poll_metrics(&mut self, poll: Poll) -> Reload {
+        let is_due = poll.has_returned || poll.is_asked || poll.now >= self.read_metrics_at;
+        let reload = if is_due { self.read_metrics().await } else { Reload::None };
+        if poll.now >= self.overflow_ends_at {
+            self.observed.overflowed_capacity = None;
+        }
+        reload
+    }
+
+    /// Printing its configuration costs Prometheus much memory, so this needs a reason.
+    async fn poll_settings(&mut self, poll: Poll, reload: Reload, has_new_target: bool) {
+        if poll.has_returned {
+            self.read_settings_at = poll.now;
+        }
+
+        let have_changed = reload == Reload::Happened || has_new_target;
+        let has_failed = self.observed.settings_error.is_some();
+        let may_be_stale = has_failed || reload == Reload::Unknown;
+        let is_due = may_be_stale && poll.now >= self.read_settings_at;
+        if have_changed || is_due || (has_failed && poll.is_asked) {
+            self.read_settings().await;
+        }
+    }
+
+    /// Returns true if the rules were read.
+    async fn poll_rules(&mut self, poll: Poll, reload: Reload) -> bool {
+        let are_new = poll.has_returned || reload == Reload::Happened;
+        if !are_new && !poll.is_asked && poll.now < self.read_rules_at {
             return false;
         }
+
         self.read_server().await;
-        self.read_rules(are_rules_new).await;
+        self.read_rules(are_new).await;
         self.expect_pushes();
         true
+    }
+
+    /// `since` is when the list was first seen without an Alertmanager, if the last poll saw that.
+    fn note_missing_alertmanagers(&mut self, since: Option<Instant>, now: Instant) {
+        if self.observed.state.targets.has_alertmanager_among(&self.listed) {
+            return;
+        }
+
+        let since = *self.unlisted_since.insert(since.unwrap_or(now));
+        let is_new = now - since < MAX_EMPTY_AT_STARTUP;
+        self.observed.listed = if is_new { Listed::NoneYet } else { Listed::None };
     }
 
     fn after(&self, timer: Duration) -> Instant {
