@@ -108,53 +108,17 @@ impl Api {
         let origin = request.headers().get(ORIGIN).cloned();
         let forwarding_path = tocsin_path(request.headers());
         let accepts_gzip = accepts_gzip(&request);
-        let rejection = found.ok().and_then(|_route| self.config.origins.check(&request));
 
         let mut response = match found {
-            Ok(_) if let Some(err) = &rejection => {
-                let client = request.extensions().get().copied();
-                refusals::log("Rejected a browser's request", client, err);
-                response::json_string(StatusCode::FORBIDDEN, err)
-            }
-            Ok(route) => self.run_handler(route, request).await,
-            Err(NoRoute::Method(allowed)) if in_api_v2 => {
-                response::method_not_allowed(&method, allowed)
-            }
-            Err(NoRoute::Method(allowed)) => {
-                let response =
-                    response::text(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed\n");
-                response::with_header(response, ALLOW, allowed)
-            }
-            Err(NoRoute::NotFound)
-                if let Some((status, location)) =
-                    redirect(&self.config.route_prefix, &method, request.uri()) =>
-            {
-                response::redirect(status, location)
-            }
-            Err(NoRoute::NotFound)
-                if is_push(&method, &path) && self.config.origins.check(&request).is_none() =>
-            {
-                self.reject_wrong_path(&path, request).await
-            }
-            Err(NoRoute::NotFound) if in_api_v2 => response::framework_error(
-                StatusCode::NOT_FOUND,
-                404,
-                &format!("path {path} was not found"),
-            ),
-            Err(NoRoute::NotFound) => response::text(StatusCode::NOT_FOUND, "404 page not found\n"),
+            Ok(route) => self.respond(route, request).await,
+            Err(no_route) => self.respond_unrouted(no_route, &path, in_api_v2, request).await,
         };
 
         if has_cors {
             response = self.config.origins.allow(response::no_store(response), origin.as_ref());
         }
         if in_api_v2 {
-            response.headers_mut().insert(HeaderName::from_static(TOCSIN_ID), self.id.clone());
-            let sender = forwarding_path.rsplit(',').next().filter(|id| !id.is_empty());
-            if let Some(path) = sender.and_then(|sender| self.config.daemon.notifying_path(sender))
-                && let Ok(path) = HeaderValue::try_from(path)
-            {
-                response.headers_mut().insert(HeaderName::from_static(TOCSIN_PATH), path);
-            }
+            self.identify(response.headers_mut(), &forwarding_path);
         }
 
         let size = if in_api_v2 { None } else { response.body().size_hint().exact() };
@@ -166,6 +130,60 @@ impl Api {
             size,
         );
         if accepts_gzip { compress::gzip(response) } else { response }
+    }
+
+    async fn respond(&self, route: Route, request: Request<impl IncomingBody>) -> Response {
+        if let Some(err) = self.config.origins.check(&request) {
+            let client = request.extensions().get().copied();
+            refusals::log("Rejected a browser's request", client, &err);
+            return response::json_string(StatusCode::FORBIDDEN, &err);
+        }
+        self.run_handler(route, request).await
+    }
+
+    /// Responds to a request that matches no route. API v2 has its own format for errors.
+    async fn respond_unrouted(
+        &self,
+        no_route: NoRoute,
+        path: &str,
+        in_api_v2: bool,
+        request: Request<impl IncomingBody>,
+    ) -> Response {
+        let method = request.method();
+        if let NoRoute::Method(allowed) = no_route {
+            if in_api_v2 {
+                return response::method_not_allowed(method, allowed);
+            }
+            let response = response::text(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed\n");
+            return response::with_header(response, ALLOW, allowed);
+        }
+
+        if let Some((status, location)) = redirect(&self.config.route_prefix, method, request.uri())
+        {
+            return response::redirect(status, location);
+        }
+        if is_push(method, path) && self.config.origins.check(&request).is_none() {
+            return self.reject_wrong_path(path, request).await;
+        }
+
+        if in_api_v2 {
+            let message = format!("path {path} was not found");
+            return response::framework_error(StatusCode::NOT_FOUND, 404, &message);
+        }
+        response::text(StatusCode::NOT_FOUND, "404 page not found\n")
+    }
+
+    /// Adds the headers by which a forwarding tocsin recognizes this one. `forwarding_path` is the
+    /// request's `Tocsin-Path`, whose last ID is the sender's.
+    fn identify(&self, headers: &mut HeaderMap, forwarding_path: &str) {
+        headers.insert(HeaderName::from_static(TOCSIN_ID), self.id.clone());
+
+        let sender = forwarding_path.rsplit(',').next().filter(|id| !id.is_empty());
+        if let Some(path) = sender.and_then(|sender| self.config.daemon.notifying_path(sender))
+            && let Ok(path) = HeaderValue::try_from(path)
+        {
+            headers.insert(HeaderName::from_static(TOCSIN_PATH), path);
+        }
     }
 
     /// Runs the handler, subject to the GET concurrency limit and the request timeout.

@@ -35,6 +35,15 @@ pub struct Intake {
     rejections: RejectionLog,
 }
 
+/// What every step needs to know about the push that it handles.
+#[derive(Clone, Copy)]
+struct Push<'a> {
+    api: PushApi,
+    daemon: &'a Handle,
+    metrics: &'a ApiMetrics,
+    client: &'a str,
+}
+
 impl Intake {
     /// Creates an intake that follows the daemon's rules across reloads.
     #[must_use]
@@ -59,6 +68,7 @@ impl Intake {
         &self.id
     }
 
+    /// Reads the body, rejects a forwarding loop, decodes the alerts and stores them.
     pub(crate) async fn post(
         &self,
         api: PushApi,
@@ -68,24 +78,16 @@ impl Intake {
         request: Request<impl IncomingBody>,
     ) -> Response {
         let client = sender(&request);
-        let reject = |status, reason: &str, body: &[u8]| {
-            self.rejections.record(
-                daemon,
-                metrics,
-                &client,
-                Rejection::of_request(status, reason, body),
-            );
-        };
-
-        let not_acceptable = response::check_accept(request.headers());
+        let push = Push { api, daemon, metrics, client: &client };
         let path = tocsin_path(request.headers());
-        let push = PushOrigin::from_sender(&client);
-        let looped = leads_through(&path, &self.id);
+        let not_acceptable = response::check_accept(request.headers());
+
         let body = match limits.read(request).await {
             Ok(body) => body,
             Err(error) => {
-                reject(error.status(), &error.to_string(), &[]);
-                return api.error(error.status(), &error.to_string());
+                let reason = error.to_string();
+                self.record(push, Rejection::of_request(error.status(), &reason, &[]));
+                return api.error(error.status(), &reason);
             }
         };
 
@@ -96,20 +98,16 @@ impl Intake {
         {
             return rejection;
         }
-        if looped {
+        if leads_through(&path, &self.id) {
             return reject_loop(api, metrics, &path);
         }
 
-        let now = clock::now();
-        let rules = Arc::clone(&self.rules.borrow());
-        let timeout = daemon.resolve_timeout();
-        let decode =
-            || accept(api, body.as_ref(), push, (&rules, timeout), now, metrics, &self.drops);
-        let mut batch = match run_sized(body.as_ref().len(), decode) {
+        let batch = match self.decode(push, body.as_ref()) {
             Ok(batch) => batch,
             Err(error) => {
                 let response = api.undecodable(&error);
-                reject(response.status(), &error.message, body.as_ref());
+                let status = response.status();
+                self.record(push, Rejection::of_request(status, &error.message, body.as_ref()));
                 return response;
             }
         };
@@ -117,20 +115,30 @@ impl Intake {
         // Dropping the body releases its share of the memory budget before the wait for the
         // journal.
         drop(body);
+        self.store(push, batch, path).await
+    }
+
+    /// Also records the alerts that relabeling drops.
+    fn decode(&self, push: Push<'_>, body: &[u8]) -> Result<Batch, RequestError> {
+        let Push { api, daemon, metrics, client } = push;
+        let now = clock::now();
+        let rules = Arc::clone(&self.rules.borrow());
+        let origin = PushOrigin::from_sender(client);
+        let timeout = daemon.resolve_timeout();
+
+        let decode = || accept(api, body, origin, (&rules, timeout), now, metrics, &self.drops);
+        let mut batch = run_sized(body.len(), decode)?;
         daemon.record_dropped(std::mem::take(&mut batch.dropped), &rules, now);
-        self.store(api, daemon, metrics, &client, batch, path).await
+        Ok(batch)
+    }
+
+    fn record(&self, push: Push<'_>, rejection: Rejection) {
+        self.rejections.record(push.daemon, push.metrics, push.client, rejection);
     }
 
     /// Stores the valid alerts, and reports the others.
-    async fn store(
-        &self,
-        api: PushApi,
-        daemon: &Handle,
-        metrics: &ApiMetrics,
-        client: &str,
-        batch: Batch,
-        path: Arc<str>,
-    ) -> Response {
+    async fn store(&self, push: Push<'_>, batch: Batch, path: Arc<str>) -> Response {
+        let Push { api, daemon, .. } = push;
         let pushed = if batch.alerts.is_empty() {
             PushOutcome::Accepted
         } else {
@@ -138,8 +146,7 @@ impl Intake {
         };
         if matches!(pushed, PushOutcome::Full(_)) {
             let status = StatusCode::SERVICE_UNAVAILABLE;
-            let rejection = Rejection::of_request(status, "the alert store is full", &[]);
-            self.rejections.record(daemon, metrics, client, rejection);
+            self.record(push, Rejection::of_request(status, "the alert store is full", &[]));
         }
 
         let errors: Vec<String> = batch.invalid.iter().map(|(_, error)| error.clone()).collect();
@@ -150,8 +157,7 @@ impl Intake {
             }
             _ => (StatusCode::BAD_REQUEST, api.response(pushed, &errors)),
         };
-        let rejection = Rejection::of_alerts(status, batch.invalid);
-        self.rejections.record(daemon, metrics, client, rejection);
+        self.record(push, Rejection::of_alerts(status, batch.invalid));
         response
     }
 

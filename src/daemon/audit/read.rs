@@ -84,11 +84,7 @@ impl AuditedSetup {
         let client = client.at(client.root().await);
         let failed = |error: ReadError| prometheus_error(options, &client, &error);
 
-        let settings = match client.settings().await {
-            Ok(settings) => Some(Arc::new(settings)),
-            Err(error) if error.kind == ReadErrorKind::NotFound => None,
-            Err(error) => return Err(failed(error)),
-        };
+        let settings = read_settings(&client).await.map_err(failed)?;
         let other =
             Client::new(url, options.http_config.as_deref()).context("--http.config.file")?;
 
@@ -97,18 +93,7 @@ impl AuditedSetup {
         let relabeling = settings.clone().unwrap_or_default();
         let rules = client.rules(Arc::clone(&relabeling), Arc::default()).await.map_err(failed)?;
 
-        let urls = match &listed {
-            _ if !options.alertmanager_urls.is_empty() => {
-                options.alertmanager_urls.iter().map(|url| base(url.as_str())).collect()
-            }
-            Ok(listed) => listed.clone(),
-            Err(error) if error.kind == ReadErrorKind::NotFound => {
-                let url = client.base;
-                return Err(anyhow!("cannot read the Alertmanagers of {url}\n{PASS_A_URL}"));
-            }
-            Err(error) => return Err(failed(error.clone())),
-        };
-
+        let urls = urls_to_read(options, &client, &listed)?;
         let targets = listed.clone().unwrap_or_default();
         // The credentials are only for the Alertmanagers that the audit reads.
         let asker = if urls == targets { other.clone() } else { Client::new(url, None)? };
@@ -170,6 +155,35 @@ impl AuditedSetup {
             }
         }
         Ok(())
+    }
+}
+
+/// `None` for a rule engine that does not serve its configuration.
+async fn read_settings(prometheus: &Client) -> Result<Option<Arc<Settings>>, ReadError> {
+    match prometheus.settings().await {
+        Ok(settings) => Ok(Some(Arc::new(settings))),
+        Err(error) if error.kind == ReadErrorKind::NotFound => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// The Alertmanagers that `--alertmanager.url` names, or else those that Prometheus lists.
+fn urls_to_read(
+    options: &AuditOptions,
+    prometheus: &Client,
+    listed: &Result<BTreeSet<String>, ReadError>,
+) -> anyhow::Result<BTreeSet<String>> {
+    if !options.alertmanager_urls.is_empty() {
+        return Ok(options.alertmanager_urls.iter().map(|url| base(url.as_str())).collect());
+    }
+
+    match listed {
+        Ok(listed) => Ok(listed.clone()),
+        Err(error) if error.kind == ReadErrorKind::NotFound => {
+            let url = &prometheus.base;
+            Err(anyhow!("cannot read the Alertmanagers of {url}\n{PASS_A_URL}"))
+        }
+        Err(error) => Err(prometheus_error(options, prometheus, error)),
     }
 }
 
