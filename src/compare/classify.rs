@@ -57,26 +57,47 @@ impl<'a> Case<'a> {
     }
 
     pub(super) fn classify(&self, target: Target<'_>) -> Class {
-        let firing = self.records.iter().filter(|(_, is_firing)| *is_firing);
-        let own = firing.map(|(record, _)| record).filter(|record| target_of(record) == target);
-        let by_alertmanager: Vec<_> =
-            own.clone().filter_map(|one| self.confirmed_at(one)).collect();
+        let mut by_alertmanager = Vec::new();
+        let mut by_shadow = Vec::new();
         // An entry from an earlier firing may stand in for a notification, but none was sent.
-        let is_earlier = |one: &ShadowRecord| matches!(one.state, Some(State::Confirmed { at }) if at < self.period.start);
-        let sent = own.clone().filter(|one| !is_earlier(one));
-        let sent: Vec<_> = sent.filter_map(|one| self.confirmed_at(one)).collect();
-        let by_shadow: Vec<_> = own.filter(|one| is_withheld(one)).map(|one| one.at).collect();
+        let mut sent = Vec::new();
+        for (record, is_firing) in self.records {
+            if !is_firing || target_of(record) != target {
+                continue;
+            }
+            if let Some(at) = self.confirmed_at(record) {
+                by_alertmanager.push(at);
+                if !self.is_from_earlier_firing(record) {
+                    sent.push(at);
+                }
+            }
+            if is_withheld(record) {
+                by_shadow.push(record.at);
+            }
+        }
+
+        if !by_alertmanager.is_empty() && (!by_shadow.is_empty() || self.continues_previous(target))
+        {
+            return Class::Both;
+        }
+        if self.predates_shadow {
+            return Class::AlreadyFiring;
+        }
+
         let (class, at) = match (by_alertmanager.first(), by_shadow.first()) {
-            (Some(_), Some(_)) => return Class::Both,
-            (Some(_), None) if self.continues_previous(target) => return Class::Both,
-            _ if self.predates_shadow => return Class::AlreadyFiring,
-            (Some(at), None) => (self.without_shadow(target, &sent), *at),
+            (Some(at), _) => (self.without_shadow(target, &sent), *at),
             (None, Some(at)) => (self.without_alertmanager(target, &by_shadow), *at),
             (None, None) => return Class::Unknown,
         };
+
+        // The other side's notification may be in a gap of the history.
         let has_gap =
             self.gaps.iter().any(|gap| gap.touches(self.period.start, at + self.deadline));
         if has_gap && class != Class::Timing { Class::Unknown } else { class }
+    }
+
+    fn is_from_earlier_firing(&self, record: &ShadowRecord) -> bool {
+        matches!(record.state, Some(State::Confirmed { at }) if at < self.period.start)
     }
 
     /// The Alertmanagers' last state of the integration, or else of its receiver or the alert.
@@ -111,54 +132,71 @@ impl<'a> Case<'a> {
             && self.shadow_mutes(target).next().is_none()
     }
 
-    /// Only the Alertmanagers notified, at these times.
+    /// Only the Alertmanagers notified, at these times. That is a difference only if the alert was
+    /// unmuted for long enough that the shadow must have flushed it.
     fn without_shadow(&self, target: Target<'_>, times: &[Timestamp]) -> Class {
-        let deadlines = self.states().filter_map(|record| match record.state {
-            Some(State::Waiting { accepted_at, deadline }) if target_of(record) == target => {
-                Some(deadline.since(accepted_at))
-            }
-            _ => None,
-        });
-        let deadline = deadlines.fold(self.deadline, Duration::min);
+        let deadline = self.shortest_deadline(target);
         // The Alertmanagers are not asked about a confirmed alert, so the shadow's mutes count for
         // them too, unless they notified in spite of one.
         let mutes: Vec<_> = self.shadow_mutes(target).flat_map(|mute| self.periods(mute)).collect();
-        let was_unmuted = |at: &Timestamp| {
-            let spans = |mute: &Range<_>| mute.start + MUTE_TOLERANCE <= *at && *at < mute.end;
-            (mutes.is_empty() || mutes.iter().any(spans))
-                && self.period.end.since(self.unmuted_since(*at, is_muted_upstream)) >= deadline
-        };
-        if times.iter().any(was_unmuted) { Class::OnlyAlertmanager } else { Class::Timing }
+
+        for &at in times {
+            let ignored_a_mute =
+                mutes.iter().any(|mute| mute.start + MUTE_TOLERANCE <= at && at < mute.end);
+            let unmuted_for = self.period.end.since(self.unmuted_since(at, is_muted_upstream));
+            if (mutes.is_empty() || ignored_a_mute) && unmuted_for >= deadline {
+                return Class::OnlyAlertmanager;
+            }
+        }
+        Class::Timing
+    }
+
+    /// The shortest deadline under the shadow's timers and the Alertmanagers'.
+    fn shortest_deadline(&self, target: Target<'_>) -> Duration {
+        let mut shortest = self.deadline;
+        for record in self.states().filter(|record| target_of(record) == target) {
+            if let Some(State::Waiting { accepted_at, deadline }) = record.state {
+                shortest = shortest.min(deadline.since(accepted_at));
+            }
+        }
+        shortest
     }
 
     /// Only the shadow would have notified, at these times.
     fn without_alertmanager(&self, target: Target<'_>, times: &[Timestamp]) -> Class {
-        let was_unmuted = |at: &Timestamp| {
-            let later = self.shadow_mutes(target).filter(|mute| mute.at > *at);
-            let starts = later.flat_map(|mute| {
-                let periods = self.periods(mute).into_iter().filter(|period| period.end > *at);
-                periods.map(|period| period.start.max(*at)).chain([mute.at])
-            });
-            let end = starts.fold(self.period.end, Timestamp::min);
-            end.since(self.unmuted_since(*at, is_muted_by_shadow)) >= self.deadline
-        };
-        let is_routed_elsewhere = || {
-            let last = self.states().last();
-            last.is_some_and(|last| !matches!(last.state, Some(State::Unknown(_))))
-        };
-
-        match self.last_state(target).and_then(|record| record.state.as_ref()) {
-            Some(State::Unknown(_)) if self.has_state(target) || !is_routed_elsewhere() => {
-                Class::Unknown
-            }
-            Some(State::NoFailureSeen { .. }) => Class::Unknown,
+        let state = self.last_state(target).and_then(|record| record.state.as_ref());
+        let is_of_target = self.has_state(target);
+        let is_routed =
+            self.states().last().is_some_and(|last| !matches!(last.state, Some(State::Unknown(_))));
+        match state {
+            Some(State::Unknown(_)) if is_of_target || !is_routed => return Class::Unknown,
+            Some(State::NoFailureSeen { .. }) => return Class::Unknown,
             // No phase of the flushes explains a receiver that the Alertmanagers do not route to.
-            None if is_routed_elsewhere() => Class::OnlyTocsin,
-            _ if !times.iter().any(was_unmuted) => Class::Timing,
-            Some(State::Waiting { .. }) if self.has_state(target) => Class::Timing,
-            _ if self.states().any(|record| !record.receiver.is_empty()) => Class::OnlyTocsin,
-            _ => Class::Unknown,
+            None if is_routed => return Class::OnlyTocsin,
+            _ => {}
         }
+
+        let had_time = times.iter().any(|at| self.unmuted_around(target, *at) >= self.deadline);
+        let still_waits = is_of_target && matches!(state, Some(State::Waiting { .. }));
+        if !had_time || still_waits {
+            return Class::Timing;
+        }
+
+        let names_a_receiver = self.states().any(|record| !record.receiver.is_empty());
+        if names_a_receiver { Class::OnlyTocsin } else { Class::Unknown }
+    }
+
+    /// For how long the alert fired unmuted before and after the shadow's notification at `at`.
+    fn unmuted_around(&self, target: Target<'_>, at: Timestamp) -> Duration {
+        let mut end = self.period.end;
+        for mute in self.shadow_mutes(target).filter(|mute| mute.at > at) {
+            end = end.min(mute.at);
+            // The mute's cause can have begun before the flush that recorded it.
+            for period in self.periods(mute).iter().filter(|period| period.end > at) {
+                end = end.min(period.start.max(at));
+            }
+        }
+        end.since(self.unmuted_since(at, is_muted_by_shadow))
     }
 
     fn has_state(&self, target: Target<'_>) -> bool {
