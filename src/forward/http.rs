@@ -5,7 +5,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use ::http::{HeaderValue, Method, header};
-use serde::Deserialize;
 use tokio::time::Instant;
 
 use super::chain::{PeerInfo, TOCSIN_PATH};
@@ -16,7 +15,9 @@ use super::post::{
 };
 use crate::blocking::run_sized;
 use crate::config::{AlertmanagerConfig, parse_url};
-use crate::model::{FailureReason, GettableAlert, LabelSet, Timestamp, parse_duration};
+use crate::model::{
+    FailureReason, GettableAlert, LabelSet, ReportedStatus, Timestamp, parse_duration, status_url,
+};
 use crate::net::{ClientOptions, HttpClient, NetError, Redirect, Request, Response, SendError};
 
 /// Timeout of a status request. A target that does not respond to it may still accept alerts.
@@ -117,8 +118,8 @@ impl Post for HttpPost {
             (self.client.clone(), self.clock, self.skip_status.clone());
         Box::pin(async move {
             // If relabeling replaced the path, the status URL cannot be derived from it.
-            let api = url.strip_suffix("/alerts").filter(|_| !skip_status.has(&url));
-            let Some(status) = api.and_then(|api| parse_url(&format!("{api}/status")).ok()) else {
+            let status = status_url(&url).filter(|_| !skip_status.has(&url));
+            let Some(status) = status.and_then(|status| parse_url(&status).ok()) else {
                 return Ok(StatusResponse::default());
             };
 
@@ -172,44 +173,32 @@ impl Post for HttpPost {
 /// Size limit of a `GET /api/v2/alerts` response.
 const MAX_ALERTS_BYTES: usize = 64 << 20;
 
-/// The part of a `GET /api/v2/status` response that tocsin reads.
-#[derive(Deserialize)]
-struct Status {
-    uptime: String,
-    #[serde(default)]
-    config: serde_json::Value,
-    #[serde(default)]
-    cluster: serde_json::Value,
-}
-
-impl Status {
-    /// Alertmanager prints `global` first, so the rest of a large configuration need not be parsed.
-    fn resolve_timeout(&self) -> Option<Duration> {
-        let global = self.config["original"].as_str()?.strip_prefix("global:\n")?;
-        let mut lines = global.lines().take_while(|line| line.starts_with(' '));
-        let value = lines.find_map(|line| line.trim_start().strip_prefix("resolve_timeout: "))?;
-        parse_duration(value.trim_matches('"')).ok().filter(|timeout| !timeout.is_zero())
-    }
+/// Alertmanager prints `global` first, so the rest of a large configuration need not be parsed.
+fn read_resolve_timeout(config: &str) -> Option<Duration> {
+    let global = config.strip_prefix("global:\n")?;
+    let mut lines = global.lines().take_while(|line| line.starts_with(' '));
+    let value = lines.find_map(|line| line.trim_start().strip_prefix("resolve_timeout: "))?;
+    parse_duration(value.trim_matches('"')).ok().filter(|timeout| !timeout.is_zero())
 }
 
 impl StatusResponse {
     /// Reads a response to `GET /api/v2/status` that arrived at `now`.
     pub(crate) fn of(response: &Response, now: Timestamp) -> Self {
         let clock_offset = response.date().map(|date| date.unix_seconds() - now.unix_seconds());
-        let status: Option<Status> = serde_json::from_slice(&response.body).ok();
-        let resolve_timeout = status.as_ref().and_then(Status::resolve_timeout);
-        let peers =
-            status.as_ref().and_then(|it| it.cluster["peers"].as_array()).map_or(0, Vec::len);
-        let config = status.as_ref().and_then(|it| it.config["original"].as_str());
+        let status = ReportedStatus::decode(&response.body).unwrap_or_default();
+        let Some(started_at) = status.started_at else {
+            return Self { api: api_without_status(response), clock_offset, ..Self::default() };
+        };
+
+        let config = status.config.as_deref();
+        let resolve_timeout = config.and_then(read_resolve_timeout);
+        let peers = status.peers.len();
         let grouping = config.filter(|_| peers > 0).map(read_grouping).unwrap_or_default();
-        Self { api: api_of(response, status), clock_offset, resolve_timeout, peers, grouping }
+        Self { api: Api::V2 { started_at }, clock_offset, resolve_timeout, peers, grouping }
     }
 }
 
-fn api_of(response: &Response, status: Option<Status>) -> Api {
-    if let Some(started_at) = status.and_then(|status| Timestamp::parse(&status.uptime).ok()) {
-        return Api::V2 { started_at };
-    }
+fn api_without_status(response: &Response) -> Api {
     match response.status.as_u16() {
         200..300 if !response.truncated => Api::Other,
         200..300 | 408 | 429 | 500.. => Api::Unknown,

@@ -66,10 +66,29 @@ impl fmt::Debug for Destination {
     }
 }
 
+/// Returns a push URL without the API's path. `None` if relabeling has replaced that path.
+#[must_use]
+pub fn base_url(push_url: &str) -> Option<&str> {
+    push_url.strip_suffix("/api/v2/alerts").or_else(|| push_url.strip_suffix("/api/v1/alerts"))
+}
+
 /// Returns the URL of the web UI of the Alertmanager with this push URL.
 #[must_use]
-pub fn ui_url(url: &str) -> &str {
-    url.trim_end_matches("/api/v2/alerts")
+pub fn ui_url(push_url: &str) -> &str {
+    base_url(push_url).unwrap_or(push_url)
+}
+
+/// Returns the URL of the status that is served beside this push URL, if that can be derived.
+#[must_use]
+pub fn status_url(push_url: &str) -> Option<String> {
+    push_url.strip_suffix("/alerts").map(|api| format!("{api}/status"))
+}
+
+/// Prometheus 2 may list a push URL of API v1. tocsin always uses v2, which Alertmanager has had
+/// since 0.16.
+#[must_use]
+pub fn with_api_v2(push_url: &str) -> String {
+    base_url(push_url).map_or_else(|| push_url.to_owned(), |base| format!("{base}/api/v2/alerts"))
 }
 
 /// Why a change was deliberately not sent.

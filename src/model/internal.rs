@@ -3,7 +3,8 @@
 pub use super::alert::{prefetch, summary};
 pub use super::change::{
     Accepted, AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome,
-    Grouping, Peers, PendingAlerts, Refill, RejectedAlert, Sequence, Suppression, Withheld, ui_url,
+    Grouping, Peers, PendingAlerts, Refill, RejectedAlert, Sequence, Suppression, Withheld,
+    base_url, status_url, ui_url, with_api_v2,
 };
 pub use super::confirmation::{
     Confirmation, ConfirmationState, ConfirmationSubject, Precedence, Unreceived, UpstreamMute,
@@ -22,9 +23,9 @@ pub use super::hashed::{HashedMap, hash_labels};
 pub use super::json::{
     AlertStatus, AlertmanagerConfig, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ApiTime,
     ClusterStatus, GettableAlert, GettableSilence, MAX_ESCAPE_BYTES, PeerStatus, PostableAlert,
-    PostableMatcher, PostableSilence, ReceiverReference, RequestError, Rfc3339Error, SilenceStatus,
-    VersionInfo, decode_alerts, decode_silence, escaped_len, push_alert, push_alert_end,
-    push_alerts, push_json, push_labels, push_text, write_json,
+    PostableMatcher, PostableSilence, ReceiverReference, ReportedStatus, RequestError,
+    Rfc3339Error, SilenceStatus, VersionInfo, decode_alerts, decode_silence, escaped_len,
+    push_alert, push_alert_end, push_alerts, push_json, push_labels, push_text, write_json,
 };
 pub use super::labels::{
     Iter as LabelIter, LabelMap, LabelSetBuilder, is_legacy_label_name, to_legacy_label_name,

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use serde::Deserialize as _;
-use serde_json::Value;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
@@ -22,7 +21,7 @@ use crate::daemon::backup::prometheus::{
 use crate::daemon::check::common;
 use crate::daemon::clock;
 use crate::engine::{Counters, Plan};
-use crate::model::{GettableSilence, Silence, Timestamp};
+use crate::model::{GettableSilence, ReportedStatus, Silence, Timestamp, ui_url};
 use crate::net::Redirect;
 
 const MAX_ALERTMANAGERS: usize = 100;
@@ -221,8 +220,7 @@ async fn read_redirects(
 
 /// Without the API's path or a trailing slash.
 fn base(url: &str) -> String {
-    let url = url.trim_end_matches("/api/v2/alerts").trim_end_matches("/api/v1/alerts");
-    url.trim_end_matches('/').to_owned()
+    ui_url(url).trim_end_matches('/').to_owned()
 }
 
 /// `None` for a tocsin sidecar.
@@ -264,17 +262,16 @@ struct Status {
 }
 
 fn decode_status(body: &[u8]) -> Result<Option<Status>, String> {
-    let status: Value = serde_json::from_slice(body).unwrap_or_default();
+    let status = ReportedStatus::decode(body).unwrap_or_default();
     if Identity::of(&status) == Identity::Sidecar {
         return Ok(None);
     }
-    let text = status["config"]["original"].as_str();
-    let text = text.ok_or("the response is not an Alertmanager's status")?;
-    let tocsin = DeliveryStatus::deserialize(&status["tocsin"]).ok();
+    let text = status.config.ok_or("the response is not an Alertmanager's status")?;
+    let tocsin = DeliveryStatus::deserialize(&status.tocsin).ok();
     Ok(Some(Status {
-        plan: compile_config(text, tocsin.as_ref()),
-        is_clustered: status["cluster"]["name"].as_str().is_some_and(|name| !name.is_empty()),
-        started_at: status["uptime"].as_str().and_then(|at| Timestamp::parse(at).ok()),
+        plan: compile_config(&text, tocsin.as_ref()),
+        is_clustered: status.cluster_name.is_some(),
+        started_at: status.started_at,
     }))
 }
 

@@ -7,7 +7,7 @@ use super::facts::Facts;
 use super::routes::cases;
 use super::verdict::{Finding, Subject, ago, integration_name, list};
 use crate::engine::{NoLog, PagerHealth, Paging, Plan, Series, muting_interval};
-use crate::model::{IntegrationId, LabelSet, LabelSetBuilder, Timestamp, ui_url};
+use crate::model::{IntegrationId, LabelSet, LabelSetBuilder, Timestamp, base_url, ui_url};
 
 const TEST_ALERT: &str = "PagerTest";
 
@@ -119,7 +119,7 @@ fn test_command(pager: &IntegrationId, facts: &Facts) -> Option<String> {
     let all = &facts.confirmation.as_ref()?.alertmanagers;
     let mut up = all.iter().filter(|one| facts.up.iter().any(|url| **url == *one.destination.url));
     up.find_map(|alertmanager| {
-        let url = alertmanager.destination.url.strip_suffix("/api/v2/alerts")?;
+        let url = base_url(&alertmanager.destination.url)?;
         let labels = test_labels(&alertmanager.plan, pager, facts.now)?;
         let mut words =
             Vec::from_iter(labels.iter().map(|(name, value)| format!("{name}={value}")));

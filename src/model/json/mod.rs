@@ -11,6 +11,7 @@ mod object;
 mod posted;
 mod request;
 mod silences;
+mod status;
 mod time;
 
 #[cfg(test)]
@@ -26,4 +27,5 @@ pub use encode::{push_alert, push_alert_end, push_alerts};
 pub use go::{MAX_ESCAPE_BYTES, escaped_len, push_json, push_labels, push_text, write_json};
 pub use request::RequestError;
 pub use silences::decode_silence;
+pub use status::ReportedStatus;
 pub use time::{ApiTime, Rfc3339Error};

@@ -17,7 +17,7 @@ use crate::engine::{EntryDefinition, EntryKey};
 use crate::forward::{PeerInfo, TOCSIN_PATH};
 use crate::model::{
     AlertStatus, Destination, GettableAlert, GettableSilence, LabelSet, MatchType, PostableSilence,
-    SilenceMatcher,
+    SilenceMatcher, base_url,
 };
 use crate::net::{ClientOptions, HttpClient, NetError, Request, Response};
 
@@ -228,9 +228,8 @@ impl Client {
 /// A URL below the Alertmanager's path prefix. Prometheus 2 may list a push URL of API v1, and an
 /// Alertmanager that serves that also serves v2.
 fn below_prefix(push_url: &str, path: &[&str]) -> Result<Url, String> {
-    let suffixes = ["/api/v2/alerts", "/api/v1/alerts"];
-    let base = suffixes.into_iter().find_map(|suffix| push_url.strip_suffix(suffix));
-    let mut url = parse_url(base.ok_or("not a push URL")?).map_err(|error| error.to_string())?;
+    let base = base_url(push_url).ok_or("not a push URL")?;
+    let mut url = parse_url(base).map_err(|error| error.to_string())?;
     url.path_segments_mut().map_err(|()| "not a push URL")?.pop_if_empty().extend(path);
     Ok(url)
 }

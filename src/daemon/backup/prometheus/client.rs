@@ -16,10 +16,13 @@ use super::metrics::Metrics;
 use super::rules::{Rule, RuleGroups};
 use super::server::Server;
 use super::settings::Settings;
-use super::targets::{Identity, Reply, with_api_v2};
+use super::targets::{Identity, Reply};
 use crate::config::HttpClientConfig;
 use crate::forward::PeerInfo;
-use crate::model::{LabelSet, Timestamp, printable_line, truncate_for_display};
+use crate::model::{
+    LabelSet, ReportedStatus, Timestamp, printable_line, status_url, truncate_for_display,
+    with_api_v2,
+};
 use crate::net::{ClientOptions, HttpClient, Redirect, Request, Response, SendError};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -337,7 +340,7 @@ impl Client {
 
     /// Asks a listed target what it is, without credentials. `None` if the response does not say.
     pub(super) async fn identify(self, push_url: &str, own_id: &str) -> Option<Reply> {
-        let url = format!("{}/status", with_api_v2(push_url).strip_suffix("/alerts")?);
+        let url = status_url(&with_api_v2(push_url))?;
         let response = get(&self.plain, &url, STATUS_TIMEOUT).await.ok()?;
         let tocsin = match PeerInfo::of(&response.headers) {
             Some(peer) if *peer.id == *own_id => Some(Identity::Itself),
@@ -348,7 +351,7 @@ impl Client {
             Ok(()) if tocsin == Some(Identity::Itself) => Some(Reply::Status(Identity::Itself)),
             Ok(()) => {
                 let decode =
-                    move || serde_json::from_slice(&response.body).map(|it| Identity::of(&it));
+                    move || ReportedStatus::decode(&response.body).map(|it| Identity::of(&it));
                 Some(Reply::Status(spawn_blocking(decode).await.ok()?.ok()?))
             }
             Err(error) if error.kind == ReadErrorKind::Denied => tocsin.map(Reply::Denied),

@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use super::observation::Observation;
 use super::proof::Proof;
-use super::targets::with_api_v2;
 use crate::daemon::backup::timers::scaled;
 use crate::engine::DirectPath;
 use crate::forward::QueueView;
-use crate::model::{FailureReason, Timestamp};
+use crate::model::{FailureReason, Timestamp, with_api_v2};
 
 /// Prometheus's counters say nothing about a push this long after they were read.
 const MAX_COUNTERS_AGE: Duration = Duration::from_secs(90);

@@ -8,10 +8,9 @@ use std::time::Duration;
 
 use super::metrics::Notifications;
 use super::observation::Observation;
-use super::targets::with_api_v2;
 use crate::daemon::backup::timers::scaled;
 use crate::forward::QueueView;
-use crate::model::{FailureReason, Timestamp};
+use crate::model::{FailureReason, Timestamp, with_api_v2};
 
 /// For how long Prometheus's last failed push counts.
 const ERROR_RETENTION: Duration = Duration::from_mins(5);

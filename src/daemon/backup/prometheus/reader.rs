@@ -13,13 +13,13 @@ use super::metrics::{Metrics, OverflowWatch};
 use super::observation::{ExpectedPush, List, Listed, Observation};
 use super::proof::Proof;
 use super::rules::{PUSH_PERIOD, Rule};
-use super::targets::{Identity, MAX_EMPTY_AT_STARTUP, Reply, empty_list_delay, with_api_v2};
+use super::targets::{Identity, MAX_EMPTY_AT_STARTUP, Reply, empty_list_delay};
 use crate::blocking::run_sized;
 use crate::daemon::backup::alertmanagers::StatusReader;
 use crate::daemon::backup::timers::scaled;
 use crate::daemon::clock;
 use crate::forward::is_own;
-use crate::model::Timestamp;
+use crate::model::{ReportedStatus, Timestamp, with_api_v2};
 
 const IDENTIFY_PERIOD: Duration = Duration::from_mins(1);
 const LARGE_METRICS_PERIOD: Duration = Duration::from_mins(1);
@@ -358,7 +358,7 @@ impl Reader {
         }
         let body =
             statuses.recent(&with_api_v2(url), scaled(IDENTIFY_PERIOD, self.interval) * 2)?;
-        run_sized(body.len(), || Some(Identity::of(&serde_json::from_slice(&body).ok()?)))
+        run_sized(body.len(), || Some(Identity::of(&ReportedStatus::decode(&body).ok()?)))
     }
 
     fn update_targets(&mut self) {

@@ -5,14 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use url::{Host, Url};
 
 use crate::daemon::backup::timers::scaled;
 use crate::discovery::TargetGroup;
-use crate::model::{Alert, LabelSet, Timestamp};
+use crate::model::{Alert, LabelSet, ReportedStatus, Timestamp, with_api_v2};
 
-const API_V1: &str = "/api/v1/alerts";
 const REMOVAL_DELAY: Duration = Duration::from_mins(1);
 /// Prometheus's list is empty for about 5s after its startup, however often tocsin polls.
 pub(crate) const MAX_EMPTY_AT_STARTUP: Duration = Duration::from_secs(10);
@@ -32,15 +30,6 @@ pub(super) fn address(url: &str) -> &str {
     origin(url).split_once("://").unwrap_or_default().1
 }
 
-/// tocsin uses API v2 whatever the `api_version` of Prometheus's entry. Alertmanager has had it
-/// since 0.16.
-pub(super) fn with_api_v2(push_url: &str) -> String {
-    match push_url.strip_suffix(API_V1) {
-        Some(base) => format!("{base}/api/v2/alerts"),
-        None => push_url.to_owned(),
-    }
-}
-
 /// What a target has said about itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -53,13 +42,11 @@ pub(crate) enum Identity {
 }
 
 impl Identity {
-    /// Reads a response to `/api/v2/status`.
-    pub(crate) fn of(status: &Value) -> Self {
-        if status["tocsin"]["notifies"].as_str().is_some_and(|notifies| notifies != "always") {
+    pub(crate) fn of(status: &ReportedStatus) -> Self {
+        if status.tocsin["notifies"].as_str().is_some_and(|notifies| notifies != "always") {
             return Self::Sidecar;
         }
-        let peers = status["cluster"]["peers"].as_array().into_iter().flatten();
-        Self::Alertmanager(peers.filter_map(|peer| Some(peer["name"].as_str()?.into())).collect())
+        Self::Alertmanager(status.peers.iter().map(|peer| peer.name.clone()).collect())
     }
 }
 

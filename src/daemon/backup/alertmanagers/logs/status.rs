@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::config::alertmanager::Outline;
 use crate::engine::{Plan, PlanDefinition, ReadConfig, UnknownReason};
-use crate::model::{ApiTime, Timestamp, truncate_for_display};
+use crate::model::{ReportedStatus, Timestamp, truncate_for_display};
 
 /// The field `tocsin` of a tocsin's status: what `config.original` does not show.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,44 +20,6 @@ pub struct DeliveryStatus {
     /// The kind of each integration, by receiver. `config.original` omits tocsin's own kinds and
     /// those that use environment variables.
     pub(crate) integrations: BTreeMap<String, Vec<String>>,
-}
-
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Response {
-    uptime: ApiTime,
-    #[serde(default)]
-    cluster: Cluster,
-    #[serde(default)]
-    config: Config,
-    #[serde(default)]
-    version_info: VersionInfo,
-    tocsin: Option<DeliveryStatus>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-struct Cluster {
-    name: Option<String>,
-    peers: Option<Vec<Peer>>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Peer {
-    name: String,
-    address: String,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct Config {
-    original: String,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct VersionInfo {
-    branch: String,
-    version: String,
 }
 
 /// An Alertmanager whose notification log or counters can confirm alerts.
@@ -92,24 +54,28 @@ pub(super) struct PlanCache {
 impl Status {
     /// The error says why the target gives no evidence, and what to change.
     pub(super) fn parse(body: &[u8], plans: &mut PlanCache) -> Result<Self, UnknownReason> {
-        let response: Response = serde_json::from_slice(body).map_err(|error| {
-            let error = error.to_string();
-            let error = truncate_for_display(&error);
+        let not_a_status = |error: &str| {
+            let error = truncate_for_display(error);
             let cause = format!("/api/v2/status is not an Alertmanager's status ({error})");
             UnknownReason::new(cause, "check the target")
-        })?;
-        let is_tocsin = response.version_info.branch == "tocsin";
-        if is_tocsin {
-            check_tocsin(response.tocsin.as_ref())?;
+        };
+        let status =
+            ReportedStatus::decode(body).map_err(|error| not_a_status(&error.to_string()))?;
+        let started_at =
+            status.started_at.ok_or_else(|| not_a_status("it has no valid `uptime`"))?;
+
+        let tocsin = DeliveryStatus::deserialize(&status.tocsin).ok();
+        if status.is_tocsin {
+            check_tocsin(tocsin.as_ref())?;
         }
-        let plan = plans.get((response.config.original, response.tocsin));
+
         Ok(Self {
-            started_at: response.uptime.at,
-            peers: response.cluster.peers.as_ref().map_or(0, Vec::len),
-            member: response.cluster.member(),
-            plan: plan?,
-            reports_time_mutes: has_muted_by(&response.version_info.version),
-            is_tocsin,
+            started_at,
+            peers: status.peers.len(),
+            member: Member::of(&status),
+            reports_time_mutes: has_muted_by(&status.version),
+            is_tocsin: status.is_tocsin,
+            plan: plans.get((status.config.unwrap_or_default(), tocsin))?,
         })
     }
 }
@@ -138,11 +104,11 @@ fn has_muted_by(version: &str) -> bool {
     matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) >= (0, 28))
 }
 
-impl Cluster {
-    fn member(self) -> Option<Member> {
-        let name = self.name.filter(|name| !name.is_empty())?;
-        let own = self.peers.into_iter().flatten().find(|peer| peer.name == name);
-        Some(Member { name, address: own.and_then(|peer| peer.address.parse().ok()) })
+impl Member {
+    fn of(status: &ReportedStatus) -> Option<Self> {
+        let name = status.cluster_name.clone()?;
+        let own = status.peers.iter().find(|peer| peer.name == name);
+        Some(Self { name, address: own.and_then(|peer| peer.address.parse().ok()) })
     }
 }
 
