@@ -5,6 +5,7 @@ mod answers;
 mod checker;
 mod clock_steps;
 mod counter_simulation;
+mod disturbances;
 mod failing_pagers;
 mod firings;
 mod hanging_pagers;

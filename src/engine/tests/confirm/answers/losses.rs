@@ -1,7 +1,8 @@
 //! Which short firings the backup is told of, beside crashes, restarts and failed requests.
 
-use super::told::{batches, names};
-use crate::engine::tests::confirm::failing_pagers::{Setup, config, site};
+use super::told::{batches, told_names};
+use crate::engine::RouteDefinition;
+use crate::engine::tests::confirm::failing_pagers::{Setup, config, pages_for, site};
 use crate::engine::tests::confirm::must_page::route;
 use crate::engine::tests::sim::{Answer, secs};
 use crate::engine::tests::world::{MINUTE, NOTHING, Views, World, alert};
@@ -30,7 +31,7 @@ fn told_after(world: &mut World, seconds: u64, name: &'static str) -> Vec<String
     world.wait(seconds);
     world.resolve(name);
     world.wait(7 * MINUTE);
-    batches(world).flat_map(names).map(str::to_owned).collect()
+    told_names(world).into_iter().map(str::to_owned).collect()
 }
 
 #[test]
@@ -278,15 +279,30 @@ fn the_log_entry_of_a_group_that_has_ended_excuses_nothing() {
 }
 
 #[test]
-fn one_pagers_delivery_does_not_hide_anothers_miss() {
-    let mut definition = config("slack");
-    definition.routes[1].continues = true;
-    definition.routes.push(route("name=noise", "team"));
-    let mut world = site(Setup::Log, &definition, Answer::Refuse);
-    world.set_pagers(".*/.*");
-    world.confirm();
-    world.fire("noise");
-    assert_eq!(told_after(&mut world, MINUTE, "noise"), ["noise"]);
+fn one_pagers_delivery_or_mute_does_not_hide_anothers_miss() {
+    for (broken, other) in [("chat", "team"), ("team", "chat")] {
+        for mute_time_intervals in [vec![], vec!["noon".into()]] {
+            let mut definition = config("slack");
+            definition.routes.truncate(1);
+            definition.routes.extend([
+                RouteDefinition {
+                    continues: true,
+                    mute_time_intervals,
+                    ..route("name=~.+", other)
+                },
+                route("name=~.+", broken),
+            ]);
+            let mut world = site(Setup::Log, &definition, Answer::Ok);
+            world.set_pagers(".*/.*");
+            world.confirm();
+
+            world.answer(broken, Answer::Refuse);
+            world.fire("long");
+            world.fire("short");
+            assert_eq!(told_after(&mut world, MINUTE, "short"), ["short"], "{broken}");
+            assert_eq!(pages_for(&world, "long"), 1, "{broken}");
+        }
+    }
 }
 
 #[test]
@@ -339,7 +355,7 @@ fn a_page_that_a_restart_has_delayed_does_not_show_when_its_group_was_due() {
     world.wait(40);
     world.read_phase = 0;
     world.run(9);
-    assert_eq!(Vec::from_iter(batches(&world).flat_map(names)), ["b"]);
+    assert_eq!(told_names(&world), ["b"]);
 }
 
 #[test]
@@ -368,16 +384,26 @@ fn a_chats_rejections_do_not_make_a_page_look_retried() {
 }
 
 #[test]
-fn a_flush_during_a_silence_has_lost_no_page() {
-    // The group is flushed at 5:35, and the chat's request fails at 7:30.
-    for (silenced_until, told) in [(6, 0), (5, 1)] {
-        let mut world = with_paged_group();
-        world.copy_silence("b", silenced_until * MINUTE);
-        world.answer("team", Answer::Refuse);
-        world.answer("chat", Answer::Refuse);
-        world.fire("b");
-        world.run(7);
-        world.fire("noise");
-        assert_eq!(told_after(&mut world, 2 * MINUTE, "b").len(), told);
+fn only_a_flush_during_a_silence_has_lost_no_page() {
+    // The group is flushed at 5:35, and the chat's request at 7:30.
+    for (silenced, told) in [(1..5, 1), (1..6, 0), (5..6, 0), (6..7, 1)] {
+        for chat in [Answer::Ok, Answer::Refuse] {
+            let mut world = with_paged_group();
+            world.answer("team", Answer::Refuse);
+            world.answer("chat", chat);
+            for minute in 1..7 {
+                if minute == silenced.start {
+                    world.copy_silence("b", silenced.end * MINUTE);
+                }
+                if minute == 2 {
+                    world.fire("b");
+                }
+                world.wait(MINUTE);
+            }
+
+            world.fire("noise");
+            let found = told_after(&mut world, 2 * MINUTE, "b").len();
+            assert_eq!(found, told, "{silenced:?}, {chat:?}");
+        }
     }
 }

@@ -16,6 +16,7 @@ use std::ops::Range;
 
 pub(super) use self::checker::{AnswerChecker, Totals};
 pub(super) use self::simulation::simulate_with;
+pub(super) use self::told::told_names;
 use crate::engine::tests::simulation::selected_seeds_or;
 
 /// For each of four settings. The queries make a run five times as slow as in the other simulations.

@@ -26,6 +26,15 @@ fn miss(world: &mut World, names: &[&'static str]) {
     names.iter().for_each(|name| world.resolve(name));
 }
 
+/// Acknowledges the first alert and silences the second, only in tocsin.
+fn acknowledge_and_silence(world: &mut World, names: [&str; 2], until: u64) {
+    let mut silences = names.map(|name| silence(&[&format!("name={name}")], until));
+    silences[0].annotations.insert(ACKNOWLEDGEMENT.to_owned(), "true".to_owned());
+    for (id, silence) in names.into_iter().zip(silences) {
+        world.sidecar.handle(Event::SilenceSet { silence: Box::new(silence), new_id: id.into() });
+    }
+}
+
 /// The minute, the receiver and the summary of each notification.
 fn told(world: &World) -> Vec<String> {
     let line = |Sent { at, notification, .. }: &Sent| {
@@ -126,6 +135,10 @@ fn only_a_silence_that_names_it_applies() {
         miss(&mut world, &["a"]);
         world.run(15);
         assert_eq!(told(&world).len(), notifications, "{matchers:?}");
+
+        miss(&mut world, &["b"]);
+        world.run(25);
+        assert!(told(&world)[notifications].ends_with("was missed: b"), "{matchers:?}");
     }
 }
 
@@ -255,11 +268,7 @@ fn a_firing_that_was_acknowledged_or_silenced_at_its_end_is_left_out() {
     world.wait(45);
     // Only Alertmanager has this silence, and only tocsin the other two.
     world.silence("c", 2 * MINUTE);
-    let mut acknowledgement = silence(&["name=a"], 2 * MINUTE);
-    acknowledgement.annotations.insert(ACKNOWLEDGEMENT.to_owned(), "true".to_owned());
-    for (id, silence) in [("a", acknowledgement), ("b", silence(&["name=b"], 2 * MINUTE))] {
-        world.sidecar.handle(Event::SilenceSet { silence: Box::new(silence), new_id: id.into() });
-    }
+    acknowledge_and_silence(&mut world, ["a", "b"], 2 * MINUTE);
 
     world.wait(20);
     ["a", "b", "c", "d"].into_iter().for_each(|name| world.resolve(name));
@@ -280,17 +289,63 @@ fn a_misrouted_firing_is_told_with_its_route() {
 
 #[test]
 fn a_later_page_to_one_receiver_does_not_stand_in_for_the_other() {
-    let both = RouteDefinition { continues: true, ..route("name=a", "team") };
-    let mut world = broken(vec![both, route("name=~a", "chat")]);
-    world.sidecar.answers.insert("chat".to_owned(), Answer::Refuse);
-    miss(&mut world, &["a"]);
-    world.step();
-    world.fire("a");
-    world.run(4);
-    world.resolve("a");
-    world.sidecar.answers.clear();
-    world.run(8);
-    assert_eq!(told(&world), ["7m chat: At least 1 page was missed: a"]);
+    for unpaged in ["chat", "team"] {
+        let both = RouteDefinition { continues: true, ..route("name=a", "team") };
+        let mut world = broken(vec![both, route("name=~a", "chat")]);
+        world.sidecar.answers.insert(unpaged.to_owned(), Answer::Refuse);
+        miss(&mut world, &["a"]);
+        world.step();
+        world.fire("a");
+        world.run(4);
+        world.resolve("a");
+        world.sidecar.answers.clear();
+        world.run(8);
+        assert_eq!(told(&world), [format!("7m {unpaged}: At least 1 page was missed: a")]);
+    }
+}
+
+#[test]
+fn a_route_that_notifies_no_one_costs_the_other_routes_nothing() {
+    let at_noon =
+        RouteDefinition { mute_time_intervals: vec!["noon".into()], ..route("name=a", "team") };
+    for silent in [route("name=a", "null"), at_noon] {
+        for position in 0..2 {
+            let mut routes = vec![route("name=~a", "chat")];
+            routes.insert(position, silent.clone());
+            routes[0].continues = true;
+
+            let mut world = broken(routes);
+            miss(&mut world, &["a"]);
+            world.run(8);
+            assert_eq!(told(&world), ["7m chat: At least 1 page was missed: a"]);
+        }
+    }
+}
+
+#[test]
+fn a_mute_before_or_after_the_end_of_a_firing_does_not_leave_it_out() {
+    // The firings end at 0:50.
+    for muted in [10..30, 70..9 * MINUTE] {
+        let mut world = broken(Vec::new());
+        world.fallback.inhibit_rules[0].source_matchers = vec![matcher("name=noise")];
+        world.start();
+        world.confirm();
+        ["a", "b", "c"].into_iter().for_each(|name| world.fire(name));
+
+        while world.elapsed() < 8 * MINUTE {
+            match world.elapsed() {
+                50 => ["a", "b", "c"].into_iter().for_each(|name| world.resolve(name)),
+                second if second == muted.start => {
+                    world.fire("noise");
+                    acknowledge_and_silence(&mut world, ["b", "c"], muted.end);
+                }
+                second if second == muted.end => world.resolve("noise"),
+                _ => {}
+            }
+            world.step();
+        }
+        assert_eq!(told(&world), ["7m team: At least 3 pages were missed: a, b, c"], "{muted:?}");
+    }
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! A world, the checker of its answers, and a reference Alertmanager with the same alerts.
 
 use super::checker::{AnswerChecker, Totals};
-use super::told::{ToldChecker, batches, names};
+use super::told::{ToldChecker, told_names};
 use super::verdict::{Objection, Violation};
 use crate::engine::Event;
 use crate::engine::tests::sim::START;
@@ -80,7 +80,7 @@ impl Run {
             }
         }
 
-        for name in batches(&self.world).flat_map(names) {
+        for name in told_names(&self.world) {
             let Some(index) = listed.iter().position(|it| *it == name) else {
                 return Err(Violation::NamedButNotInHistory.with(name));
             };

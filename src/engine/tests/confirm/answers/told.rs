@@ -82,10 +82,11 @@ impl ToldChecker<'_> {
 
     /// An outage moves the group's flushes, so only the reference's flush met this short firing.
     fn ended_between_flushes(&self, firing: &Firing) -> bool {
+        let facts = self.answers.facts(firing);
         firing.outage_at.is_some()
             && firing.longest_due <= GROUP_INTERVAL
             && !firing.was_rejected(self.world)
-            && self.answers.facts(firing).judge().outcome() != PageOutcome::Missed
+            && facts.judge().outcome() != PageOutcome::Missed
     }
 
     fn is_lost(&self, firing: &Firing) -> bool {
@@ -200,6 +201,11 @@ pub(super) fn names(batch: &Alert) -> Vec<&str> {
         names.extend(vec![name; 1 + more.unwrap_or_default()]);
     }
     names
+}
+
+/// The name of each firing in all batches.
+pub(in crate::engine::tests) fn told_names(world: &World) -> Vec<&str> {
+    batches(world).flat_map(names).collect()
 }
 
 /// Each batch opens one incident, at least 15m after the previous one, and closes it.
