@@ -155,5 +155,14 @@ async fn catalog_changes_are_watched_and_errors_keep_the_targets() {
     assert_eq!(next(&mut updates).await[0].targets[0].get("__address__"), Some("10.0.0.4:9093"));
     change("/v1/catalog/services", 4, json!({ "other": ["web"] }));
     while !next(&mut updates).await[0].targets.is_empty() {}
+
+    change("/v1/catalog/services", 5, json!({ "am": ["web"] }));
+    assert_eq!(next(&mut updates).await[0].targets.len(), 1);
+
+    // A token loses its permission and gets it back, which does not advance the index.
+    change("/v1/health/service/am", 8, json!([]));
+    while !next(&mut updates).await[0].targets.is_empty() {}
+    change("/v1/health/service/am", 8, json!([instance("10.0.0.5", &Value::Null)]));
+    while next(&mut updates).await[0].targets.is_empty() {}
     task.abort();
 }

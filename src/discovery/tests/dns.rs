@@ -169,4 +169,17 @@ async fn a_failing_server_keeps_the_targets() {
     mode.store(EMPTIED, Ordering::Relaxed);
     let groups = discovery.refresh().await;
     assert!(groups.len() == 2 && groups.iter().all(|group| group.targets.is_empty()), "{groups:?}");
+
+    mode.store(HEALTHY, Ordering::Relaxed);
+    let groups = discovery.refresh().await;
+    assert_eq!(Vec::from_iter(groups.iter().map(|group| group.targets.len())), [2, 1]);
+}
+
+#[tokio::test]
+async fn an_invalid_name_costs_no_other() {
+    let (server, _) = serve(zone()).await;
+    for names in [["am..example", "short"], ["short", "am..example"]] {
+        let groups = discovery(server, DnsRecordType::A, &names, metrics().0).refresh().await;
+        assert!(matches!(&groups[..], [group] if group.targets.len() == 1), "{groups:?}");
+    }
 }

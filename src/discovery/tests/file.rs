@@ -122,6 +122,36 @@ async fn chmod_triggers_a_read() {
 
     fs::set_permissions(watched.path("t.json"), fs::Permissions::from_mode(0o640)).unwrap();
     watched.follower.next_update().await;
+    watched.put("t.json", NEW);
+    watched.follower.expect(&["new:9093"]).await;
+}
+
+#[tokio::test]
+async fn a_file_is_followed_again_after_each_disturbance() {
+    let disturbances: [fn(&Path) -> std::io::Result<()>; 5] = [
+        |path| fs::write(path, "[{"),
+        |path| fs::write(path, ""),
+        |path| fs::write(path, "[]"),
+        |path| fs::remove_file(path),
+        |path| fs::set_permissions(path, fs::Permissions::from_mode(0o200)),
+    ];
+    let targets = |address: &str| json!([{ "targets": [address] }]).to_string();
+
+    for disturb in disturbances {
+        let mut watched = WatchedDirectory::start(&["*.json"]);
+        watched.put("a.json", OLD);
+        watched.follower.expect(&["old:9093"]).await;
+
+        // A change to the next file shows that the disturbance has been read.
+        disturb(&watched.path("a.json")).unwrap();
+        watched.put("b.json", &targets("other:9093"));
+        while !watched.follower.addresses().contains(&"other:9093") {
+            watched.follower.next_update().await;
+        }
+
+        watched.put("a.json", NEW);
+        watched.follower.expect(&["new:9093", "other:9093"]).await;
+    }
 }
 
 /// In a ConfigMap volume the file is a symlink through `..data`, which is swapped atomically.

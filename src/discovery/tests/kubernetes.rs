@@ -2,6 +2,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::Mutex;
 
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
@@ -11,6 +12,7 @@ use super::*;
 use crate::config::{ConfigHash, KubernetesSdConfig, PrometheusConfig};
 use crate::discovery::kubernetes::mock::{ApiServer, Fault};
 use crate::discovery::kubernetes::{KubernetesDiscovery, ServiceAccount};
+use crate::net::testing::{MockResponse, Server};
 use crate::net::{ClientOptions, HttpClient, NetError, Request};
 
 /// Parses a section with these keys.
@@ -223,6 +225,98 @@ async fn watches_survive_disconnects_expiry_and_lag() {
     let events =
         metric_lines(&follower.registry, "prometheus_sd_kubernetes_events_total{event=\"delete\"");
     assert_eq!(events, "prometheus_sd_kubernetes_events_total{event=\"delete\",role=\"pod\"} 2");
+}
+
+#[tokio::test]
+async fn an_invalid_object_keeps_the_targets_until_it_is_repaired() {
+    let server = ApiServer::start(None).await;
+    server.set("pods", pod("a", "10.0.0.1"));
+    let mut follower = follow(&section_at(&server, "role: pod"));
+    follower.expect(&["10.0.0.1:9093"]).await;
+
+    // The watch fails, and so does the list that follows.
+    let lists = || server.requests().iter().filter(|head| !head.contains("watch=")).count();
+    let listed = lists();
+    server.set("pods", json!({ "metadata": { "name": "a", "namespace": "n" }, "status": 1 }));
+    let relisted = async {
+        while lists() == listed {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    timeout(DEADLINE, relisted).await.unwrap();
+    assert!(follower.updates.try_recv().is_err());
+
+    for address in ["10.0.0.2", "10.0.0.3"] {
+        server.set("pods", pod("a", address));
+        follower.expect(&[&format!("{address}:9093")]).await;
+    }
+}
+
+/// The API server lists one pod, gives these responses, and then shows that the pod has moved.
+async fn assert_survives(responses: Vec<MockResponse>) {
+    let list = |address: &str| {
+        let list = json!({ "metadata": { "resourceVersion": "1" }, "items": [pod("a", address)] });
+        (200, Vec::new(), list.to_string())
+    };
+    let script = Mutex::new([list("10.0.0.1")].into_iter().chain(responses));
+    let server = Server::start(move |request| match script.lock().unwrap().next() {
+        Some(response) => response,
+        None if request.uri.query().unwrap().contains("watch=") => {
+            let event = json!({ "type": "MODIFIED", "object": pod("a", "10.0.0.2") });
+            (200, Vec::new(), format!("\n{event}\n"))
+        }
+        None => list("10.0.0.2"),
+    })
+    .await;
+
+    let config = section(&format!("api_server: 'http://{}', role: pod", server.address));
+    let mut follower = follow(&config);
+    for address in ["10.0.0.1:9093", "10.0.0.2:9093"] {
+        follower.next_update().await;
+        assert_eq!(follower.addresses(), [address]);
+    }
+}
+
+#[tokio::test]
+async fn a_failed_watch_or_list_keeps_the_targets_until_the_next_one_works() {
+    let status = |code: u16| {
+        let status = json!({ "kind": "Status", "metadata": {}, "code": code, "message": "no" });
+        (code, Vec::new(), status.to_string())
+    };
+    let page = |text: &str| (200, Vec::new(), text.to_owned());
+
+    let mut cases = tokio::task::JoinSet::new();
+    for failure in [status(403), status(429), status(503), page("<p>Sign in\n"), page("")] {
+        cases.spawn(assert_survives(vec![failure.clone()]));
+        // An expired watch is followed by a list.
+        cases.spawn(assert_survives(vec![status(410), failure]));
+    }
+    cases.join_all().await;
+}
+
+#[tokio::test]
+async fn a_dual_stack_service_has_the_targets_of_its_primary_family() {
+    let server = ApiServer::start(None).await;
+    for (family, address) in [("IPv4", "10.0.0.1"), ("IPv6", "fd00::1")] {
+        let labels = json!({ "kubernetes.io/service-name": "am" });
+        let slice = json!({
+            "metadata": { "name": family, "namespace": "n", "labels": labels },
+            "addressType": family,
+            "endpoints": [{ "addresses": [address] }],
+            "ports": [{ "port": 9093 }],
+        });
+        server.set("endpointslices", slice);
+    }
+
+    let mut follower = follow(&section_at(&server, "role: endpointslice"));
+    for (families, address) in
+        [(["IPv4", "IPv6"], "10.0.0.1:9093"), (["IPv6", "IPv4"], "[fd00::1]:9093")]
+    {
+        let spec = json!({ "ipFamilyPolicy": "PreferDualStack", "ipFamilies": families });
+        let service = json!({ "metadata": { "name": "am", "namespace": "n" }, "spec": spec });
+        server.set("services", service);
+        follower.expect(&[address]).await;
+    }
 }
 
 #[tokio::test]

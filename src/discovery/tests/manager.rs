@@ -87,6 +87,15 @@ async fn the_first_update_after_each_reload_matches_the_config() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_section_is_started_although_a_second_reload_overtakes_its_own() {
+    let mut running = Running::start();
+    let (first, second) = (statics(&["first:9093"]), statics(&["second:9093"]));
+    running.apply(&[set("0", vec![first.clone()])]);
+    running.apply(&[set("0", vec![first, second])]);
+    running.expect(&[("0", &["first:9093", "second:9093"])]).await;
+}
+
 #[tokio::test]
 async fn equal_sections_share_a_provider_that_survives_reloads() {
     let server = Server::start(|_| {
