@@ -189,3 +189,50 @@ impl Reader {
         Ok(Some(0..length))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::journal::frame::{file_header, push_frame};
+
+    /// A file in which no read of this range succeeds.
+    struct BadSector(Vec<u8>, Range<u64>);
+
+    impl Input for BadSector {
+        fn bytes(&self) -> io::Result<u64> {
+            self.0.bytes()
+        }
+
+        fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+            if offset < self.1.end && self.1.start < offset + buffer.len() as u64 {
+                return Err(io::Error::other("input/output error"));
+            }
+            self.0.read_exact_at(buffer, offset)
+        }
+    }
+
+    #[test]
+    fn a_bad_sector_costs_only_the_records_near_it() {
+        let mut bytes = file_header(FileKind::Log, 1).to_vec();
+        for position in 1..=100 {
+            push_frame(&mut bytes, 1, FrameKind::Commit, position, &[b'r'; 1000]);
+        }
+
+        for start in [4096, 40_960, 81_920] {
+            let input = BadSector(bytes.clone(), start..start + 4096);
+            let (mut reader, _) = Reader::new(Box::new(input), FileKind::Log, 1).unwrap();
+            let mut positions = Vec::new();
+            loop {
+                match reader.step() {
+                    Step::Frame { position, .. } => positions.push(position),
+                    Step::Broken { .. } => {}
+                    Step::BrokenEnd { .. } | Step::End => break,
+                }
+            }
+
+            // The sector holds parts of five records, and the reader skips up to a sector more.
+            assert!(positions.len() >= 90, "{positions:?}");
+            assert_eq!((positions[0], positions.last()), (1, Some(&100)));
+        }
+    }
+}

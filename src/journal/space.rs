@@ -75,6 +75,13 @@ impl Usage {
         })
     }
 
+    /// A journal that has nothing but its last snapshot.
+    #[cfg(test)]
+    pub(crate) const fn of_snapshot(snapshot: u64, free: u64) -> Self {
+        let margin = MAX_MARGIN_BYTES;
+        Self { free, old: 0, backup: 0, snapshot, log: 0, margin, total: snapshot }
+    }
+
     /// The usage after a commit of `bytes`.
     pub(super) fn after_commit(self, bytes: u64) -> Self {
         Self { free: self.free.saturating_sub(bytes), log: self.log + bytes, ..self }

@@ -8,7 +8,7 @@ use super::recovery::recover;
 use super::set_aside::{mark_recovered, merge_set_aside};
 use crate::engine::{Engine, Event, StoreLimits};
 use crate::journal::{Disk, Files, Journal, Options, SetAside, SimulatedDisk};
-use crate::model::{Alert, LabelSet, Timestamp};
+use crate::model::{Alert, Destination, LabelSet, Timestamp};
 
 const HOUR: Duration = Duration::from_hours(1);
 /// A record of an unknown kind.
@@ -18,20 +18,31 @@ fn minute(number: i64) -> Timestamp {
     Timestamp::from_unix(1_700_000_000 + number * 60, 0)
 }
 
-/// The record of one alert that is pushed `at` this time, and the snapshot after it.
-fn pushed(at: Timestamp) -> (Vec<u8>, Vec<u8>) {
-    let alert = Alert {
-        labels: LabelSet::from_iter([("alertname", "DiskFull")]),
+fn alert(name: &str, at: Timestamp) -> Alert {
+    Alert {
+        labels: LabelSet::from_iter([("alertname", name)]),
         annotations: LabelSet::default(),
         starts_at: at,
         ends_at: at + HOUR,
         updated_at: at,
         generator_url: "".into(),
         timeout: false,
-    };
+    }
+}
+
+/// Returns the record of the push.
+fn push(engine: &mut Engine, alert: Alert) -> Vec<u8> {
+    engine
+        .handle(alert.updated_at, Event::Alerts { alerts: vec![alert], path: None })
+        .record
+        .unwrap()
+}
+
+/// The record of one alert that is pushed `at` this time, and the snapshot after it.
+fn pushed(at: Timestamp) -> (Vec<u8>, Vec<u8>) {
     let mut engine = Engine::new(StoreLimits::default());
-    let record = engine.handle(at, Event::Alerts { alerts: vec![alert], path: None }).record;
-    (record.unwrap(), engine.snapshot().into_bytes())
+    let record = push(&mut engine, alert("DiskFull", at));
+    (record, engine.snapshot().into_bytes())
 }
 
 fn open(files: impl Files) -> Journal {
@@ -69,6 +80,24 @@ async fn an_unreadable_record_costs_neither_the_records_nor_the_snapshot_before_
     }
 }
 
+#[tokio::test]
+async fn an_unreadable_record_costs_none_after_it() {
+    let mut engine = Engine::new(StoreLimits::default());
+    let [first, second] =
+        ["DiskFull", "JobFailed"].map(|name| push(&mut engine, alert(name, minute(0))));
+    // Only the first ten are logged.
+    for count in [1, 11] {
+        for position in 0..2 {
+            let mut records = vec![&first[..], &second];
+            records.splice(position..position, vec![UNREADABLE; count]);
+
+            let disk = SimulatedDisk::new();
+            write(disk.clone(), &records, None).await;
+            assert_eq!(recovered_alerts(&disk), 2, "{count} at {position}");
+        }
+    }
+}
+
 /// A newer release may have resolved the alerts of the older files.
 #[tokio::test]
 async fn the_log_replaces_an_unreadable_snapshot_unless_a_newer_release_wrote_it() {
@@ -85,15 +114,50 @@ async fn the_log_replaces_an_unreadable_snapshot_unless_a_newer_release_wrote_it
 
 #[tokio::test]
 async fn the_newest_set_aside_journal_that_is_whole_has_the_state_of_an_alert() {
-    let storage = tempfile::tempdir().unwrap();
-    for (number, at) in [(1, minute(1)), (2, minute(3)), (3, minute(2))] {
-        write(set_aside(storage.path(), number), &[&pushed(at).0], None).await;
-    }
-    write(set_aside(storage.path(), 4), &[UNREADABLE, &pushed(minute(4)).0], None).await;
+    for [damaged, first, second, third] in [[1, 2, 3, 4], [4, 1, 2, 3]] {
+        let storage = tempfile::tempdir().unwrap();
+        for (number, at) in [(first, minute(1)), (second, minute(3)), (third, minute(2))] {
+            write(set_aside(storage.path(), number), &[&pushed(at).0], None).await;
+        }
+        write(set_aside(storage.path(), damaged), &[UNREADABLE, &pushed(minute(4)).0], None).await;
 
-    let mut engine = Engine::new(StoreLimits::default());
-    assert_eq!(merge_set_aside(&mut engine, storage.path(), minute(5), HOUR).len(), 3);
-    assert_eq!(engine.firing(minute(5))[0].alert.ends_at, minute(3) + HOUR);
+        let mut engine = Engine::new(StoreLimits::default());
+        assert_eq!(merge_set_aside(&mut engine, storage.path(), minute(5), HOUR).len(), 3);
+        assert_eq!(engine.firing(minute(5))[0].alert.ends_at, minute(3) + HOUR);
+    }
+}
+
+#[tokio::test]
+async fn what_was_pending_in_a_set_aside_journal_is_pending_again() {
+    let forwarder = || {
+        let mut engine = Engine::new(StoreLimits::default());
+        let to = Destination { set: [1; 16], url: "http://am:9093/api/v2/alerts".into() };
+        engine.handle(minute(0), Event::Destinations(vec![to]));
+        engine
+    };
+    let fires_for = |name: &str, length: Duration| Alert {
+        ends_at: minute(0) + length,
+        ..alert(name, minute(0))
+    };
+
+    // The snapshot has the first four, and the log the resolve. The merge comes 2h later.
+    let mut old = forwarder();
+    push(&mut old, fires_for("Known", 3 * HOUR));
+    let record = push(&mut old, alert("Over", minute(0)));
+    push(&mut old, fires_for("Firing", 3 * HOUR));
+    push(&mut old, Alert { timeout: true, ..alert("TimedOutEvent", minute(0)) });
+    let (storage, snapshot) = (tempfile::tempdir().unwrap(), old.snapshot().into_bytes());
+    write(set_aside(storage.path(), 1), &[&record], Some(snapshot)).await;
+    let resolve = push(&mut old, fires_for("Resolved", Duration::ZERO));
+    write(set_aside(storage.path(), 1), &[&resolve], None).await;
+
+    let mut engine = forwarder();
+    push(&mut engine, fires_for("Known", 3 * HOUR));
+    merge_set_aside(&mut engine, storage.path(), minute(120), HOUR);
+    let mut names = Vec::from_iter(engine.alerts().iter().map(|stored| stored.alert.name()));
+    names.sort_unstable();
+    assert_eq!(names, ["Firing", "Known", "Resolved", "TimedOutEvent"]);
+    assert_eq!(engine.ledger().balance().pending, 4);
 }
 
 #[tokio::test(start_paused = true)]

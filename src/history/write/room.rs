@@ -111,3 +111,21 @@ pub(super) fn blocks_journal(path: &Path) -> bool {
 fn sizes(path: &Path) -> [u64; 2] {
     ["", "-wal"].map(|suffix| with_suffix(path, suffix).metadata().map_or(0, |file| file.len()))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_history_shrinks_only_if_that_makes_room_for_a_snapshot() {
+        const MIB: u64 = 1 << 20;
+        // A snapshot of 4 MiB gets 9 MiB, because the state may have doubled.
+        for (free, history, limit) in
+            [(10, 20, None), (6, 20, Some(17)), (1, 20, Some(12)), (1, 5, Some(0)), (1, 2, None)]
+        {
+            let usage = Usage::of_snapshot(4 * MIB, free * MIB);
+            let found = limit_for_snapshot(&usage, history * MIB);
+            assert_eq!(found, limit.map(|it| it * MIB), "{free} MiB free, history of {history}");
+        }
+    }
+}

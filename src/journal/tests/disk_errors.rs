@@ -66,20 +66,32 @@ async fn a_failed_sync_is_not_retried_on_the_same_file() {
 }
 
 #[tokio::test]
-async fn a_sync_that_failed_once_loses_nothing() {
-    let disk = SimulatedDisk::new();
-    let (journal, ..) = open(disk.clone(), options());
-    append_synced(&journal, "before").await;
-    disk.fail_syncs(Some(ErrorKind::Other));
-    append(&journal, "lost by the kernel");
-    broken(&journal).await;
-    disk.fail_syncs(None);
-    repair(&journal, "all").await;
-    append_synced(&journal, "after").await;
-    assert_eq!(
-        recovered(&disk).0,
-        Contents { snapshot: Some("all".to_owned()), records: vec!["after".to_owned()] }
-    );
+async fn a_second_failure_is_reported_and_repaired_like_the_first() {
+    type Fault = fn(&SimulatedDisk, bool);
+    let faults: [Fault; 3] = [
+        |disk, is_on| disk.fail_writes(is_on.then_some(ErrorKind::StorageFull)),
+        |disk, is_on| disk.fail_writes(is_on.then_some(ErrorKind::ReadOnlyFilesystem)),
+        |disk, is_on| disk.fail_syncs(is_on.then_some(ErrorKind::Other)),
+    ];
+    for (first, second) in faults.into_iter().flat_map(|first| faults.map(|next| (first, next))) {
+        let disk = SimulatedDisk::new();
+        let (journal, ..) = open(disk.clone(), options());
+        append_synced(&journal, "before").await;
+
+        for (fault, state) in [(first, "first"), (second, "second")] {
+            fault(&disk, true);
+            assert_eq!(soon(journal.durable(append(&journal, "lost"))).await, Durability::Memory);
+            broken(&journal).await;
+
+            fault(&disk, false);
+            repair(&journal, state).await;
+            append_synced(&journal, "after").await;
+            assert_eq!(
+                recovered(&disk).0,
+                Contents { snapshot: Some(state.to_owned()), records: vec!["after".to_owned()] }
+            );
+        }
+    }
 }
 
 /// A journal whose disk has become slow, and still hangs in the sync of the record `first`.
