@@ -309,6 +309,25 @@ mod tests {
     }
 
     #[test]
+    fn each_entry_has_its_own_timer_and_its_own_push() {
+        let eu = entries("within: 10m").remove(0);
+        let us = ExpectedAlertConfig { name: "us".to_owned(), ..entries("within: 20m").remove(0) };
+        for entries in [[eu.clone(), us.clone()], [us, eu]] {
+            let mut monitor = Monitor::default();
+            monitor.configure(minute(0), &entries);
+
+            // The second round follows a page for each.
+            for start in [0, 30] {
+                assert_eq!(push(&mut monitor, start, "Up", start + 4).len(), 2);
+                assert_eq!(monitor.next_alert_at(), Some(minute(start + 10)));
+                assert_eq!(monitor.poll(minute(start + 10)).len(), 1);
+                assert_eq!(monitor.next_alert_at(), Some(minute(start + 11)));
+                assert_eq!(monitor.poll(minute(start + 20)).len(), 2);
+            }
+        }
+    }
+
+    #[test]
     fn restarts_do_not_reset_a_long_wait() {
         let monitor = started(&States::new(), 0, "within: 1h");
         let mut monitor = started(monitor.states(), 50, "within: 1h");
