@@ -6,11 +6,11 @@ use super::firing::{
 };
 use super::verdict::Violation::{
     self, DoubtedWithoutFault, HiddenHang, HiddenRepair, InheritedDoubt, LostAndUntold,
-    MispredictedFlush, Untrue,
+    MispredictedFlush, UntoldPossibleLockout, Untrue,
 };
 use crate::engine::tests::world::{DEADLINE, MINUTE, World};
 use crate::model::PageOutcome::NoPageDue;
-use crate::model::{PageEvidence, PageReason};
+use crate::model::{LostEvidence, PageEvidence, PageReason, PageStage};
 
 impl AnswerChecker {
     /// Returns the limit that explains a violation, or else the violation itself.
@@ -18,6 +18,7 @@ impl AnswerChecker {
         match kind {
             Untrue(NoPageDue) | LostAndUntold if self.is_hang_hidden(world, firing) => HiddenHang,
             Untrue(NoPageDue) if self.is_flush_mispredicted(world, firing) => MispredictedFlush,
+            LostAndUntold if self.may_be_lockout(firing) => UntoldPossibleLockout,
             DoubtedWithoutFault if self.has_log => kind,
             DoubtedWithoutFault if self.inherits_doubt(firing) => InheritedDoubt,
             DoubtedWithoutFault if self.is_repair_hidden(world, firing) => HiddenRepair,
@@ -38,6 +39,17 @@ impl AnswerChecker {
             && matches!(self.facts(firing).judge().reason, PageReason::EndedBetweenFlushes)
             && (firing.was_rejected(world) || firing.has_timed_out(world))
             && has_pager_failed_before(world, firing.began_at)
+    }
+
+    /// No Alertmanager accepted a short firing, and no poll showed that Prometheus had failed too.
+    fn may_be_lockout(&self, firing: &Firing) -> bool {
+        firing.outage_at.is_some()
+            && firing.longest_due <= GROUP_INTERVAL
+            && self.facts(firing).pagers.iter().any(|at| {
+                at.stage == PageStage::NotAccepted
+                    && at.evidence == PageEvidence::Lost(LostEvidence::NotWatched)
+                    && !at.has_log
+            })
     }
 
     /// It began just after a firing of which the counters had left a doubt, and has the same evidence.

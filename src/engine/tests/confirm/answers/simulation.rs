@@ -231,6 +231,7 @@ fn long_runs_with_outages_lockouts_and_restarts() {
 fn long_runs_with_brief_faults() {
     let known = [
         (Violation::UntoldBetweenFlushes, Rate { count: 25, runs: 500 }),
+        (Violation::UntoldPossibleLockout, Rate { count: 1, runs: 500 }),
         (Violation::NamedWhileMutedInOutage, Rate { count: 1, runs: 500 }),
     ];
     simulate_with(|seed, totals| run_with_reloads(seed, true, totals), long_seeds(), &known);

@@ -81,12 +81,14 @@ impl ToldChecker<'_> {
     }
 
     /// An outage moves the group's flushes, so only the reference's flush met this short firing.
+    /// If tocsin has recorded an obstacle, it knew better, and has another reason for not telling.
     fn ended_between_flushes(&self, firing: &Firing) -> bool {
         let facts = self.answers.facts(firing);
         firing.outage_at.is_some()
             && firing.longest_due <= GROUP_INTERVAL
             && !firing.was_rejected(self.world)
             && facts.judge().outcome() != PageOutcome::Missed
+            && facts.pagers.iter().all(|at| at.obstacle.is_none())
     }
 
     fn is_lost(&self, firing: &Firing) -> bool {

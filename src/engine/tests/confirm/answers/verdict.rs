@@ -31,6 +31,8 @@ pub(crate) enum Violation {
     LostAndUntold,
     /// Like `LostAndUntold`, for a short firing that met no flush because of an outage.
     UntoldBetweenFlushes,
+    /// Like `LostAndUntold`, for a short firing in an outage that tocsin could not tell from a lockout.
+    UntoldPossibleLockout,
     NamedWithoutFault,
     /// It was muted for as long as it fired, and an outage hid that.
     NamedWhileMutedInOutage,
