@@ -40,6 +40,24 @@ fn an_event_survives_an_outage_of_hours_and_a_second_restart() {
 }
 
 #[test]
+fn an_event_that_gains_or_loses_its_end_survives_an_outage() {
+    for order in [[0, 1], [1, 0]] {
+        let mut world = world(false, 1);
+        for index in order {
+            let pushes = [event(&world, "a"), with_link(&world, "a", HOUR)];
+            world.push(vec![pushes[index].clone()]);
+            world.step();
+        }
+
+        world.kill_alertmanagers();
+        world.run(7);
+        restart(&mut world);
+        world.wait(MINUTE);
+        assert_eq!(notified(&world), ["a"], "{order:?}");
+    }
+}
+
+#[test]
 fn an_event_is_dropped_after_a_day() {
     let mut world = in_outage(1);
     world.restart_sidecar(DAY);
