@@ -186,7 +186,12 @@ impl Sources {
                 ),
                 (None, Some(None)) => {
                     sources.logs += 1;
-                    continue;
+                    let Some(error) = summary.counters_errors.get(url.as_str()) else { continue };
+                    Finding::warning(
+                        format!("{url}: its failure counters are unreadable: {error}"),
+                        "Let tocsin read /metrics. Until then, a failing pager delays the backup's \
+                         page by minutes, and a short alert can page no one.",
+                    )
                 }
                 (None, Some(Some(reason))) => {
                     Finding::failed(format!("{url}: {}", reason.cause()), reason.fix())

@@ -1,10 +1,15 @@
 //! Reading works with each way of securing a cluster, and the Alertmanager does not notice it.
 
 use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use super::{Receivers, fire, sidecar, wait_for_read_after, wait_for_readiness};
-use crate::harness::{Api, Authority, LOOPBACK, Release, TocsinBuilder, eventually, silence};
+use crate::harness::{
+    Api, Authority, LOOPBACK, MockServer, Release, TocsinBuilder, eventually, ok, prove, silence,
+    wait_for_check,
+};
 
 /// Only the list of groups shows an inhibition, so the filter for this name has to work.
 const INHIBITED: &str = "Inhibited \"é\", {a\\.b}-c";
@@ -60,6 +65,39 @@ async fn a_cluster_with_tls_is_read() {
     let directory = tempfile::tempdir().expect("a directory");
     let flag = write_tls_config(directory.path());
     reading_changes_nothing(Release::Newest, &[flag, "--cluster.label=eu".to_owned()], &[]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn unreadable_counters_are_a_warning_in_the_check_and_the_log() {
+    let receivers = Receivers::start().await;
+    let alertmanager = receivers.alertmanager(Release::Newest, &[]).await;
+    let api = Api::new(alertmanager.port());
+    let status = api.get("/api/v2/status").await.expect("a status");
+    let metrics = api.get("/metrics").await.expect("metrics");
+
+    // The status leads tocsin to the real cluster port.
+    let is_allowed = Arc::new(AtomicBool::new(false));
+    let allows = Arc::clone(&is_allowed);
+    let proxy = MockServer::start(move |request| match request.uri.path() {
+        "/api/v2/status" => ok(status.clone()),
+        "/metrics" if allows.load(Ordering::Relaxed) => ok(metrics.clone()),
+        "/metrics" => (403, Vec::new(), String::new()),
+        _ => ok("[]"),
+    })
+    .await;
+    let tocsin = receivers.fallback(&[proxy.address()]).start().await;
+    fire(&tocsin, &["Discarded"]).await;
+    prove(&tocsin).await;
+
+    let warning = "its failure counters are unreadable: GET /metrics failed (403";
+    wait_for_check(&tocsin, 0, &["! Confirmation", warning]).await;
+    wait_for_read_after(&tocsin, Duration::ZERO).await;
+
+    is_allowed.store(true, Ordering::Relaxed);
+    wait_for_check(&tocsin, 0, &["✓ Confirmation"]).await;
+    tocsin.wait_for_log(&["Reading the Alertmanager's failure counters again"]).await;
+    assert_eq!(tocsin.log().matches("Cannot read the Alertmanager's failure counters").count(), 1);
 }
 
 /// Returns the flag that names the file.

@@ -29,6 +29,8 @@ pub(super) struct Source {
     pub(super) cluster_name: Option<String>,
     pub(super) peers: usize,
     pub(super) has_failed_reload: bool,
+    /// Why the last read had the log, but not the counters. It completes "GET /metrics …".
+    pub(super) counters_error: Option<String>,
 }
 
 impl Source {
@@ -44,6 +46,7 @@ impl Source {
         statuses: &StatusReader,
         reader: &Arc<StateReader>,
     ) -> Result<Reading, UnknownReason> {
+        self.counters_error = None;
         let (mut counters, refreshed) = self.read_counters_and_status(client, statuses).await;
         let Some(body) = statuses.last_good(&client.destination()) else {
             self.reloaded_at = None;
@@ -83,6 +86,7 @@ impl Source {
             return Err(UnknownReason::new(cause, &fix));
         }
 
+        self.counters_error = counters.as_ref().err().cloned();
         let Status { started_at, plan, reports_time_mutes, .. } = status;
         Ok(Reading {
             started_at,

@@ -23,6 +23,8 @@ pub(crate) struct Summary {
     pub(crate) states: ConfirmationStates,
     /// The Alertmanagers by push URL, each with the reason why it cannot be read.
     pub(crate) logs: BTreeMap<Arc<str>, Option<UnknownReason>>,
+    /// Why the failure counters are unreadable, by the push URL of an Alertmanager whose log is read.
+    pub(crate) counters_errors: BTreeMap<Arc<str>, String>,
     /// Why alerts are unknown although a log is readable.
     pub(crate) other_reasons: Vec<Arc<str>>,
     /// What pages. It is the same `Arc` until a configuration changes.
@@ -60,6 +62,7 @@ impl Summary {
             counts: decision.counts,
             states,
             logs,
+            counters_errors: BTreeMap::new(),
             other_reasons: other_reasons.into_iter().collect(),
             paging: confirmer.paging(),
             unreceived: confirmer.unreceived(),
@@ -183,6 +186,30 @@ impl Summary {
         }
     }
 
+    fn log_counters(&self, before: &Self) {
+        for (url, error) in &self.counters_errors {
+            if !before.counters_errors.contains_key(url) {
+                tracing::warn!(
+                    component = "confirmation",
+                    alertmanager = %url,
+                    err = error,
+                    "Cannot read the Alertmanager's failure counters; tocsin will notice a failing pager minutes later"
+                );
+            }
+        }
+
+        for url in before.counters_errors.keys() {
+            let is_log_read = matches!(self.logs.get(url), Some(None));
+            if is_log_read && !self.counters_errors.contains_key(url) {
+                tracing::info!(
+                    component = "confirmation",
+                    alertmanager = %url,
+                    "Reading the Alertmanager's failure counters again"
+                );
+            }
+        }
+    }
+
     fn log_failures(&self, before: &Self) {
         for failing in self.health.failing.iter().filter(|it| !before.is_failing(&it.pager)) {
             let is = if failing.is_uncertain { "may be" } else { "is" };
@@ -232,6 +259,7 @@ impl Summary {
 
     pub(super) fn log_changes(&self, before: &Self) {
         self.log_sources(before);
+        self.log_counters(before);
         self.log_failures(before);
         for reason in self.other_reasons.iter().filter(|new| !before.other_reasons.contains(new)) {
             tracing::warn!(

@@ -179,7 +179,14 @@ impl ConfirmTask {
         .await?;
         self.record(decision).await;
         let names = self.sources.values().filter_map(|source| source.cluster_name.clone());
+        let counters_errors = self.sources.iter().filter_map(|(from, source)| {
+            Some((
+                Arc::clone(&from.url),
+                format!("GET /metrics {}", source.counters_error.as_ref()?),
+            ))
+        });
         self.publish(Summary {
+            counters_errors: counters_errors.collect(),
             cluster_names: names.collect(),
             peers: self.sources.values().map(|source| source.peers).max().unwrap_or(0),
             has_failed_reload: self.sources.values().any(|source| source.has_failed_reload),
