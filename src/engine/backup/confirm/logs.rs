@@ -149,8 +149,11 @@ impl Logs {
             // An Alertmanager acts on its own entry, even if a peer had a newer one.
             self.activity.add(key, entry, index.firing_until(entry));
 
-            // Without `send_resolved`, Alertmanager logs a resolve and sends nothing.
-            if !entry.firing.is_empty() || sends_resolved(plans, &key.integration) {
+            // Without `send_resolved`, Alertmanager logs a resolve and sends nothing. An entry
+            // without any alert shows no request either.
+            let has_sent_resolve =
+                !entry.resolved.is_empty() && sends_resolved(plans, &key.integration);
+            if !entry.firing.is_empty() || has_sent_resolve {
                 let last = self.last_deliveries.entry(key.integration.clone()).or_default();
                 *last = (*last).max(*at);
             }

@@ -4,7 +4,10 @@ use super::must_page::{route, routing};
 use super::storms::push_storm;
 use crate::engine::tests::sim::{Answer, START, matcher, root, secs};
 use crate::engine::tests::world::{Link, MINUTE, NOTHING, World, labels_of};
-use crate::engine::{NoLog, PlanDefinition, RouteDefinition, Series, SeriesCounts};
+use crate::engine::{
+    DeliveryEvent, Event, NoLog, PlanDefinition, RouteDefinition, Series, SeriesCounts,
+};
+use crate::model::{IntegrationId, LogEntry, LogKey, NotifiedBy, Timestamp};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Setup {
@@ -192,6 +195,32 @@ fn without_the_log_an_overdue_alert_may_have_been_delivered_after_a_repair() {
     world.answer("team", Answer::Ok);
     world.run(7);
     assert!(world.is_overdue("a") && is_uncertain(&world));
+}
+
+#[test]
+fn a_log_entry_without_alerts_does_not_repair_a_pager() {
+    for (resolved, still_failing) in [(&[][..], 1), (&[7], 0)] {
+        let mut world = site(Setup::Log, &config("slack"), Answer::Refuse);
+        world.fire("a");
+        world.run(2);
+        assert_eq!(warnings(&world), ["team"]);
+
+        let integration =
+            IntegrationId { receiver: "team".into(), kind: "webhook".into(), index: 0 };
+        let key = LogKey { group_key: "{}/{name=\"apart\"}:{}".into(), integration };
+        let entry = LogEntry {
+            timestamp: world.sidecar.now,
+            expires_at: Timestamp::MAX,
+            firing: [].into(),
+            resolved: resolved.into(),
+            receiver_data: None,
+            by: NotifiedBy::Peer,
+            peer: None,
+        };
+        world.alertmanagers[0].sim.handle(Event::Delivery(DeliveryEvent::PeerEntry { key, entry }));
+        world.run(4);
+        assert_eq!(world.confirmer.health().failing.len(), still_failing);
+    }
 }
 
 #[test]
