@@ -318,7 +318,7 @@ fn lost(why: LostEvidence, to: &str) -> String {
             format!("tocsin was not reading Alertmanager when it could have notified {to}.")
         }
         LostEvidence::LockedOut => format!(
-            "Only tocsin was locked out of Alertmanager, so it did not see whether {to} was notified. Prometheus still delivered there."
+            "tocsin's own requests to Alertmanager failed, so it did not see whether {to} was notified. Prometheus reported no error there."
         ),
         LostEvidence::NoCounters => format!(
             "It ended before Alertmanager notified {to}. Without its /metrics, tocsin cannot tell whether a request had failed."

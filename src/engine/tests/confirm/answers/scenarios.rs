@@ -184,7 +184,8 @@ fn a_page_during_a_lockout_is_not_called_missed() {
         site.world.run(10);
         site.world.repair_links();
         site.world.run(12);
-        site.assert("a", "unknown", "locked out");
+        site.assert("a", "unknown", "own requests to Alertmanager failed");
+        site.assert("a", "unknown", "Prometheus reported no error");
     }
 }
 
