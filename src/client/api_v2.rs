@@ -163,6 +163,22 @@ impl ApiV2 {
     ///
     /// The request fails or the server rejects the query.
     pub async fn alerts(&self, query: &AlertQuery) -> Result<Vec<GettableAlert>, ApiError> {
+        self.query(&GET_ALERTS, self.alerts_url(query)).await
+    }
+
+    /// Like [`Self::alerts`], with the events that a tocsin keeps past their timeout. Alertmanager
+    /// ignores the additional parameter.
+    #[cfg(feature = "sidecar")]
+    pub(crate) async fn alerts_with_kept_events(
+        &self,
+        query: &AlertQuery,
+    ) -> Result<Vec<GettableAlert>, ApiError> {
+        let mut url = self.alerts_url(query);
+        url.query_pairs_mut().append_pair("waiting", "true");
+        self.query(&GET_ALERTS, url).await
+    }
+
+    fn alerts_url(&self, query: &AlertQuery) -> Url {
         let mut url = self.url(&GET_ALERTS);
         let states = [
             ("active", query.active),
@@ -177,7 +193,7 @@ impl ApiV2 {
             url.query_pairs_mut().append_pair("receiver", &query.receiver);
         }
         append_filter(&mut url, &query.filter);
-        self.query(&GET_ALERTS, url).await
+        url
     }
 
     /// Posts alerts.

@@ -17,7 +17,12 @@ use crate::model::{MatcherMode, Timestamp};
 /// has a receiver.
 pub(crate) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Response {
     let file = daemon.alertmanager_config();
-    list_from(daemon.alerts().await, daemon.delivery().await, file, query, mode, clock::now()).await
+    let alerts = if Query::new(query).boolean("waiting", false) {
+        daemon.alerts_with_kept_events().await
+    } else {
+        daemon.alerts().await
+    };
+    list_from(alerts, daemon.delivery().await, file, query, mode, clock::now()).await
 }
 
 /// Builds the same response from a given engine state and time.

@@ -33,7 +33,7 @@ impl Expire {
         self.amtool.run(async |client| {
             let now = ApiTime::utc(now());
             let resolved: Vec<PostableAlert> = client
-                .alerts(&query)
+                .alerts_with_kept_events(&query)
                 .await?
                 .into_iter()
                 .map(|alert| PostableAlert {

@@ -121,6 +121,11 @@ impl Handle {
         self.engine.read(|state| state.engine.firing(state.now)).await.unwrap_or_default()
     }
 
+    /// Like [`Self::alerts`], with the events that tocsin keeps past their timeout.
+    pub(crate) async fn alerts_with_kept_events(&self) -> Vec<AlertView> {
+        self.engine.read(|state| state.engine.firing_or_kept(state.now)).await.unwrap_or_default()
+    }
+
     /// A copy of the routes, silences and inhibitions that can be queried without blocking the
     /// engine. `None` without an `alertmanager.yml`.
     pub async fn delivery(&self) -> Option<DeliveryView> {

@@ -147,6 +147,16 @@ impl Engine {
             self.alerts.iter().filter(|stored| self.delivery.grace.is_firing(&stored.alert, now));
         firing.map(|stored| self.delivery.alert_view(stored.id, &stored.alert)).collect()
     }
+
+    /// Like [`Self::firing`], with the events that have timed out in tocsin, but still wait for an
+    /// Alertmanager or fire there.
+    #[must_use]
+    pub fn firing_or_kept(&self, now: Timestamp) -> Vec<AlertView> {
+        let listed = self.alerts.slots().filter(|(slot, stored)| {
+            self.delivery.grace.is_firing(&stored.alert, now) || self.is_kept_firing(*slot, now)
+        });
+        listed.map(|(_, stored)| self.delivery.alert_view(stored.id, &stored.alert)).collect()
+    }
 }
 
 impl LocalDelivery {

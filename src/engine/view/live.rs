@@ -174,7 +174,7 @@ impl Engine {
     }
 
     /// Returns true if a kept event fires at an Alertmanager, or waits for an entry that lacks it.
-    fn is_kept_firing(&self, slot: AlertSlot, now: Timestamp) -> bool {
+    pub(super) fn is_kept_firing(&self, slot: AlertSlot, now: Timestamp) -> bool {
         let all = self.ledger.destinations();
         all.iter().any(|state| match state.kept_events.get(&slot) {
             Some(Kept::AcceptedUntil(timeout)) => *timeout > now,

@@ -96,3 +96,36 @@ async fn an_event_that_times_out_at_a_failing_alertmanager_is_sent_again() {
     })
     .await;
 }
+
+#[tokio::test]
+async fn alert_expire_withdraws_an_event_that_waits_past_its_timeout() {
+    let sink = Sink::start().await;
+    sink.set_reply(Reply::Status(503));
+    let config = json!({
+        "global": { "resolve_timeout": "1s" },
+        "alerting": { "alertmanagers": [{ "static_configs": [{ "targets": [sink.address()] }] }] },
+    });
+    let tocsin = TocsinBuilder::new(&config.to_string()).start().await;
+    for name in ["Retired", "Wanted"] {
+        tocsin.printed(&["alert", "add", name]).await;
+    }
+    eventually("the timeouts", || async {
+        (tocsin.json("/api/v2/alerts").await == json!([])).then_some(())
+    })
+    .await;
+
+    assert_eq!(tocsin.printed(&["alert", "expire", "Retired"]).await, "1 alerts resolved\n");
+    assert_eq!(tocsin.printed(&["alert", "expire", "Retired"]).await, "0 alerts resolved\n");
+
+    sink.set_reply(Reply::Ok);
+    assert_eq!(tocsin.push(&json!([{ "labels": { "alertname": "Last" } }])).await, Ok(200));
+    let mut sent = eventually("the other events", || async {
+        Some(sink.accepted()).filter(|all| all.iter().any(|it| it["labels"]["alertname"] == "Last"))
+    })
+    .await;
+    // A firing event has no end.
+    sent.retain(|alert| alert["endsAt"] == "0001-01-01T00:00:00.000Z");
+    let firing =
+        BTreeSet::from_iter(sent.iter().filter_map(|it| it["labels"]["alertname"].as_str()));
+    assert!(firing.contains("Wanted") && !firing.contains("Retired"), "{sent:?}");
+}
