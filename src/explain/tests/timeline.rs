@@ -61,6 +61,16 @@ fn a_storm_raises_firing_and_a_flapping_alert_raises_started() {
 }
 
 #[test]
+fn a_jobs_success_starts_no_firing() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    tocsin.run_until(at(100));
+    tocsin.push("Export", at(40), at(40));
+    tocsin.run_until(at(SLOT + 60));
+    tocsin.fire("Export");
+    assert_eq!(strip(&tocsin, &["Export"]).started, [0, 1, 0, 0, 0, 0]);
+}
+
+#[test]
 fn a_failed_or_truncated_page_is_missed() {
     for (reply, pages) in [(Reply::BadRequest, 0), (Reply::FirstAlertOnly, 1)] {
         let mut tocsin = Instance::new(BY_NAME);

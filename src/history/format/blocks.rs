@@ -164,8 +164,14 @@ pub(crate) struct Span {
 }
 
 impl Span {
+    /// Returns false for a resolve without a firing, which a job sends after each success.
+    pub(crate) fn has_fired(&self) -> bool {
+        !(self.lacks_start && self.times.has_no_length())
+    }
+
     /// Applies a resolve or a timeout.
     fn end(&mut self, change: &DecodedChange) {
+        let has_fired = self.has_fired();
         let times = &mut self.times;
         let end = timestamp(change.since);
         let received_at = from_nanos(change.received_nanos);
@@ -174,7 +180,7 @@ impl Span {
         // A job resolves its alert after every success, and nothing has fired in between.
         let was_resolved = !times.timed_out && times.resolved_at.is_some_and(|at| at < end);
         if was_resolved && !timed_out {
-            if self.lacks_start && times.has_no_length() {
+            if !has_fired {
                 times.starts_at = end;
                 times.resolved_at = Some(end);
                 times.accepted_at = timestamp(change.received_at);
@@ -200,7 +206,8 @@ impl Span {
     }
 }
 
-/// Returns the firings as known at `until`, of the alerts whose label hashes are wanted.
+/// Returns the firings as known at `until`, of the alerts whose label hashes are wanted. That includes
+/// the spans in which nothing [has fired](Span::has_fired).
 pub(crate) fn firings(
     connection: &Connection,
     is_wanted: impl Fn(u64) -> bool,
@@ -283,7 +290,7 @@ pub(crate) fn some_firings_between(
     let mut found = Vec::new();
     for pass in 0..passes {
         let spans = firings(connection, |alert| alert % passes == pass && is_wanted(alert), until)?;
-        found.extend(spans.into_iter().filter(overlaps));
+        found.extend(spans.into_iter().filter(|span| span.has_fired() && overlaps(span)));
         if found.len() > max {
             break;
         }

@@ -365,11 +365,6 @@ impl Activity {
         scope: &Scope,
         until: Timestamp,
     ) {
-        // A job that resolves its alert after each success has not fired.
-        if span.lacks_start && span.times.has_no_length() {
-            return;
-        }
-
         let RecordedFiring { accepted_at, resolved_at, .. } = span.times;
         let is_settled = resolved_at.is_some() || accepted_at + PUSH_TIME < until;
         let is_known = is_settled || scope.pending.contains(&span.alert);

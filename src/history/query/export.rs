@@ -142,6 +142,10 @@ fn copy_firings(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
             summary(&content.annotations)
         ])?;
 
+        // The alert has its row anyway, because `forwarded` refers to it.
+        if !span.has_fired() {
+            continue;
+        }
         put_firing.execute(params![
             alert,
             name,

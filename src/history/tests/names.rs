@@ -180,3 +180,18 @@ fn an_acknowledged_firing_is_stored_once_until_it_expires() {
     });
     assert_eq!(kept, [1, 0]);
 }
+
+#[test]
+fn the_export_has_no_firing_for_a_jobs_success() {
+    let directory = tempfile::tempdir().unwrap();
+    let resolved = |name, seconds| {
+        let alert = alert(name, later(seconds));
+        let (hash, change) = (hash_labels(&alert.labels), Change::Resolved);
+        event(60, Report::Changed { hash, alert, change })
+    };
+    let events = vec![fired("Failed"), resolved("Failed", 60), resolved("Healthy", 0)];
+    let copy = exported(&written_across_restarts(directory.path(), vec![events]), directory.path());
+
+    assert_eq!(column(&copy, "SELECT name FROM firings"), ["Failed"]);
+    assert_eq!(column(&copy, "SELECT name FROM alerts ORDER BY name"), ["Failed", "Healthy"]);
+}
