@@ -1,13 +1,14 @@
 //! The handle for recording and querying the history. The queries are in `query`.
 
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use rusqlite::Connection;
 
 use super::event::HistoryEvent;
 use super::format::{file, schema};
+use super::query::unforwarded::Unforwarded;
 use super::rules::Rules;
 use super::types::Settings;
 use super::write::queue::{Health, Queue};
@@ -25,6 +26,7 @@ pub struct History {
     path: Arc<Path>,
     /// The memory that this process can spare for reading a whole period.
     pub(super) query_bytes: usize,
+    pub(super) unforwarded: Arc<Mutex<Unforwarded>>,
 }
 
 impl History {
@@ -38,7 +40,8 @@ impl History {
         let writer =
             Writer::new(Arc::clone(&path), settings.clone(), rules, is_behind, Arc::clone(&queue));
         std::thread::Builder::new().name("history".to_owned()).spawn(move || writer.run())?;
-        Ok(Self { queue, path, query_bytes: settings.rebuild_memory_bytes.max(MIN_QUERY_BYTES) })
+        let query_bytes = settings.rebuild_memory_bytes.max(MIN_QUERY_BYTES);
+        Ok(Self { queue, path, query_bytes, unforwarded: Arc::default() })
     }
 
     /// Queues events for writing. Never waits for the disk.

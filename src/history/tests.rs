@@ -4,6 +4,7 @@ mod alertmanagers;
 mod memory;
 mod names;
 mod storage;
+mod unforwarded;
 
 use std::path::Path;
 use std::sync::Arc;

@@ -25,7 +25,7 @@ const MAX_HOURS: u32 = 7 * 24;
 const UNCONFIRMED: &str = "Alertmanager accepted matching alerts, but tocsin has seen no \
     notification of them. tocsin explain says whether one was due.";
 const TOO_MANY_FIRINGS: &str =
-    "This period has too many firings to list those that were not forwarded. Choose a shorter one.";
+    "Too many firings were not forwarded to list them all. The oldest are missing.";
 
 /// Whose notifications the history lists, besides tocsin's own.
 #[derive(Clone, Copy, PartialEq, Eq)]

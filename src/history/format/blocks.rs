@@ -5,7 +5,7 @@
 //! that started firing, in the same order. The writer only appends; readers combine the changes
 //! into firings.
 
-use rusqlite::{Connection, params};
+use rusqlite::{Connection, OptionalExtension as _, params};
 
 use super::schema::{PAGE_PAYLOAD_BYTES, from_nanos, millis, nanos, timestamp};
 use super::texts::{ContentLocation, ContentWriter};
@@ -20,7 +20,7 @@ const CHANGE_BYTES: usize = 25;
 const MAX_BLOCK_BYTES: (usize, usize) = (PAGE_PAYLOAD_BYTES - CHANGE_BYTES, 160 << 10);
 /// The size at which a written block is closed, because every write rewrites the whole block.
 const CLOSE_BLOCK_BYTES: (usize, usize) = (4 << 10, 16 << 10);
-/// How many changes [`firings_between`] combines at a time, which takes about 10 MiB.
+/// How many changes [`firings_between`] and a [`Cursor`] combine at a time, which takes about 10 MiB.
 const CHANGES_PER_PASS: usize = 1 << 17;
 
 /// The discriminants are stored on disk.
@@ -161,9 +161,30 @@ pub(crate) struct Span {
     /// True if the alert's arrival is not recorded.
     pub(crate) lacks_start: bool,
     pub(crate) texts: ContentLocation,
+    /// When the alert's next span arrived, in milliseconds. `i64::MAX` if there is none.
+    pub(crate) next_arrival: i64,
 }
 
 impl Span {
+    fn new(firing: &DecodedChange, texts: ContentLocation) -> Self {
+        let starts_at = firing.since.min(firing.received_at);
+        let times = RecordedFiring {
+            starts_at: timestamp(starts_at),
+            ahead_millis: firing.since.abs_diff(starts_at),
+            accepted_at: timestamp(firing.received_at),
+            resolved_at: None,
+            timed_out: false,
+            received_at: [from_nanos(firing.received_nanos), Timestamp::ZERO],
+        };
+        let lacks_start = firing.kind == ChangeKind::StillFiring as u8;
+        Self { alert: firing.alert, times, lacks_start, texts, next_arrival: i64::MAX }
+    }
+
+    /// Returns true if the alert has no later span.
+    pub(crate) fn is_latest(&self) -> bool {
+        self.next_arrival == i64::MAX
+    }
+
     /// Returns false for a resolve without a firing, which a job sends after each success.
     pub(crate) fn has_fired(&self) -> bool {
         !(self.lacks_start && self.times.has_no_length())
@@ -206,6 +227,68 @@ impl Span {
     }
 }
 
+/// Combines changes into firings.
+#[derive(Default)]
+struct Combiner {
+    /// Oldest first.
+    spans: Vec<Span>,
+    /// The index of each alert's latest span.
+    latest: HashedMap<usize>,
+}
+
+impl Combiner {
+    fn continuing(spans: Vec<Span>) -> Self {
+        let latest = spans.iter().enumerate().filter(|(_, span)| span.is_latest());
+        Self { latest: latest.map(|(index, span)| (span.alert, index)).collect(), spans }
+    }
+
+    /// Adds the changes of a block that are wanted, by their index and their content.
+    fn add_block(
+        &mut self,
+        id: i64,
+        changes: &[[u8; CHANGE_BYTES]],
+        is_wanted: impl Fn(usize, &DecodedChange) -> bool,
+    ) {
+        // `number` locates a firing's texts in its block, so it counts the skipped firings too.
+        let mut number = 0;
+        for (index, change) in changes.iter().map(DecodedChange::new).enumerate() {
+            if is_wanted(index, &change) {
+                self.add(&change, (id, number));
+            }
+            number += u32::from(change.is_firing);
+        }
+    }
+
+    fn add(&mut self, change: &DecodedChange, texts: ContentLocation) {
+        let known = self.latest.get(&change.alert).map(|index| &mut self.spans[*index]);
+        if !change.is_firing {
+            if let Some(known) = known {
+                known.end(change);
+            }
+            return;
+        }
+
+        let span = Span::new(change, texts);
+        if let Some(known) = known {
+            if span.continues(&known.times) {
+                (known.times.resolved_at, known.times.timed_out) = (None, false);
+                return;
+            }
+            // If no resolve was recorded, the previous firing ends where this one starts.
+            known.times.resolved_at.get_or_insert(span.times.accepted_at);
+            known.next_arrival = change.received_at;
+        }
+
+        self.latest.insert(change.alert, self.spans.len());
+        self.spans.push(span);
+    }
+
+    fn finish(mut self) -> Vec<Span> {
+        self.spans.iter_mut().for_each(|span| order_times(&mut span.times));
+        self.spans
+    }
+}
+
 /// Returns the firings as known at `until`, of the alerts whose label hashes are wanted. That includes
 /// the spans in which nothing [has fired](Span::has_fired).
 pub(crate) fn firings(
@@ -215,53 +298,68 @@ pub(crate) fn firings(
 ) -> rusqlite::Result<Vec<Span>> {
     let mut query = connection.prepare("SELECT id, changes FROM changes ORDER BY id")?;
     let mut blocks = query.query([])?;
-    let (mut firings, mut last): (Vec<Span>, HashedMap<usize>) = (Vec::new(), HashedMap::default());
+    let mut combiner = Combiner::default();
     while let Some(block) = blocks.next()? {
-        let id = block.get(0)?;
-        let mut number = 0;
-        for change in block.get_ref(1)?.as_blob()?.as_chunks().0.iter().map(DecodedChange::new) {
-            // `number` locates a firing's texts in its block, so it counts the skipped firings too.
-            number += u32::from(change.is_firing);
-            if change.at() > until || !is_wanted(change.alert) {
-                continue;
-            }
+        let changes = block.get_ref(1)?.as_blob()?.as_chunks().0;
+        combiner.add_block(block.get(0)?, changes, |_, change| {
+            change.at() <= until && is_wanted(change.alert)
+        });
+    }
+    Ok(combiner.finish())
+}
 
-            let known = last.get(&change.alert).map(|index| &mut firings[*index]);
-            if !change.is_firing {
-                if let Some(known) = known {
-                    known.end(&change);
-                }
-                continue;
-            }
+/// The position of a reader that reads each change once. The default is the table's start.
+#[derive(Debug, Default)]
+pub(crate) struct Cursor {
+    block: i64,
+    /// What it has read of that block, to which the writer may still append.
+    read: Vec<u8>,
+}
 
-            let starts_at = change.since.min(change.received_at);
-            let times = RecordedFiring {
-                starts_at: timestamp(starts_at),
-                ahead_millis: change.since.abs_diff(starts_at),
-                accepted_at: timestamp(change.received_at),
-                resolved_at: None,
-                timed_out: false,
-                received_at: [from_nanos(change.received_nanos), Timestamp::ZERO],
-            };
-            let lacks_start = change.kind == ChangeKind::StillFiring as u8;
-            let span = Span { alert: change.alert, times, lacks_start, texts: (id, number - 1) };
-
-            if let Some(known) = known {
-                if span.continues(&known.times) {
-                    (known.times.resolved_at, known.times.timed_out) = (None, false);
-                    continue;
-                }
-                // No resolve was recorded, so the previous firing ends where this one starts.
-                known.times.resolved_at.get_or_insert(span.times.accepted_at);
-            }
-
-            last.insert(change.alert, firings.len());
-            firings.push(span);
-        }
+impl Cursor {
+    /// Returns false if its block has been removed, or the file has been rebuilt.
+    pub(crate) fn is_valid(&self, connection: &Connection) -> rusqlite::Result<bool> {
+        let query = "SELECT changes FROM changes WHERE id = ?";
+        let stored: Option<Vec<u8>> =
+            connection.query_row(query, [self.block], |row| row.get(0)).optional()?;
+        Ok(stored.unwrap_or_default().starts_with(&self.read))
     }
 
-    firings.iter_mut().for_each(|span| order_times(&mut span.times));
-    Ok(firings)
+    /// Applies the next changes to `spans`, and appends the firings that they start. If it stops early
+    /// to limit the memory, returns the time that it has reached.
+    pub(crate) fn advance(
+        &mut self,
+        connection: &Connection,
+        spans: &mut Vec<Span>,
+    ) -> rusqlite::Result<Option<Timestamp>> {
+        let mut query = connection
+            .prepare("SELECT id, until, changes FROM changes WHERE id >= ? ORDER BY id")?;
+        let mut blocks = query.query([self.block])?;
+        let mut combiner = Combiner::continuing(std::mem::take(spans));
+        let (mut count, mut stopped_at) = (0, None);
+
+        while stopped_at.is_none()
+            && let Some(block) = blocks.next()?
+        {
+            let (id, bytes) = (block.get(0)?, block.get_ref(2)?.as_blob()?);
+            let first_unread = if id == self.block { self.read.len() / CHANGE_BYTES } else { 0 };
+            combiner.add_block(id, bytes.as_chunks().0, |index, _| index >= first_unread);
+            *self = Self { block: id, read: bytes.to_vec() };
+
+            count += bytes.len() / CHANGE_BYTES;
+            if count >= CHANGES_PER_PASS {
+                stopped_at = Some(timestamp(block.get(1)?));
+            }
+        }
+
+        *spans = combiner.finish();
+        Ok(stopped_at)
+    }
+}
+
+/// Returns the ID of the oldest block that retention has left.
+pub(crate) fn first_id(connection: &Connection) -> rusqlite::Result<Option<i64>> {
+    connection.query_row("SELECT min(id) FROM changes", [], |row| row.get(0))
 }
 
 /// Returns the firings that overlap a period, oldest first. Stops early with more than `max`.
@@ -499,6 +597,30 @@ mod tests {
         assert_eq!(Vec::from_iter(starts), [100, 102, 104, 106, 108, 110]);
         let stopped = firings_between(&file, (0, i64::MAX), 6).unwrap().len();
         assert!((7..CHANGES_PER_PASS / 2).contains(&stopped), "{stopped}");
+    }
+
+    #[test]
+    fn a_cursor_reads_each_change_once_and_notices_a_rebuilt_file() {
+        let (file, rebuilt) = (file(), file());
+        let (mut block, mut alert) = (Block::default(), alert(&[], &[], "", 0));
+        let (mut cursor, mut spans) = (Cursor::default(), Vec::new());
+        for at in 0..1000 {
+            alert.starts_at = Timestamp::from_unix(at, 0);
+            let kind = if at % 3 == 0 { ChangeKind::Resolved } else { ChangeKind::Firing };
+            push(&mut block, &file, at as u64 % 7, &alert, at, kind);
+            if at % 37 == 0 {
+                block.write(&file).unwrap();
+                assert!(cursor.is_valid(&file).unwrap());
+                assert_eq!(cursor.advance(&file, &mut spans).unwrap(), None);
+            }
+        }
+        let fields = |span: &Span| (span.alert, span.times, span.texts, span.next_arrival);
+        let all = firings(&file, |_| true, i64::MAX).unwrap();
+        assert!(spans.iter().map(fields).eq(all.iter().map(fields)));
+
+        let other = "INSERT INTO changes VALUES (?, 0, zeroblob(5000))";
+        rebuilt.execute(other, [cursor.block]).unwrap();
+        assert!(!cursor.is_valid(&rebuilt).unwrap());
     }
 
     #[test]

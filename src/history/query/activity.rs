@@ -8,7 +8,7 @@ use std::time::Duration;
 use rusqlite::{Connection, OptionalExtension as _, Row};
 use smol_str::SmolStr;
 
-use super::forwards::{Forwards, PUSH_TIME};
+use super::forwards::{Forwards, PUSH_TIME, is_settled};
 use super::observed::{Observed, ObservedPager};
 use crate::engine::{DecisionReason, Paging};
 use crate::history::error::HistoryError;
@@ -31,7 +31,7 @@ use crate::model::{
 
 /// The most memory that a report may take, if the process can spare it. A list counts twice while it
 /// grows, because it is then copied.
-const MAX_BYTES: usize = 100 << 20;
+pub(super) const MAX_BYTES: usize = 100 << 20;
 /// The memory of a firing while it is read, and afterwards. Both include an entry in `labels`.
 const FIRING_BYTES: (usize, usize) = (250, 140);
 /// The memory for finding out who was paged for an alert.
@@ -51,8 +51,6 @@ pub struct Scope {
     pub must_page: Vec<Matchers>,
     /// Set if the report lists the firings that should have paged.
     pub paging: Option<Arc<Paging>>,
-    /// The alerts that are known to be pending, however recently they arrived.
-    pub pending: HashSet<u64>,
 }
 
 /// What happened in and around a period. Alerts are identified by their label hashes.
@@ -308,7 +306,7 @@ impl Activity {
             return Ok(false);
         }
 
-        let forwards = Forwards::read(connection, &spans, since..=until)?;
+        let forwards = Forwards::read(connection, since..=until + PUSH_TIME)?;
         if scope.paging.is_some() || scope.receiver.is_some() {
             self.facts = read_facts(connection, &spans)?;
         }
@@ -337,7 +335,7 @@ impl Activity {
 
             // Its page counts, but it is no firing that an Alertmanager should have got.
             if !backup_only.contains(&span.alert) {
-                self.add_firing(&span, &forwards, scope, *period.end());
+                self.add_firing(&span, &forwards, *period.end());
             }
         }
         Ok(true)
@@ -358,18 +356,9 @@ impl Activity {
         }
     }
 
-    fn add_firing(
-        &mut self,
-        span: &blocks::Span,
-        forwards: &Forwards,
-        scope: &Scope,
-        until: Timestamp,
-    ) {
-        let RecordedFiring { accepted_at, resolved_at, .. } = span.times;
-        let is_settled = resolved_at.is_some() || accepted_at + PUSH_TIME < until;
-        let is_known = is_settled || scope.pending.contains(&span.alert);
-        if is_known && !span.lacks_start && !forwards.include(span) {
-            self.not_forwarded.push((span.alert, accepted_at));
+    fn add_firing(&mut self, span: &blocks::Span, forwards: &Forwards, until: Timestamp) {
+        if is_settled(span, until) && !span.lacks_start && !forwards.include(span) {
+            self.not_forwarded.push((span.alert, span.times.accepted_at));
         }
         self.firings.push((span.alert, span.times));
     }

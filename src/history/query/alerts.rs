@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use crate::history::error::HistoryError;
 use crate::history::format::blocks::{self, VisitedChange};
 use crate::history::format::schema::{millis, timestamp};
-use crate::history::format::texts::{ContentReader, Prefilter};
+use crate::history::format::texts::{ContentLocation, ContentReader, Prefilter};
 use crate::history::handle::History;
 use crate::model::{Fingerprint, HashedMap, LabelSet, Matchers, Timestamp};
 
@@ -93,14 +93,21 @@ impl History {
     }
 }
 
-/// Returns the labels of the alerts with these label hashes.
-pub(super) fn labels_of(
+/// Returns the labels of the alerts with these label hashes. Those that are `located` need no scan.
+pub(super) fn labels_of<'a>(
     connection: &Connection,
     alerts: impl Iterator<Item = u64>,
+    located: impl Iterator<Item = (&'a u64, &'a ContentLocation)>,
 ) -> rusqlite::Result<HashedMap<Option<LabelSet>>> {
     let mut found: HashedMap<Option<LabelSet>> = alerts.map(|alert| (alert, None)).collect();
     let mut texts = ContentReader::new(connection);
-    let mut missing = found.len();
+    for (alert, location) in located {
+        if let Some(labels @ None) = found.get_mut(alert) {
+            *labels = texts.labels(*location)?.and_then(LabelSet::from_packed);
+        }
+    }
+
+    let mut missing = found.values().filter(|labels| labels.is_none()).count();
     // `Err(None)` ends the scan early.
     let scan = blocks::visit_back(connection, |change| -> Result<(), Option<rusqlite::Error>> {
         if let Some(location) = change.texts

@@ -22,5 +22,5 @@ pub(super) mod search;
 pub(super) mod shadow;
 pub(super) mod timeline;
 pub(super) mod transfer;
-mod unforwarded;
+pub(super) mod unforwarded;
 pub(super) mod upstream;

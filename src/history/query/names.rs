@@ -53,7 +53,8 @@ pub(super) fn add_names(
 
     let firings = entries.iter().flat_map(|entry| &entry.firings);
     let all = alerts.values().flatten().map(|(alert, _)| alert).chain(firings);
-    let labels = labels_of(connection, all.copied())?;
+    let located = entries.iter().flat_map(|entry| entry.firings.iter().zip(&entry.contents));
+    let labels = labels_of(connection, all.copied(), located)?;
     let find_labels = |alert: u64| labels.get(&alert).and_then(Option::as_ref);
 
     for entry in entries {

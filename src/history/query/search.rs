@@ -10,6 +10,7 @@ use super::{alerts, outcomes};
 use crate::engine::DecisionReason;
 use crate::history::error::HistoryError;
 use crate::history::format::schema::{millis, timestamp};
+use crate::history::format::texts::ContentLocation;
 use crate::history::format::{decisions, details, lists, notified, upstream};
 use crate::history::handle::History;
 use crate::history::records::{Escalation, NotificationOutcome};
@@ -77,7 +78,7 @@ pub struct SearchResult {
     pub hours: BTreeMap<u64, u64>,
     /// True if an Alertmanager has accepted matching alerts, and none of them was confirmed.
     pub is_unconfirmed: bool,
-    /// True if the period has too many firings for [`Search::unforwarded_at`].
+    /// True if too many firings were not forwarded to list the oldest of the period.
     pub lacks_unforwarded: bool,
 }
 
@@ -106,6 +107,8 @@ pub struct SearchEntry {
     pub(super) alert: u64,
     /// The alerts of those firings.
     pub(super) firings: Vec<u64>,
+    /// Where the labels of each of them are stored. Empty if that is unknown.
+    pub(super) contents: Vec<ContentLocation>,
     /// Those that match the search come first, then those with new alerts.
     pub names: Vec<AlertName>,
     /// `None` if they were not recorded.
@@ -209,9 +212,11 @@ fn find(history: &History, search: &Search) -> Result<SearchResult, HistoryError
 
     let (mut entries, shown) = page(connection, newest, limit)?;
     let judged = outcomes::entries(connection, search, since.min(hours_from), wanted.as_ref())?;
-    let unforwarded = history.unforwarded(search, wanted.as_ref())?;
-    let lacks_unforwarded = unforwarded.is_none();
-    let derived = judged.into_iter().chain(unforwarded.unwrap_or_default());
+    let earliest =
+        search.since.unwrap_or_default().min(search.hours_from.unwrap_or(Timestamp::MAX));
+    let (unforwarded, lacks_unforwarded) =
+        history.unforwarded(search, earliest, wanted.as_ref())?;
+    let derived = judged.into_iter().chain(unforwarded);
     entries.extend(derived.filter(|it| tally(it.outcome, millis(it.at), it.count)));
 
     entries.sort_by_key(|entry| Reverse(entry.at));
@@ -341,6 +346,7 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
         labels: None,
         alert: row.get::<_, i64>("alert")?.cast_unsigned(),
         firings: Vec::new(),
+        contents: Vec::new(),
         names: Vec::new(),
         group_labels: None,
         stored_group_labels: row.get("group_labels")?,

@@ -1,65 +1,190 @@
 //! A search's entries for the firings that no Alertmanager accepted.
+//!
+//! The file does not mark such a firing. Finding it means comparing every firing with every acceptance,
+//! and the web UI repeats its search every 5s. So [`Unforwarded`] keeps the result, and the next search
+//! reads only what has been recorded since.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::sync::PoisonError;
 
-use super::activity::Scope;
+use rusqlite::Connection;
+
+use super::activity::MAX_BYTES;
+use super::forwards::{Forwards, is_settled};
 use super::search::{Search, SearchEntry};
 use crate::history::error::HistoryError;
+use crate::history::format::blocks::{self, Cursor, Span};
+use crate::history::format::texts::ContentReader;
+use crate::history::format::{gaps, schema};
 use crate::history::handle::History;
 use crate::history::records::NotificationOutcome;
 use crate::history::rules::Rules;
-use crate::model::{HashedMap, Timestamp};
+use crate::history::types::Gap;
+use crate::model::{HashedMap, LabelSet, PagesMissed, Timestamp};
 
 const WAITING: &str = "No Alertmanager has accepted it yet. tocsin is retrying.";
 const LOST: &str = "It resolved, expired or was rejected first, so tocsin has stopped retrying.";
+/// The memory of a firing, with its copy in a search.
+const FIRING_BYTES: usize = 2 * size_of::<Span>();
+
+/// The firings that no Alertmanager had accepted as of the last search.
+#[derive(Debug, Default)]
+pub(in crate::history) struct Unforwarded {
+    /// Oldest first.
+    firings: Vec<Span>,
+    cursor: Cursor,
+    /// The acceptances before this time have been compared with `firings`.
+    compared_until: Timestamp,
+    /// The arrival of the newest firing that was dropped to limit the memory.
+    dropped_until: Option<Timestamp>,
+}
+
+impl Unforwarded {
+    /// Catches up with the file, and keeps the newest `max` firings.
+    fn updated(mut self, connection: &Connection, max: usize) -> rusqlite::Result<Self> {
+        if !self.cursor.is_valid(connection)? {
+            self = Self::default();
+        }
+
+        let first_block = blocks::first_id(connection)?.unwrap_or(i64::MAX);
+        self.firings.retain(|span| span.texts.0 >= first_block);
+
+        loop {
+            let known = self.firings.len();
+            let stopped_at = self.cursor.advance(connection, &mut self.firings)?;
+            let new = self.firings.split_off(known);
+            // A later acceptance may belong to a firing that the cursor has not reached.
+            self.compare(connection, new, stopped_at.unwrap_or(Timestamp::MAX))?;
+
+            let excess = self.firings.len().saturating_sub(max);
+            let dropped = self.firings.drain(..excess).map(|span| span.times.accepted_at);
+            self.dropped_until = self.dropped_until.max(dropped.max());
+
+            let Some(reached) = stopped_at else { break };
+            self.compared_until = reached;
+        }
+
+        self.compared_until = schema::until(connection)?.unwrap_or_default();
+        self.firings.shrink_to_fit();
+        Ok(self)
+    }
+
+    /// Adds the `new` firings, and removes all that an Alertmanager had accepted by `until`.
+    fn compare(
+        &mut self,
+        connection: &Connection,
+        mut new: Vec<Span>,
+        until: Timestamp,
+    ) -> rusqlite::Result<()> {
+        // If a firing's arrival is not recorded, its acceptance may not be either.
+        new.retain(|span| !span.lacks_start);
+        if new.is_empty() && self.firings.is_empty() {
+            return Ok(());
+        }
+
+        // After the clock was set back, a new firing is older than the last comparison.
+        let arrivals = new.iter().map(|span| span.times.accepted_at);
+        let since = arrivals.fold(self.compared_until, Timestamp::min);
+        let forwards = Forwards::read(connection, since..=until)?;
+        self.firings.retain(|span| !forwards.include(span));
+
+        let mut texts = ContentReader::new(connection);
+        for span in new.into_iter().filter(|span| !forwards.include(span)) {
+            let labels = texts.labels(span.texts)?.and_then(LabelSet::from_packed);
+            // `PagesMissed` is only for the backup.
+            if labels.is_none_or(|labels| PagesMissed::of(&labels).is_none()) {
+                self.firings.push(span);
+            }
+        }
+        Ok(())
+    }
+}
 
 impl History {
-    /// Firings share an entry if they arrived together. `None` if the period has too many to read.
+    /// Returns the entries from `since` on, and true if there were too many firings to list them all.
+    /// Firings share an entry if they arrived together.
     pub(super) fn unforwarded(
         &self,
         search: &Search,
+        since: Timestamp,
         alerts: Option<&HashedMap<()>>,
-    ) -> Result<Option<Vec<SearchEntry>>, HistoryError> {
+    ) -> Result<(Vec<SearchEntry>, bool), HistoryError> {
         let Some(now) = search.unforwarded_at.filter(|_| search.receiver.is_none()) else {
-            return Ok(Some(Vec::new()));
+            return Ok((Vec::new(), false));
         };
-        let since = search.since.unwrap_or_default();
-        let until = search.until.unwrap_or(now).min(now);
+        let connection = self.open()?;
+        let (mut firings, dropped_until) = self.unforwarded_firings(&connection)?;
+        let is_incomplete = dropped_until.is_some_and(|at| at >= search.since.unwrap_or_default());
 
-        let configs = self.configs(since, until, &Rules::default())?;
-        let was_forwarding = |at: Timestamp| {
-            let config = configs.periods.iter().find(|(loaded_at, _)| *loaded_at <= at);
-            config.or_else(|| configs.periods.last()).is_none_or(|(_, rules)| rules.forwards())
-        };
-        let scope = Scope { pending: search.pending.clone(), ..Scope::default() };
-        let Some(activity) = self.activity(&(since..=until), Duration::MAX, &scope)? else {
-            return Ok(None);
-        };
-
-        // Only an alert's last firing can be pending.
-        let last_arrivals: HashedMap<Timestamp> =
-            activity.firings.iter().map(|(alert, firing)| (*alert, firing.accepted_at)).collect();
-        let mut by_arrival = BTreeMap::<_, Vec<u64>>::new();
-        for (alert, at) in activity.not_forwarded {
-            if was_forwarding(at) && alerts.is_none_or(|wanted| wanted.contains_key(&alert)) {
-                let is_waiting =
-                    search.pending.contains(&alert) && last_arrivals.get(&alert) == Some(&at);
-                by_arrival.entry((at, is_waiting)).or_default().push(alert);
-            }
-        }
-
-        let entries = by_arrival.into_iter().map(|((at, is_waiting), firings)| SearchEntry {
-            at,
-            answered_at: at,
-            outcome: NotificationOutcome::NotForwarded,
-            alert: firings.first().copied().unwrap_or_default(),
-            count: firings.len() as u64,
-            why: if is_waiting { "waiting" } else { "" }.to_owned(),
-            reason: if is_waiting { WAITING } else { LOST }.to_owned(),
-            firings,
-            ..SearchEntry::default()
+        // Retention removes acceptances before firings, which then only seem unforwarded.
+        let removed_until = gaps::read(&connection)?.into_iter().find_map(|gap| match gap {
+            Gap::Removed(before) => Some(before),
+            _ => None,
         });
-        Ok(Some(entries.collect()))
+        let is_waiting = |span: &Span| span.is_latest() && search.pending.contains(&span.alert);
+        let is_lost = |span: &Span| {
+            is_settled(span, now) && removed_until.is_none_or(|at| span.times.accepted_at >= at)
+        };
+        firings.retain(|span| {
+            span.times.accepted_at >= since
+                && alerts.is_none_or(|wanted| wanted.contains_key(&span.alert))
+                && (is_waiting(span) || is_lost(span))
+        });
+        self.retain_while_forwarding(&mut firings, since, search.until.unwrap_or(now))?;
+
+        let mut by_arrival = BTreeMap::<_, Vec<&Span>>::new();
+        for span in &firings {
+            by_arrival.entry((span.times.accepted_at, is_waiting(span))).or_default().push(span);
+        }
+        let entries = by_arrival.iter().map(|((at, is_waiting), all)| entry(*at, *is_waiting, all));
+        Ok((entries.collect(), is_incomplete))
+    }
+
+    /// Returns the firings and [`Unforwarded::dropped_until`].
+    fn unforwarded_firings(
+        &self,
+        connection: &Connection,
+    ) -> rusqlite::Result<(Vec<Span>, Option<Timestamp>)> {
+        // The snapshot follows the lock, so that it is not older than another search's.
+        let mut kept = self.unforwarded.lock().unwrap_or_else(PoisonError::into_inner);
+        let snapshot = connection.unchecked_transaction()?;
+
+        // After an error, the next search starts from the beginning.
+        let max = self.query_bytes.min(MAX_BYTES) / FIRING_BYTES;
+        *kept = std::mem::take(&mut *kept).updated(&snapshot, max)?;
+        Ok((kept.firings.clone(), kept.dropped_until))
+    }
+
+    /// Removes the firings that arrived under a configuration without Alertmanagers.
+    fn retain_while_forwarding(
+        &self,
+        firings: &mut Vec<Span>,
+        since: Timestamp,
+        until: Timestamp,
+    ) -> Result<(), HistoryError> {
+        if firings.is_empty() {
+            return Ok(());
+        }
+        let periods = self.configs(since, until, &Rules::default())?.periods;
+        firings.retain(|span| {
+            let config = periods.iter().find(|(loaded_at, _)| *loaded_at <= span.times.accepted_at);
+            config.or_else(|| periods.last()).is_none_or(|(_, rules)| rules.forwards())
+        });
+        Ok(())
+    }
+}
+
+fn entry(at: Timestamp, is_waiting: bool, firings: &[&Span]) -> SearchEntry {
+    SearchEntry {
+        at,
+        answered_at: at,
+        outcome: NotificationOutcome::NotForwarded,
+        alert: firings.first().map(|span| span.alert).unwrap_or_default(),
+        count: firings.len() as u64,
+        why: if is_waiting { "waiting" } else { "" }.to_owned(),
+        reason: if is_waiting { WAITING } else { LOST }.to_owned(),
+        firings: firings.iter().map(|span| span.alert).collect(),
+        contents: firings.iter().map(|span| span.texts).collect(),
+        ..SearchEntry::default()
     }
 }
