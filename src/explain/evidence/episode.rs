@@ -36,6 +36,7 @@ pub(super) fn reconcile(
         );
         past.notifications.clear();
         past.forwards.clear();
+        past.skipped_acceptances = 0;
         past.decisions.clear();
         past.earlier.since = starts_at;
         past.upstream = UpstreamHistory::default();

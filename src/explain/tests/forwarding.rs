@@ -1,6 +1,7 @@
 //! The verdicts of an instance that forwards to Alertmanagers.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use smol_str::SmolStr;
@@ -10,13 +11,13 @@ use super::instance::{
 };
 use crate::api::v1::testing;
 use crate::daemon::UpstreamStatus;
-use crate::engine::{DeliveryEvent, EntryDefinition, Event, Options, Pagers};
+use crate::engine::{DeliveryEvent, EntryDefinition, Event, Options, Pagers, Report};
 use crate::explain::Question;
 use crate::explain::evidence::Mode;
 use crate::history::Search;
 use crate::model::{
-    Accepted, Alert, AlertStatus, ChangeOutcome, Destination, ForwardOutcome, LabelSet, MatchType,
-    NameValidation, Silence, SilenceMatcher, Suppression, Timestamp,
+    Accepted, Alert, AlertStatus, Change, ChangeOutcome, Destination, ForwardOutcome, LabelSet,
+    MatchType, NameValidation, Silence, SilenceMatcher, Suppression, Timestamp,
 };
 
 fn sidecar(hosts: &[&str]) -> Instance {
@@ -84,6 +85,41 @@ fn an_event_waits_until_its_end_and_then_stays_lost() {
         tocsin.fire("Export");
         assert_eq!(are_waiting(&tocsin), [true, false]);
     }
+}
+
+/// Records that an Alertmanager has accepted the firing alert at this second.
+fn accept(tocsin: &mut Instance, second: u64, host: &str, state: &Accepted) {
+    tocsin.run_until(at(second));
+    let outcomes = vec![(Arc::clone(&state.alert), Change::Firing, ChangeOutcome::Delivered)];
+    tocsin.note(Report::Forwarded { to: destination(host), outcomes });
+}
+
+/// The acceptances in the timeline, oldest first.
+fn acceptances(tocsin: &Instance) -> Vec<String> {
+    let response = tocsin.explain("Disk");
+    let sent = response["events"].as_array().unwrap().iter().filter(|it| it["kind"] == "sent");
+    sent.rev().map(|it| format!("{}: {}", it["text"], it["detail"]).replace('"', "")).collect()
+}
+
+#[test]
+fn a_replacement_alertmanager_is_no_delay_and_many_share_one_line() {
+    let mut tocsin = sidecar(&["am", "down"]);
+    let state = tocsin.fire("Disk");
+    let (url, error) = (destination("down").url, Some("connection refused".into()));
+    tocsin.note(Report::Outage { url, error, at: at(0) });
+    accept(&mut tocsin, 10, "am", &state);
+    accept(&mut tocsin, 120, "down", &state);
+    accept(&mut tocsin, 600, "pod1", &state);
+    let first = "Sent to am: Accepted 10s after tocsin received it";
+    let late = "Sent to down: Accepted 2m after tocsin received it";
+    assert_eq!(acceptances(&tocsin), [first, late, "Sent to pod1: Accepted"]);
+
+    // The history reads only the newest 200.
+    for pod in 2..=250 {
+        accept(&mut tocsin, pod * 600, &format!("pod{pod}"), &state);
+    }
+    let last = "Sent to pod250: Accepted; earlier resends not shown: 250";
+    assert_eq!(acceptances(&tocsin), [first, last]);
 }
 
 /// Pushes an alert without `endsAt`.

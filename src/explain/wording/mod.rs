@@ -3,6 +3,7 @@
 mod absence;
 mod caveats;
 mod confirmation;
+mod forwards;
 mod json;
 mod period;
 mod reasons;

@@ -5,30 +5,26 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::text::{Event, capitalize, event, host, list, seconds};
-use super::{period, reasons, upstream_events};
+use super::{forwards, period, reasons, upstream_events};
 use crate::engine::{NotifyStatus, links_to_rule};
 use crate::explain::evidence::{AlertEvidence, Mode, Routing};
 use crate::explain::response::{self, Next, Position};
 use crate::history::{
-    AlertContent, ForwardRecord, MAX_RESPONSE_CHARS, NotificationOutcome, NotificationRecord,
-    Origin, RecordedFiring, Zone, describe_attempts,
+    AlertContent, MAX_RESPONSE_CHARS, NotificationOutcome, NotificationRecord, Origin,
+    RecordedFiring, Zone, describe_attempts,
 };
-use crate::model::{
-    ChangeOutcome, EscalateWhen, Escalation, Silence, Suppression, Timestamp, quote,
-};
+use crate::model::{EscalateWhen, Escalation, Silence, Timestamp, quote};
 
 /// Until a resolve arrives, tocsin may page for the alert.
 const LATE_RESOLVE: Duration = Duration::from_secs(5);
 
 /// If more integrations than this have the same outcome in one flush, they share one event.
 const MAX_SEPARATE_TARGETS: usize = 5;
-/// A shorter delay in forwarding is not worth a mention.
-const MIN_FORWARD_DELAY: Duration = Duration::from_secs(5);
 
 /// Returns the events, newest first.
 pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<response::Event> {
     let mut events = notifications(evidence, zone);
-    events.extend(evidence.past.forwards.iter().map(|record| forwarded(evidence, record)));
+    events.extend(forwards::events(evidence));
     let upstream = evidence.alertmanagers.silences.iter().map(|(_, silence)| silence);
     let silences: BTreeMap<_, _> =
         upstream.chain(&evidence.silences).map(|it| (&it.id, it)).collect();
@@ -398,41 +394,4 @@ fn detail(
         parts.extend(record.fallback_reason().map(|reason| format!("reason: {reason}")));
     }
     parts.join("; ")
-}
-
-fn forwarded(evidence: &AlertEvidence, record: &ForwardRecord) -> Event {
-    let received_at =
-        evidence.firing().map(|firing| firing.received_at[usize::from(!record.firing)]);
-    let pending = received_at.filter(|at| !at.is_zero()).map(|at| record.at.since(at));
-    let is_repeat = evidence.past.forwards.iter().any(|other| {
-        (&other.url, other.firing, other.outcome)
-            == (&record.url, record.firing, ChangeOutcome::Delivered)
-            && other.at < record.at
-    });
-    let accepted = match pending.filter(|pending| *pending >= MIN_FORWARD_DELAY) {
-        _ if is_repeat => "Accepted again".to_owned(),
-        Some(pending) => format!("Accepted {} after tocsin received it", seconds(pending)),
-        None => "Accepted".to_owned(),
-    };
-
-    let to = host(&record.url);
-    let (sent, not_sent) =
-        if record.firing { ("Sent", "Not sent") } else { ("Resolve sent", "Resolve not sent") };
-    let (kind, text, detail) = match record.outcome {
-        ChangeOutcome::Delivered => ("sent", format!("{sent} to {to}"), accepted),
-        ChangeOutcome::Rejected => ("failed", format!("Rejected by {to}"), record.reason.clone()),
-        ChangeOutcome::Suppressed(Suppression::Relabel) => {
-            ("muted", format!("{not_sent} to {to}"), "Dropped by alert_relabel_configs".to_owned())
-        }
-        ChangeOutcome::Unnoticed => {
-            ("failed", format!("Not sent to {to}"), "Resolved first".to_owned())
-        }
-        other => {
-            ("failed", format!("{not_sent} to {to}"), format!("{} {}", other.name(), record.reason))
-        }
-    };
-
-    let (at, mut event) = event(record.at, kind, &text, detail.trim());
-    event.position = Position::of(&record.rule);
-    (at, event)
 }

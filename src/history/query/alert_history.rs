@@ -21,7 +21,7 @@ use crate::history::records::{
 };
 use crate::history::rules::Rule;
 use crate::history::types::RecordedFiring;
-use crate::model::{FiringFacts, HashedMap, LabelSet, Timestamp, hash_labels};
+use crate::model::{ChangeOutcome, FiringFacts, HashedMap, LabelSet, Timestamp, hash_labels};
 
 /// How many of the newest firings, notifications and forwarding outcomes are read.
 const MAX_RESULTS: usize = 200;
@@ -48,8 +48,11 @@ pub struct AlertHistory {
     pub notifications: Vec<NotificationRecord>,
     /// How many other notifications there are.
     pub skipped: usize,
-    /// The forwarding outcomes of the latest firing, newest first.
+    /// The newest forwarding outcomes of the latest firing and, however old, its first acceptance.
+    /// Newest first.
     pub forwards: Vec<ForwardRecord>,
+    /// How many other acceptances of the firing alert there are.
+    pub skipped_acceptances: usize,
     /// The engine's newest decisions about the latest firing, newest first.
     pub decisions: Vec<DecisionRecord>,
     pub earlier: EarlierPages,
@@ -98,7 +101,8 @@ struct Found {
     /// The notifications from before the latest firing.
     earlier: Vec<(IndexEntry, bool)>,
     forwards: Vec<(Item, bool)>,
-    decisions: Vec<(Item, bool)>,
+    skipped_acceptances: usize,
+    decisions: Vec<Item>,
     facts: BTreeMap<Timestamp, Arc<FiringFacts>>,
 }
 
@@ -113,6 +117,23 @@ impl Found {
         let limit = self.since().saturating_sub(EARLIER_MILLIS);
         let mut starts = self.firings.iter().map(|span| millis(span.times.began()));
         starts.find(|start| *start >= limit).unwrap_or(i64::MAX)
+    }
+
+    /// Items come newest first, so the acceptance that stays beyond the limit is the first.
+    fn add_forward(&mut self, item: Item, firing: bool) {
+        if self.forwards.len() < MAX_RESULTS {
+            self.forwards.push((item, firing));
+        } else if firing && item.outcome == ChangeOutcome::Delivered.index() {
+            self.skipped_acceptances += self.forwards.len() - MAX_RESULTS;
+            self.forwards.truncate(MAX_RESULTS);
+            self.forwards.push((item, firing));
+        }
+    }
+
+    fn add_decision(&mut self, item: Item) {
+        if self.decisions.len() < MAX_RESULTS {
+            self.decisions.push(item);
+        }
     }
 }
 
@@ -143,8 +164,10 @@ fn scan(connection: &Connection, alerts: &[u64], until: i64) -> rusqlite::Result
         }
     })?;
 
-    collect(connection, forwarded::TABLE, &mut all, until, |found| &mut found.forwards)?;
-    collect(connection, decisions::TABLE, &mut all, until, |found| &mut found.decisions)?;
+    collect(connection, forwarded::TABLE, &mut all, until, Found::add_forward)?;
+    collect(connection, decisions::TABLE, &mut all, until, |found, item, _| {
+        found.add_decision(item)
+    })?;
     add_facts(connection, &mut all, earliest, until)?;
     Ok(all)
 }
@@ -174,22 +197,21 @@ fn add_facts(
     Ok(())
 }
 
-/// Adds a table's newest items about each alert's latest firing to its `list`.
+/// Passes a table's items about each alert's latest firing to `add`, newest first.
 fn collect(
     connection: &Connection,
     table: &str,
     all: &mut HashedMap<Found>,
     until: i64,
-    list: fn(&mut Found) -> &mut Vec<(Item, bool)>,
+    add: fn(&mut Found, Item, bool),
 ) -> rusqlite::Result<()> {
     let since = all.values().map(Found::since).min().unwrap_or(i64::MAX);
     lists::visit(connection, table, since, |item, alerts| {
         for (alert, firing) in alerts.iter() {
             if let Some(found) = all.get_mut(&alert)
                 && (found.since()..=until).contains(&item.at)
-                && list(found).len() < MAX_RESULTS
             {
-                list(found).push((item, firing));
+                add(found, item, firing);
             }
         }
     })
@@ -215,11 +237,7 @@ fn load(
         lacks_start: newest.lacks_start,
         notifications,
         skipped,
-        decisions: found
-            .decisions
-            .iter()
-            .filter_map(|(item, _)| decisions::record(*item))
-            .collect(),
+        decisions: found.decisions.iter().filter_map(|item| decisions::record(*item)).collect(),
         earlier: EarlierPages::read(
             connection,
             hash_labels(labels),
@@ -229,6 +247,7 @@ fn load(
         upstream: UpstreamHistory::read(connection, &found.upstream)?,
         facts: found.facts,
         forwards: forwards(connection, found.forwards)?,
+        skipped_acceptances: found.skipped_acceptances,
     })
 }
 
