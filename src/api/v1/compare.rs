@@ -72,6 +72,7 @@ async fn sources(daemon: &Handle) -> Option<Sources> {
         logs_read_at: None,
         has_failed_reload: daemon.has_failed_reload(),
         drops: Vec::new(),
+        last_push_at: None,
         lacks_alertmanagers: false,
         targets_dropped_by: Vec::new(),
         forwarding_errors: HashMap::new(),

@@ -43,6 +43,7 @@ pub(crate) async fn get(
         logs_read_at: daemon.confirmation().and_then(|it| it.read_at),
         has_failed_reload: daemon.has_failed_reload(),
         drops,
+        last_push_at: daemon.last_push_at(),
         lacks_alertmanagers: daemon.lacks_alertmanagers(),
         targets_dropped_by: daemon.targets_dropped_by(),
         forwarding_errors,

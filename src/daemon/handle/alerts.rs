@@ -49,6 +49,12 @@ impl Handle {
         self.prometheus.as_ref().map_or(&self.rules, |prometheus| &prometheus.own_rules)
     }
 
+    /// When a sender or a command last pushed an alert. `None` if none has since startup.
+    pub(crate) fn last_push_at(&self) -> Option<Timestamp> {
+        let pushes = [&self.pushes, &self.check.command_pushes];
+        pushes.into_iter().filter_map(|all| all.latest("")).map(|push| push.at).max()
+    }
+
     /// Passes alerts to the engine and waits until they are durable. `path` is the comma-separated
     /// list of tocsins that they came through, and is empty for a rule engine.
     pub async fn push(&self, alerts: Vec<Alert>, path: Arc<str>, push: PushOrigin) -> PushOutcome {

@@ -168,8 +168,7 @@ pub(super) fn absence(
     }
 
     let rejected = history.unreadable_push(at - REJECTION_LOOKBACK)?;
-    let pushes = sources.live.alerts.iter().map(|live| live.alert.updated_at);
-    let last_push = pushes.chain(history.last_change()?).max().filter(|_| question.at.is_none());
+    let last_push = sources.last_push_at.filter(|_| question.at.is_none());
     Ok(Absence::NotRecorded(NotRecorded {
         selector,
         asked: question.at,

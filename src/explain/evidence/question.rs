@@ -41,6 +41,8 @@ pub(crate) struct Sources {
     /// True if the last reload failed, so that the files differ from `rules`.
     pub(crate) has_failed_reload: bool,
     pub(crate) drops: Vec<RelabelDrop>,
+    /// When any alert was last pushed. `None` if none has been since startup.
+    pub(crate) last_push_at: Option<Timestamp>,
     /// True if Alertmanagers are configured but none is discovered.
     pub(crate) lacks_alertmanagers: bool,
     /// The relabeling rules that leave an entry without Alertmanagers.

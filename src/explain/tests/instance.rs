@@ -102,6 +102,7 @@ pub(super) struct Instance {
     /// The `alertmanagers` entries of the next reload.
     pub(super) entries: Vec<EntryDefinition>,
     pub(super) forwarding_errors: HashMap<String, String>,
+    last_push_at: Option<Timestamp>,
     responses: Scheduled,
     /// The receipts of the responses to come.
     receipts: HashMap<DeliveryId, Receipt>,
@@ -137,6 +138,7 @@ impl Instance {
             has_peers: false,
             entries: Vec::new(),
             forwarding_errors: HashMap::new(),
+            last_push_at: None,
             responses: Scheduled::default(),
             receipts: HashMap::new(),
         };
@@ -244,6 +246,7 @@ impl Instance {
             generator_url: "".into(),
             timeout: false,
         };
+        self.last_push_at = Some(self.now);
         self.handle(Event::Alerts { alerts: vec![alert], path: None }).remove(0)
     }
 
@@ -307,6 +310,7 @@ impl Instance {
             logs_read_at: None,
             has_failed_reload: false,
             drops: Vec::new(),
+            last_push_at: self.last_push_at,
             forwarding_errors: self.forwarding_errors.clone(),
             has_peers: self.has_peers,
             has_failed_peers: false,

@@ -111,6 +111,14 @@ fn an_unknown_alert_gets_hints() {
 }
 
 #[test]
+fn a_timeout_is_no_push() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.push("Disk", at(0), at(240));
+    tocsin.run_until(at(420));
+    assert_verdict(&tocsin.explain("Shop"), "unknown", 3, "push of any alert was 7m ago");
+}
+
+#[test]
 fn a_peer_says_that_it_misses_repeats() {
     let mut tocsin = Instance::new(PAGER);
     tocsin.fire("Disk");

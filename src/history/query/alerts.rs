@@ -52,13 +52,6 @@ impl History {
         Ok(found)
     }
 
-    /// Returns when the last change of any alert was received. Blocks on I/O.
-    pub fn last_change(&self) -> Result<Option<Timestamp>, HistoryError> {
-        let query = "SELECT (SELECT until FROM changes ORDER BY id DESC LIMIT 1)";
-        let last: Option<i64> = self.open()?.query_row(query, [], |row| row.get(0))?;
-        Ok(last.map(timestamp))
-    }
-
     /// Returns the names of these alerts by fingerprint, if they were firing at or after `since`.
     /// Blocks on I/O.
     pub(crate) fn alert_names<'a>(

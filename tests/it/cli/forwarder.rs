@@ -230,6 +230,23 @@ async fn explain_says_that_a_healthy_job_has_not_fired() {
 }
 
 #[tokio::test]
+async fn explain_dates_the_last_push_of_a_sender_or_a_command() {
+    let alertmanager = Sink::start().await;
+    let mut tocsin = forwarder(&alertmanager).start().await;
+    let has_hint = async |tocsin: &Tocsin| {
+        run(tocsin, "explain Shop --json").await.1.contains("The last known push of any alert")
+    };
+    run(&tocsin, "alert add Export").await;
+    assert!(has_hint(&tocsin).await);
+
+    // A stored alert is no push.
+    tocsin.crash_and_restart().await;
+    assert!(!has_hint(&tocsin).await);
+    assert_eq!(tocsin.push(&json!([{ "labels": { "alertname": "Disk" } }])).await, Ok(200));
+    assert!(has_hint(&tocsin).await);
+}
+
+#[tokio::test]
 async fn only_a_query_warns_of_a_pattern_in_a_label() {
     let alertmanager = Sink::start().await;
     let tocsin = forwarder(&alertmanager).start().await;

@@ -86,6 +86,7 @@ impl Views {
             logs_read_at: Some(now),
             has_failed_reload: false,
             drops: Vec::new(),
+            last_push_at: None,
             lacks_alertmanagers: false,
             targets_dropped_by: Vec::new(),
             forwarding_errors: HashMap::new(),
