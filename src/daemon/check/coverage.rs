@@ -10,7 +10,7 @@ use super::facts::{Facts, Rules};
 use super::fate::{Fate, Judge, is_timed};
 use super::routes::{Class, cases, describe};
 use super::tally::Tally;
-use super::verdict::{Finding, Risk, Subject, count, list};
+use super::verdict::{Finding, PartId, Risk, Subject, count, list};
 use crate::engine::{PROTECTION_LOST, Pagers, Paging, Plan, RULE_ENGINE_SILENT};
 use crate::model::{LabelSet, Matchers, format_label_set};
 
@@ -229,7 +229,8 @@ fn gap(judge: Judge<'_>, selector: &Matchers) -> Option<Finding> {
 fn rule_findings(tally: &Tally, paging: &Paging) -> Vec<Finding> {
     let mut findings = Vec::from_iter(misrouted_finding(tally, paging));
     if tally.users.protected > 0 && tally.users.working == 0 {
-        findings.push(Finding::failed("Prometheus cannot evaluate any rule that pages", ""));
+        let finding = Finding::failed("Prometheus cannot evaluate any rule that pages", "");
+        findings.push(finding.about(Subject::Part(PartId::Senders)));
     }
     findings.extend(evidence_finding(tally));
 
@@ -281,8 +282,10 @@ fn misrouted_fix(paging: &Paging) -> String {
 
 fn misrouted_finding(tally: &Tally, paging: &Paging) -> Option<Finding> {
     // A flag that matches nothing is the cause, and has its own finding.
-    (tally.users.must_page > 0 && tally.users.routed == 0 && !paging.matches_nothing())
-        .then(|| Finding::failed("no must-page rule reaches a pager", &misrouted_fix(paging)))
+    (tally.users.must_page > 0 && tally.users.routed == 0 && !paging.matches_nothing()).then(|| {
+        Finding::failed("no must-page rule reaches a pager", &misrouted_fix(paging))
+            .about(Subject::Part(PartId::Pagers))
+    })
 }
 
 /// They are only warnings here, because the other rules are still protected.
@@ -327,7 +330,7 @@ fn evidence_finding(tally: &Tally) -> Option<Finding> {
         return None;
     }
     if tally.rules == 0 {
-        return Some(common::no_rules());
+        return Some(common::no_rules().about(Subject::Part(PartId::Senders)));
     }
     if !users.undetermined.is_empty() {
         let names = list(users.undetermined.clone());
@@ -336,9 +339,16 @@ fn evidence_finding(tally: &Tally) -> Option<Finding> {
             "See `tocsin check --rules`, and check that --delivery.pagers names every pager.",
         ));
     }
+    if users.paging == 0 {
+        let finding = Finding::failed(
+            "Alertmanager routes none of your rules to a pager",
+            "Run `tocsin audit`, which finds typos in its routes. If they are right, add your \
+             pager to --delivery.pagers.",
+        );
+        return Some(finding.about(Subject::Part(PartId::Pagers)));
+    }
     Some(Finding::failed(
         "the backup would be paged for none of your rules",
-        "See `tocsin check --rules`. Check that --delivery.pagers names an integration that a rule \
-         reaches, and that fallback.yml routes that rule too.",
+        "See `tocsin check --rules`, and route the rules that page in fallback.yml.",
     ))
 }

@@ -39,6 +39,8 @@ pub(super) struct Tally {
 /// What the rules other than tocsin's own show. Only they are evidence that the setup is right.
 #[derive(Debug, Default)]
 pub(super) struct UserRules {
+    /// How many page, whether or not the backup would get them.
+    pub(super) paging: usize,
     pub(super) protected: usize,
     /// How many of the protected ones Prometheus can evaluate.
     pub(super) working: usize,
@@ -108,6 +110,7 @@ impl Tally {
             return;
         }
 
+        self.users.paging += usize::from(judge.paging.of(known).may_page());
         if matches!(fate, Fate::Protected | Fate::Timed) {
             self.users.protected += 1;
             self.users.working += usize::from(error.is_none());

@@ -19,7 +19,10 @@ pub(super) fn by_part(
             continue;
         }
         for finding in &link.findings {
-            let part = PartId::of(&link.id, finding.status);
+            let part = match finding.subject {
+                Subject::Part(part) => part,
+                _ => PartId::of(&link.id, finding.status),
+            };
             parts.entry(part).or_default().push(PartFinding::new(finding, link, verdict));
         }
     }

@@ -53,6 +53,7 @@ impl Shown {
                 }
                 Subject::Link
                 | Subject::Untried
+                | Subject::Part(_)
                 | Subject::Lapse
                 | Subject::WorkingMembers
                 | Subject::Receiver(_) => {}

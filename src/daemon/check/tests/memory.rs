@@ -196,7 +196,8 @@ fn failing_chat_is_a_warning_and_pages_no_one() {
     let path = world.verdict().path.unwrap();
     let pagers = path.parts.iter().find(|part| part.id == PartId::Pagers).unwrap();
     for problem in pagers.findings.iter().filter(|it| it.is_problem) {
-        assert!(problem.message.contains("matches no routed integration"), "{problem:?}");
+        let reasons = ["matches no routed integration", "none of your rules to a pager"];
+        assert!(reasons.iter().any(|it| problem.message.contains(it)), "{problem:?}");
     }
     assert!(path.notes[0].message.contains("slack notifications"));
 }
@@ -273,4 +274,22 @@ fn an_earlier_delivery_that_is_counted_late_does_not_prove_new_settings() {
     world.verdict();
     world.count_delivery(world.now - MINUTE);
     assert_shows(&mut world, false, "is not yet proven with its present settings");
+}
+
+#[test]
+fn the_backup_is_blamed_only_for_its_own_routes() {
+    let failed_parts = |world: &mut World| {
+        world.run(1);
+        let parts = world.verdict().path.unwrap().parts.into_iter();
+        Vec::from_iter(parts.filter(|it| it.status == LinkStatus::Failed).map(|it| it.id))
+    };
+    let mut world = protected();
+    world.reload_alertmanager(&Route::to("chat"));
+    assert_eq!(failed_parts(&mut world), [PartId::Pagers]);
+    assert_shows(&mut world, false, "Alertmanager routes none of your rules to a pager");
+    assert_shows(&mut world, false, "`tocsin audit`");
+
+    world.reload_alertmanager(&Route::to("oncall"));
+    world.reload_fallback(&Route::to("none"));
+    assert_eq!(failed_parts(&mut world), [PartId::Receivers]);
 }

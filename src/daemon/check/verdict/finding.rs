@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::path::PartId;
 use crate::model::printable_line;
 
 /// Ordered from best to worst.
@@ -61,6 +62,8 @@ pub(crate) enum Subject {
     Untried,
     /// A warning that marks no part, because every part works. It is shown under this name.
     Note(&'static str),
+    /// Its cause lies in this part, and not in the part of its link.
+    Part(PartId),
     /// Firing alerts that Alertmanager has not paged for.
     Lapse,
     /// The Alertmanagers, pagers or receivers that have no problem.
