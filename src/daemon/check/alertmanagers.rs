@@ -51,48 +51,25 @@ pub(super) fn alertmanager_findings(
     let link = Link { forwarding, observed, followed, is_fallback };
     let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
     let mut findings: Vec<Finding> = entries.flat_map(|entry| link.entry(entry)).collect();
+    link.add_empty_list(&mut findings);
 
-    // Forwarding keeps the Alertmanagers of an earlier list for a while, which proves nothing.
-    match followed.or_else(|| observed.filter(|it| it.list == List::Empty)).map(|it| it.listed) {
-        Some(Listed::None) if forwarding.active.is_empty() => {
-            findings = vec![common::no_alertmanagers()]
-        }
-        Some(Listed::None) => findings.insert(0, common::no_alertmanagers()),
-        Some(Listed::NoneYet) => findings.push(
-            Finding::warning(
-                "Prometheus lists none at the moment",
-                "That is normal for a few seconds after its startup or a reload.",
-            )
-            .about(Subject::Normal),
-        ),
-        Some(Listed::Some) | None => {}
+    if let Some(observed) = observed {
+        findings.extend(other_push_errors(observed, forwarding));
+        findings.extend(leaked_relabeling(observed));
+        findings.extend(link.unreadable_settings(observed));
     }
+    findings
+}
 
-    findings.extend(observed.and_then(|it| other_push_errors(it, forwarding)));
-    if observed.is_some_and(Observation::leaks_relabeling) {
-        findings.push(Finding::warning(
+fn leaked_relabeling(observed: &Observation) -> Option<Finding> {
+    observed.leaks_relabeling().then(|| {
+        Finding::warning(
             "an entry's own alert_relabel_configs need Prometheus 3.7: older versions leak them into \
              tocsin's entry, so an alert can page twice",
             "Move the rules to Prometheus's global alerting.alert_relabel_configs, and remove them \
              from tocsin's prometheus.yml.",
-        ));
-    }
-
-    if let Some(error) = followed.and_then(|observed| observed.settings_error.as_ref()) {
-        findings.push(Finding::warning(
-            format!("tocsin uses an earlier copy of Prometheus's {}", error.message),
-            &settings_fix(error),
-        ));
-    } else if let Some(observed) = observed
-        && observed.list != List::Unsupported
-        && let Some(error) = &observed.settings_error
-    {
-        findings.push(Finding::warning(
-            format!("cannot read Prometheus's {}", error.message),
-            "Make it readable, so that tocsin sees its external labels and alert relabeling.",
-        ));
-    }
-    findings
+        )
+    })
 }
 
 /// An Alertmanager that fails tocsin too already has a finding.
@@ -154,6 +131,42 @@ struct Link<'a> {
 }
 
 impl Link<'_> {
+    /// Forwarding keeps the Alertmanagers of an earlier list for a while, which proves nothing.
+    fn add_empty_list(&self, findings: &mut Vec<Finding>) {
+        let observed = self.followed.or_else(|| self.observed.filter(|it| it.list == List::Empty));
+        match observed.map(|it| it.listed) {
+            Some(Listed::None) if self.forwarding.active.is_empty() => {
+                *findings = vec![common::no_alertmanagers()];
+            }
+            Some(Listed::None) => findings.insert(0, common::no_alertmanagers()),
+            Some(Listed::NoneYet) => findings.push(
+                Finding::warning(
+                    "Prometheus lists none at the moment",
+                    "That is normal for a few seconds after its startup or a reload.",
+                )
+                .about(Subject::Normal),
+            ),
+            Some(Listed::Some) | None => {}
+        }
+    }
+
+    fn unreadable_settings(&self, observed: &Observation) -> Option<Finding> {
+        let error = observed.settings_error.as_ref()?;
+        if self.followed.is_some() {
+            Some(Finding::warning(
+                format!("tocsin uses an earlier copy of Prometheus's {}", error.message),
+                &settings_fix(error),
+            ))
+        } else if observed.list == List::Unsupported {
+            None
+        } else {
+            Some(Finding::warning(
+                format!("cannot read Prometheus's {}", error.message),
+                "Make it readable, so that tocsin sees its external labels and alert relabeling.",
+            ))
+        }
+    }
+
     fn entry(&self, entry: &AlertmanagerConfig) -> Vec<Finding> {
         let Forwarding { active, queues, .. } = self.forwarding;
         let set = *entry.hash().as_bytes();
@@ -225,16 +238,36 @@ impl Link<'_> {
         accepting: usize,
         is_locked_out: bool,
     ) -> Finding {
-        let message = format!("{} accepts no alerts: {error}", queue.alertmanager);
-        let reason = queue.last_response.as_ref().and_then(|last| last.reason);
-        let is_rejected = reason.is_some_and(needs_credentials);
         let is_unproven = accepting == 0 && self.followed.is_some_and(|it| !it.is_proven);
+        let (message, fix) = match self.redirected(queue) {
+            Some(redirected) => (redirected.message, redirected.fix),
+            None => (
+                format!("{} accepts no alerts: {error}", queue.alertmanager),
+                self.fix(queue, is_unproven, is_locked_out).to_owned(),
+            ),
+        };
 
-        let redirected = self.redirected(queue);
-        let message = redirected.as_ref().map_or(message, |it| it.message.clone());
-        let fix = if let Some(redirected) = &redirected {
-            &redirected.fix
-        } else if self.followed.is_some() && is_rejected {
+        if accepting > 0 {
+            return Finding::warning(message, &fix);
+        }
+        if !self.is_fallback {
+            return Finding::failed(message, &fix);
+        }
+
+        let consequence = if is_unproven {
+            "the backup is not paged until forwarding has worked"
+        } else if is_locked_out {
+            "only tocsin is locked out, and Prometheus still delivers"
+        } else {
+            "only the backup can be paged"
+        };
+        Finding::failed(format!("{consequence}; {message}"), &fix)
+    }
+
+    /// `is_unproven` means that forwarding to Prometheus's Alertmanagers has never worked.
+    fn fix(&self, queue: &QueueView, is_unproven: bool, is_locked_out: bool) -> &'static str {
+        let reason = queue.last_response.as_ref().and_then(|last| last.reason);
+        if self.followed.is_some() && reason.is_some_and(needs_credentials) {
             "Pass a prometheus.yml with its credentials and CA with --config.file, and protect \
              tocsin's own port with --web.config.file."
         } else if is_unproven {
@@ -244,24 +277,6 @@ impl Link<'_> {
             "Give tocsin the same network access and credentials as Prometheus."
         } else {
             "Check that it runs at this address, with this scheme and these credentials."
-        };
-
-        if accepting > 0 {
-            Finding::warning(message, fix)
-        } else if !self.is_fallback {
-            Finding::failed(message, fix)
-        } else if is_unproven {
-            Finding::failed(
-                format!("the backup is not paged until forwarding has worked; {message}"),
-                fix,
-            )
-        } else if is_locked_out {
-            Finding::failed(
-                format!("only tocsin is locked out, and Prometheus still delivers; {message}"),
-                fix,
-            )
-        } else {
-            Finding::failed(format!("only the backup can be paged; {message}"), fix)
         }
     }
 }

@@ -11,6 +11,8 @@ use super::fate::{Fate, Judge, is_timed};
 use super::routes::{Class, cases, describe};
 use super::tally::Tally;
 use super::verdict::{Finding, PartId, Risk, Subject, count, list};
+use crate::config::Config;
+use crate::daemon::backup::prometheus::Rule;
 use crate::engine::{PROTECTION_LOST, Pagers, Paging, Plan, RULE_ENGINE_SILENT};
 use crate::model::{LabelSet, Matchers, format_label_set};
 
@@ -64,42 +66,45 @@ impl RuleCoverage {
 
         let judge = Judge { paging: &facts.paging, fallback };
         let selectors = &judge.paging.flags().must_page;
-        let mut standing: Vec<_> = selectors.iter().filter_map(|it| gap(judge, it)).collect();
-
-        let mut tally = Tally::default();
-        let mut problems = Problems::default();
-        if let Some((_, rules)) = facts.rules.known() {
-            tally = Tally::new(judge, rules, &facts.prepared.config, relabels);
-            let file = facts.prepared.config.prometheus.as_deref();
-            let (router, relabeling) =
-                (Router::new(judge.paging, file, None), file.filter(|_| relabels));
-            for rule in rules {
-                let Some(labels) = rule.stored_labels(relabeling) else { continue };
-                router.check_rule(&mut problems, &rule.name, &labels.known);
-                router.check_value_labels(&mut problems, rule, &labels);
-                problems.check_lost_severity(judge.paging, rule);
-                if judge.paging.of(&labels.known).may_page() {
-                    problems.check_mutes(&mutes, judge.paging, &rule.name, &labels.known);
-                }
-            }
-
-            for (name, error) in &tally.failing {
-                problems.add_failing_rule(name, error);
-            }
-            standing.extend(common::unmatched_selectors(judge.paging, rules, relabeling));
-            standing.extend(rule_findings(&tally, judge.paging));
-        }
-
-        Self {
+        let mut coverage = Self {
             paging: Arc::clone(&facts.paging),
             fallback: Arc::clone(fallback),
             rules_version,
             mutes,
-            tally,
-            standing,
-            problems,
+            tally: Tally::default(),
+            standing: selectors.iter().filter_map(|it| gap(judge, it)).collect(),
+            problems: Problems::default(),
             fates: HashMap::new(),
+        };
+        if let Some((_, rules)) = facts.rules.known() {
+            coverage.examine_rules(rules, &facts.prepared.config, relabels);
         }
+        coverage
+    }
+
+    fn examine_rules(&mut self, rules: &[Rule], config: &Config, relabels: bool) {
+        let paging = &*self.paging;
+        self.tally =
+            Tally::new(Judge { paging, fallback: &self.fallback }, rules, config, relabels);
+
+        let file = config.prometheus.as_deref();
+        let (router, relabeling) = (Router::new(paging, file, None), file.filter(|_| relabels));
+        let problems = &mut self.problems;
+        for rule in rules {
+            let Some(labels) = rule.stored_labels(relabeling) else { continue };
+            router.check_rule(problems, &rule.name, &labels.known);
+            router.check_value_labels(problems, rule, &labels);
+            problems.check_lost_severity(paging, rule);
+            if paging.of(&labels.known).may_page() {
+                problems.check_mutes(&self.mutes, paging, &rule.name, &labels.known);
+            }
+        }
+        for (name, error) in &self.tally.failing {
+            problems.add_failing_rule(name, error);
+        }
+
+        self.standing.extend(common::unmatched_selectors(paging, rules, relabeling));
+        self.standing.extend(rule_findings(&self.tally, paging));
     }
 
     /// Adds the firing alerts to the results for the rules.
