@@ -36,7 +36,7 @@ pub use query::observed::Observed;
 pub use query::outages::Outage;
 pub use query::paged_firings::PagedFiring;
 pub use query::recorded::{HistoryReader, RecordedPeriod};
-pub use query::search::{Search, SearchEntry};
+pub use query::search::{Search, SearchEntry, SearchResult};
 pub use query::shadow::{ShadowPeriod, ShadowRecord};
 pub use query::timeline::{Slots, Strip, Timeline, TimelineRequest};
 pub use query::transfer::ExportWriter;

@@ -16,7 +16,7 @@ use crate::daemon::{Handle, clock};
 use crate::engine::{Plan, StatusView};
 use crate::explain::response::Position;
 use crate::explain::{check_receiver, gap_notes};
-use crate::history::{AlertName, Gap, History, Search, SearchEntry, Zone};
+use crate::history::{AlertName, Gap, History, Search, SearchEntry, SearchResult, Zone};
 use crate::model::{LabelSet, MatcherMode, Timestamp};
 
 const HOUR: Duration = Duration::from_hours(1);
@@ -62,12 +62,49 @@ pub(super) fn find(
     mode: MatcherMode,
     has_peers: bool,
 ) -> Result<Value, Box<Response>> {
+    let hours = number::<u32>(query, "hours")?.unwrap_or(0).min(MAX_HOURS);
+    let search = parse_search(query, mode, live, hours)?;
+
+    let gaps = history.gaps().map_err(|error| history_error(&error))?;
+    let found = history.search(&search).map_err(|error| history_error(&error))?;
+    // The history may have a receiver that no configuration has any more.
+    if let Some(receiver) = search.receiver.as_ref().filter(|_| found.counts.is_empty()) {
+        check_receiver(live, alertmanager_plans, receiver)
+            .map_err(|error| error_response(StatusCode::BAD_REQUEST, &error.to_string()))?;
+    }
+
+    let others = match alertmanager_plans {
+        _ if has_peers => OtherSenders::Peers,
+        [] => OtherSenders::None,
+        _ => OtherSenders::Alertmanagers,
+    };
+    let mut notes = notes(&gaps, &search, others);
+    notes.extend(result_notes(&found));
+
+    let with_labels = query.boolean("labels", false);
+    let events: Vec<Value> = found.entries.iter().map(|entry| event(entry, with_labels)).collect();
+    let mut body = json!({
+        "counts": found.counts, "events": events, "more": found.more, "notifies": who_notifies(live),
+        "notes": notes,
+    });
+    if let Some(from) = search.hours_from {
+        body["hours"] = histogram(&found, from, hours);
+    }
+    Ok(body)
+}
+
+fn parse_search(
+    query: &Query,
+    mode: MatcherMode,
+    live: &StatusView,
+    hours: u32,
+) -> Result<Search, Box<Response>> {
     let text =
         |name| query.last(name).map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned);
-    let hours = number::<u32>(query, "hours")?.unwrap_or(0).min(MAX_HOURS);
     // With outcomes or local delivery, other entries show what became of these firings.
     let only_forwards = live.delivery.is_none() && !live.has_outcomes;
-    let search = Search {
+
+    Ok(Search {
         labels: filter(query, mode)?,
         text: text("text").unwrap_or_default(),
         receiver: text("receiver"),
@@ -79,43 +116,27 @@ pub(super) fn find(
         until: time(query, "at")?,
         limit: number(query, "limit")?,
         hours_from: (hours > 0).then(|| this_hour(clock::now()) - HOUR * (hours - 1)),
+    })
+}
+
+/// Lists every hour, including the empty ones.
+fn histogram(found: &SearchResult, from: Timestamp, hours: u32) -> Value {
+    let hour = |hour| {
+        let entries = found.hours.get(&u64::from(hour)).copied().unwrap_or_default();
+        json!({ "at": (from + HOUR * hour).to_rfc3339_millis(), "entries": entries })
     };
+    (0..hours).map(hour).collect()
+}
 
-    let gaps = history.gaps().map_err(|error| history_error(&error))?;
-    let found = history.search(&search).map_err(|error| history_error(&error))?;
-    if let Some(receiver) = search.receiver.as_ref().filter(|_| found.counts.is_empty()) {
-        check_receiver(live, alertmanager_plans, receiver)
-            .map_err(|error| error_response(StatusCode::BAD_REQUEST, &error.to_string()))?;
-    }
-
-    let with_labels = query.boolean("labels", false);
-    let events: Vec<Value> = found.entries.iter().map(|entry| event(entry, with_labels)).collect();
-    let mut body = json!({
-        "counts": found.counts, "events": events, "more": found.more, "notifies": who_notifies(live),
-    });
-
-    let others = match alertmanager_plans {
-        _ if has_peers => OtherSenders::Peers,
-        [] => OtherSenders::None,
-        _ => OtherSenders::Alertmanagers,
-    };
-    let mut notes = notes(&gaps, &search, others);
+fn result_notes(found: &SearchResult) -> Vec<String> {
+    let mut notes = Vec::new();
     if found.is_unconfirmed && found.counts.is_empty() {
         notes.push(UNCONFIRMED.to_owned());
     }
     if found.lacks_unforwarded {
         notes.push(TOO_MANY_FIRINGS.to_owned());
     }
-    body["notes"] = json!(notes);
-
-    if let Some(from) = search.hours_from {
-        let hour = |hour| {
-            let entries = found.hours.get(&u64::from(hour)).copied().unwrap_or_default();
-            json!({ "at": (from + HOUR * hour).to_rfc3339_millis(), "entries": entries })
-        };
-        body["hours"] = (0..hours).map(hour).collect();
-    }
-    Ok(body)
+    notes
 }
 
 /// Returns notes on what the list omits.
