@@ -349,6 +349,10 @@ fn record(row: &Row<'_>, labels: &LabelSet, firing: bool) -> rusqlite::Result<No
 }
 
 /// Returns the record as it stood at `until`, or `None` if its first request had not started.
+///
+/// Each attempt overwrites the row, which keeps only the times of the first failure and of the first
+/// unconfirmed request. Before its last response, a notification was therefore in one of two states:
+/// its first request was in flight, or a request had failed.
 fn as_of(
     record: NotificationRecord,
     row: &Row<'_>,
@@ -368,39 +372,54 @@ fn as_of(
     let earliest = |happened: bool| happened.then(|| millis(record.flushed_at));
     let failed_at = time("failed_at")?.or_else(|| earliest(record.attempts > 1));
     let unconfirmed_at = time("unconfirmed_at")?.or_else(|| earliest(record.unconfirmed));
-    let then = NotificationRecord {
+
+    let record = without_last_response(record);
+    Ok(Some(match failed_at.filter(|at| *at <= until) {
+        None => awaiting_first_response(record),
+        Some(failed_at) => NotificationRecord {
+            at: timestamp(failed_at),
+            outcome: NotificationOutcome::Failed,
+            reason: failure_reason(&record),
+            unconfirmed: unconfirmed_at.is_some_and(|at| at <= until),
+            // Only a request that was to succeed matters, because it may already have arrived.
+            in_flight: record.outcome.is_delivered() && had_last_started,
+            ..record
+        },
+    }))
+}
+
+/// The row does not say when each attempt began, so only the first is certain.
+fn without_last_response(record: NotificationRecord) -> NotificationRecord {
+    NotificationRecord {
         omitted: false,
         attempts: 1,
         may_have_more_attempts: record.attempts > 1,
         warnings: Vec::new(),
         ..record
-    };
+    }
+}
 
-    let Some(failed_at) = failed_at.filter(|at| *at <= until) else {
-        return Ok(Some(NotificationRecord {
-            at: then.flushed_at,
-            outcome: NotificationOutcome::Pending,
-            reason: "no response yet".to_owned(),
-            last_error: String::new(),
-            unconfirmed: false,
-            in_flight: true,
-            ..then
-        }));
-    };
+fn awaiting_first_response(record: NotificationRecord) -> NotificationRecord {
+    NotificationRecord {
+        at: record.flushed_at,
+        outcome: NotificationOutcome::Pending,
+        reason: "no response yet".to_owned(),
+        last_error: String::new(),
+        unconfirmed: false,
+        in_flight: true,
+        ..record
+    }
+}
 
-    let reason = match then.outcome {
-        NotificationOutcome::Failed => then.reason.clone(),
-        _ if then.last_error.is_empty() => "the error was not kept".to_owned(),
-        _ => then.last_error.clone(),
-    };
-    Ok(Some(NotificationRecord {
-        at: timestamp(failed_at),
-        outcome: NotificationOutcome::Failed,
-        reason,
-        unconfirmed: unconfirmed_at.is_some_and(|at| at <= until),
-        in_flight: then.outcome.is_delivered() && had_last_started,
-        ..then
-    }))
+/// After a successful retry, `reason` has that response instead of the error.
+fn failure_reason(record: &NotificationRecord) -> String {
+    if record.outcome == NotificationOutcome::Failed {
+        record.reason.clone()
+    } else if record.last_error.is_empty() {
+        "the error was not kept".to_owned()
+    } else {
+        record.last_error.clone()
+    }
 }
 
 fn forwards(

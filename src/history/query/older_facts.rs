@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::activity::ActivityRecord;
+use super::activity::record::ActivityRecord;
 use super::observed::{Observed, ObservedPager};
 use crate::history::format::upstream::{REQUESTS_FAILED, subject_of};
 use crate::history::records::NotificationOutcome as Stored;

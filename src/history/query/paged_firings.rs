@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-use super::activity::{Activity, ActivityRecord, Trouble};
+use super::activity::Activity;
+use super::activity::record::{ActivityRecord, Trouble};
 use super::older_facts::FiringRows;
 use crate::engine::Paging;
 use crate::history::format::upstream::subject_of;
