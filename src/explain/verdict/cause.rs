@@ -38,35 +38,12 @@ pub(super) fn causes<'a>(
     }
 
     let mut local = local(evidence, failures);
-    if evidence.is_routed_elsewhere()
-        && let Some(unrouted) = local.take_if(|local| matches!(local, Cause::NotRouted(_)))
+    if let Some(cause) = local.take_if(|local| speaks_for_alertmanagers(evidence, local, upstream))
     {
-        return (unrouted, None);
+        return (cause, None);
     }
-
-    // The fallback's copy of a silence stands in for Alertmanagers that do not respond.
-    let is_unanswered = matches!(upstream, None | Some(Kind::Unknown))
-        && evidence.alertmanagers.statuses.is_empty();
-    if is_unanswered
-        && evidence.is_silenced_everywhere()
-        && let Some(muted) = local.take_if(|local| matches!(local, Cause::Muted(_)))
-    {
-        return (muted, None);
-    }
-
     if let Some(forwarded) = at_alertmanagers(evidence, upstream) {
-        let mode = evidence.config.routing.mode;
-        let shows_both = mode == Mode::Shadow && upstream.is_some();
-        if shows_both && local.is_none() {
-            local = Some(unattempted(evidence));
-        }
-        let notifies = mode == Mode::Always || evidence.is_stranded() || shows_both;
-        let is_relevant = |local: &Cause<'_>| match local {
-            // The question is about a receiver that the Alertmanagers route the alert to.
-            Cause::NotRouted(_) => shows_both || matches!(upstream, None | Some(Kind::Unknown)),
-            _ => notifies || matches!(local, Cause::Failed | Cause::Sending(_)),
-        };
-        return (forwarded, local.filter(is_relevant));
+        return (forwarded, local_beside_alertmanagers(evidence, local, upstream));
     }
 
     let is_covered = evidence.current.as_ref().is_some_and(|current| current.is_covered);
@@ -76,6 +53,45 @@ pub(super) fn causes<'a>(
         local.or_else(|| not_forwarded(evidence))
     };
     (cause.unwrap_or_else(|| unattempted(evidence)), None)
+}
+
+/// Returns true if tocsin's reason not to notify is the Alertmanagers' reason too.
+fn speaks_for_alertmanagers(
+    evidence: &AlertEvidence,
+    local: &Cause<'_>,
+    logged: Option<Kind>,
+) -> bool {
+    match local {
+        Cause::NotRouted(_) => evidence.is_routed_elsewhere(),
+        // The fallback's copy of a silence stands in for Alertmanagers that do not respond.
+        Cause::Muted(_) => {
+            matches!(logged, None | Some(Kind::Unknown))
+                && evidence.alertmanagers.statuses.is_empty()
+                && evidence.is_silenced_everywhere()
+        }
+        _ => false,
+    }
+}
+
+/// Returns tocsin's own side if it matters, although the cause lies with the Alertmanagers. `logged`
+/// is what their logs show.
+fn local_beside_alertmanagers<'a>(
+    evidence: &'a AlertEvidence,
+    local: Option<Cause<'a>>,
+    logged: Option<Kind>,
+) -> Option<Cause<'a>> {
+    // A shadow exists to be compared with the logs, so it always has a side.
+    let mode = evidence.config.routing.mode;
+    if mode == Mode::Shadow && logged.is_some() {
+        return Some(local.unwrap_or_else(|| unattempted(evidence)));
+    }
+
+    local.filter(|local| match local {
+        // The question is about a receiver that the Alertmanagers route the alert to.
+        Cause::NotRouted(_) => matches!(logged, None | Some(Kind::Unknown)),
+        Cause::Failed | Cause::Sending(_) => true,
+        _ => mode == Mode::Always || evidence.is_stranded(),
+    })
 }
 
 /// Returns the integrations that were notified or, if `is_shadow`, would have been.
@@ -246,32 +262,45 @@ pub(super) fn upstream_mute(
 fn not_forwarded(evidence: &AlertEvidence) -> Option<Cause<'_>> {
     // An alert whose `endsAt` has passed is not forwarded, unless it is a kept event.
     let current = evidence.current.as_ref().filter(|current| current.restored_until.is_none());
-    let are_missing = evidence.alertmanagers.are_missing;
-    let kept_for = &evidence.alertmanagers.kept_for;
-    let pending_at = current.map_or(kept_for, |current| &current.pending_at);
+    let is_pending = current.is_some() || !evidence.alertmanagers.kept_for.is_empty();
+    let lacks_alertmanager = evidence.alertmanagers.are_missing && is_pending;
+
+    not_accepted(evidence, current)
+        .or_else(|| rejected(evidence))
+        .or_else(|| lacks_alertmanager.then_some(Cause::NoAlertmanager))
+        .or_else(|| relabelled_away(evidence))
+}
+
+fn not_accepted<'a>(
+    evidence: &'a AlertEvidence,
+    current: Option<&'a CurrentState>,
+) -> Option<Cause<'a>> {
+    let alertmanagers = &evidence.alertmanagers;
+    let pending_at = current.map_or(&alertmanagers.kept_for, |current| &current.pending_at);
     let urls = Vec::from_iter(pending_at.iter().map(|url| &**url).filter(|url| !url.is_empty()));
-    if !urls.is_empty() && !are_missing {
-        let error = urls.iter().find_map(|url| evidence.alertmanagers.errors.get(*url));
-        let fallback = match current {
-            Some(current) if current.withheld.is_none() && evidence.held_back_by().is_none() => {
-                current.receivers(|status| *status == NotifyStatus::Forwarded)
-            }
-            _ => Vec::new(),
-        };
-        return Some(Cause::NotAccepted { urls, error: error.map(String::as_str), fallback });
+    if urls.is_empty() || alertmanagers.are_missing {
+        return None;
     }
 
+    let error = urls.iter().find_map(|url| alertmanagers.errors.get(*url));
+    let fallback = match current {
+        Some(current) if current.withheld.is_none() && evidence.held_back_by().is_none() => {
+            current.receivers(|status| *status == NotifyStatus::Forwarded)
+        }
+        _ => Vec::new(),
+    };
+    Some(Cause::NotAccepted { urls, error: error.map(String::as_str), fallback })
+}
+
+fn rejected(evidence: &AlertEvidence) -> Option<Cause<'_>> {
     if let Some(record) = evidence.forwarded(ChangeOutcome::Rejected).next() {
         return Some(Cause::RejectedUpstream { url: &record.url, error: &record.reason });
     }
-    if let Some((url, error)) = evidence.current.as_ref().and_then(|now| now.rejection.as_ref()) {
-        return Some(Cause::RejectedUpstream { url, error });
-    }
+    let (url, error) = evidence.current.as_ref()?.rejection.as_ref()?;
+    Some(Cause::RejectedUpstream { url, error })
+}
 
-    if are_missing && (current.is_some() || !kept_for.is_empty()) {
-        return Some(Cause::NoAlertmanager);
-    }
-
+fn relabelled_away(evidence: &AlertEvidence) -> Option<Cause<'_>> {
     let dropped = evidence.forwarded(ChangeOutcome::Suppressed(Suppression::Relabel)).next()?;
     // A drop is not the cause if the alert is meant for another entry.
     let discovered = &evidence.alertmanagers.discovered;

@@ -7,7 +7,7 @@ use super::escalations::not_escalated;
 use super::resolves;
 use super::types::{Cause, Caveat, Delivery, Hold, MuteEffect, UnsentResolve};
 use crate::engine::{DecisionReason, NotifyStatus};
-use crate::explain::evidence::{AlertEvidence, Mute};
+use crate::explain::evidence::{AlertEvidence, CurrentState, Mute};
 use crate::history::{Gap, NotificationOutcome, NotificationRecord, Outage};
 use crate::model::{ChangeOutcome, ConfirmationState, Timestamp, UpstreamMute};
 
@@ -26,20 +26,46 @@ pub(super) fn caveats<'a>(evidence: &'a AlertEvidence, cause: &Cause<'a>) -> Vec
         return Vec::from_iter(forward_pending(evidence));
     }
 
-    let timed_out =
-        evidence.ended().filter(|_| evidence.firing().is_some_and(|firing| firing.timed_out));
+    let mut caveats = lifetime(evidence, cause);
+    caveats.extend(of_cause(evidence, cause));
+    caveats.extend(first_seen_resolved(evidence, cause));
+    if !matches!(cause, Cause::NotEscalated(_)) {
+        caveats.extend(held_escalations(evidence));
+    }
+
+    let unusable = evidence.current.iter().flat_map(|current| &current.unusable_silences);
+    caveats.extend(unusable.map(|(silence, why)| Caveat::UnusableSilence(silence, why)));
+    caveats.extend(outages(evidence, cause));
+    caveats.extend(evidence.is_stranded().then_some(Caveat::Stranded));
+    caveats
+}
+
+/// Finds why the alert has ended, or still fires, although its sender has not said so.
+fn lifetime<'a>(evidence: &'a AlertEvidence, cause: &Cause<'_>) -> Vec<Caveat<'a>> {
+    let mut caveats = Vec::new();
     // During downtime, the rule engine may well have resent it.
-    let timed_out = timed_out.filter(|_| !matches!(cause, Cause::ExpiredDuringDowntime(_)));
-    let mut caveats = Vec::from_iter(timed_out.map(Caveat::TimedOut));
+    if !matches!(cause, Cause::ExpiredDuringDowntime(_))
+        && evidence.firing().is_some_and(|firing| firing.timed_out)
+    {
+        caveats.extend(evidence.ended().map(Caveat::TimedOut));
+    }
+
     if !evidence.alertmanagers.kept_for.is_empty() {
         caveats.push(Caveat::KeptEvent);
     }
     caveats.extend(evidence.disagreement.as_ref().map(Caveat::Disagreement));
+
     if let Some(current) = evidence.current.as_ref().filter(|current| current.is_in_grace) {
         let alert = &current.alert;
         let in_grace = Caveat::InGrace { pushed_at: alert.updated_at, until: alert.ends_at };
         caveats.push(if alert.timeout { Caveat::OutlivesTimeout } else { in_grace });
     }
+    caveats
+}
+
+/// Finds the caveats that only this kind of cause has.
+fn of_cause<'a>(evidence: &'a AlertEvidence, cause: &Cause<'a>) -> Vec<Caveat<'a>> {
+    let mut caveats = Vec::new();
     match cause {
         Cause::Delivered(delivery) | Cause::Withheld(delivery) => {
             caveats.extend(after_delivery(evidence, delivery));
@@ -63,27 +89,25 @@ pub(super) fn caveats<'a>(evidence: &'a AlertEvidence, cause: &Cause<'a>) -> Vec
         Cause::RelabelledAway(_) | Cause::Upstream(_) => caveats.extend(forward_pending(evidence)),
         _ => {}
     }
-    if matches!(cause, Cause::ResolvedFirst { .. } | Cause::NoEvidence)
+    caveats
+}
+
+/// Finds how long the alert had been over on arrival, which suggests a sender with a wrong clock.
+fn first_seen_resolved<'a>(evidence: &AlertEvidence, cause: &Cause<'_>) -> Option<Caveat<'a>> {
+    let is_unexplained = matches!(cause, Cause::ResolvedFirst { .. } | Cause::NoEvidence)
         && evidence.is_first_seen_resolved()
         && !evidence.is_resolve_only()
-        && !evidence.fired_during_downtime()
-        && let Some(firing) = evidence.firing()
-        && let Some(end) = firing.resolved_at
-    {
-        caveats.push(Caveat::FirstSeenResolved(firing.accepted_at.since(end)));
-    }
-    if !matches!(cause, Cause::NotEscalated(_)) {
-        // The other reasons are evident from the verdict.
-        let notable = not_escalated(evidence).filter(|found| {
-            matches!(found.why, Hold::Acknowledged(_) | Hold::NothingToDeliver | Hold::Truncated)
-        });
-        caveats.extend(notable.take(MAX_ESCALATIONS).map(Caveat::NotEscalated));
-    }
-    let unusable = evidence.current.iter().flat_map(|current| &current.unusable_silences);
-    caveats.extend(unusable.map(|(silence, why)| Caveat::UnusableSilence(silence, why)));
-    caveats.extend(outages(evidence, cause));
-    caveats.extend(evidence.is_stranded().then_some(Caveat::Stranded));
-    caveats
+        && !evidence.fired_during_downtime();
+    let firing = evidence.firing().filter(|_| is_unexplained)?;
+    Some(Caveat::FirstSeenResolved(firing.accepted_at.since(firing.resolved_at?)))
+}
+
+/// Finds the escalations that did not happen, unless the verdict makes their reason evident.
+fn held_escalations(evidence: &AlertEvidence) -> impl Iterator<Item = Caveat<'_>> {
+    let notable = not_escalated(evidence).filter(|found| {
+        matches!(found.why, Hold::Acknowledged(_) | Hold::NothingToDeliver | Hold::Truncated)
+    });
+    notable.take(MAX_ESCALATIONS).map(Caveat::NotEscalated)
 }
 
 /// With a gap in the history, the firing may only be unrecorded. After a timeout, the resolve is that
@@ -109,43 +133,53 @@ fn after_delivery<'a>(evidence: &'a AlertEvidence, delivery: &Delivery<'a>) -> V
     let muted_later = evidence.last_mute().filter(|_| !caveats.iter().any(is_named));
     let muted_later = muted_later.filter(|mute| !is_named_upstream(evidence, mute));
 
+    caveats.extend(possible_duplicate(evidence, delivery));
+    caveats.extend(ended_before(evidence));
+    caveats.extend(warnings(delivery));
+    caveats.extend(received_late(evidence));
+    if let Some(first) = delivery.first {
+        caveats.extend(delay(evidence, first));
+        caveats.extend(also_forwarded(evidence, first));
+    }
+    if let Some(current) = &evidence.current {
+        caveats.extend(still_firing(current, delivery));
+    }
+
+    caveats.extend(muted_later.map(|mute| Caveat::Muted(MuteEffect::Later, mute)));
+    caveats
+}
+
+/// Finds a delivery that followed a request without a response.
+fn possible_duplicate<'a>(evidence: &AlertEvidence, delivery: &Delivery<'a>) -> Option<Caveat<'a>> {
     let may_be_duplicate = |first: &&NotificationRecord| {
         let mut records = evidence.while_firing();
         records
             .any(|other| other.unconfirmed && other.has_same_target(first) && other.at <= first.at)
     };
-    caveats.extend(
-        delivery.firsts.iter().copied().find(may_be_duplicate).map(Caveat::PossibleDuplicate),
-    );
+    delivery.firsts.iter().copied().find(may_be_duplicate).map(Caveat::PossibleDuplicate)
+}
 
-    caveats.extend(ended_before(evidence));
-    caveats.extend(warnings(delivery));
-    caveats.extend(received_late(evidence));
-    caveats.extend(delivery.first.and_then(|first| delay(evidence, first)));
-    caveats.extend(delivery.first.and_then(|first| also_forwarded(evidence, first)));
-
-    if let Some(current) = &evidence.current {
-        let mut pending = current.receivers(|status| {
-            matches!(status, NotifyStatus::Pending { .. } | NotifyStatus::Queued)
-        });
-        pending.retain(|name| delivery.targets.iter().all(|(receiver, _)| receiver != name));
-        if !pending.is_empty() && current.mute.is_none() {
-            caveats.push(Caveat::StillPending(pending));
-        }
-        caveats.extend(current.restored_until.map(Caveat::Restored));
-        if let Some(ack) = &current.acknowledgement {
-            // Another alert of the group may still cause repeats.
-            let repeated = current
-                .receivers(|status| matches!(status, NotifyStatus::Notified { next: Some(_), .. }));
-            caveats.push(Caveat::Acknowledged {
-                by: &ack.created_by,
-                until: ack.ends_at,
-                stops_repeats: repeated.is_empty(),
-            });
-        }
+/// Finds what decides the further notifications of an alert that has been delivered.
+fn still_firing<'a>(current: &'a CurrentState, delivery: &Delivery<'_>) -> Vec<Caveat<'a>> {
+    let mut caveats = Vec::new();
+    let mut pending = current
+        .receivers(|status| matches!(status, NotifyStatus::Pending { .. } | NotifyStatus::Queued));
+    pending.retain(|name| delivery.targets.iter().all(|(receiver, _)| receiver != name));
+    if !pending.is_empty() && current.mute.is_none() {
+        caveats.push(Caveat::StillPending(pending));
     }
+    caveats.extend(current.restored_until.map(Caveat::Restored));
 
-    caveats.extend(muted_later.map(|mute| Caveat::Muted(MuteEffect::Later, mute)));
+    if let Some(ack) = &current.acknowledgement {
+        // Another alert of the group may still cause repeats.
+        let repeated = current
+            .receivers(|status| matches!(status, NotifyStatus::Notified { next: Some(_), .. }));
+        caveats.push(Caveat::Acknowledged {
+            by: &ack.created_by,
+            until: ack.ends_at,
+            stops_repeats: repeated.is_empty(),
+        });
+    }
     caveats
 }
 
@@ -228,23 +262,11 @@ fn ended_before(evidence: &AlertEvidence) -> Option<Caveat<'_>> {
 /// Finds the Alertmanagers that have yet to accept the firing alert or its resolve.
 fn forward_pending(evidence: &AlertEvidence) -> Option<Caveat<'_>> {
     let alertmanagers = &evidence.alertmanagers;
-    let urls: Vec<&str> = if let Some(current) = &evidence.current {
+    let urls: Vec<&str> = match &evidence.current {
         // The caveat for a stranded alert names the error.
-        let is_sent = current.restored_until.is_none() && !evidence.is_stranded();
-        current.pending_at.iter().filter(|_| is_sent).map(|url| &**url).collect()
-    } else {
-        // An Alertmanager is never sent a timeout.
-        evidence.firing().filter(|firing| !firing.timed_out && !firing.received_at[1].is_zero())?;
-        let mut urls = evidence.accepted_by();
-        if urls.is_empty() {
-            urls.extend(alertmanagers.errors.keys().map(String::as_str));
-            urls.sort_unstable();
-        }
-        urls.retain(|url| {
-            alertmanagers.discovered.iter().any(|known| **known == **url)
-                && !evidence.past.forwards.iter().any(|record| !record.firing && record.url == *url)
-        });
-        urls
+        Some(current) if current.restored_until.is_some() || evidence.is_stranded() => return None,
+        Some(current) => current.pending_at.iter().map(|url| &**url).collect(),
+        None => awaiting_resolve(evidence)?,
     };
 
     let error = urls.iter().find_map(|url| alertmanagers.errors.get(*url)).map(String::as_str);
@@ -258,6 +280,25 @@ fn forward_pending(evidence: &AlertEvidence) -> Option<Caveat<'_>> {
         }
         _ => Some(Caveat::ForwardPending { urls, error, is_resolve }),
     }
+}
+
+/// Returns the Alertmanagers that have yet to accept the end of an alert, if it has a resolve.
+fn awaiting_resolve(evidence: &AlertEvidence) -> Option<Vec<&str>> {
+    // An Alertmanager is never sent a timeout.
+    evidence.firing().filter(|firing| !firing.timed_out && !firing.received_at[1].is_zero())?;
+
+    let alertmanagers = &evidence.alertmanagers;
+    let mut urls = evidence.accepted_by();
+    if urls.is_empty() {
+        urls.extend(alertmanagers.errors.keys().map(String::as_str));
+        urls.sort_unstable();
+    }
+
+    urls.retain(|url| {
+        alertmanagers.discovered.iter().any(|known| **known == **url)
+            && !evidence.past.forwards.iter().any(|record| !record.firing && record.url == *url)
+    });
+    Some(urls)
 }
 
 /// Returns the warnings of each integration's first delivery.

@@ -1,11 +1,10 @@
 //! Builds the response of `GET /api/v1/explain`.
 
-use std::cmp::Reverse;
-
-use super::absence::dropped_sentence;
 use super::caveats::warning;
+use super::next::next;
+use super::notes::notes;
 use super::sentences::Sentences;
-use super::text::{gap_notes, list, outcome_text, route_name, seconds, verdict_text};
+use super::text::{outcome_text, route_name, verdict_text};
 use super::{period, timeline, upstream_events};
 use crate::explain::evidence::{
     AlertEvidence, MatchedRoute, Mismatch, Mode, MuteKind, Unmatched, distinct,
@@ -14,8 +13,8 @@ use crate::explain::response::{
     self, AlertmanagerRoute, Answer, DecidingRule, Explanation, Match, Position, Route, Summary,
     UnmatchedRule,
 };
-use crate::explain::verdict::{Cause, Caveat, Doubt, Impact, Kind, RuleKind, Verdict, decide};
-use crate::history::{Gap, NotificationRecord, Rule, Zone};
+use crate::explain::verdict::{Cause, Caveat, Impact, RuleKind, Verdict, decide};
+use crate::history::{NotificationRecord, Rule, Zone};
 use crate::model::{
     Fingerprint, FiringFacts, LabelSet, Timestamp, format_duration, quote, truncate_for_display,
 };
@@ -55,12 +54,12 @@ pub(crate) fn render(evidence: &AlertEvidence, zone: &Zone) -> Explanation {
         receivers: routing.receivers().iter().map(ToString::to_string).collect(),
         route: steps.into_iter().cloned().collect(),
         routes: evidence.routes().iter().map(|found| route(evidence, found)).collect(),
-        next: timeline::next(evidence),
+        next: next(evidence),
         events: timeline::events(evidence, zone),
         firings: period::firings(evidence),
         others: evidence.others.len(),
         matches: matches.collect(),
-        notes: notes(evidence, &verdict, zone),
+        notes: notes(evidence, &verdict, facts_in_question(evidence).is_some(), zone),
         confirmations: evidence.confirmations.states.iter().map(integration).collect(),
         alertmanager_routes: alertmanager_routes(evidence),
         unmatched: (evidence.unmatched.as_ref())
@@ -224,85 +223,4 @@ fn unmatched(unmatched: &Unmatched, labels: &LabelSet) -> UnmatchedRule {
     };
     let kind = if unmatched.is_route { "route" } else { "inhibition" };
     UnmatchedRule { kind: kind.to_owned(), why, position: Position::of(&unmatched.rule) }
-}
-
-/// Returns what the timeline lacks, and what has changed since. Unlike the verdict, this depends on
-/// when the question is asked.
-fn notes(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Vec<String> {
-    let mut gaps = Vec::from_iter(&evidence.missing.gaps);
-    // Only one downtime is named, and the longest explains the most.
-    gaps.sort_by_key(|gap| match gap {
-        Gap::Downtime(since, until) => Some(Reverse(until.since(*since))),
-        _ => None,
-    });
-    // The verdict states its caveats, and its doubt unless an outcome replaces that.
-    let doubt = verdict.doubt.as_ref().filter(|_| facts_in_question(evidence).is_none());
-    gaps.retain(|gap| {
-        !matches!(doubt, Some(Doubt::Gap(said)) if said == gap)
-            && !verdict.caveats.iter().any(|it| matches!(it, Caveat::Downtime(said) if said == gap))
-    });
-    let mut notes = gap_notes(gaps.into_iter(), zone);
-
-    let is_silenced = matches!(verdict.kind(), Kind::Silenced);
-    let near_misses = evidence.near_misses.iter().filter(|_| !is_silenced);
-    notes.extend(near_misses.map(|miss| period::near_miss(evidence, miss, zone)));
-
-    if evidence.missing.has_peers && matches!(verdict.cause, Cause::Delivered(_)) {
-        notes.push(
-            "Repeats that a cluster peer sent are missing here; run explain there too.".to_owned(),
-        );
-    }
-    if evidence.missing.has_failed_peers {
-        notes.push("A cluster peer is unreachable now. If it runs, it notifies too.".to_owned());
-    }
-
-    if evidence.current.as_ref().is_some_and(|now| now.is_restored && now.restored_until.is_none())
-    {
-        notes.push(
-            "Its sender has not resent the alert since the restart, so it may have resolved."
-                .to_owned(),
-        );
-    }
-
-    if let Some((at, receivers)) = &evidence.config.rerouted {
-        let to = if receivers.is_empty() { "no receiver".to_owned() } else { list(receivers) };
-        let at = zone.date_time(*at);
-        notes.push(format!(
-            "The configuration last changed at {at} and now routes this alert to {to}."
-        ));
-    }
-    if evidence.config.has_failed_reload {
-        notes.push(
-            "The last reload failed, so the files on disk are not in effect. Run tocsin check-config \
-             on them to see the error."
-                .to_owned(),
-        );
-    }
-    notes.extend(evidence.config.routing.disabled_escalations().iter().map(|rule| {
-        let (file, line, to) = (&rule.file, rule.line, &rule.to);
-        format!(
-            "The escalation rule at {file}:{line} is disabled, because there is no receiver {to}."
-        )
-    }));
-
-    let is_said = matches!(doubt, Some(Doubt::ConfigNotRecorded));
-    if !evidence.config.is_recorded && !is_said && !evidence.config.routing.routes.is_empty() {
-        notes.push("The routes of that time were not recorded.".to_owned());
-    }
-
-    if let Some(next) = evidence.past.next_firing {
-        let (at, later) = (zone.date_time(next.accepted_at), next.accepted_at.since(evidence.at));
-        notes.push(format!("The alert fired again {} later, at {at}.", seconds(later)));
-    }
-    for (name, value) in &evidence.content.annotations {
-        if value.contains("… (cut by tocsin: ") {
-            let name = truncate_for_display(name);
-            notes.push(format!("The annotation {name} was truncated on arrival: an alert's annotations are limited to 64 KiB."));
-        }
-    }
-    if evidence.past.skipped > 0 {
-        notes.push(format!("The timeline omits {} older notifications.", evidence.past.skipped));
-    }
-    notes.extend(evidence.dropped.iter().map(|dropped| dropped_sentence(dropped, zone)));
-    notes
 }

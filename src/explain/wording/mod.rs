@@ -3,8 +3,13 @@
 mod absence;
 mod caveats;
 mod confirmation;
+mod doubt;
 mod forwards;
 mod json;
+mod next;
+mod notes;
+mod notifications;
+mod order;
 mod period;
 mod reasons;
 mod sentences;

@@ -1,18 +1,15 @@
-//! The text of a verdict: what is broken, the cause, the doubt and the caveats, in this order.
+//! The sentences of a verdict's cause. [`super::order`] arranges them with the others.
 
 use std::time::Duration;
 
-use super::confirmation::{Upstream, muted};
-use super::text::{capitalize, host, list, seconds, sentence, subject};
-use crate::explain::evidence::{AlertEvidence, Mode, Mute};
+use super::confirmation::muted;
+use super::text::{host, list, seconds, sentence, subject};
+use crate::explain::evidence::{AlertEvidence, Mute};
 use crate::explain::verdict::{
-    Attempts, Cause, Caveat, Delivery, Doubt, Failure, Hold, Impact, Kind, NotEscalated,
-    Unforwarded, Verdict,
+    Attempts, Cause, Delivery, Failure, Hold, Impact, NotEscalated, Verdict,
 };
 use crate::history::{NotificationRecord, Zone};
-use crate::model::{
-    Escalation, PageReason, Timestamp, UpstreamMute, quote, truncate_for_display, ui_url,
-};
+use crate::model::{Escalation, Timestamp, UpstreamMute, quote, truncate_for_display, ui_url};
 
 /// Further failures are only counted.
 const MAX_FAILURES: usize = 3;
@@ -20,8 +17,6 @@ const MAX_FAILURES: usize = 3;
 const MAX_DELAYS: usize = 4;
 /// The fallback may notify of an overdue alert before the history receives that state.
 const OVERDUE_TOLERANCE: Duration = Duration::from_secs(10);
-const PAGED_AGAIN: &str =
-    "The backup is paged too, because an Alertmanager that is cut off may close its incident.";
 
 pub(super) struct Sentences<'a> {
     pub(super) evidence: &'a AlertEvidence,
@@ -29,178 +24,13 @@ pub(super) struct Sentences<'a> {
     pub(super) zone: &'a Zone,
 }
 
-/// Where tocsin's own side is read, if the verdict's cause lies elsewhere.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum LocalPlace {
-    /// No Alertmanager covers a stranded alert, so the fallback's decision comes first.
-    First,
-    /// That both pagers are broken matters more than who else was notified.
-    AfterMissedPages,
-    Last,
-}
-
 impl Sentences<'_> {
-    /// Returns the verdict's statements, the most important first.
-    pub(super) fn parts(&self) -> Vec<String> {
-        let Verdict { cause, doubt, caveats, .. } = self.verdict;
-        // The result and its doubt share the headline, because either misleads alone.
-        let is_doubt_first = matches!(cause, Cause::ResolvedFirst { .. })
-            && matches!(doubt, Some(Doubt::DirectDelivery))
-            && !self.evidence.fired_during_downtime()
-            && self.with_open_incident().is_none();
-        let doubt = doubt.as_ref().map(|doubt| self.doubt(doubt));
-        let upstream = self.upstream();
-        let place = self.local_place(&upstream);
-
-        let mut parts = Vec::new();
-        if self.verdict.unforwarded == Some(Unforwarded::Waiting) {
-            parts.push("tocsin has stored the alert, and is retrying.".to_owned());
-        }
-        if let Some(acknowledgement) = self.evidence.held_back_by() {
-            let by = truncate_for_display(&acknowledgement.created_by);
-            parts.push(format!("The backup is not paged: {by} acknowledged the alert."));
-        }
-        if place == LocalPlace::First {
-            parts.extend(self.local(place));
-        }
-
-        match cause {
-            Cause::Delivered(delivery) => parts.extend(self.delivered(delivery, upstream)),
-            _ if is_doubt_first => {
-                parts.push(self.unless_direct());
-                parts.push(self.cause(cause));
-            }
-            _ => {
-                parts.push(self.cause(cause));
-                let has_missed = !upstream.missed.is_empty();
-                parts.extend(upstream.missed);
-                if has_missed
-                    && self.verdict.local.is_none()
-                    && let Some(names) = self.with_open_incident()
-                {
-                    let names = list(&names);
-                    parts.push(format!(
-                        "{names} still had an open incident from an earlier firing."
-                    ));
-                }
-                if place == LocalPlace::AfterMissedPages {
-                    parts.extend(self.local(place));
-                }
-                parts.extend(upstream.others);
-            }
-        }
-
-        if place == LocalPlace::Last {
-            parts.extend(self.local(place));
-        }
-        if !is_doubt_first {
-            parts.extend(doubt);
-        }
-
-        parts.extend(caveats.iter().map(|caveat| self.caveat(caveat)));
-        parts.extend([self.missing_resolves(), self.failed_requests(), self.deadlines()]);
-        parts.extend(self.evidence.facts.as_ref().map(|facts| facts.judge().words()));
-        parts.extend([self.before_interruption(), self.period()]);
-
-        parts.retain(|part| !part.is_empty());
-        parts
-    }
-
-    /// The statements for a resolve without a firing.
-    pub(super) fn resolve_only(&self) -> Vec<String> {
-        let arrived = self.evidence.firing().map_or(self.evidence.at, |it| it.accepted_at);
-        let mut parts = vec![format!(
-            "A resolve arrived at {}, while the alert was not firing. A healthy job sends one \
-             after each run. Repeats of a recent resolve are not recorded.",
-            self.zone.date_time(arrived)
-        )];
-        parts.extend(self.verdict.caveats.iter().map(|caveat| self.caveat(caveat)));
-        parts.push(self.period());
-        parts.retain(|part| !part.is_empty());
-        parts
-    }
-
-    /// What a firing's outcome leaves out: times, errors, authors and other receivers.
-    pub(super) fn beside_outcome(&self, reason: PageReason<'_>) -> Vec<String> {
-        let mut parts = Vec::new();
-        match &self.verdict.cause {
-            Cause::Delivered(_) if matches!(reason, PageReason::BackupPaged(..)) => {}
-            Cause::Delivered(delivery) => parts.push(self.delivery(delivery, ["was", "were"])),
-            Cause::NotAccepted { urls, error, .. } => {
-                parts.push(not_accepted(urls, "alert", *error))
-            }
-            cause @ (Cause::RejectedUpstream { .. } | Cause::NoAlertmanager | Cause::Muted(_)) => {
-                parts.push(self.cause(cause))
-            }
-            _ => {}
-        }
-        parts.push(self.failures());
-        parts.extend(self.upstream_details(reason));
-        let caveats = self.verdict.caveats.iter();
-        let certain =
-            caveats.filter(|it| !matches!(it, Caveat::ForwardedFirst | Caveat::ForwardedLater(_)));
-        parts.extend(certain.map(|caveat| self.caveat(caveat)));
-        parts.extend([self.missing_resolves(), self.before_interruption(), self.period()]);
-        parts.retain(|part| !part.is_empty());
-        parts
-    }
-
-    fn local_place(&self, upstream: &Upstream) -> LocalPlace {
-        let is_upstream = matches!(self.verdict.cause, Cause::Upstream(_));
-        let is_unknown = matches!(self.verdict.cause, Cause::Upstream(Kind::Unknown));
-        let has_failed = matches!(self.verdict.local, Some(Cause::Failed));
-        if self.evidence.config.routing.mode == Mode::Shadow {
-            LocalPlace::Last
-        } else if (self.evidence.is_stranded() && !is_upstream) || (is_unknown && has_failed) {
-            LocalPlace::First
-        } else if is_upstream && has_failed && !upstream.missed.is_empty() {
-            LocalPlace::AfterMissedPages
-        } else {
-            LocalPlace::Last
-        }
-    }
-
-    /// Returns tocsin's own side, if the verdict has one beside its cause.
-    fn local(&self, place: LocalPlace) -> Option<String> {
-        let local = self.verdict.local.as_ref()?;
-        let what = match (self.evidence.config.routing.mode, place) {
-            (Mode::Shadow, _) => return Some(self.shadow(local)),
-            (Mode::Fallback, LocalPlace::AfterMissedPages) => "The backup's page failed too",
-            (Mode::Fallback, _) => "The backup has not been paged",
-            (_, LocalPlace::AfterMissedPages) => "tocsin itself failed too",
-            _ => "tocsin itself has not notified",
-        };
-        Some(format!("{what}. {}", self.cause(local)))
-    }
-
-    /// Why the fallback paged comes first, then who was notified, and then the present state.
-    fn delivered(&self, delivery: &Delivery<'_>, upstream: Upstream) -> Vec<String> {
-        let notified = self.delivery(delivery, ["was", "were"]);
-        let own = if self.verdict.is_partial() {
-            vec![self.failures(), notified]
-        } else {
-            vec![notified, self.failures()]
-        };
-        let Upstream { missed, others } = upstream;
-        let Some(first) = delivery.first else { return [missed, own, others].concat() };
-        // The page's reason still holds, unless the state was carried over, as to another pager.
-        let is_carried_over = self.verdict.unconfirmed.iter().any(|it| it.is_carried_over());
-        if !missed.is_empty() && !is_carried_over && self.was_overdue_at(first) {
-            return [missed, own, others].concat();
-        }
-        let mut parts = [Vec::from_iter(self.fallback_cause(first)), own, missed, others].concat();
-        if self.is_second_page(first) {
-            parts.push(PAGED_AGAIN.to_owned());
-        }
-        parts
-    }
-
-    fn was_overdue_at(&self, page: &NotificationRecord) -> bool {
+    pub(super) fn was_overdue_at(&self, page: &NotificationRecord) -> bool {
         self.evidence.confirmations.overdue_at.is_some_and(|at| at <= page.at + OVERDUE_TOLERANCE)
     }
 
     /// Returns true if the fallback sent `page` in an outage, after Alertmanager had paged.
-    fn is_second_page(&self, page: &NotificationRecord) -> bool {
+    pub(super) fn is_second_page(&self, page: &NotificationRecord) -> bool {
         let AlertEvidence { confirmations, following, fallback_trigger, .. } = self.evidence;
         let mut earlier = confirmations.notified.iter().filter(|(_, at)| *at < page.at);
         let was_paged = earlier.any(|(id, _)| following.pagers.contains(&id.receiver, &id.kind));
@@ -209,7 +39,7 @@ impl Sentences<'_> {
     }
 
     /// Says why the fallback sent `page`, if it did. Older releases did not record the reason.
-    fn fallback_cause(&self, page: &NotificationRecord) -> Option<String> {
+    pub(super) fn fallback_cause(&self, page: &NotificationRecord) -> Option<String> {
         let AlertEvidence { alertmanagers, fallback_trigger, .. } = self.evidence;
         let has_failed = !alertmanagers.outages.is_empty() || !alertmanagers.errors.is_empty();
         if !page.fallback {
@@ -232,7 +62,7 @@ impl Sentences<'_> {
     }
 
     /// Returns a shadow's own side.
-    fn shadow(&self, local: &Cause<'_>) -> String {
+    pub(super) fn shadow(&self, local: &Cause<'_>) -> String {
         let missed = &self.verdict.missed_by_shadow;
         let side = match local {
             _ if !missed.is_empty() => format!("tocsin would not have notified {}.", list(missed)),
@@ -245,7 +75,7 @@ impl Sentences<'_> {
         format!("{side} {}", self.cause(local))
     }
 
-    fn failures(&self) -> String {
+    pub(super) fn failures(&self) -> String {
         let all = &self.verdict.failures;
         let mut parts: Vec<String> = all.iter().take(MAX_FAILURES).map(failure).collect();
         if let Some(others) = all.get(MAX_FAILURES..).filter(|others| !others.is_empty()) {
@@ -256,7 +86,7 @@ impl Sentences<'_> {
         parts.join(" ")
     }
 
-    fn cause(&self, cause: &Cause<'_>) -> String {
+    pub(super) fn cause(&self, cause: &Cause<'_>) -> String {
         match cause {
             Cause::Delivered(delivery) => self.delivery(delivery, ["was", "were"]),
             Cause::Withheld(delivery) => format!(
@@ -280,22 +110,7 @@ impl Sentences<'_> {
             }
             Cause::NotRouted(receiver) => self.not_routed(receiver),
             Cause::NotEscalated(found) => self.not_escalated(found),
-            Cause::ResolvedFirst { .. } if self.evidence.fired_during_downtime() => {
-                "The alert ended while tocsin was down, so tocsin has no record of any page.".into()
-            }
-            Cause::ResolvedFirst { .. } if let Some(names) = self.with_open_incident() => format!(
-                "{} not notified again: the incident from an earlier page for this alert was still \
-                 open there.",
-                subject(&names, "was", "were")
-            ),
-            Cause::ResolvedFirst { after, resolve } => {
-                let only = resolve
-                    .map(|record| format!(" {} was sent only the resolve.", record.receiver));
-                let after =
-                    after.map(|after| format!(" after {},", seconds(after))).unwrap_or_default();
-                let (awaited, why) = (self.awaited(), self.why_withheld());
-                format!("The alert ended{after} before {awaited}{why}{}", only.unwrap_or_default())
-            }
+            Cause::ResolvedFirst { after, resolve } => self.resolved_first(*after, *resolve),
             Cause::ExpiredDuringDowntime(after) => {
                 let after =
                     after.map(|after| format!(" after {}", seconds(after))).unwrap_or_default();
@@ -332,6 +147,29 @@ impl Sentences<'_> {
                 format!("The alert_relabel_configs for {} drop the alert.", host(&record.url))
             }
         }
+    }
+
+    fn resolved_first(
+        &self,
+        after: Option<Duration>,
+        resolve: Option<&NotificationRecord>,
+    ) -> String {
+        if self.evidence.fired_during_downtime() {
+            return "The alert ended while tocsin was down, so tocsin has no record of any page."
+                .into();
+        }
+        if let Some(names) = self.with_open_incident() {
+            return format!(
+                "{} not notified again: the incident from an earlier page for this alert was still \
+                 open there.",
+                subject(&names, "was", "were")
+            );
+        }
+
+        let only = resolve.map(|record| format!(" {} was sent only the resolve.", record.receiver));
+        let after = after.map(|after| format!(" after {},", seconds(after))).unwrap_or_default();
+        let (awaited, why) = (self.awaited(), self.why_withheld());
+        format!("The alert ended{after} before {awaited}{why}{}", only.unwrap_or_default())
     }
 
     /// Formats a time, with its date unless that is the date that is explained.
@@ -400,7 +238,11 @@ impl Sentences<'_> {
     }
 
     /// Formats `a and b were notified after 1s, and c after 7s.`
-    fn delivery(&self, delivery: &Delivery<'_>, [singular, plural]: [&str; 2]) -> String {
+    pub(super) fn delivery(
+        &self,
+        delivery: &Delivery<'_>,
+        [singular, plural]: [&str; 2],
+    ) -> String {
         let mut groups: Vec<(String, Vec<String>)> = Vec::new();
         for &(receiver, integration) in &delivery.targets {
             // The receiver's name alone would hide that another of its integrations missed out.
@@ -505,71 +347,6 @@ impl Sentences<'_> {
         }
         parts.join(" ")
     }
-
-    /// Assumes Prometheus, unless another sender is recorded.
-    fn sender(&self) -> &'static str {
-        let client = &self.evidence.content.origin.sender;
-        if client.is_empty() || client.starts_with("Prometheus/") {
-            "Prometheus"
-        } else {
-            "the sender"
-        }
-    }
-
-    fn unless_direct(&self) -> String {
-        let sender = self.sender();
-        format!("No one was notified, unless {sender} sent the alert to an Alertmanager directly.")
-    }
-
-    fn doubt(&self, doubt: &Doubt<'_>) -> String {
-        let unknown = |why: &str| sentence(&format!("The history is incomplete: {why}"));
-        match doubt {
-            Doubt::Gap(gap) => unknown(&gap.describe(self.zone)),
-            Doubt::BeforeHistory if self.evidence.is_first_seen_resolved() => {
-                unknown("it begins after the alert's startsAt")
-            }
-            Doubt::BeforeHistory => unknown("the alert was already firing when it began"),
-            Doubt::ConfigNotRecorded => unknown("it lacks the configuration of that time"),
-            Doubt::SkippedRecords => {
-                "There are too many notifications to check them all; see tocsin history.".to_owned()
-            }
-            Doubt::HistoryDisabled => "An earlier notification cannot be ruled out, because the \
-                history is disabled (--history.enabled=false)."
-                .to_owned(),
-            Doubt::InFlight => "A request is in flight and may have arrived.".to_owned(),
-            Doubt::Unconfirmed => "A request got no response, so it may have arrived.".to_owned(),
-            Doubt::Peers => "A cluster peer may have notified; run explain there too.".to_owned(),
-            Doubt::DirectDelivery if matches!(self.verdict.cause, Cause::Failed) => {
-                self.unless_direct()
-            }
-            Doubt::DirectDelivery => {
-                let sender = capitalize(self.sender());
-                format!("{sender} may have sent the alert to an Alertmanager directly.")
-            }
-            // The Alertmanagers' side has said it.
-            Doubt::Unlogged => String::new(),
-            Doubt::Alertmanagers if self.evidence.confirmations.is_enabled => {
-                let none = "no notification by an Alertmanager is recorded";
-                let Some(end) = self.evidence.ended() else {
-                    return format!(
-                        "The alert is not yet confirmed: {none}{}.",
-                        self.as_of_last_read()
-                    );
-                };
-                let lasted = end.since(self.evidence.began);
-                format!("The alert ended after {}, and {none}.", seconds(lasted))
-            }
-            Doubt::Alertmanagers if matches!(self.verdict.cause, Cause::Forwarded { .. }) => {
-                "tocsin cannot see which notifications an Alertmanager has sent.".to_owned()
-            }
-            Doubt::Alertmanagers => {
-                format!(
-                    "{} accepted the alert and may have notified.",
-                    hosts(&self.evidence.accepted_by())
-                )
-            }
-        }
-    }
 }
 
 /// Formats `team/webhook[0]`.
@@ -577,7 +354,7 @@ pub(super) fn name((receiver, integration): (&str, &str)) -> String {
     format!("{receiver}/{integration}")
 }
 
-fn hosts(urls: &[&str]) -> String {
+pub(super) fn hosts(urls: &[&str]) -> String {
     list(&urls.iter().map(|url| host(url)).collect::<Vec<_>>())
 }
 
