@@ -186,7 +186,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn alerts_are_never_duplicated_or_silently_lost(steps in prop::collection::vec((0..4_u8, 0..40_u64, 1..9_u64), 0..60)) {
+        fn alerts_are_never_duplicated_or_silently_lost(steps in prop::collection::vec((0..5_u8, 0..40_u64, 1..9_u64), 0..60)) {
             let mut queue = Queue::new(12);
             let (mut backlog, mut out) = (BTreeSet::new(), Vec::new());
             for (action, from, count) in steps {
@@ -199,6 +199,10 @@ mod tests {
                     2 => {
                         out = queue.next_batch(count as usize);
                         out.iter().for_each(|id| { backlog.remove(id); });
+                    }
+                    3 => {
+                        backlog.extend(range.iter().copied());
+                        queue.fill(&PendingAlerts { ids: range, ..PendingAlerts::default() }, Timestamp::ZERO);
                     }
                     _ => {
                         backlog.extend(out.iter().copied());

@@ -196,3 +196,34 @@ impl Restart {
         };
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_push_at_any_step_of_a_restart_brings_the_rule_engines_alerts() {
+        for (pushed_before, expected) in [
+            (0, &[Refill::All][..]),
+            (1, &[Refill::All]),
+            (2, &[Refill::Events, Refill::RuleEngines]),
+        ] {
+            let mut restart = Restart::new(Some(Timestamp::from_unix(1, 0)));
+            restart.on_accepted(Traffic::Idle);
+
+            let mut refills = Vec::new();
+            for step in 0..3 {
+                if step == pushed_before {
+                    restart.on_push();
+                }
+                if step == 0 {
+                    restart.on_process(Timestamp::from_unix(2, 0), Refill::All, false);
+                } else {
+                    refills.push(restart.take_refill());
+                }
+            }
+            refills.retain(|it| *it != Refill::Nothing);
+            assert_eq!(refills, expected, "pushed before step {pushed_before}");
+        }
+    }
+}

@@ -1,5 +1,6 @@
 //! Tests of the manager in virtual time, with mock Alertmanagers and the engine as the store.
 
+mod aftermath;
 mod interruptions;
 mod outages;
 mod probes;

@@ -53,6 +53,29 @@ async fn targets_become_urls_and_dropped_ones_are_listed() {
     );
 }
 
+#[tokio::test(start_paused = true)]
+async fn invalid_targets_cost_no_other_group_and_can_be_repaired() {
+    let group =
+        |address: &str| TargetGroup::new(address.into(), &[address.into()], LabelSet::default());
+    for invalid in ["http://other:9093", "other:9093:9093"] {
+        // Only the first ten errors are reported.
+        for position in [0, 1, 12] {
+            let rig = Rig::with(&[], |_| {}).await;
+            let mut groups = vec![group(invalid); 12];
+            groups.insert(position, group("am:9093"));
+            let sets = TargetSets::from([(set(1).hash.to_string(), groups)]);
+            rig.targets.as_ref().unwrap().send(sets).await.unwrap();
+            rig.push(rig.firing(numbered(0..1)));
+            rig.settle().await;
+            assert_eq!(rig.network.names("//am:9093/"), numbered(0..1), "{invalid}, {position}");
+
+            rig.discover(&[(1, &["am", "repaired"])]).await;
+            rig.settle().await;
+            assert_eq!(rig.network.names("repaired"), numbered(0..1), "{invalid}, {position}");
+        }
+    }
+}
+
 /// Five batches take 3s each, and the first is in flight at shutdown.
 #[tokio::test(start_paused = true)]
 async fn shutdown_sends_the_batches_that_fit_before_the_drain_deadline() {

@@ -51,6 +51,34 @@ async fn an_alert_without_labels_costs_no_other() {
 }
 
 #[tokio::test]
+async fn an_invalid_or_dropped_alert_costs_none_before_or_after_it() {
+    let config = "alerting:
+  alertmanagers: [{file_sd_configs: [{files: [none.json]}]}]
+  alert_relabel_configs: [{source_labels: [drop], regex: .+, action: drop}]";
+    let tocsin = TocsinBuilder::new(config).start().await;
+    let mut count = 0;
+    for bad in [
+        "{}",
+        r#"{"labels":null}"#,
+        r#"{"labels":{}}"#,
+        r#"{"labels":{"n":"0"},"startsAt":"2002-01-01","endsAt":"2001-01-01"}"#,
+        r#"{"labels":{"n":"0","drop":"yes"}}"#,
+    ] {
+        // Each `&` becomes another alert.
+        for pattern in ["[BAD,&]", "[&,BAD,&]", "&\nBAD\n&"] {
+            let mut body = pattern.replace("BAD", bad);
+            while body.contains('&') {
+                count += 1;
+                body = body.replacen('&', &format!(r#"{{"labels":{{"n":"{count}"}}}}"#), 1);
+            }
+
+            post(&tocsin, "/api/v2/alerts", &[], &body).await;
+            assert_eq!(tocsin.firing("n").await.len(), count, "{body}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn objects_after_the_first_are_read_or_reported() {
     let tocsin = TocsinBuilder::forwarding_to(&[]).start().await;
     let mut number = 0;
