@@ -158,8 +158,8 @@ impl ConfirmationState {
         }
     }
 
-    /// Returns true if the fallback notifies an alert in this state.
-    pub(crate) const fn strands(&self) -> bool {
+    /// Returns true if an alert in this state goes to the backup.
+    pub(crate) const fn needs_backup(&self) -> bool {
         matches!(self, Self::Misrouted { .. } | Self::Overdue { .. })
     }
 }

@@ -150,7 +150,7 @@ pub(super) fn undelivered(table: &AlertTable) -> Vec<Notification> {
     let failed = table.alerts().filter(|(_, alert, entry)| {
         entry.held.is_none()
             && ((has_stranded && !alert.is_covered)
-                || table.confirmations(alert).iter().any(|one| one.state.strands()))
+                || table.confirmations(alert).iter().any(|one| one.state.needs_backup()))
     });
     notifications(table, &failed.map(|(index, ..)| index).collect::<Vec<_>>())
 }

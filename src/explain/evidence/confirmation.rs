@@ -136,7 +136,7 @@ impl Confirmations {
             (ConfirmationSubject::Integration(id), ConfirmationState::Confirmed { at }) => {
                 self.add_notified(id, *at);
             }
-            (_, state) if state.strands() => self.overdue_at = self.overdue_at.or(Some(at)),
+            (_, state) if state.needs_backup() => self.overdue_at = self.overdue_at.or(Some(at)),
             _ => {}
         }
         self.states.push(new);

@@ -40,11 +40,12 @@ pub(super) struct Upstream {
 
 impl Sentences<'_> {
     pub(super) fn upstream(&self) -> Upstream {
-        let (notified, states) = (self.notified(|_| true), self.states(|state| !state.strands()));
+        let (notified, states) =
+            (self.notified(|_| true), self.states(|state| !state.needs_backup()));
         // A muted or waiting pager matters more than who else was notified.
         let others =
             if self.verdict.is_held_upstream() { [states, notified] } else { [notified, states] };
-        Upstream { missed: self.states(State::strands), others: others.concat() }
+        Upstream { missed: self.states(State::needs_backup), others: others.concat() }
     }
 
     /// What an outcome with this reason leaves out: other receivers, and who silenced the alert.
@@ -192,7 +193,7 @@ impl Sentences<'_> {
         };
         let time = self.time(deadline);
         // A second deadline would read as a contradiction of the missed one.
-        if self.verdict.unconfirmed.iter().any(|other| other.state.strands()) {
+        if self.verdict.unconfirmed.iter().any(|other| other.state.needs_backup()) {
             state
         } else if deadline < self.evidence.at {
             format!("{state} The deadline was {time}, so the next read decides.")

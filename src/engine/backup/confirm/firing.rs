@@ -552,7 +552,7 @@ impl ForwardedFiring {
         if self.deliveries.is_empty() {
             return None;
         }
-        Some(self.states.iter().any(|known| known.state.strands()))
+        Some(self.states.iter().any(|known| known.state.needs_backup()))
     }
 }
 

@@ -50,7 +50,7 @@ fn another_receivers_success_after_a_restart_is_no_repair() {
     world.confirm();
     world.fire("noise");
     world.run(13);
-    assert!(end(&mut world, "a").state.strands());
+    assert!(end(&mut world, "a").state.needs_backup());
 }
 
 #[test]

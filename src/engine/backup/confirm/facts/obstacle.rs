@@ -55,8 +55,8 @@ pub(super) fn settled(
         return seen;
     }
 
-    let was_stranded = matches!(read.firing.facts.backup, AtBackup::Due(_) | AtBackup::Failed(_));
-    let is_excused = seen == Some(Obstacle::Outage) && !was_stranded && read.excused().outage;
+    let needed_backup = matches!(read.firing.facts.backup, AtBackup::Due(_) | AtBackup::Failed(_));
+    let is_excused = seen == Some(Obstacle::Outage) && !needed_backup && read.excused().outage;
     if seen.is_some() && !is_excused {
         return seen;
     }

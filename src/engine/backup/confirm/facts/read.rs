@@ -143,7 +143,7 @@ impl<'a> PagerRead<'a> {
     }
 
     pub(super) fn is_overdue(&self) -> bool {
-        self.state.is_some_and(|it| it.state.strands())
+        self.state.is_some_and(|it| it.state.needs_backup())
     }
 
     pub(super) fn has_ended(&self) -> bool {
