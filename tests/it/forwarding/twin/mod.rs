@@ -15,12 +15,12 @@ use serde_json::json;
 
 use self::operations::{
     block_tocsin, change_backup, delete_rule_and_volume, kill_prometheus, move_to_another_cluster,
-    reboot_with_an_inhibitor, remove_a_rule_in_an_outage, restart_both,
+    partition_a_replica, reboot_with_an_inhibitor, remove_a_rule_in_an_outage, restart_both,
     restart_with_a_foreign_inhibitor, roll_everything, suspend_tocsin,
 };
 use self::setup::{Setup, Timers};
 use self::traffic::Twin;
-use crate::harness::ago;
+use crate::harness::{ago, in_own_network, shell};
 
 /// Returns the differences between the two sites.
 async fn differences(setup: Setup, operation: impl AsyncFn(&mut Twin)) -> Vec<String> {
@@ -78,6 +78,18 @@ async fn a_reboot_pages_for_no_inhibited_alert() {
     // The grace keeps the missed firing valid, however long the restarts take.
     let setup = Setup { traffic: &[], has_grace: true, compares_delays: false, ..Setup::USUAL };
     assert_harmless(setup, reboot_with_an_inhibitor).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn a_partition_repeats_no_page() {
+    let body = async {
+        // The rules that block ports must come before the one for local addresses.
+        shell("ip rule add pref 100 lookup local; ip rule del pref 0").await;
+        let setup = Setup { traffic: &[], compares_delays: false, ..Setup::USUAL };
+        assert_harmless(setup, partition_a_replica).await;
+    };
+    in_own_network(module_path!(), "a_partition_repeats_no_page", Box::pin(body)).await;
 }
 
 #[tokio::test]

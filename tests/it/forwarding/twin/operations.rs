@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::traffic::{Twin, start_alertmanager};
 use crate::harness::{
-    DEADLINE, Proxy, ProxyMode, ago, eventually, eventually_within, wait_for_check,
+    DEADLINE, Proxy, ProxyMode, Release, ago, eventually, eventually_within, shell, wait_for_check,
 };
 
 async fn wait_until_accepted(twin: &Twin, name: &str) {
@@ -192,4 +192,54 @@ pub(super) async fn block_tocsin(twin: &mut Twin) {
     twin.wait_minutes(3.0).await;
     assert!(twin.notifications().keys().all(|(path, _)| path != "/backup"));
     twin.list(&twin.site.alertmanagers[0].address()).await;
+}
+
+async fn wait_for_members(twin: &Twin, count: f64) {
+    eventually_within(DEADLINE * 2, "the replica's peers", || async {
+        let members = twin.site.alertmanagers[1].metric("alertmanager_cluster_members", &[]).await;
+        members.filter(|members| (members - count).abs() < 0.5)
+    })
+    .await;
+}
+
+/// Blocks or unblocks the cluster's ports. The test must have its own network.
+async fn route_gossip(twin: &Twin, action: &str) {
+    for one in &twin.site.alertmanagers {
+        let (_, port) = one.cluster_address().and_then(|it| it.split_once(':')).expect("a port");
+        shell(&format!("ip rule {action} pref 5 dport {port} unreachable")).await;
+    }
+}
+
+/// A second replica is cut off while an alert begins.
+///
+/// Its cluster returns before its API. In the other order, Prometheus alone repeats the page too, if
+/// it happens to resend the alert in between.
+pub(super) async fn partition_a_replica(twin: &mut Twin) {
+    let config = twin.setup.alertmanager_yml(twin.site.sink.address(), twin.pager);
+    let flags = ["--cluster.reconnect-interval=1s"];
+    twin.site.add_alertmanager(Release::Newest, &config, &flags).await;
+    wait_for_members(twin, 2.0).await;
+
+    let firewall = Proxy::to(twin.site.alertmanagers[1].address()).await;
+    twin.list_pair(&firewall.address()).await;
+    twin.wait_minutes(2.0).await;
+
+    firewall.set_mode(ProxyMode::Close);
+    route_gossip(twin, "add").await;
+    wait_for_members(twin, 1.0).await;
+    twin.fire("New").await;
+
+    route_gossip(twin, "del").await;
+    wait_for_members(twin, 2.0).await;
+
+    firewall.set_mode(ProxyMode::Pass);
+    eventually("the alert at the replica", || async {
+        twin.site.alertmanagers[1]
+            .alerts()
+            .await
+            .into_iter()
+            .find(|it| it["labels"]["alertname"] == "New")
+    })
+    .await;
+    twin.wait_minutes(1.0).await;
 }

@@ -98,6 +98,20 @@ impl Twin {
         }
     }
 
+    /// Adds a second replica to Prometheus's list, and waits for tocsin's next poll.
+    pub(super) async fn list_pair(&self, replica: &str) {
+        let config = self.prometheus_yml(&self.site.alertmanagers[0].address());
+        let mut config: serde_json::Value = serde_json::from_str(&config).expect("JSON");
+        let targets = &mut config["alerting"]["alertmanagers"][0]["static_configs"][0]["targets"];
+        targets.as_array_mut().expect("a list").push(replica.into());
+
+        self.site.prometheus.set_config(&config.to_string()).await;
+        wait_until_listed(self.site.prometheus.api(), replica).await;
+        if self.has_tocsin {
+            wait_until_listed(&self.site.tocsin, replica).await;
+        }
+    }
+
     /// Restarts the Alertmanager without its volume.
     pub(super) async fn replace_alertmanager(&mut self) {
         self.site.alertmanagers[0].kill().await;
