@@ -110,12 +110,6 @@ fn queue_lines(view: &AlertmanagerView) -> Vec<String> {
         lines.push(format!("  oldest     {oldest}"));
     }
 
-    if queue.rejoining {
-        lines.push(
-            "  changes    held until this Alertmanager has rejoined its cluster, for 20s at most"
-                .to_owned(),
-        );
-    }
     if queue.holds_resolves {
         lines.push("  resolves   held until this Alertmanager has the firing alerts".to_owned());
     }
@@ -183,7 +177,7 @@ mod tests {
         let queues = json!({
             "alertmanagers": [{
                 "alertmanager": "http://am:9093/api/v2/alerts", "length": 3, "capacity": 100, "inFlight": 2,
-                "oldest": "2026-01-01T00:00:00.000Z", "behind": true, "rejoining": true,
+                "oldest": "2026-01-01T00:00:00.000Z", "behind": true,
                 "lastAnswer": { "at": "2026-01-01T00:00:01.000Z", "delivered": false, "error": "bad response status 503" },
                 "backOffUntil": "2026-01-01T00:00:05.000Z", "tocsin": null, "outcomes": { "suppressed": 7 },
                 "rejected": [{ "labels": { "alertname": "x" }, "reason": "no", "at": "then", "times": 2 }],
@@ -196,7 +190,6 @@ mod tests {
             "http://am:9093/api/v2/alerts\n  \
                queued     3 of 100, 2 in flight, more pending in the store\n  \
                oldest     2026-01-01T00:00:00.000Z\n  \
-               changes    held until this Alertmanager has rejoined its cluster, for 20s at most\n  \
                response   failed at 2026-01-01T00:00:01.000Z: bad response status 503\n  \
                next retry 2026-01-01T00:00:05.000Z\n  \
                dropped    7 changes, by this entry's alert_relabel_configs\n  \

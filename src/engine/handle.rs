@@ -139,7 +139,7 @@ impl Engine {
         outcomes: &[ForwardOutcome],
         notifies: bool,
     ) -> Option<Vec<u8>> {
-        let recorded = self.ledger.record_outcomes(now, destination, outcomes, &self.alerts);
+        let recorded = self.ledger.record_outcomes(destination, outcomes, &self.alerts);
         self.ledger.follow_outcomes(now, destination, &recorded, &self.alerts);
 
         // Another tocsin accepts alerts even while the Alertmanagers behind it are down.
@@ -176,12 +176,12 @@ impl Engine {
                 if self.old_rules().allow_keeping_repeated_events() {
                     self.ledger.adopt_events(&self.alerts, stopped_at);
                 }
-                self.end_downtime(now, stopped_at);
+                self.end_downtime(stopped_at);
                 self.backup_on_startup();
             }
             DeliveryEvent::Gap(length) => {
                 self.delivery.outbox.reports.note(now, || Report::Downtime(now - length));
-                self.end_downtime(now, now - length);
+                self.end_downtime(now - length);
                 self.backup_on_downtime();
             }
             DeliveryEvent::ClockSetBack(by) => {
@@ -200,10 +200,10 @@ impl Engine {
     }
 
     /// Forgets what no longer holds after tocsin has been stopped or suspended since `stopped_at`.
-    fn end_downtime(&mut self, now: Timestamp, stopped_at: Timestamp) {
+    fn end_downtime(&mut self, stopped_at: Timestamp) {
         let alerts = self.alerts.iter().map(|stored| &*stored.alert);
         self.delivery.grace.exclude_timed_out(alerts, stopped_at);
-        self.ledger.forget_resends(now);
+        self.ledger.forget_resends();
         self.rule_engines.forget();
     }
 

@@ -12,12 +12,9 @@ use super::health::Health;
 use super::observed::Observed;
 use super::post::{Api, PostVerdict, StatusResponse};
 use super::queue::Queue;
-use super::recovery::{Phase, Recovery};
+use super::recovery::Recovery;
 use super::restart::{Handshake, Restart, Traffic};
-use crate::model::{
-    Accepted, AlertId, Change, Destination, FailureReason, Peers, PendingAlerts, Refill, Sequence,
-    Timestamp,
-};
+use crate::model::{Accepted, AlertId, Destination, PendingAlerts, Refill, Sequence, Timestamp};
 
 /// After this many consecutive failures, including those of empty requests, bisecting stops and the
 /// suspects return to the queue. The Alertmanager is down, so no alert is to blame.
@@ -40,8 +37,6 @@ pub(super) struct Batch {
     pub(super) newest: Sequence,
     /// Whether it was rejected, and the verification of that was left for later.
     pub(super) is_unverified: bool,
-    /// Whether it has a pending resolve.
-    pub(super) has_resolve: bool,
     /// Whether an empty list was posted in its place.
     pub(super) is_withheld: bool,
 }
@@ -52,7 +47,6 @@ impl Batch {
         Self {
             ids: states.iter().map(|state| state.id).collect(),
             newest: states.last().map(|state| state.sequence).unwrap_or_default(),
-            has_resolve: states.iter().any(|state| state.change == Some(Change::Resolved)),
             ..Self::default()
         }
     }
@@ -76,8 +70,6 @@ pub(super) enum Step {
     Handshake,
     /// Fetch up to `limit` of its pending alerts from the store.
     FetchBacklog { refill: Refill, limit: usize },
-    /// Find out whether its alerts still wait for it to rejoin its cluster.
-    CheckRejoin,
     /// Post an empty list.
     Probe,
     /// Post these alerts.
@@ -123,7 +115,7 @@ impl Alertmanager {
             queue: Queue::new(capacity),
             in_flight: None,
             restart: Restart::new(started_at),
-            recovery: Recovery::new(),
+            recovery: Recovery::Away,
             observed,
             needs_backlog: true,
             bisector: Bisector::default(),
@@ -139,22 +131,8 @@ impl Alertmanager {
         &self.restart
     }
 
-    pub(super) fn recovery(&self) -> &Recovery {
-        &self.recovery
-    }
-
-    /// Whether it accepts alerts, and none are withheld from it.
-    pub(super) fn is_working(&self) -> bool {
-        self.recovery.phase() == Phase::Steady && self.health.blocked.is_none()
-    }
-
-    /// Its cluster, if its pending firings may wait for it to rejoin that.
-    pub(super) fn peers(&self, working: &[Destination], now: Instant) -> Option<Peers> {
-        // A backlog that overflows the queue would leave no room for the resends.
-        if working.is_empty() || !self.recovery.may_hold(now) || self.queue.is_behind() {
-            return None;
-        }
-        Some(Peers { working: working.to_vec(), grouping: self.observed.cluster_grouping()? })
+    pub(super) fn is_away(&self) -> bool {
+        self.recovery == Recovery::Away
     }
 
     /// The store may have pending alerts for it that no push has announced.
@@ -199,8 +177,8 @@ impl Alertmanager {
         }
 
         let probe_at = self.probe_at(probe_interval, now);
-        let checks = [self.restart.hold_check_at(), self.recovery.check_at()];
-        checks.into_iter().chain([self.bisector.next_due(), Some(probe_at)]).flatten().min()
+        let timers = [self.bisector.next_due(), self.restart.hold_check_at(), Some(probe_at)];
+        timers.into_iter().flatten().min()
     }
 
     fn probe_at(&self, interval: Duration, now: Instant) -> Instant {
@@ -219,12 +197,9 @@ impl Alertmanager {
             return None;
         }
 
-        let needs_backlog = self.needs_backlog || self.recovery.phase() == Phase::Returned;
+        let needs_backlog = self.needs_backlog || self.recovery == Recovery::Returned;
         if needs_backlog && !self.restart.is_resend_due() {
             return Some(self.fetch_backlog());
-        }
-        if self.recovery.check_at().is_some_and(|at| at <= now) {
-            return Some(Step::CheckRejoin);
         }
 
         match self.restart.take_handshake() {
@@ -341,7 +316,7 @@ impl Alertmanager {
 
     /// Records a status that was read outside the manager. Unless it shows the known process, the
     /// next request reads its own.
-    pub(super) fn note_status(&mut self, status: &StatusResponse) {
+    pub(super) fn note_status(&mut self, status: StatusResponse) {
         self.observed.record(&self.destination.url, status);
         if let Api::V2 { started_at } = status.api {
             if self.restart.started_at() == Some(started_at) {
@@ -363,18 +338,8 @@ impl Alertmanager {
         self.health.mark_healthy(now);
         self.restart.on_process(started_at, needs, has_fallback);
         if needs.resends() {
-            self.recovery.on_restart();
+            self.recovery = Recovery::Steady;
         }
-    }
-
-    /// A handshake has found the known process.
-    pub(super) fn mark_connected(&mut self, now: Timestamp, instant: Instant) {
-        self.health.mark_healthy(now);
-        self.recovery.on_status(self.observed.lists_peer(), instant);
-    }
-
-    pub(super) fn end_hold(&mut self) {
-        self.recovery.end_hold();
     }
 
     pub(super) fn mark_unreachable(&mut self) {
@@ -421,7 +386,9 @@ impl Alertmanager {
                 self.health.mark_healthy(now);
                 let rejected = self.bisector.record_failure(batch.ids, permanent, instant);
                 // It has accepted the empty list that followed.
-                self.note_accepted_post(instant);
+                let has_more = self.has_more();
+                self.recovery.on_accepted(has_more);
+
                 if permanent || rejected.is_some() {
                     self.health.mark_unblocked();
                 } else {
@@ -432,7 +399,11 @@ impl Alertmanager {
                 Some(RejectedAlert { id, sequence: batch.newest, reason: error.message, is_repeat })
             }
             PostVerdict::Failed { error, blames_server, retry_after } => {
-                self.note_failed_post(&batch, error.reason);
+                self.recovery = Recovery::Away;
+                // The store puts the firing alerts first. Withheld resolves would otherwise block
+                // them at a target that fails every empty list.
+                self.needs_backlog |= batch.is_withheld;
+
                 if blames_server {
                     self.put_back(batch.ids, now, instant);
                 } else if (self.health.failures() + 1).is_multiple_of(BISECT_RESET_FAILURES) {
@@ -457,8 +428,9 @@ impl Alertmanager {
         self.health.mark_healthy(now);
         self.accepted_at = Some(instant);
 
-        self.restart.on_accepted(if self.has_more() { Traffic::Busy } else { Traffic::Idle });
-        self.note_accepted_post(instant);
+        let has_more = self.has_more();
+        self.recovery.on_accepted(has_more);
+        self.restart.on_accepted(if has_more { Traffic::Busy } else { Traffic::Idle });
 
         // An accepted probe does not show that alerts get through.
         if !ids.is_empty() {
@@ -468,27 +440,7 @@ impl Alertmanager {
     }
 
     fn has_more(&self) -> bool {
-        self.len() > 0 || self.queue.is_behind() || self.recovery.is_rejoining()
-    }
-
-    fn note_accepted_post(&mut self, instant: Instant) {
-        if !self.has_more() {
-            self.recovery.on_drained();
-        } else if self.recovery.phase() == Phase::Away {
-            self.recovery.on_accepted(self.observed.cluster_grouping().is_some(), instant);
-        }
-    }
-
-    fn note_failed_post(&mut self, batch: &Batch, reason: FailureReason) {
-        // The store returns what a hold has left out of the queue. It also puts the firing alerts
-        // first, or withheld resolves would block them at a target that fails every empty list.
-        self.needs_backlog |= self.recovery.is_rejoining() || batch.is_withheld;
-
-        // A frozen process reads the request later, and its group then needs the firing alerts.
-        if batch.has_resolve && reason == FailureReason::ContextDeadlineExceeded {
-            self.recovery.waive_hold();
-        }
-        self.recovery.on_failure();
+        self.len() > 0 || self.queue.is_behind()
     }
 
     /// Recovers from a panic of its task. The alerts in flight are fetched from the store again.

@@ -8,7 +8,6 @@ use ::http::{HeaderValue, Method, header};
 use tokio::time::Instant;
 
 use super::chain::{PeerInfo, TOCSIN_PATH};
-use super::grouping::read_grouping;
 use super::post::{
     Api, BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, PostResponse,
     StatusResponse,
@@ -187,14 +186,11 @@ impl StatusResponse {
         let clock_offset = response.date().map(|date| date.unix_seconds() - now.unix_seconds());
         let status = ReportedStatus::decode(&response.body).unwrap_or_default();
         let Some(started_at) = status.started_at else {
-            return Self { api: api_without_status(response), clock_offset, ..Self::default() };
+            return Self { api: api_without_status(response), clock_offset, resolve_timeout: None };
         };
 
-        let config = status.config.as_deref();
-        let resolve_timeout = config.and_then(read_resolve_timeout);
-        let peers = status.peers.len();
-        let grouping = config.filter(|_| peers > 0).map(read_grouping).unwrap_or_default();
-        Self { api: Api::V2 { started_at }, clock_offset, resolve_timeout, peers, grouping }
+        let resolve_timeout = status.config.as_deref().and_then(read_resolve_timeout);
+        Self { api: Api::V2 { started_at }, clock_offset, resolve_timeout }
     }
 }
 

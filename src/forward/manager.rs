@@ -236,7 +236,7 @@ impl Manager {
 
         for (destination, status) in inbox.statuses {
             if let Some(alertmanager) = state.find(&destination) {
-                alertmanager.note_status(&status);
+                alertmanager.note_status(status);
             }
         }
 
@@ -256,7 +256,6 @@ impl Manager {
         let probe_interval = (!*self.0.stopping.borrow()).then(|| self.probe_interval());
         for set in state.sets.values_mut() {
             let entry = Arc::clone(&set.entry);
-            let working = set.working_peers(now);
             for alertmanager in set.active_mut() {
                 // Wait for a removed entry's request to the same URL, or an older state could
                 // arrive after a newer one.
@@ -265,8 +264,16 @@ impl Manager {
                 }
 
                 let Some(step) = alertmanager.next_step(max, probe_interval, now) else { continue };
-                let peers = alertmanager.peers(&working, now);
-                let to = Recipient::new(alertmanager, &entry, &step, peers);
+                let to = Recipient {
+                    destination: alertmanager.destination.clone(),
+                    entry: Arc::clone(&entry),
+                    started_at: alertmanager.restart().started_at(),
+                    observed: alertmanager.observed.clone(),
+                    healthy_since: alertmanager.health.healthy_since,
+                    is_failing: alertmanager.is_failing(),
+                    is_away: alertmanager.is_away(),
+                    defers_verification: alertmanager.defers_verification(&step),
+                };
 
                 let store = Arc::clone(&self.0.store);
                 let count = if let Step::Post(ids) = &step { ids.len() } else { 0 };
@@ -274,9 +281,6 @@ impl Manager {
                 let task = match step {
                     Step::Handshake => {
                         tasks.spawn(this.with_attempt_report(to.handshake_task(store)))
-                    }
-                    Step::CheckRejoin => {
-                        tasks.spawn(this.with_attempt_report(self.clone().check_rejoin(to)))
                     }
                     Step::Probe => tasks.spawn(this.with_attempt_report(self.clone().probe(to))),
                     Step::FetchBacklog { refill, limit } => {

@@ -14,7 +14,6 @@ mod alertmanager;
 mod bisect;
 mod chain;
 mod config;
-mod grouping;
 mod health;
 mod http;
 mod json;

@@ -1,5 +1,5 @@
-//! What a target's `/api/v2/status` has revealed: whether it is one Alertmanager, whether it has
-//! peers, and whether its clock agrees with ours.
+//! What a target's `/api/v2/status` has revealed: whether it is one Alertmanager, and whether its
+//! clock agrees with ours.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use super::post::{Api, StatusResponse, Trust};
-use crate::model::{Grouping, Timestamp, format_duration};
+use crate::model::{Timestamp, format_duration};
 
 /// Alerts are valid for minutes, so a larger difference can end them on arrival.
 const MAX_CLOCK_OFFSET_SECONDS: u64 = 60;
@@ -34,10 +34,6 @@ struct State {
     /// How many seconds its clock is ahead, if the difference is too large.
     clock_offset: Option<i64>,
     resolve_timeout: Option<Duration>,
-    /// Whether the last status listed a peer besides itself.
-    lists_peer: bool,
-    /// Set once a status has listed a peer, and until clustering is turned off.
-    cluster_grouping: Option<Grouping>,
     /// The start times of the processes that have responded, the latest response last.
     processes: Vec<Timestamp>,
     /// When an earlier process last responded again, which no restart explains.
@@ -69,20 +65,15 @@ impl Observed {
     }
 
     /// Records a status request to `url`.
-    pub(super) fn record(&self, url: &str, status: &StatusResponse) {
+    pub(super) fn record(&self, url: &str, status: StatusResponse) {
         let mut state = self.state();
         state.requested_at = Some(Instant::now());
-        state.lists_peer = status.peers > 1;
 
         let was_balanced = state.is_balanced();
         if let Api::V2 { started_at } = status.api {
             state.expects_api = true;
             state.resolve_timeout = status.resolve_timeout;
             state.record_process(started_at);
-
-            let is_apart = status.peers == 1 && state.cluster_grouping.is_some();
-            state.cluster_grouping =
-                (state.lists_peer || is_apart).then(|| status.grouping.clone());
         }
         (state.lacks_api, state.is_replaced) = match status.api {
             Api::V2 { .. } => (false, false),
@@ -118,15 +109,6 @@ impl Observed {
 
     pub(super) fn resolve_timeout(&self) -> Option<Duration> {
         self.state().resolve_timeout
-    }
-
-    pub(super) fn lists_peer(&self) -> bool {
-        self.state().lists_peer
-    }
-
-    /// How it groups alerts, if it belongs to a cluster.
-    pub(super) fn cluster_grouping(&self) -> Option<Grouping> {
-        self.state().cluster_grouping.clone()
     }
 
     pub(super) fn trust(&self) -> Trust {
@@ -180,7 +162,7 @@ mod tests {
         let observed = Observed::new(true);
         let warns = |seconds| {
             let api = Api::V2 { started_at: Timestamp::from_unix(seconds, 0) };
-            observed.record("am", &StatusResponse { api, ..StatusResponse::default() });
+            observed.record("am", StatusResponse { api, ..StatusResponse::default() });
             !observed.warnings().is_empty()
         };
         assert_eq!(

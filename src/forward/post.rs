@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::chain::PeerInfo;
-use crate::model::{FailureReason, Grouping, LabelSet, Timestamp};
+use crate::model::{FailureReason, LabelSet, Timestamp};
 use crate::net::{Redirect, SendError};
 
 /// The return type of async methods in traits that are used as `dyn`.
@@ -51,16 +51,13 @@ pub struct PostResponse {
 }
 
 /// The result of `GET /api/v2/status`.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct StatusResponse {
     pub api: Api,
     /// How many seconds the `Date` header is ahead of tocsin's clock.
     pub clock_offset: Option<i64>,
     /// `global.resolve_timeout` of its configuration.
     pub resolve_timeout: Option<Duration>,
-    /// How many peers it lists, including itself. 0 if clustering is off.
-    pub peers: usize,
-    pub grouping: Grouping,
 }
 
 /// An alert that an Alertmanager lists as firing.

@@ -5,15 +5,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::Instant;
-
 use super::alertmanager::Alertmanager;
 use super::config::SetConfig;
 use super::post::Post;
 use super::target::{alertmanagers_from_group, is_own};
 use super::view::TargetRule;
 use crate::discovery::{Failure, TargetGroup};
-use crate::model::{Accepted, Alert, Destination, Relabelled, relabel};
+use crate::model::{Accepted, Alert, Relabelled, relabel};
 
 /// How many invalid targets of a set are reported.
 const MAX_ERRORS: usize = 10;
@@ -97,14 +95,6 @@ impl AlertmanagerSet {
 
     pub(super) fn active_mut(&mut self) -> impl Iterator<Item = &mut Alertmanager> {
         self.alertmanagers.values_mut()
-    }
-
-    /// The Alertmanagers that may have paged in place of one that is returning. Empty if none is.
-    pub(super) fn working_peers(&self, now: Instant) -> Vec<Destination> {
-        if !self.active().any(|it| it.recovery().may_hold(now)) {
-            return Vec::new();
-        }
-        self.active().filter(|it| it.is_working()).map(|it| it.destination.clone()).collect()
     }
 
     pub(super) fn get_mut(&mut self, url: &str) -> Option<&mut Alertmanager> {

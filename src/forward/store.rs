@@ -10,8 +10,7 @@ use super::config::SetConfig;
 use super::known_targets::KnownTargets;
 use super::post::{BoxFuture, Post};
 use crate::model::{
-    Accepted, AlertId, Destination, ForwardOutcome, Peers, PendingAlerts, Refill, Timestamp,
-    Withheld,
+    Accepted, AlertId, Destination, ForwardOutcome, PendingAlerts, Refill, Timestamp,
 };
 
 /// The wall clock.
@@ -50,14 +49,9 @@ pub trait Store: Send + Sync {
         ids: Vec<AlertId>,
         healthy_since: Timestamp,
     ) -> BoxFuture<Vec<Accepted>>;
-    /// Returns what a request to `destination` must leave out after an outage. `peers` is given if
-    /// it may wait for its cluster.
-    fn withheld(
-        &self,
-        destination: Destination,
-        healthy_since: Timestamp,
-        peers: Option<Peers>,
-    ) -> BoxFuture<Withheld>;
+    /// Returns true if any firing alert is due for `destination`.
+    fn has_due_firing(&self, destination: Destination, healthy_since: Timestamp)
+    -> BoxFuture<bool>;
     /// Reports what happened to states at `destination`. `notifies` is true if the destination, or
     /// an instance behind it, notifies receivers.
     fn report(

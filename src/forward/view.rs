@@ -86,8 +86,6 @@ pub struct QueueView {
     pub behind: bool,
     /// Whether resolves wait until it has the firing alerts, after a restart or an outage.
     pub holds_resolves: bool,
-    /// Whether its pending changes wait until it has rejoined its cluster.
-    pub rejoining: bool,
     /// Whether requests are failing. Rejecting individual alerts does not count.
     pub failing: bool,
     #[serde(rename = "lastAnswer")]
@@ -113,7 +111,6 @@ impl QueueView {
             oldest: alertmanager.oldest().map(Timestamp::to_rfc3339_millis),
             behind: alertmanager.queue.is_behind(),
             holds_resolves: alertmanager.restart().holds_resolves(),
-            rejoining: alertmanager.recovery().is_rejoining(),
             failing: alertmanager.is_failing() || alertmanager.health.blocked.is_some(),
             // An accepted probe must not hide that alerts are blocked.
             last_response: match (&alertmanager.health.last_response, &alertmanager.health.blocked)

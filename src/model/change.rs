@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use smol_str::SmolStr;
 
 use super::{Alert, LabelSet, Timestamp};
 
@@ -287,41 +286,6 @@ impl Refill {
     #[must_use]
     pub fn resends(self) -> bool {
         !matches!(self, Self::Nothing | Self::Missed)
-    }
-}
-
-/// What a request to a returning Alertmanager must leave out.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Withheld {
-    #[default]
-    Nothing,
-    /// They wait for the firing alerts.
-    Resolves,
-    /// The resolves and the pending firings. They wait until it has rejoined its cluster.
-    Changes,
-}
-
-/// The cluster that an Alertmanager is about to rejoin.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Peers {
-    /// The other Alertmanagers of its entry that are being sent every alert.
-    pub working: Vec<Destination>,
-    pub grouping: Grouping,
-}
-
-/// What all routes of an Alertmanager have in common.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Grouping {
-    /// The labels that are in every `group_by`.
-    pub labels: Vec<SmolStr>,
-    /// The longest `group_interval`.
-    pub interval: Duration,
-}
-
-/// Alertmanager's defaults.
-impl Default for Grouping {
-    fn default() -> Self {
-        Self { labels: Vec::new(), interval: Duration::from_mins(5) }
     }
 }
 

@@ -3,8 +3,8 @@
 pub use super::alert::{prefetch, summary};
 pub use super::change::{
     Accepted, AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome,
-    Grouping, Peers, PendingAlerts, Refill, RejectedAlert, Sequence, Suppression, Withheld,
-    base_url, status_url, ui_url, with_api_v2,
+    PendingAlerts, Refill, RejectedAlert, Sequence, Suppression, base_url, status_url, ui_url,
+    with_api_v2,
 };
 pub use super::confirmation::{
     Confirmation, ConfirmationState, ConfirmationSubject, Precedence, Unreceived, UpstreamMute,

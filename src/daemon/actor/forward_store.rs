@@ -14,8 +14,7 @@ use crate::daemon::storage::known_targets;
 use crate::engine::Event;
 use crate::forward::{BoxFuture, KnownTargets, Store};
 use crate::model::{
-    Accepted, AlertId, Destination, ForwardOutcome, Peers, PendingAlerts, Refill, Timestamp,
-    Withheld,
+    Accepted, AlertId, Destination, ForwardOutcome, PendingAlerts, Refill, Timestamp,
 };
 
 pub(crate) struct ForwardStore {
@@ -87,18 +86,13 @@ impl Store for ForwardStore {
         })
     }
 
-    fn withheld(
-        &self,
-        destination: Destination,
-        works_since: Timestamp,
-        peers: Option<Peers>,
-    ) -> BoxFuture<Withheld> {
+    fn has_due_firing(&self, destination: Destination, works_since: Timestamp) -> BoxFuture<bool> {
         let engine = self.engine.clone();
         Box::pin(async move {
-            let withheld = engine.read(move |state| {
-                state.engine.withheld(state.now, &destination, works_since, peers.as_ref())
+            let asked = engine.read(move |state| {
+                state.engine.has_due_firing(state.now, &destination, works_since)
             });
-            withheld.await.unwrap_or_default()
+            asked.await == Some(true)
         })
     }
 

@@ -11,8 +11,7 @@ use crate::engine::persist::record;
 use crate::engine::report::Report;
 use crate::engine::store::alerts::{AlertSlot, StoredAlert};
 use crate::model::{
-    Accepted, AlertId, Destination, LabelSet, Peers, PendingAlerts, Refill, RejectedAlert,
-    Timestamp, Withheld,
+    Accepted, AlertId, Destination, LabelSet, PendingAlerts, Refill, RejectedAlert, Timestamp,
 };
 
 impl Engine {
@@ -85,16 +84,15 @@ impl Engine {
         self.ledger.batch(now, destination, works_since, ids, &self.alerts)
     }
 
-    /// What must wait if a destination returns from its outage now.
+    /// Returns true if any firing alert is due for a destination.
     #[must_use]
-    pub fn withheld(
+    pub fn has_due_firing(
         &self,
         now: Timestamp,
         destination: &Destination,
         works_since: Timestamp,
-        peers: Option<&Peers>,
-    ) -> Withheld {
-        self.ledger.withheld(now, destination, works_since, peers, &self.alerts)
+    ) -> bool {
+        self.ledger.has_due_firing(now, destination, works_since, &self.alerts)
     }
 
     /// A request to an Alertmanager has ended. Returns true if that changed any durable state.

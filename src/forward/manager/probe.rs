@@ -89,7 +89,6 @@ impl Manager {
             SendResult::Nothing
             | SendResult::Restarted(_)
             | SendResult::Outdated
-            | SendResult::CannotWait
             | SendResult::Connected => return,
         };
         self.0.store.attempted(destination.clone(), accepted).await;

@@ -71,8 +71,7 @@ impl Manager {
         match sent {
             SendResult::Nothing => return alertmanager.skip(&batch.ids),
             SendResult::Outdated => return alertmanager.put_back(batch.ids, now, instant),
-            SendResult::CannotWait => return alertmanager.end_hold(),
-            SendResult::Connected => alertmanager.mark_connected(now, instant),
+            SendResult::Connected => alertmanager.health.mark_healthy(now),
             SendResult::Restarted(at) => {
                 alertmanager.found_process(at, refill, self.has_fallback(), now);
                 // After a restart, the store returns the batch with the refill.

@@ -10,16 +10,15 @@ use tokio::time::Instant;
 
 use crate::config::ConfigHash;
 use crate::discovery::TargetSets;
-use crate::forward::alertmanager::{Alertmanager, Batch, Step};
+use crate::forward::alertmanager::{Alertmanager, Batch};
 use crate::forward::chain::PeerInfo;
 use crate::forward::known_targets::KnownTargets;
 use crate::forward::observed::Observed;
 use crate::forward::post::{Api, ForwardError, PostVerdict};
-use crate::forward::recovery::Phase;
 use crate::forward::set::{AlertmanagerSet, Entry};
 use crate::forward::store::Store;
 use crate::forward::view::QueueView;
-use crate::model::{AlertId, Destination, Peers, PendingAlerts, Refill, Timestamp};
+use crate::model::{AlertId, Destination, PendingAlerts, Refill, Timestamp};
 
 #[derive(Debug)]
 pub(super) struct State {
@@ -48,38 +47,13 @@ pub(super) struct Recipient {
     pub(super) healthy_since: Timestamp,
     /// Whether the last request failed.
     pub(super) is_failing: bool,
+    /// Whether it has accepted no POST since its discovery or its last failure.
+    pub(super) is_away: bool,
     /// Whether a rejection is verified only once the other parts of the batch have been tried.
     pub(super) defers_verification: bool,
-    pub(super) phase: Phase,
-    /// Set if its pending firings may wait for it to rejoin its cluster.
-    pub(super) peers: Option<Peers>,
 }
 
 impl Recipient {
-    pub(super) fn new(
-        alertmanager: &Alertmanager,
-        entry: &Arc<Entry>,
-        step: &Step,
-        mut peers: Option<Peers>,
-    ) -> Self {
-        // The store knows the labels only as they are before the entry's relabeling.
-        if let Some(peers) = peers.as_mut().filter(|_| entry.relabels()) {
-            peers.grouping.labels.clear();
-        }
-
-        Self {
-            destination: alertmanager.destination.clone(),
-            entry: Arc::clone(entry),
-            started_at: alertmanager.restart().started_at(),
-            observed: alertmanager.observed.clone(),
-            healthy_since: alertmanager.health.healthy_since,
-            is_failing: alertmanager.is_failing(),
-            defers_verification: alertmanager.defers_verification(step),
-            phase: alertmanager.recovery().phase(),
-            peers,
-        }
-    }
-
     /// Opens a connection and checks for a restart. Then lets the store hand over what the
     /// Alertmanager needs before alerts.
     pub(super) async fn handshake(&self, store: &dyn Store) -> SendResult {
@@ -89,7 +63,7 @@ impl Recipient {
                 Ok(status) => status,
                 Err(error) => return SendResult::Unreachable(error),
             };
-        self.observed.record(url, &status);
+        self.observed.record(url, status);
 
         let result = match (status.api, self.started_at) {
             (Api::V2 { started_at }, None) => SendResult::Restarted(started_at),
@@ -186,8 +160,6 @@ pub(super) enum SendResult {
     Outdated,
     /// The handshake succeeded and found no restart.
     Connected,
-    /// The alerts of a rejoining Alertmanager cannot wait any longer.
-    CannotWait,
     /// Not sent: the connection failed.
     Unreachable(ForwardError),
     Responded {

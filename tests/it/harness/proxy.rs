@@ -19,8 +19,6 @@ pub(crate) enum ProxyMode {
     PassOneRequest,
     /// Closes the connections of every client but Prometheus.
     PassOnlyPrometheus,
-    /// Closes only Prometheus's connections.
-    BlockPrometheus,
     Close,
     /// Drops traffic silently, so requests time out. The next mode closes those connections.
     Hang,
@@ -77,7 +75,6 @@ async fn serve(
     let is_blocked = |mode: &ProxyMode| match mode {
         ProxyMode::Pass | ProxyMode::PassOneRequest => false,
         ProxyMode::PassOnlyPrometheus => !is_prometheus,
-        ProxyMode::BlockPrometheus => is_prometheus,
         ProxyMode::Close | ProxyMode::Hang | ProxyMode::Status(_) => true,
     };
     tokio::select! {

@@ -56,6 +56,19 @@ impl Ledger {
         !(would_extend && self.has_newest(state.destination.set, slot))
     }
 
+    pub(in crate::engine) fn has_due_firing(
+        &self,
+        now: Timestamp,
+        destination: &Destination,
+        works_since: Timestamp,
+        alerts: &Alerts,
+    ) -> bool {
+        let Some(index) = self.index_of(destination) else { return false };
+        alerts.slots().any(|(slot, stored)| {
+            stored.phase == Change::Firing && self.is_due(index, works_since, slot, stored, now)
+        })
+    }
+
     /// Returns true if the latest state is retried or resent, and not passed on as it came.
     fn is_late(
         &self,

@@ -32,7 +32,6 @@
 
 mod backlog;
 mod discovery;
-mod ends;
 pub(crate) mod kept_event_state;
 mod kept_events;
 pub(crate) mod lost_events;
@@ -43,7 +42,6 @@ mod rejected;
 mod stale_resolves;
 pub(crate) mod state;
 pub(crate) mod unnoticed;
-mod withheld;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -266,7 +264,6 @@ impl Ledger {
     /// Applies the forwarder's outcomes, and returns the changes that they ended.
     pub(in crate::engine) fn record_outcomes(
         &mut self,
-        now: Timestamp,
         destination: &Destination,
         outcomes: &[ForwardOutcome],
         alerts: &Alerts,
@@ -276,10 +273,6 @@ impl Ledger {
         for outcome in outcomes {
             let Some(slot) = alerts.slot_of_id(outcome.id) else { continue };
             let Some(stored) = alerts.at(slot) else { continue };
-
-            if outcome.outcome == ChangeOutcome::Delivered {
-                self.destinations[index].note_end(slot, stored, outcome, now);
-            }
 
             let ended = self.ended_changes(index, slot, stored, outcome);
             for (change, outcome) in ended.into_iter().flatten() {
@@ -394,7 +387,6 @@ impl Ledger {
         self.lost_events.values_mut().for_each(|lost| lost.at = lost.at - by);
         for state in &mut self.destinations {
             state.kept_events.values_mut().for_each(|kept| kept.set_clock_back(by));
-            state.ends.set_clock_back(by);
             state.refilled_at = state.refilled_at - by;
             state.resolves_held_until = state.resolves_held_until.map(|until| until - by);
             if let Some(stale) = &mut state.stale_resolves {
@@ -404,9 +396,8 @@ impl Ledger {
     }
 
     /// Called at startup, after which resends are no longer due.
-    pub(in crate::engine) fn forget_resends(&mut self, now: Timestamp) {
+    pub(in crate::engine) fn forget_resends(&mut self) {
         self.all_progress().for_each(Progress::clear_unsent);
-        self.destinations.iter_mut().for_each(|state| state.assume_ends(now));
     }
 
     /// Returns true if a change of this alert is pending for any destination.
@@ -432,7 +423,6 @@ impl Ledger {
         self.close_resolve(slot, outcome);
         for state in &mut self.destinations {
             *state.progress_mut(slot) = Progress::default();
-            state.ends.forget(slot);
         }
     }
 }

@@ -2,13 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::ends::AcceptedEnds;
 use super::kept_event_state::Kept;
 use super::progress::Progress;
 use crate::engine::store::alerts::{AlertSlot, StoredAlert};
-use crate::model::{
-    AlertId, Balance, Change, ChangeOutcome, Destination, ForwardOutcome, Sequence, Timestamp,
-};
+use crate::model::{AlertId, Balance, Change, ChangeOutcome, Destination, Sequence, Timestamp};
 
 /// One destination's part of the ledger.
 #[derive(Debug, Clone)]
@@ -18,8 +15,6 @@ pub(crate) struct DestinationState {
     /// By slot.
     pub(super) progress: Vec<Progress>,
     pub(crate) kept_events: BTreeMap<AlertSlot, Kept>,
-    /// Not durable.
-    pub(super) ends: AcceptedEnds,
     /// The second in which it last accepted a request. Not durable.
     pub(super) seen_at: Timestamp,
     /// When it was last found to have restarted. Not durable.
@@ -53,7 +48,6 @@ impl DestinationState {
             balance,
             progress: Vec::new(),
             kept_events: BTreeMap::new(),
-            ends: AcceptedEnds::default(),
             seen_at: Timestamp::ZERO,
             refilled_at: Timestamp::ZERO,
             turn: AlertId(0),
@@ -113,35 +107,6 @@ impl DestinationState {
         self.progress_mut(slot).on_push(change);
         if let Some(change) = change {
             self.add_pending(slot, change);
-        }
-    }
-
-    /// It has accepted a state of the alert.
-    pub(super) fn note_end(
-        &mut self,
-        slot: AlertSlot,
-        stored: &StoredAlert,
-        accepted: &ForwardOutcome,
-        now: Timestamp,
-    ) {
-        let end = match stored.phase {
-            // A newer state has replaced the accepted one, whose end is therefore unknown.
-            _ if accepted.sequence < stored.changed => now,
-            Change::Firing if stored.alert.timeout => now + stored.validity(),
-            Change::Firing => stored.alert.ends_at,
-            Change::Resolved if accepted.change.is_some() => now,
-            // It has ended there before.
-            Change::Resolved => return,
-        };
-        self.ends.set(slot, end);
-    }
-
-    /// After a restart of tocsin, any alert that it has had may just have ended there.
-    pub(super) fn assume_ends(&mut self, now: Timestamp) {
-        for (slot, progress) in (0..).zip(&self.progress) {
-            if progress.has_accepted_firing() {
-                self.ends.set(slot, now);
-            }
         }
     }
 

@@ -145,7 +145,6 @@ fn begin(world: &mut World, script: &Script) {
         Fault::Frozen => {
             replica.is_frozen = true;
             replica.unread = Some(Vec::new());
-            replica.lists_lost_peers = true;
         }
     }
 

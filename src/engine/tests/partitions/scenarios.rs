@@ -1,14 +1,16 @@
-//! What a returning replica must be spared, and the harms that holding its alerts could do.
+//! The order of a returning replica's backlog, and the harms that holding that backlog would do.
 
-use super::checker::{Harms, harms, messages};
+use super::checker::{Harm, harms, messages};
 use super::run::{Path, notifications, play};
 use super::script::{Fault, Firing, INHIBITED, INHIBITOR, Script};
 use crate::engine::tests::sim::{START, Sent};
+use crate::seeds;
 
 const FOREVER: u64 = u64::MAX;
 
-fn harms_through_tocsin(script: &Script) -> Harms {
-    harms(script, &messages(script, Path::Reference), &messages(script, Path::Tocsin))
+fn has_harm(script: &Script, harm: Harm) -> bool {
+    let found = harms(script, &messages(script, Path::Reference), &messages(script, Path::Tocsin));
+    found.iter().any(|(kind, _)| *kind == harm)
 }
 
 /// The second in which the first replica first accepts the alert.
@@ -20,24 +22,6 @@ fn accepted_at(script: &Script, name: &str) -> u64 {
     found.unwrap().0.since(START).as_secs()
 }
 
-#[test]
-fn a_returning_replica_repeats_no_page() {
-    for (fault, rejoins_after) in
-        [(Fault::Unreachable, 10), (Fault::PacketLoss, 10), (Fault::Frozen, 4)]
-    {
-        for replicas in [2, 3] {
-            let firings = vec![
-                Firing::new("Old", "old", 10..FOREVER),
-                Firing::new("Ended", "ended", 10..50),
-                Firing::new("New", "new", 120..FOREVER),
-            ];
-            let script =
-                Script { fault, rejoins_after, replicas, ..Script::partition(60..180, firings) };
-            assert_eq!(harms_through_tocsin(&script), [], "{fault:?}, {replicas} replicas");
-        }
-    }
-}
-
 /// The last resend of db2 follows the resolve of db1.
 #[test]
 fn a_resolve_does_not_overtake_a_firing_of_its_group() {
@@ -45,7 +29,7 @@ fn a_resolve_does_not_overtake_a_firing_of_its_group() {
         let firings =
             vec![Firing::new("Disk", "db1", 70..140), Firing::new("Disk", "db2", 80..FOREVER)];
         let script = Script { fault, ..Script::partition(60..180, firings) };
-        assert_eq!(harms_through_tocsin(&script), [], "{fault:?}");
+        assert!(!has_harm(&script, Harm::FalseResolve), "{fault:?}");
     }
 }
 
@@ -72,7 +56,7 @@ fn an_unclustered_alertmanager_pages_for_a_short_alert() {
     assert_eq!(first, Some(vec!["short".to_owned()]));
 }
 
-/// The second alert is pushed during the hold, before any peer has accepted it.
+/// In the second case, it begins while the replica is rejoining its cluster.
 #[test]
 fn an_inhibited_alert_does_not_overtake_its_inhibitor() {
     for start in [140, 186] {
@@ -82,7 +66,7 @@ fn an_inhibited_alert_does_not_overtake_its_inhibitor() {
         ];
         let script = Script::partition(60..180, firings);
         assert!(accepted_at(&script, "inhibitor") <= accepted_at(&script, "inhibited"));
-        assert_eq!(harms_through_tocsin(&script), []);
+        assert!(!has_harm(&script, Harm::InhibitedPage), "{start}");
     }
 }
 
@@ -99,9 +83,11 @@ fn a_firing_is_not_held_from_a_group_that_would_close_without_it() {
     }
 }
 
+/// In these seeds, even a hold that passes the scenarios above does harm.
 #[test]
-fn the_hold_ends_after_20s_if_the_replica_does_not_rejoin() {
-    let partition = Script::partition(60..180, vec![Firing::new("New", "new", 120..FOREVER)]);
-    let at = accepted_at(&Script { rejoins_after: 300, ..partition }, "new");
-    assert!((200..=205).contains(&at), "{at}");
+fn a_backlog_is_delivered_before_the_replica_has_rejoined() {
+    let cases = [(1011, Harm::FalseResolve), (1061, Harm::LostPage), (1156, Harm::LostPage)];
+    for (seed, harm) in seeds::unless_sample(cases) {
+        assert!(!has_harm(&Script::random(seed), harm), "seed {seed}");
+    }
 }

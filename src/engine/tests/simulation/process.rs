@@ -18,8 +18,8 @@ use crate::forward::{
     BoxFuture, KnownTargets, Manager, Metrics, Options, Post, Prepared, QueueView, SetConfig, Store,
 };
 use crate::model::{
-    Accepted, Alert, AlertId, Destination, ForwardOutcome, LabelSet, Peers, PendingAlerts, Refill,
-    Timestamp, Withheld,
+    Accepted, Alert, AlertId, Destination, ForwardOutcome, LabelSet, PendingAlerts, Refill,
+    Timestamp,
 };
 
 /// The virtual time in which the forwarders run.
@@ -141,13 +141,8 @@ impl Store for Process {
         self.call(move |sim| sim.engine.batch(sim.now, &to, &ids, since))
     }
 
-    fn withheld(
-        &self,
-        to: Destination,
-        since: Timestamp,
-        peers: Option<Peers>,
-    ) -> BoxFuture<Withheld> {
-        self.call(move |sim| sim.engine.withheld(sim.now, &to, since, peers.as_ref()))
+    fn has_due_firing(&self, to: Destination, since: Timestamp) -> BoxFuture<bool> {
+        self.call(move |sim| sim.engine.has_due_firing(sim.now, &to, since))
     }
 
     fn report(

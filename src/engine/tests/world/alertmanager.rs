@@ -10,12 +10,10 @@ use crate::engine::store::restart_grace::RestartGrace;
 use crate::engine::tests::sim::Sim;
 use crate::engine::{
     Action, Cluster, ClusterState, Counters, DeliveryEvent, Event, ListedAlert, NoLog,
-    PlanDefinition, Question, Reading, RouteDefinition, Series, SeriesCounts, UnknownReason,
-    alert_hash,
+    PlanDefinition, Question, Reading, Series, SeriesCounts, UnknownReason, alert_hash,
 };
 use crate::model::{
-    Alert, Destination, GroupBy, Grouping, LogEntry, LogKey, NotifiedBy, Silence, Timestamp,
-    UpstreamMute,
+    Alert, Destination, LogEntry, LogKey, NotifiedBy, Silence, Timestamp, UpstreamMute,
 };
 
 pub(crate) const ENTRY: [u8; 16] = [1; 16];
@@ -50,8 +48,6 @@ pub(crate) struct Alertmanager {
     /// Set while a freeze stops its API too: the requests that wait in its sockets, even if their
     /// senders time out.
     pub(crate) unread: Option<Vec<Vec<Alert>>>,
-    /// Whether its status lists peers that it has lost, as it does just after a freeze.
-    pub(crate) lists_lost_peers: bool,
     /// Whether an old alert's group is flushed before the next alert of the request arrives. In a
     /// real Alertmanager, that is a race.
     pub(crate) flushes_at_once: bool,
@@ -96,7 +92,6 @@ impl Alertmanager {
             started_at: Some(now),
             is_frozen: false,
             unread: None,
-            lists_lost_peers: false,
             flushes_at_once: false,
             broken: BTreeSet::new(),
             conditions: [None; 2],
@@ -186,17 +181,6 @@ impl Alertmanager {
 
     pub(crate) fn definition(&self) -> PlanDefinition {
         self.sim.engine.delivery().plan().unwrap().definition().clone()
-    }
-
-    /// What tocsin reads from its status. With several routes, any two alerts may share a group.
-    pub(super) fn grouping(&self) -> Grouping {
-        let definition = self.sim.engine.delivery().plan().unwrap().definition();
-        let labels = match &definition.routes[..] {
-            [RouteDefinition { group_by: Some(GroupBy::Labels(labels)), .. }] => labels.clone(),
-            _ => Vec::new(),
-        };
-        let intervals = definition.routes.iter().filter_map(|route| route.group_interval);
-        Grouping { labels, interval: intervals.max().unwrap_or(Grouping::default().interval) }
     }
 
     pub(crate) fn reload(&mut self, definition: &PlanDefinition) {

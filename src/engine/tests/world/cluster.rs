@@ -13,7 +13,6 @@ impl World {
     /// The replicas exchange their states when they connect.
     pub(crate) fn rejoin_cluster(&mut self, index: usize) {
         self.alertmanagers[index].broken.remove(&Link::Gossip);
-        self.alertmanagers[index].lists_lost_peers = false;
 
         let mut members =
             Vec::from_iter(self.alertmanagers.iter_mut().filter(|it| it.has(Link::Gossip)));

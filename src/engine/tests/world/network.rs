@@ -73,17 +73,6 @@ impl Client {
         })
     }
 
-    /// How many peers the Alertmanager's status lists, including itself.
-    fn listed_peers(&self, url: &str) -> usize {
-        let all = self.network.lock().unwrap();
-        match all.iter().find(|it| *it.destination.url == *url).filter(|it| it.is_clustered) {
-            None => 0,
-            Some(one) if one.lists_lost_peers => all.len(),
-            Some(one) if !one.has(Link::Gossip) => 1,
-            Some(_) => all.iter().filter(|it| it.has(Link::Gossip)).count(),
-        }
-    }
-
     fn note_status(&self, url: Arc<str>, api: Api) {
         let has_served_api = self.at(&url, |it| {
             it.has_served_api[self.sidecar] |= matches!(api, Api::V2 { .. });
@@ -182,13 +171,8 @@ impl Post for Client {
                 }
                 _ => Api::Unknown,
             };
-            this.note_status(Arc::clone(&url), api);
-            if !matches!(api, Api::V2 { .. }) {
-                return Ok(StatusResponse { api, ..StatusResponse::default() });
-            }
-
-            let (peers, grouping) = (this.listed_peers(&url), this.at(&url, |it| it.grouping()));
-            Ok(StatusResponse { api, peers, grouping, ..StatusResponse::default() })
+            this.note_status(url, api);
+            Ok(StatusResponse { api, ..StatusResponse::default() })
         })
     }
 

@@ -31,8 +31,8 @@ use crate::forward::post::{
 use crate::forward::store::Clock;
 use crate::model::{
     Accepted, Alert, ChangeOutcome, Destination, FailureReason, ForwardOutcome, LabelSet,
-    NameValidation, Peers, PendingAlerts, Refill, RelabelAction, RelabelConfig, RelabelRule,
-    Suppression, Timestamp, Withheld,
+    NameValidation, PendingAlerts, Refill, RelabelAction, RelabelConfig, RelabelRule, Suppression,
+    Timestamp,
 };
 
 /// How a mock Alertmanager responds.
@@ -82,8 +82,6 @@ struct Network {
     firing: Mutex<BTreeMap<String, Timestamp>>,
     /// Overrides their `startsAt`.
     firing_since: Mutex<Option<Timestamp>>,
-    /// How many peers each status lists.
-    peers: Mutex<usize>,
     /// The URL of each status request.
     status_requests: Mutex<Vec<String>>,
 }
@@ -284,12 +282,12 @@ impl Post for Client {
         let started = network.started.lock().expect("lock is not poisoned");
         let at = started.iter().find(|(host, _)| url.contains(*host)).map_or(0, |(_, at)| *at);
         let api = Api::V2 { started_at: Timestamp::from_unix(at, 0) };
-        let (behavior, peers) = (network.behavior(&url), *network.peers.lock().unwrap());
+        let behavior = network.behavior(&url);
         Box::pin(async move {
             if let Behavior::SlowStatus(pause) = behavior {
                 tokio::time::sleep(pause).await;
             }
-            Ok(StatusResponse { api, peers, ..StatusResponse::default() })
+            Ok(StatusResponse { api, ..StatusResponse::default() })
         })
     }
 
@@ -360,15 +358,9 @@ impl Store for EngineStore {
         Box::pin(std::future::ready(engine.batch((self.clock)(), &to, &ids, healthy_since)))
     }
 
-    fn withheld(
-        &self,
-        to: Destination,
-        healthy_since: Timestamp,
-        peers: Option<Peers>,
-    ) -> BoxFuture<Withheld> {
+    fn has_due_firing(&self, to: Destination, healthy_since: Timestamp) -> BoxFuture<bool> {
         let engine = self.engine.lock().expect("lock is not poisoned");
-        let withheld = engine.withheld((self.clock)(), &to, healthy_since, peers.as_ref());
-        Box::pin(std::future::ready(withheld))
+        Box::pin(std::future::ready(engine.has_due_firing((self.clock)(), &to, healthy_since)))
     }
 
     fn report(
