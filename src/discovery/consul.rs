@@ -119,7 +119,7 @@ impl ConsulDiscovery {
         };
 
         let config = &self.config;
-        // A fixed list of services needs no catalog query.
+        // The catalog is needed only to find the services that match.
         if !config.services.is_empty() && config.tags.is_empty() && config.filter.is_empty() {
             for service in &config.services {
                 tasks.spawn(watch_service(service));

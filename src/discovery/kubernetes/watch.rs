@@ -226,8 +226,8 @@ impl Watcher {
             has_events = true;
         }
 
-        // A watch that ends at once counts as a failure. Otherwise tocsin would reconnect in a
-        // tight loop.
+        // Without this error, tocsin would reconnect in a tight loop to a server that ends each
+        // watch at once.
         if !has_events && begin.elapsed() < MIN_WATCH_DURATION {
             return Err(WatchError::Unavailable(
                 "the server closed the watch immediately".to_owned(),

@@ -26,8 +26,8 @@ impl Engine {
     /// Returns true if the next round should come early: since the last one, at `read_at`, an
     /// Alertmanager has returned or has accepted a new alert that pages.
     ///
-    /// A success outweighs a failure in the same read of the counters. A read before the new
-    /// alert's flush keeps an earlier success apart from that flush's failure.
+    /// If one read of the counters shows a success and a failure, the pager counts as working. The
+    /// early read sees an older alert's success alone, before the new alert's request can fail.
     #[must_use]
     pub fn needs_read(&self, read_at: Timestamp, paging: &Paging) -> bool {
         self.backup.acceptances.returned_at > read_at

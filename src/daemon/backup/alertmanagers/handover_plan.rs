@@ -250,8 +250,8 @@ impl Handover {
                 continue;
             }
 
-            // Only the first attempt creates the copy at once. After that, a missing copy gets
-            // `ARRIVAL_TIME` to arrive by gossip, because a second request would duplicate it.
+            // After a request that may have created the copy, a missing copy gets `ARRIVAL_TIME`
+            // to arrive by gossip, because a second request would duplicate it.
             let is_first = self.attempted.insert(new.id.clone());
             let missing_since = match progress.remove(url) {
                 Some(Progress::MissingSince(since)) => Some(since.min(now)),

@@ -54,7 +54,7 @@ impl FallbackPolicy {
     }
 
     /// Returns true if the alert matches `--delivery.fallback-on`. While it fires, no alert is left
-    /// to Alertmanager.
+    /// to Alertmanager. `PagesMissed` is never a trigger.
     pub(crate) fn is_trigger(&self, labels: &LabelSet) -> bool {
         self.triggers.iter().any(|matchers| matchers.matches(labels))
             && PagesMissed::of(labels).is_none()

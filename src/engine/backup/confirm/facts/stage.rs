@@ -19,8 +19,8 @@
 //! | Its group need not have been flushed yet | `GroupInterval` |
 //! | None of these | `Flushed` |
 //!
-//! Alertmanager does not list an ended firing, so that keeps `Overdue`, `Muted`, `Unreadable` and
-//! `PastDeadline`.
+//! Alertmanager does not list an ended firing, so no read can correct its stage. An ended firing
+//! therefore stays `Overdue`, `Muted`, `Unreadable` or `PastDeadline`.
 
 use std::sync::Arc;
 
