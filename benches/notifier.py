@@ -1,30 +1,39 @@
 #!/usr/bin/env python3
-"""Compare forwarding with direct pushes: notifier.py TOCSIN DIRECTORY prometheus|events.
+"""Compare forwarding with direct pushes: notifier.py TOCSIN DIRECTORY PART [CASE...].
 
+PART is `prometheus` or `events`.
 Each case runs at two sites at once. The senders push to Alertmanager directly at one,
 and only through tocsin at the other. Prometheus sends to three clustered Alertmanagers,
-and scripts push their events to one. Either part takes about 25m, and leaves
+and scripts push their events to one. Either part takes about 20m, and leaves
 each site's logs and messages in DIRECTORY.
 Needs root, and TOCSIN_PEERS=$(tests/peers.sh).
 """
 
 import asyncio
+import os
+import socket
+import subprocess
 import sys
 from collections.abc import Awaitable, Callable
 from contextlib import ExitStack, suppress
+from dataclasses import dataclass
 from pathlib import Path
-from signal import SIGHUP
+from signal import SIGCONT, SIGHUP, SIGSTOP
 
 import notifier_events
 from counter_proxy import copy
 from deployment import Deployment, minutes, next_start, peer, timed_rule
-from processes import Response, free_address, listen_at, read_request
+from processes import (
+    Response,
+    free_address,
+    listen_at,
+    read_request,
+    spawn,
+    stop,
+    wait_for,
+)
 
-# Each has its start and its end. The durations vary from 1m to 5m57s. If they were
-# multiples of group_interval, every resolve would race with a flush.
-FIRINGS = {f"f{n}": (n * 10, n * 10 + 60 + n * 11 % 28 * 11) for n in range(28)}
-FAULT_AT, END = 60, 1380
-COLUMNS = "pages lost | resolves lost | extra pages | extra resolves | worst delay"
+FAULT_AT, RESTART_AT, END = 60, 210, 990
 STANDING = "".join(f'standing{{n="{n}"}} 1\n' for n in range(1000))
 ALERTMANAGER = """
 route:
@@ -33,6 +42,48 @@ route:
   routes: [{receiver: none, matchers: [alertname=Standing]}]
 receivers: [{name: none}, {name: pager, webhook_configs: [{url: 'http://URL/pager'}]}]
 """
+# The Alertmanager that pages first. It has its own user ID, by which a routing rule
+# selects its connections. The capability lets it use root's files.
+FIRST, FIRST_UID = 2, 65534
+AS_FIRST = f"""setpriv --reuid={FIRST_UID}
+    --inh-caps=+dac_override --ambient-caps=+dac_override""".split()
+# Passes stdin on as systemd passes a socket.
+ACTIVATE = 'LISTEN_PID=$$ LISTEN_FDS=1 exec "$@" --web.systemd-socket 3<&0 </dev/null'
+# Routing rules apply to loopback only if they come before the table `local`.
+IN_NAMESPACE = """ip link set lo up
+ip rule add pref 100 lookup local
+ip rule del pref 0
+TOCSIN_BENCHMARK_NAMESPACE=1 exec "$@"
+"""
+
+
+@dataclass
+class Firing:
+    group: str
+    start: int
+    end: int
+
+
+def usual_firings() -> dict[str, Firing]:
+    """28 groups of one alert, and 28 in which a short alert precedes a long one."""
+    firings = {}
+    for n in range(28):
+        # The durations vary from 1m to 5m57s. If they were multiples of group_interval,
+        # every resolve would race with a flush.
+        start, end = n * 10, n * 10 + 60 + n * 11 % 28 * 11
+        firings[f"single{n}"] = Firing(f"single{n}", start, end)
+        firings[f"short{n}"] = Firing(f"pair{n}", start, start + 45)
+        firings[f"long{n}"] = Firing(f"pair{n}", start + 15, end)
+    return firings
+
+
+def joining_firings() -> dict[str, Firing]:
+    """Ten groups that have paged, and that an alert joins just before the restart."""
+    firings, end = {}, RESTART_AT + 225
+    for n in range(10):
+        firings[f"old{n}"] = Firing(f"joined{n}", n * 15, end)
+        firings[f"new{n}"] = Firing(f"joined{n}", RESTART_AT - 15, end)
+    return firings
 
 
 class Site(Deployment):
@@ -44,6 +95,10 @@ class Site(Deployment):
         self.proxy, self.delay = free_address(), 0.0
         self.targets = [self.proxy, self.apis[1], self.apis[2]]
         self.notifier = "tocsin" if program else "prometheus"
+        self.firings = usual_firings()
+        self.alertmanager_flags: list[str] = []
+        # With socket activation, tocsin's socket outlives the process.
+        self.socket: socket.socket | None = None
 
     async def respond(self, path: str, content: bytes) -> Response:
         if path == "/metrics":
@@ -80,10 +135,14 @@ class Site(Deployment):
         self.write("forward.yml", {"alerting": {"alertmanagers": [found]}})
 
     async def start_alertmanager(self, number: int) -> None:
+        *wrapper, program = peer("prometheus-alertmanager", "0.33")
         await self.launch(
             f"alertmanager{number}",
             self.apis[number],
-            *peer("prometheus-alertmanager", "0.33"),
+            *wrapper,
+            *(AS_FIRST if number == FIRST else []),
+            program,
+            *self.alertmanager_flags,
             "--config.file=alertmanager.yml",
             f"--storage.path=alertmanager{number}",
             # The name decides the position. The proxied replica waits longest.
@@ -94,12 +153,20 @@ class Site(Deployment):
 
     async def start_tocsin(self) -> None:
         flags = ["--config.file=forward.yml", "--storage.path=data"]
-        await self.launch("tocsin", self.tocsin_api, self.program, *flags)
+        if self.socket is None:
+            await self.launch("tocsin", self.tocsin_api, self.program, *flags)
+            return
+
+        command = ["sh", "-c", ACTIVATE, "sh", self.program, *flags]
+        self.processes["tocsin"] = spawn(
+            self.stack, self.directory, "tocsin", *command, stdin=self.socket.fileno()
+        )
+        await wait_for(f"http://{self.tocsin_api}/-/ready")
 
     async def set_up(self) -> None:
         rules = [
-            timed_rule(name, self.began + start, self.began + end)
-            for name, (start, end) in FIRINGS.items()
+            timed_rule(it.group, self.began + it.start, self.began + it.end, key=key)
+            for key, it in self.firings.items()
         ]
         rules.append({"alert": "Standing", "expr": "standing"})
         self.write("rules.yml", {"groups": [{"name": "benchmark", "rules": rules}]})
@@ -132,6 +199,58 @@ async def one_never_responds(site: Site) -> None:
     site.delay = END + 1
 
 
+async def outages(
+    site: Site, begin: Callable[[], None], end: Callable[[], None]
+) -> None:
+    """Peers reconnect every 10s. The two outages end 5s apart in that cycle."""
+    for start in (FAULT_AT, FAULT_AT + 125):
+        await site.sleep_until(start)
+        begin()
+        try:
+            await asyncio.sleep(90)
+        finally:
+            end()
+
+
+async def unreachable(site: Site, selectors: list[str]) -> None:
+    def change_rules(action: str) -> None:
+        rules = "".join(f"rule {action} pref 5 {it} unreachable\n" for it in selectors)
+        subprocess.run(["ip", "-batch", "-"], input=rules, text=True, check=True)
+
+    await outages(site, lambda: change_rules("add"), lambda: change_rules("del"))
+
+
+def to_port(address: str) -> str:
+    return f"dport {address.split(':')[1]}"
+
+
+async def one_is_cut_off_from_senders(site: Site) -> None:
+    await unreachable(site, [to_port(site.apis[FIRST])])
+
+
+async def one_is_cut_off_from_senders_and_peers(site: Site) -> None:
+    inbound = [to_port(site.apis[FIRST]), to_port(site.peers[FIRST])]
+    user = f"uidrange {FIRST_UID}-{FIRST_UID}"
+    outbound = [f"{user} {to_port(it)}" for n, it in site.peers.items() if n != FIRST]
+    await unreachable(site, inbound + outbound)
+
+
+async def one_is_frozen(site: Site) -> None:
+    send_signal = site.processes[f"alertmanager{FIRST}"].send_signal
+    await outages(site, lambda: send_signal(SIGSTOP), lambda: send_signal(SIGCONT))
+
+
+async def all_restart(site: Site) -> None:
+    await site.sleep_until(RESTART_AT)
+    await asyncio.gather(*(stop(site.processes[f"alertmanager{n}"]) for n in range(3)))
+    await asyncio.gather(*map(site.start_alertmanager, range(3)))
+
+
+async def all_restart_with_start_delay(site: Site) -> None:
+    site.alertmanager_flags = ["--dispatch.start-delay=20s"]
+    await all_restart(site)
+
+
 async def all_are_killed(site: Site) -> None:
     for number in range(3):
         site.processes[f"alertmanager{number}"].kill()
@@ -162,75 +281,119 @@ async def notifier_is_killed(site: Site) -> None:
         await asyncio.sleep(50)
 
 
+async def notifier_is_killed_with_socket_activation(site: Site) -> None:
+    await notifier_is_killed(site)
+
+
 FAULTS: list[Callable[[Site], Awaitable[None]]] = [
     healthy,
     one_is_slow,
     one_is_dead,
     one_never_responds,
+    one_is_cut_off_from_senders,
+    one_is_cut_off_from_senders_and_peers,
+    one_is_frozen,
+    all_restart,
+    all_restart_with_start_delay,
     all_are_killed,
     discovery_flaps,
     entry_changes,
     notifier_is_killed,
+    notifier_is_killed_with_socket_activation,
 ]
 CASES = {fault.__name__: fault for fault in FAULTS}
 
 
-async def run(site: Site, case: str) -> dict[str, int]:
-    """Return the start of each firing."""
+async def run(site: Site, case: str) -> None:
+    fault = CASES[case]
+    if fault in (all_restart, all_restart_with_start_delay):
+        site.firings |= joining_firings()
+    if fault is notifier_is_killed_with_socket_activation:
+        host, port = site.tocsin_api.split(":")
+        site.socket = site.stack.enter_context(socket.create_server((host, int(port))))
+
     await site.set_up()
     await site.sleep_until(FAULT_AT)
-    await CASES[case](site)
+    await fault(site)
     await site.sleep_until(END)
-    return {name: start for name, (start, _) in FIRINGS.items()}
 
 
-def result(site: Deployment, starts: dict[str, int]) -> list[str]:
-    """The values of COLUMNS."""
-    pages = site.first_pages("pager")
+def result(site: Deployment, starts: dict[str, int]) -> dict[str, object]:
+    """A message is extra if an earlier one of its group had the same firing alerts."""
     unresolved = extra_pages = extra_resolves = 0
-    for name in pages:
-        states = [bool(it.firing) for it in site.messages if f'"{name}"' in it.group]
-        unresolved += states[-1]
-        extra_pages += states.count(True) - 1
-        extra_resolves += max(states.count(False) - 1, 0)
+    for group in {it.group for it in site.messages}:
+        states = [frozenset(it.firing) for it in site.messages if it.group == group]
+        firing = [state for state in states if state]
+        unresolved += bool(states[-1])
+        extra_pages += len(firing) - len(set(firing))
+        extra_resolves += max(len(states) - len(firing) - 1, 0)
 
-    delay = max((at - starts[name] for name, at in pages.items()), default=0)
-    counts = [len(starts) - len(pages), unresolved, extra_pages, extra_resolves]
-    return [*map(str, counts), minutes(delay)]
+    pages = site.first_pages("pager")
+    delay = max((at - starts[key] for key, at in pages.items()), default=0)
+    return {
+        "pages lost": len(starts) - len(pages),
+        "resolves lost": unresolved,
+        "extra pages": extra_pages,
+        "extra resolves": extra_resolves,
+        "worst delay": minutes(delay),
+    }
 
 
-async def measure(directory: Path, began: int, program: str, case: str) -> list[str]:
-    site: Deployment
+def false_resolves(site: Site) -> int:
+    """Count the messages that close an incident while one of its rules fires."""
+    return sum(
+        any(
+            f'"{it.group}"' in message.group and it.start <= message.at < it.end
+            for it in site.firings.values()
+        )
+        for message in site.messages
+        if not message.firing
+    )
+
+
+async def measure(
+    directory: Path, began: int, program: str, case: str
+) -> dict[str, object]:
     with ExitStack() as stack:
-        if case in CASES:
-            site = Site(stack, directory, began, program)
-            starts = await run(site, case)
+        if case in notifier_events.CASES:
+            events = notifier_events.EventSite(stack, directory, began, program)
+            row = result(events, await notifier_events.run(events, case))
         else:
-            site = notifier_events.EventSite(stack, directory, began, program)
-            starts = await notifier_events.run(site, case)
-    return result(site, starts)
+            site = Site(stack, directory, began, program)
+            await run(site, case)
+            starts = {key: it.start for key, it in site.firings.items()}
+            row = result(site, starts) | {"false resolves": false_resolves(site)}
+    return row
 
 
-async def compare(directory: Path, began: int, case: str) -> str:
-    results = await asyncio.gather(
+async def compare(directory: Path, began: int, case: str) -> dict[str, str]:
+    direct, tocsin = await asyncio.gather(
         measure(directory / "direct", began, "", case),
         measure(directory / "tocsin", began, str(Path(sys.argv[1]).resolve()), case),
     )
-    return " | ".join(
-        [case, *(" / ".join(pair) for pair in zip(*results, strict=True))]
-    )
+    cells = {column: f"{direct[column]} / {tocsin[column]}" for column in direct}
+    return {"direct / tocsin": case} | cells
 
 
 async def main() -> None:
     parts = {"prometheus": list(CASES), "events": list(notifier_events.CASES)}
-    if len(sys.argv) != 4 or sys.argv[3] not in parts:
+    if len(sys.argv) < 4 or sys.argv[3] not in parts:
         sys.exit(__doc__)
+    known = parts[sys.argv[3]]
+    cases = sys.argv[4:] or known
+    if not set(cases) <= set(known):
+        sys.exit(f"The cases of this part are: {' '.join(known)}")
 
     root, began = Path(sys.argv[2]).resolve(), next_start() + 30
-    rows = [compare(root / case, began, case) for case in parts[sys.argv[3]]]
-    print(f"direct / tocsin | {COLUMNS}")
-    print(*await asyncio.gather(*rows), sep="\n")
+    rows = await asyncio.gather(*(compare(root / it, began, it) for it in cases))
+    print(*rows[0], sep=" | ")
+    for row in rows:
+        print(*row.values(), sep=" | ")
 
 
 if __name__ == "__main__":
+    # The routing rules must not touch the host's network.
+    if "TOCSIN_BENCHMARK_NAMESPACE" not in os.environ:
+        shell = ["sh", "-ec", IN_NAMESPACE, "sh", sys.executable, *sys.argv]
+        os.execvp("unshare", ["unshare", "--net", *shell])
     asyncio.run(main())

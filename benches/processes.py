@@ -30,10 +30,16 @@ def free_address() -> str:
             return f"127.0.0.1:{port}"
 
 
-def spawn(stack: ExitStack, directory: Path, name: str, *command: str) -> Process:
+def spawn(
+    stack: ExitStack,
+    directory: Path,
+    name: str,
+    *command: str,
+    stdin: int | None = None,
+) -> Process:
     """Start a process that ends with `stack`, and logs to NAME.log in `directory`."""
     with (directory / f"{name}.log").open("ab") as log:
-        process = subprocess.Popen(command, cwd=directory, stderr=log)
+        process = subprocess.Popen(command, cwd=directory, stdin=stdin, stderr=log)
     stack.callback(process.wait)
     stack.callback(process.terminate)
     return process
