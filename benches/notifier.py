@@ -363,6 +363,8 @@ async def measure(
             await run(site, case)
             starts = {key: it.start for key, it in site.firings.items()}
             row = result(site, starts) | {"false resolves": false_resolves(site)}
+            # After SIGTERM, it would drain its queue through a proxy that has stopped.
+            site.processes["prometheus"].kill()
     return row
 
 
