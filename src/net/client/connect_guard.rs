@@ -29,6 +29,11 @@ pub(super) async fn run<T>(may_connect: bool, request: impl Future<Output = T>) 
     if may_connect { request.await } else { REUSE_ONLY.scope((), request).await }
 }
 
+/// Returns true if the current request may not open a connection.
+pub(super) fn is_reuse_only() -> bool {
+    REUSE_ONLY.try_with(|()| ()).is_ok()
+}
+
 /// A connector layer that blocks new connections for reuse-only requests.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ConnectGuard;
@@ -59,7 +64,7 @@ where
     }
 
     fn call(&mut self, request: R) -> Self::Future {
-        if REUSE_ONLY.try_with(|()| ()).is_err() {
+        if !is_reuse_only() {
             return Box::pin(self.0.call(request));
         }
         Box::pin(async {

@@ -4,10 +4,10 @@
 //! connection's stream limit while their timeouts run. It does not reveal the limit. So each client
 //! gets only a few requests at a time, and further requests get further clients.
 
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::sync::{Arc, Weak};
 
-use ::http::StatusCode;
+use ::http::{StatusCode, Version, header};
 
 /// Far below the 100 streams that RFC 9113 recommends as a server's lowest limit.
 pub(super) const MAX_STREAMS: usize = 8;
@@ -21,9 +21,32 @@ const MAX_GATEWAY_ERRORS: u8 = 3;
 pub(super) struct PooledClient {
     pub(super) client: reqwest::Client,
     gateway_errors: AtomicU8,
+    /// Whether its last response announced the end of the connection.
+    is_closing: AtomicBool,
 }
 
 impl PooledClient {
+    fn new(client: reqwest::Client) -> Self {
+        Self { client, gateway_errors: AtomicU8::new(0), is_closing: AtomicBool::new(false) }
+    }
+
+    pub(super) fn record_keep_alive(&self, response: &reqwest::Response) {
+        let connection = response.headers().get(header::CONNECTION);
+        let says = |option: &[u8]| {
+            connection.is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(option))
+        };
+
+        let is_closing = match response.version() {
+            Version::HTTP_10 => !says(b"keep-alive"),
+            _ => says(b"close"),
+        };
+        self.is_closing.store(is_closing, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_closing(&self) -> bool {
+        self.is_closing.load(Ordering::Relaxed)
+    }
+
     pub(super) fn record_status(&self, status: StatusCode) {
         let errors = self.gateway_errors.load(Ordering::Relaxed);
         let is_gateway_error = matches!(status.as_u16(), 502..=504);
@@ -63,7 +86,7 @@ impl Pool {
         if let Some(client) = free.filter_map(Weak::upgrade).find(|client| !client.is_stale()) {
             return Ok(client);
         }
-        let client = Arc::new(PooledClient { client: build()?, gateway_errors: AtomicU8::new(0) });
+        let client = Arc::new(PooledClient::new(build()?));
         match self.first {
             None => self.first = Some(Arc::clone(&client)),
             Some(_) => self.overflow.push(Arc::downgrade(&client)),

@@ -9,10 +9,10 @@ use tokio::time::Instant;
 use url::Url;
 
 use super::error::{SendError, causes};
-use super::lenient;
 use super::pool::PooledClient;
 use super::request::Response;
 use super::transport::Transport;
+use super::{connect_guard, lenient};
 
 /// How much excess body is discarded to keep a connection reusable. Beyond it, the connection is
 /// closed.
@@ -81,6 +81,7 @@ fn hold_client(
     if !(transport.options.guards_connections && method == Method::GET) {
         pooled.record_status(response.status());
     }
+    pooled.record_keep_alive(&response);
     response.extensions_mut().insert(pooled);
     response
 }
@@ -97,6 +98,11 @@ async fn prepare(
     }
 
     let route = transport.route(url).await?;
+    // The guard would wait in vain for that connection to return to the pool.
+    if connect_guard::is_reuse_only() && route.client.is_closing() {
+        return Err(SendError::NoConnection);
+    }
+
     // SigV4 sets `Host` to sign it. Over HTTP/2, it would duplicate the URL's host.
     headers.remove(header::HOST);
     if let Some(host) = route.host {

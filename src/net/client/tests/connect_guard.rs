@@ -7,6 +7,9 @@ use crate::net::web::TlsServer;
 use crate::net::{ClientOptions, HttpClient, Request, Response, SendError};
 use bytes::Bytes;
 use http::Method;
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::TcpListener;
+use tokio::time::Instant;
 use url::Url;
 
 fn options() -> ClientOptions {
@@ -76,6 +79,33 @@ async fn fails_after_the_server_closes_the_connection() {
     let server = Server::start(closes).await;
     let client = client(&HttpClientConfig::default());
     client.send(Request::new(Method::GET, server.url("/"), TIMEOUT)).await.unwrap();
-    assert!(matches!(post(&client, &server.url("/")).await, Err(SendError::NoConnection)));
+    assert_fails_at_once(&client, &server.url("/")).await;
     assert_eq!(server.requests().len(), 1);
+}
+
+#[tokio::test]
+async fn fails_after_an_http_1_0_response() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = Url::parse(&format!("http://{}/", listener.local_addr().unwrap())).unwrap();
+    let respond = async {
+        let mut stream = BufReader::new(listener.accept().await.unwrap().0);
+        let mut head = String::new();
+        while !head.ends_with("\r\n\r\n") {
+            assert_ne!(stream.read_line(&mut head).await.unwrap(), 0);
+        }
+        stream.write_all(b"HTTP/1.0 200 OK\r\nContent-Length: 0\r\n\r\n").await.unwrap();
+    };
+
+    let client = client(&HttpClientConfig::default());
+    let get = client.send(Request::new(Method::GET, url.clone(), TIMEOUT));
+    tokio::join!(get, respond).0.unwrap();
+    assert_fails_at_once(&client, &url).await;
+}
+
+/// Any wait would be repeated for each of the hundreds of requests that bisect a rejected batch.
+async fn assert_fails_at_once(client: &HttpClient, url: &Url) {
+    tokio::time::pause();
+    let began = Instant::now();
+    assert!(matches!(post(client, url).await, Err(SendError::NoConnection)));
+    assert_eq!(Instant::now(), began);
 }
