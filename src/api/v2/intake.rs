@@ -6,7 +6,6 @@
 //! one.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use http::header::USER_AGENT;
 use http::{HeaderValue, Request, StatusCode};
@@ -120,15 +119,11 @@ impl Intake {
 
     /// Also records the alerts that relabeling drops.
     fn decode(&self, push: Push<'_>, body: &[u8]) -> Result<Batch, RequestError> {
-        let Push { api, daemon, metrics, client } = push;
         let now = clock::now();
         let rules = Arc::clone(&self.rules.borrow());
-        let origin = PushOrigin::from_sender(client);
-        let timeout = daemon.resolve_timeout();
 
-        let decode = || accept(api, body, origin, (&rules, timeout), now, metrics, &self.drops);
-        let mut batch = run_sized(body.len(), decode)?;
-        daemon.record_dropped(std::mem::take(&mut batch.dropped), &rules, now);
+        let mut batch = run_sized(body.len(), || accept(push, body, &rules, &self.drops, now))?;
+        push.daemon.record_dropped(std::mem::take(&mut batch.dropped), &rules, now);
         Ok(batch)
     }
 
@@ -231,24 +226,27 @@ impl Batch {
 
 /// Decodes, validates and relabels a body.
 fn accept(
-    api: PushApi,
+    push: Push<'_>,
     body: &[u8],
-    push: PushOrigin,
-    (rules, resolve_timeout): (&IntakeRules, Duration),
-    now: Timestamp,
-    metrics: &ApiMetrics,
+    rules: &IntakeRules,
     drops: &RelabelDrops,
+    now: Timestamp,
 ) -> Result<Batch, RequestError> {
+    let Push { api, daemon, metrics, client } = push;
     let (posted, undecodable_rest) = match decode_alerts(body) {
         Ok(posted) => (posted, None),
-        Err(push) if push.decoded.is_empty() => return Err(push.error),
-        Err(push) => (push.decoded, Some(push.error)),
+        Err(partial) if partial.decoded.is_empty() => return Err(partial.error),
+        Err(partial) => (partial.decoded, Some(partial.error)),
     };
 
-    let first_unlabeled = posted.iter().position(|alert| !alert.has_labels_field);
-    let alerts = Vec::with_capacity(posted.len());
-    let mut batch =
-        Batch { push, alerts, dropped: Vec::new(), invalid: Vec::new(), first_unlabeled };
+    let mut batch = Batch {
+        push: PushOrigin::from_sender(client),
+        alerts: Vec::with_capacity(posted.len()),
+        dropped: Vec::new(),
+        invalid: Vec::new(),
+        first_unlabeled: posted.iter().position(|alert| !alert.has_labels_field),
+    };
+    let resolve_timeout = daemon.resolve_timeout();
     let mut firing = 0;
     let mut resolved = 0;
     for posted in posted {
