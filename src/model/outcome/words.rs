@@ -1,7 +1,7 @@
 //! Puts outcomes and their reasons into sentences.
 //!
 //! The backup's page, the log, `explain`, the history and the web UI all describe the same firing.
-//! They all take their sentences from here, so that they cannot contradict each other.
+//! They share the sentences of this file, so that they cannot contradict each other.
 
 use std::sync::Arc;
 
