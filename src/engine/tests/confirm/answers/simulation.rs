@@ -171,7 +171,9 @@ fn reloads_cause_no_pages_missed() {
 
 #[test]
 fn the_backup_is_told_of_the_pages_that_brief_faults_lose() {
-    simulate_with(|seed, totals| run_with_reloads(seed, true, totals), seeds::up_to(12), &[])
+    // In seed 364, a silence begins just as a lost page's alert resolves.
+    let seeds = seeds::up_to(12).chain(seeds::unless_sample([364]));
+    simulate_with(|seed, totals| run_with_reloads(seed, true, totals), seeds, &[])
         .assert_counts("brief_faults");
 }
 

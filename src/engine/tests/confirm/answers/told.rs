@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::checker::{AnswerChecker, Totals};
 use super::firing::{Firing, GROUP_INTERVAL, GROUP_WAIT, LAG, mentions, second};
 use super::verdict::{Objection, Verdict, Violation};
-use crate::engine::tests::sim::{Sent, secs};
-use crate::engine::tests::world::{Alertmanager, DEADLINE, MINUTE, STEP, World};
+use crate::engine::tests::sim::{START, Sent, secs};
+use crate::engine::tests::world::{Alertmanager, DEADLINE, MINUTE, STEP, World, labels_of};
 use crate::model::{Alert, PageOutcome, PageStage, Timestamp};
 
 /// From the end of a firing until its outcome is final.
@@ -115,7 +115,7 @@ impl ToldChecker<'_> {
         let seems_muted = facts.pagers.iter().any(|at| matches!(at.stage, PageStage::Muted(_)));
         let was_muted_within = |time| firing.excused_at.is_some_and(|at| at + time >= ended_at);
 
-        if was_muted_within(STEP) {
+        if was_muted_within(STEP) || self.was_silenced(firing, ended_at) {
             Some("untold: muted when it ended")
         } else if seems_muted && was_muted_within(DEADLINE + MINUTE) {
             // tocsin can notice the end of a mute a deadline late.
@@ -133,6 +133,12 @@ impl ToldChecker<'_> {
         } else {
             None
         }
+    }
+
+    /// `excused_at` misses a silence that begins in the step in which the firing ends.
+    fn was_silenced(&self, firing: &Firing, at: u64) -> bool {
+        let delivery = self.reference.sim.engine.delivery();
+        !delivery.status(&labels_of(firing.name), START + secs(at)).silenced_by.is_empty()
     }
 
     fn why_needless(&self, firing: &Firing) -> Option<&'static str> {
