@@ -119,8 +119,11 @@ async fn alert_expire_withdraws_an_event_that_waits_past_its_timeout() {
 
     sink.set_reply(Reply::Ok);
     assert_eq!(tocsin.push(&json!([{ "labels": { "alertname": "Last" } }])).await, Ok(200));
+    // The two can arrive in separate requests, in either order.
     let mut sent = eventually("the other events", || async {
-        Some(sink.accepted()).filter(|all| all.iter().any(|it| it["labels"]["alertname"] == "Last"))
+        let all = sink.accepted();
+        let has = |name: &str| all.iter().any(|it| it["labels"]["alertname"] == name);
+        (has("Last") && has("Wanted")).then_some(all)
     })
     .await;
     // A firing event has no end.
