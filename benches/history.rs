@@ -250,7 +250,7 @@ fn events(number: u64, at: Timestamp, instances: u64) -> [HistoryEvent; 7] {
                 index: 0,
             },
             reason: NotificationReason::FirstNotification,
-            fallback: false,
+            backup: false,
             attempts: 1,
             flushed_at: at + Duration::from_secs(seconds),
             alerts: vec![Arc::clone(alert)],

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 /// Alerts per notification.
 const COUNTS: [usize; 3] = [1, 10, 100];
 
-/// The fields of a Slack notification: title, link, fallback, color, and a text that lists every
+/// The fields of a Slack notification: title, link, backup, color, and a text that lists every
 /// alert.
 const SLACK: &str = r#"{{ template "slack.default.title" . }}
 {{ template "slack.default.titlelink" . }}

@@ -86,7 +86,7 @@ pub(super) fn gate() {
 }
 
 fn measure(program: &str) -> Counts {
-    let counts = [standalone(program), fallback(program)].concat();
+    let counts = [standalone(program), backup(program)].concat();
     assert!(
         counts.iter().all(|count| *count >= MIN_PLAUSIBLE),
         "Nothing was measured for a workload: {counts:?}"
@@ -151,7 +151,7 @@ fn standalone(program: &str) -> Vec<f64> {
 }
 
 /// tocsin forwarding to a healthy Alertmanager, ready to notify if that fails.
-fn fallback(program: &str) -> Vec<f64> {
+fn backup(program: &str) -> Vec<f64> {
     let alertmanager = MockAlertmanager::start();
     let local =
         configuration(&Sink::start(|_request| {}), &format!("{ONE_ROUTE}, group_wait: 10h"), "");

@@ -42,7 +42,7 @@ const WORKLOADS: [(&str, Workload); 17] = [
     ("intake", receiving::intake),
     ("million", receiving::million),
     ("forwarding", receiving::forwarding),
-    ("fallback", receiving::fallback),
+    ("fallback", receiving::backup),
     ("page", notifying::page),
     ("groups", notifying::groups),
     ("few-groups", notifying::few_groups),

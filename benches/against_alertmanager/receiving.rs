@@ -49,8 +49,8 @@ pub(super) fn forwarding(program: &Program, size: Size) -> Vec<Figure> {
     receive(&server, size.of(100_000), 3)
 }
 
-/// Like [`intake`], in fallback mode with a healthy Alertmanager.
-pub(super) fn fallback(program: &Program, size: Size) -> Vec<Figure> {
+/// Like [`intake`], with a backup with a healthy Alertmanager.
+pub(super) fn backup(program: &Program, size: Size) -> Vec<Figure> {
     let Program::Tocsin(binary, flags) = program else { return Vec::new() };
     let local =
         configuration(&Sink::start(|_request| {}), &format!("{ONE_ROUTE}, group_wait: 10h"), "");

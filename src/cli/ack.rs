@@ -18,7 +18,7 @@ use crate::net::now;
 
 const USE_A_SILENCE: &str = "the Alertmanagers send the notifications and do not support \
     acknowledgements: create a silence there instead (tocsin silence add --alertmanager.url=THEIR-URL)";
-const ONLY_THE_FALLBACK: &str = "This stops only the backup. To stop Alertmanager's own pages \
+const ONLY_THE_BACKUP: &str = "This stops only the backup. To stop Alertmanager's own pages \
     too, use tocsin silence add.";
 
 /// Acknowledge firing alerts: stop repeat notifications until they resolve.
@@ -115,7 +115,7 @@ impl Ack {
             ids.join(" ")
         ));
         if upstream > 0 || firing["stranded"].as_u64() > Some(0) {
-            lines.insert(1, ONLY_THE_FALLBACK.to_owned());
+            lines.insert(1, ONLY_THE_BACKUP.to_owned());
         }
         println!("{}", printable(&lines.join("\n")));
         if cover.left > 0 {

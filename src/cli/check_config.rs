@@ -11,7 +11,7 @@ use clap::Args;
 use crate::config::{
     AlertmanagerFile, ConfigError, FileKind, PrometheusConfig, TocsinFile, WarningCode,
 };
-use crate::daemon::{self, CheckedConfig, ESCALATION_IN_FALLBACK, Features, Options, matcher_mode};
+use crate::daemon::{self, CheckedConfig, ESCALATION_IN_BACKUP, Features, Options, matcher_mode};
 use crate::model::MatcherMode;
 
 #[derive(Debug, Args)]
@@ -144,7 +144,7 @@ fn tocsin_summary(file: &TocsinFile, forwards: bool) -> String {
         counts = format!("{counts} - {} receiver tests\n", file.receiver_tests.len());
     }
     if forwards && !file.escalations.is_empty() {
-        format!("{counts} - note: {ESCALATION_IN_FALLBACK}\n")
+        format!("{counts} - note: {ESCALATION_IN_BACKUP}\n")
     } else {
         counts
     }

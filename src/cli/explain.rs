@@ -149,9 +149,9 @@ fn facts(response: &Explanation, at: Option<Timestamp>, verbose: bool) -> Vec<St
     for route in &response.alertmanager_routes {
         facts.push(("route", steps(&route.path, &route.receiver) + " (in Alertmanager)"));
     }
-    let shows_backup = verbose || alert.stranded || verdict.fallback == Some(true);
-    for route in routes.iter().filter(|route| shows_backup || !route.fallback) {
-        let place = if route.fallback { " (for the backup)" } else { "" };
+    let shows_backup = verbose || alert.stranded || verdict.backup == Some(true);
+    for route in routes.iter().filter(|route| shows_backup || !route.backup) {
+        let place = if route.backup { " (for the backup)" } else { "" };
         let line = steps(&route.path, &route.receiver) + place;
         facts.push(("route", with_position(&line, &route.position)));
     }

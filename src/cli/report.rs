@@ -151,11 +151,11 @@ impl Layout<'_> {
 
     /// The tables that answer what was missed.
     fn missed(self) -> [String; 2] {
-        let response::Report { problems, fallback_pages, more, .. } = self.report;
+        let response::Report { problems, backup_pages, more, .. } = self.report;
         let headings = |title| [title, "Result", "Receiver", "Alert", "Error"];
         let Some(paged) = &self.report.should_have_paged else {
             let problems = problems.iter().map(|row| self.problem(row)).collect();
-            let pages = fallback_pages.iter().map(|row| {
+            let pages = backup_pages.iter().map(|row| {
                 let alerts = self.alerts(&row.alertname, row.alerts);
                 vec![self.time(&row.at), self.quote(&row.receiver), alerts]
             });
@@ -164,7 +164,7 @@ impl Layout<'_> {
                 self.table(
                     &["Backup paged", "Receiver", "Alert"],
                     pages.collect(),
-                    more.fallback_pages,
+                    more.backup_pages,
                 ),
             ];
         };

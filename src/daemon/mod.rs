@@ -39,7 +39,7 @@ pub use options::{
     UiMode,
 };
 pub use reload::check::{CheckedConfig, check};
-pub(crate) use reload::delivery::ESCALATION_IN_FALLBACK;
+pub(crate) use reload::delivery::ESCALATION_IN_BACKUP;
 pub use reload::intake_rules::IntakeRules;
 #[cfg(test)]
 pub use reload::template_files::TemplateFileError;

@@ -77,7 +77,7 @@ pub struct Options {
         default_value_if("prometheus_url", ArgPredicate::IsPresent, None))]
     pub config_files: Vec<PathBuf>,
 
-    /// When tocsin notifies the receivers of its alertmanager.yml. fallback: only for alerts that no
+    /// When tocsin notifies the receivers of its alertmanager.yml. backup: only for alerts that no
     /// Alertmanager accepts or delivers, or for all if tocsin does not forward. always: for all alerts.
     /// shadow: never, but `tocsin history` shows what it would have sent.
     #[arg(long = "delivery.local", help_heading = CONFIGURATION, value_name = "WHEN",
@@ -568,7 +568,7 @@ impl Options {
         }
     }
 
-    /// The engine's options, unless tocsin is a fallback.
+    /// The engine's options, unless tocsin is a backup.
     pub fn delivery(&self) -> engine::Options {
         engine::Options {
             max_aggregation_groups: self.max_aggregation_groups,
@@ -593,8 +593,8 @@ impl Options {
         }
     }
 
-    /// The engine's options for the fallback called `name`.
-    pub(crate) fn fallback(&self, name: Arc<str>) -> engine::Options {
+    /// The engine's options for the backup called `name`.
+    pub(crate) fn backup(&self, name: Arc<str>) -> engine::Options {
         let definitions =
             |matchers: &Matchers| matchers.iter().map(MatcherDefinition::from).collect();
         let mut options = engine::Options {

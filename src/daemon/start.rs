@@ -106,7 +106,7 @@ impl Daemon {
             background
                 .push(peer.join(handle.engine.clone(), options.cluster.settle_timeout).await?);
         }
-        // A fallback and a shadow copy the Alertmanagers' silences.
+        // A backup and a shadow copy the Alertmanagers' silences.
         if options.local != DeliveryMode::Always {
             background.push(spawn(
                 Arc::clone(&handle.upstream).run(handle.manager.clone(), options.retention),

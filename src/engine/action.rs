@@ -57,6 +57,6 @@ pub enum Notice {
     SilenceRejected { id: SmolStr, error: SilenceError },
     /// A rule engine has stopped pushing, and all its firing alerts have timed out.
     RuleEngineSilent(SilentRuleEngine),
-    /// A retry, or a fallback's notification, succeeded.
+    /// A retry, or a backup's notification, succeeded.
     NotifyRecovered { group_key: Arc<str>, integration: IntegrationId, attempts: u32 },
 }

@@ -22,7 +22,7 @@ pub enum DecisionReason {
     Peers,
     /// Too many requests are in flight.
     SendQueue,
-    /// The fallback leaves the alert to the Alertmanagers.
+    /// The backup leaves the alert to the Alertmanagers.
     Covered,
     /// The integration's incident is still open, and lists the alert as firing.
     AlreadyNotified,

@@ -160,7 +160,7 @@ impl Engine {
     pub fn next_action(&mut self) -> Option<Action> {
         let mut action = self.delivery.next_action()?;
         if let Action::Deliver(notification) = &mut action
-            && notification.fallback
+            && notification.backup
         {
             self.explain_to_backup(notification);
         }

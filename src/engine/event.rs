@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
 use super::backup::failing::summary::FailingPagers;
-use super::backup::fallback::overdue::OverdueChanges;
-use super::backup::fallback::stored_evidence::EvidenceChanges;
+use super::backup::need::overdue::OverdueChanges;
+use super::backup::need::stored_evidence::EvidenceChanges;
 use super::backup::outcome::open::FactChanges;
 use super::cluster::Cluster;
 use super::mute::silence::{SilenceChange, SilenceError};
@@ -157,18 +157,18 @@ pub enum DeliveryEvent {
     Stopping,
     /// The result of a poll of Prometheus. It is recorded only if it differs from the last one.
     DirectPath(Box<DirectPath>),
-    /// In fallback mode: no Alertmanager has the silence with this id any more.
+    /// With a backup: no Alertmanager has the silence with this id any more.
     SilenceGone(SmolStr),
-    /// In fallback mode: the entries of `alertmanagers` that own each of these silences. It
+    /// With a backup: the entries of `alertmanagers` that own each of these silences. It
     /// precedes a new silence, which would otherwise mute the alerts of all entries for a moment.
     SilenceOwners(Vec<(SmolStr, BTreeSet<EntryKey>)>),
-    /// In fallback mode: alerts have become overdue at an entry, or have ceased to be.
+    /// With a backup: alerts have become overdue at an entry, or have ceased to be.
     Overdue(OverdueChanges),
-    /// In fallback mode: what else a round of confirmation has learned.
+    /// With a backup: what else a round of confirmation has learned.
     Evidence(Box<EvidenceChanges>),
-    /// In fallback mode: all the pagers that are failing.
+    /// With a backup: all the pagers that are failing.
     FailingPagers(FailingPagers),
-    /// In fallback mode: these alerts have timed out, and their rules show that they have ended.
+    /// With a backup: these alerts have timed out, and their rules show that they have ended.
     TimeoutsConfirmed(Vec<AlertId>),
     /// Turns the recording of each firing's facts on or off.
     HasOutcomes(bool),

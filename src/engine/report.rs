@@ -205,7 +205,7 @@ pub struct NotifyRequest {
     /// Whether it is sent because an acknowledgement has ended, although `reason` calls its alerts new.
     pub is_after_acknowledgement: bool,
     /// Whether tocsin is standing in for the Alertmanagers (`--delivery.local=fallback`).
-    pub fallback: bool,
+    pub backup: bool,
     /// Why it does so for the alerts that the request is sent for. Only set while it is in flight.
     pub fallback_reason: String,
     /// The number of this attempt, from 1.

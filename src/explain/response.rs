@@ -90,8 +90,8 @@ pub(crate) struct Verdict {
     pub(crate) rule: DecidingRule,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) rules: Option<Vec<DecidingRule>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) fallback: Option<bool>,
+    #[serde(rename = "fallback", skip_serializing_if = "Option::is_none")]
+    pub(crate) backup: Option<bool>,
     /// Set for a mute, and null if its end is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) until: Option<Option<String>>,
@@ -145,7 +145,8 @@ pub(crate) struct DecidingRule {
 pub(crate) struct Route {
     pub(crate) path: Vec<String>,
     pub(crate) receiver: String,
-    pub(crate) fallback: bool,
+    #[serde(rename = "fallback")]
+    pub(crate) backup: bool,
     pub(crate) group_wait: String,
     pub(crate) group_interval: String,
     pub(crate) repeat_interval: String,

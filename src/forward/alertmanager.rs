@@ -38,7 +38,7 @@ pub(super) struct Batch {
     /// Whether it was rejected, and the verification of that was left for later.
     pub(super) is_unverified: bool,
     /// Whether an empty list was posted in its place.
-    pub(super) is_withheld: bool,
+    pub(super) is_held: bool,
 }
 
 impl Batch {
@@ -332,11 +332,11 @@ impl Alertmanager {
         &mut self,
         started_at: Timestamp,
         needs: Refill,
-        has_fallback: bool,
+        has_backup: bool,
         now: Timestamp,
     ) {
         self.health.mark_healthy(now);
-        self.restart.on_process(started_at, needs, has_fallback);
+        self.restart.on_process(started_at, needs, has_backup);
         if needs.resends() {
             self.recovery = Recovery::Steady;
         }
@@ -400,9 +400,9 @@ impl Alertmanager {
             }
             PostVerdict::Failed { error, blames_server, retry_after } => {
                 self.recovery = Recovery::Away;
-                // The store puts the firing alerts first. Withheld resolves would otherwise block
+                // The store puts the firing alerts first. Held resolves would otherwise block
                 // them at a target that fails every empty list.
-                self.needs_backlog |= batch.is_withheld;
+                self.needs_backlog |= batch.is_held;
 
                 if blames_server {
                     self.put_back(batch.ids, now, instant);

@@ -1,7 +1,7 @@
 //! Chains of tocsins: detects loops, and whether anything at the end of a chain notifies receivers.
 //!
 //! A tocsin responds as soon as it has stored an alert, even if every Alertmanager behind it is
-//! down. The sender's fallback needs to know that. So each response lists the tocsins on the path
+//! down. The sender's backup needs to know that. So each response lists the tocsins on the path
 //! to an instance that notifies. As in path-vector routing, a tocsin ignores any path that contains
 //! itself, so two tocsins never rely on each other.
 

@@ -1,13 +1,13 @@
 //! The notifier manager: its handle, and the task that owns every set, queue and backoff.
 
 mod drain;
+mod hold;
 mod probe;
 mod publish;
 mod responses;
 mod send;
 mod sets;
 mod state;
-mod withhold;
 
 #[cfg(test)]
 mod tests;
@@ -49,7 +49,7 @@ struct Shared {
     more: mpsc::Sender<()>,
     more_receiver: Mutex<Option<mpsc::Receiver<()>>>,
     stopping: watch::Sender<bool>,
-    /// `None` without a fallback.
+    /// `None` without a backup.
     probe_interval: watch::Sender<Option<Duration>>,
     discovered: watch::Sender<Arc<Discovered>>,
 }

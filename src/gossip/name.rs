@@ -19,7 +19,7 @@ pub fn ulid(now: Timestamp, rng: &mut fastrand::Rng) -> String {
         .collect()
 }
 
-/// Prefixes `name` so that it sorts last. A peer that notifies only as a fallback, or never, must
+/// Prefixes `name` so that it sorts last. A peer that notifies only as a backup, or never, must
 /// not make the others wait for it.
 #[must_use]
 pub fn fallback_name(name: &str) -> String {

@@ -364,8 +364,8 @@ mod tests {
     fn explicit_names_are_used_and_fallback_names_sort_last() {
         let named = ClusterOptions { peer_name: "a".to_owned(), ..listening(":9094") };
         assert_eq!(named.peer_options(&context()).unwrap().cluster.name, "a");
-        let fallback = PeerContext { sorts_last: true, ..context() };
-        assert_eq!(named.peer_options(&fallback).unwrap().cluster.name, "~a");
+        let backup = PeerContext { sorts_last: true, ..context() };
+        assert_eq!(named.peer_options(&backup).unwrap().cluster.name, "~a");
     }
 
     #[test]

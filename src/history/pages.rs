@@ -74,7 +74,7 @@ pub(crate) fn one_per_page<'a, T>(
     mut parts: Vec<&'a T>,
     describe: impl Fn(&'a T) -> PagePart<'a>,
 ) -> Vec<&'a T> {
-    // The fallback's page is never the same as an Alertmanager's.
+    // The backup's page is never the same as an Alertmanager's.
     let content = |part: &'a T| {
         let PagePart { alerts, receiver, sender, .. } = describe(part);
         (alerts, receiver, sender == Sender::Tocsin)

@@ -233,10 +233,10 @@ pub struct NotificationRecord {
     pub unconfirmed: bool,
     /// True if a request is waiting for its response.
     pub in_flight: bool,
-    /// True if tocsin notified as the fallback for the Alertmanagers.
-    pub fallback: bool,
+    /// True if tocsin notified as the backup for the Alertmanagers.
+    pub backup: bool,
     pub escalation: Option<Escalation>,
-    /// The ID of the silence, the fingerprint of the inhibiting alert, or a fallback page's reason.
+    /// The ID of the silence, the fingerprint of the inhibiting alert, or a backup page's reason.
     pub cause: String,
     /// The silence's comment. `until` is its end.
     pub comment: String,
@@ -268,10 +268,10 @@ impl NotificationRecord {
         self.unconfirmed || self.in_flight
     }
 
-    /// The reason that a fallback page gave, if it was recorded.
+    /// The reason that a backup page gave, if it was recorded.
     #[must_use]
     pub fn fallback_reason(&self) -> Option<&str> {
-        Some(&*self.cause).filter(|cause| self.fallback && !cause.is_empty())
+        Some(&*self.cause).filter(|cause| self.backup && !cause.is_empty())
     }
 
     #[must_use]

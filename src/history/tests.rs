@@ -89,7 +89,7 @@ fn notified(delivery: u64, seconds: u64, name: &str, answer: RequestStatus) -> H
         group: group(),
         integration: IntegrationId { receiver: "team".into(), kind: "webhook".into(), index: 0 },
         reason: NotificationReason::FirstNotification,
-        fallback: name == "Fallback",
+        backup: name == "Fallback",
         fallback_reason: String::new(),
         attempts: 1,
         flushed_at: later(30),
@@ -325,17 +325,17 @@ fn label_searches_do_not_read_annotations() {
 }
 
 #[test]
-fn marks_fallback_notifications() {
+fn marks_backup_notifications() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
     history
         .record(["Fallback", "Usual"].map(|name| notified(1, 30, name, RequestStatus::Accepted)));
     outcomes(&history, &Search::default(), 2);
     let found = history.search(&Search::default()).unwrap().entries;
-    assert_eq!(found.iter().map(|entry| entry.fallback).collect::<Vec<_>>(), [false, true]);
+    assert_eq!(found.iter().map(|entry| entry.backup).collect::<Vec<_>>(), [false, true]);
     assert!(
         history.alert_history(&alert("Fallback", NOW).labels, None).unwrap().notifications[0]
-            .fallback
+            .backup
     );
 }
 

@@ -108,7 +108,7 @@ pub enum Suppression {
     NothingNew,
     /// A peer sent the notification, or the alert came from the tocsin it would be forwarded to.
     Peer,
-    /// Fallback delivery was not needed: an Alertmanager has the alert.
+    /// Backup delivery was not needed: an Alertmanager has the alert.
     FallbackIdle,
     /// A notification would have been sent without `--delivery.local=shadow`.
     Shadow,

@@ -84,14 +84,14 @@ pub struct Notification {
     pub receiver_data: Option<Arc<ReceiverData>>,
     /// The deadline for this attempt.
     pub deadline: Timestamp,
-    /// Whether this is a fallback notification (`--delivery.local=fallback`).
-    pub fallback: bool,
+    /// Whether this is a backup notification (`--delivery.local=fallback`).
+    pub backup: bool,
 }
 
 impl Notification {
-    /// The annotation that says why the fallback pages for an alert.
+    /// The annotation that says why the backup pages for an alert.
     pub(crate) const FALLBACK_REASON: &str = "fallback_reason";
-    /// The annotation that says, when the fallback resolves a whole group, what is still broken.
+    /// The annotation that says, when the backup resolves a whole group, what is still broken.
     pub(crate) const FALLBACK_STATUS: &str = "fallback_status";
 
     /// The total size of the alerts' labels, annotations and generator URLs.
@@ -100,7 +100,7 @@ impl Notification {
         self.alerts.iter().map(|alert| alert.text_bytes()).sum()
     }
 
-    /// The alert that a fallback's message leads with: the latest of those that it is sent for.
+    /// The alert that a backup's message leads with: the latest of those that it is sent for.
     pub(crate) fn leading_alert(&self) -> Option<&Arc<Alert>> {
         let new: HashSet<&Fingerprint> = self.newly_firing.iter().collect();
         // Reversed, so that the first of equals wins.

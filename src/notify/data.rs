@@ -11,7 +11,7 @@ use super::context::{NotifyContext, template_time};
 use super::offload::offload_if_slow;
 use super::plain::alerts_link;
 use crate::model::{Alert, LabelSet, MAX_ESCAPE_BYTES, Notification, Timestamp, escaped_len};
-use crate::template::{self, Data, Environment, FallbackData, Kv, Text, UiLinks};
+use crate::template::{self, BackupData, Data, Environment, Kv, Text, UiLinks};
 
 /// The notification reason that route label templates see. It is fixed so that the labels do not
 /// depend on it.
@@ -49,21 +49,21 @@ pub(super) fn data(
     let reason = notification.reason.as_str();
     let data =
         Data::new(receiver, reason, &context.external_url, group_labels, route_labels, alerts);
-    let fallback = fallback_data(notification, &data, context);
-    Arc::new(Data { fallback, ..data })
+    let backup = backup_data(notification, &data, context);
+    Arc::new(Data { backup, ..data })
 }
 
-fn fallback_data(
+fn backup_data(
     notification: &Notification,
     data: &Data,
     context: &NotifyContext,
-) -> Option<FallbackData> {
-    if !context.templates.is_for_fallback() {
+) -> Option<BackupData> {
+    if !context.templates.is_for_backup() {
         return None;
     }
     let leading = notification.leading_alert()?.fingerprint().digits().as_slice().into();
     let has_link = context.templates.ui_links() == UiLinks::Included;
-    Some(FallbackData { leading, link: has_link.then(|| ack_link(data).into()) })
+    Some(BackupData { leading, link: has_link.then(|| ack_link(data).into()) })
 }
 
 /// The same as `tocsin.ack_url`. A default template cannot build it, because it gets the labels

@@ -123,11 +123,11 @@ impl Build<'_> {
     }
 
     /// Parses the text template at `key`, whose output the service interprets as `markup`. If it
-    /// is Alertmanager's default template, it gets escaped labels. A fallback's default also gets
+    /// is Alertmanager's default template, it gets escaped labels. A backup's default also gets
     /// escaped annotations, which it shows in titles and next to its own markup.
     pub(super) fn markup(&mut self, key: &str, source: &str, markup: Markup) -> Field {
         let field = self.text(key, source);
-        let escaped = if self.fallback_defaults(source).is_some() {
+        let escaped = if self.backup_defaults(source).is_some() {
             Escaped::Everything
         } else if self.is_default(source, &field) {
             Escaped::Labels
@@ -144,15 +144,15 @@ impl Build<'_> {
 
     /// The set with which to parse the config string `source`.
     pub(super) fn templates_for(&self, source: &str) -> &TemplateSet {
-        self.fallback_defaults(source).unwrap_or(&self.context.templates)
+        self.backup_defaults(source).unwrap_or(&self.context.templates)
     }
 
-    /// In a fallback, returns its default templates if `source` is a field's default.
-    pub(super) fn fallback_defaults(&self, source: &str) -> Option<&TemplateSet> {
+    /// In a backup, returns its default templates if `source` is a field's default.
+    pub(super) fn backup_defaults(&self, source: &str) -> Option<&TemplateSet> {
         if !calls_default(source) {
             return None;
         }
-        self.context.templates.fallback_defaults(source)
+        self.context.templates.backup_defaults(source)
     }
 
     /// Parses the secret template at `key`, or refers to the file at `<key>_file`.

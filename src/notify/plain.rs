@@ -43,17 +43,17 @@ pub(super) fn minimal(data: &Data, omitted: usize) -> String {
     if omitted > 0 {
         lines.push(more(data, omitted));
     }
-    match &data.fallback {
-        Some(fallback) => lines.extend(fallback.link.iter().map(ToString::to_string)),
+    match &data.backup {
+        Some(backup) => lines.extend(backup.link.iter().map(ToString::to_string)),
         None if omitted == 0 => lines.push(alerts_link(data)),
         None => {}
     }
     lines.join("\n")
 }
 
-/// The notice for alerts that a message leaves out. A fallback's message has its link elsewhere.
+/// The notice for alerts that a message leaves out. A backup's message has its link elsewhere.
 pub(super) fn more(data: &Data, omitted: usize) -> String {
-    match data.fallback {
+    match data.backup {
         Some(_) => format!("and {omitted} more"),
         None => format!("and {omitted} more: {}", alerts_link(data)),
     }

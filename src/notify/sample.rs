@@ -67,7 +67,7 @@ impl Sample {
             previous_at: Timestamp::ZERO,
             receiver_data: None,
             deadline: now + TIMEOUT,
-            fallback: false,
+            backup: false,
         }
     }
 }

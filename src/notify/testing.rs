@@ -61,7 +61,7 @@ pub(crate) fn notification(alerts: Vec<Arc<Alert>>) -> Notification {
         previous_at: Timestamp::ZERO,
         receiver_data: None,
         deadline: NOW + Duration::from_secs(20),
-        fallback: false,
+        backup: false,
     }
 }
 

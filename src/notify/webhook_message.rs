@@ -23,7 +23,7 @@ pub(super) fn json(attempt: &Attempt, version: &str, metadata: &BTreeMap<&str, S
         push_json(metadata, &mut json);
     }
     // A tocsin extension. It is omitted when false, so that other messages match Alertmanager's.
-    if notification.fallback {
+    if notification.backup {
         json.extend_from_slice(br#","fallback":true"#);
     }
     json.extend_from_slice(b"}\n");

@@ -123,7 +123,7 @@ impl RecordedPeriod {
 /// Returns true if tocsin sends every notification itself.
 fn delivers(rules: &Rules) -> bool {
     let options = rules.plan().map(|plan| plan.options());
-    options.is_some_and(|options| !options.shadow && !options.is_fallback())
+    options.is_some_and(|options| !options.shadow && !options.is_backup())
 }
 
 /// Since when all configurations have passed `test`, if the one at the end of the period does.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::coverage::{CURRENT, Counts, Periods, RecordedPeriod};
 use super::problems::{self, Problem};
 use super::response::{
-    self, Escalation, Example, FallbackPage, Flapping, MorePages, Named, NotForwarded, PageLists,
+    self, BackupPage, Escalation, Example, Flapping, MorePages, Named, NotForwarded, PageLists,
     PageTotal, PagedRow, Paging, Pair, Report, Unnotified,
 };
 use super::should_page::Paged;
@@ -55,7 +55,7 @@ pub(super) fn render(
     (report.totals.pages, report.more.pages) = (all.totals.pages, all.more);
 
     add_escalations(&mut report, &sent, &pages);
-    add_fallback_pages(&mut report, activity, &sent, &pages);
+    add_backup_pages(&mut report, activity, &sent, &pages);
     if request.pagers.regex().is_some() {
         let sent = delivered(activity, &request.pagers);
         report.paging = Some(count_pages(request, activity, &sent, &pages));
@@ -214,22 +214,22 @@ fn note_muted(report: &mut Report, names: Tally<&str>) {
     }
 }
 
-fn add_fallback_pages(
+fn add_backup_pages(
     report: &mut Report,
     activity: &Activity,
     sent: &[&ActivityRecord],
     periods: &Periods,
 ) {
     let mut rows = Vec::new();
-    for record in sent.iter().filter(|it| it.is_fallback && !it.is_repeat && !it.is_resolve) {
+    for record in sent.iter().filter(|it| it.is_backup && !it.is_repeat && !it.is_resolve) {
         let at = record.delivered_at.unwrap_or(record.at);
         if periods.of(at) == Some(CURRENT) {
             rows.push((at, *record));
         }
     }
     rows.sort_by_key(|(at, _)| Reverse(*at));
-    (report.fallback_pages, report.more.fallback_pages) =
-        first(MAX_ROWS, rows, |(at, record)| FallbackPage {
+    (report.backup_pages, report.more.backup_pages) =
+        first(MAX_ROWS, rows, |(at, record)| BackupPage {
             at: at.to_rfc3339_millis(),
             receiver: shown(&record.receiver),
             alertname: shown(first_name(activity, &record.firing)),

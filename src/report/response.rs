@@ -26,7 +26,8 @@ pub(crate) struct Report {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) should_have_paged: Option<Vec<PagedRow>>,
     pub(crate) escalations: Vec<Escalation>,
-    pub(crate) fallback_pages: Vec<FallbackPage>,
+    #[serde(rename = "fallbackPages")]
+    pub(crate) backup_pages: Vec<BackupPage>,
     pub(crate) problems: Vec<Problem>,
     pub(crate) outages: Vec<Outage>,
     pub(crate) unnotified: Vec<Unnotified>,
@@ -71,7 +72,8 @@ pub(crate) struct More {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) should_have_paged: Option<usize>,
     pub(crate) escalations: usize,
-    pub(crate) fallback_pages: usize,
+    #[serde(rename = "fallbackPages")]
+    pub(crate) backup_pages: usize,
     pub(crate) problems: usize,
     pub(crate) outages: usize,
     pub(crate) unnotified: usize,
@@ -150,7 +152,7 @@ pub(crate) struct Escalation {
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(crate) struct FallbackPage {
+pub(crate) struct BackupPage {
     pub(crate) at: String,
     pub(crate) receiver: String,
     pub(crate) alertname: String,

@@ -38,7 +38,7 @@ pub(super) fn find(
         }
     }
 
-    // What the fallback has paged for did reach a person.
+    // What the backup has paged for did reach a person.
     let own = activity.notifications.iter().filter(|record| !record.is_upstream());
     for record in own.filter(|record| record.delivered_at.is_some()) {
         for firing in record.firing.iter().filter_map(|alert| firing_at(*alert, record.at)) {

@@ -230,14 +230,14 @@ pub struct Data {
     /// Whether `route_labels` are already rendered, so that `routeLabels` returns them unchanged.
     #[serde(skip)]
     pub route_labels_rendered: bool,
-    /// `None` outside a fallback.
+    /// `None` outside a backup.
     #[serde(skip)]
-    pub fallback: Option<FallbackData>,
+    pub backup: Option<BackupData>,
 }
 
-/// What only a fallback's default messages use.
+/// What only a backup's default messages use.
 #[derive(Debug, Clone)]
-pub struct FallbackData {
+pub struct BackupData {
     /// The fingerprint of the alert that comes first.
     pub leading: Text,
     /// The message's one link to tocsin, if a phone can open it.
@@ -270,20 +270,20 @@ impl Data {
             route_labels,
             external_url: external_url.into(),
             route_labels_rendered: true,
-            fallback: None,
+            backup: None,
         }
     }
 
     #[must_use]
     pub fn leads_with(&self, alert: &Alert) -> bool {
-        self.fallback.as_ref().is_some_and(|fallback| fallback.leading == alert.fingerprint)
+        self.backup.as_ref().is_some_and(|backup| backup.leading == alert.fingerprint)
     }
 
     /// The data as `fallback.tmpl` gets it.
-    pub(super) fn for_fallback(&self) -> Self {
+    pub(super) fn for_backup(&self) -> Self {
         let mut alerts: Vec<Arc<Alert>> = self.alerts.iter().cloned().collect();
         alerts.sort_by_key(|alert| !self.leads_with(alert));
-        let link = self.fallback.as_ref().and_then(|fallback| fallback.link.clone());
+        let link = self.backup.as_ref().and_then(|backup| backup.link.clone());
         Self { alerts: alerts.into(), external_url: link.unwrap_or_default(), ..self.clone() }
     }
 

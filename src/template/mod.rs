@@ -37,13 +37,13 @@ mod title;
 mod value;
 mod view;
 
-pub use data::{Alert, Data, FallbackData, Kv};
+pub use data::{Alert, BackupData, Data, Kv};
 pub use error::Error;
 pub use escape::escape_html;
 pub use lint::{Warning, WarningKind};
 pub use machine::Environment;
 #[cfg(feature = "internals")]
 pub use machine::Limits;
-pub use set::{FallbackAccess, Template, TemplateSet, UiLinks};
+pub use set::{BackupAccess, Template, TemplateSet, UiLinks};
 pub use text::Text;
 pub use time::{Time, Zone};

@@ -17,7 +17,7 @@ use crate::model::quote;
 
 const DEFAULT: &str = include_str!("default.tmpl");
 const EMAIL: &str = include_str!("email.tmpl");
-const FALLBACK: &str = include_str!("fallback.tmpl");
+const BACKUP_TEMPLATES: &str = include_str!("fallback.tmpl");
 
 /// The name of a config string's top-level template.
 const ROOT_NAME: &str = "";
@@ -28,9 +28,9 @@ const ROOT_NAME: &str = "";
 pub struct TemplateSet {
     definitions: Arc<BTreeMap<Arc<str>, Arc<Definition>>>,
     duplicates: Arc<Vec<Warning>>,
-    fallback: Option<Arc<FallbackDefaults>>,
-    /// True for the set inside [`FallbackDefaults`].
-    is_fallback_default: bool,
+    backup: Option<Arc<BackupDefaults>>,
+    /// True for the set inside [`BackupDefaults`].
+    is_backup_default: bool,
 }
 
 /// Whether default messages link to tocsin's web UI.
@@ -41,9 +41,9 @@ pub enum UiLinks {
     Omitted,
 }
 
-/// How the reader of a fallback's page reaches this tocsin.
+/// How the reader of a backup's page reaches this tocsin.
 #[derive(Debug, Clone)]
-pub struct FallbackAccess {
+pub struct BackupAccess {
     pub links: UiLinks,
     /// Where to run a command.
     pub host: String,
@@ -51,9 +51,9 @@ pub struct FallbackAccess {
     pub flags: String,
 }
 
-/// The default templates as a fallback sends them.
+/// The default templates as a backup sends them.
 #[derive(Debug)]
-struct FallbackDefaults {
+struct BackupDefaults {
     templates: TemplateSet,
     links: UiLinks,
 }
@@ -79,46 +79,46 @@ impl TemplateSet {
         DEFAULTS.clone()
     }
 
-    /// Adds a fallback's default messages; see [`Self::fallback_defaults`].
+    /// Adds a backup's default messages; see [`Self::backup_defaults`].
     ///
     /// # Errors
     ///
     /// Never in practice, because they are compiled in.
-    pub fn with_fallback_defaults(self, access: &FallbackAccess) -> Result<Self, Error> {
-        let mut templates = Self { is_fallback_default: true, ..Self::with_defaults()? };
+    pub fn with_backup_defaults(self, access: &BackupAccess) -> Result<Self, Error> {
+        let mut templates = Self { is_backup_default: true, ..Self::with_defaults()? };
         let (host, flags) = (quote(&access.host), quote(&access.flags));
         let run = format!(
             r#"{{{{ define "_tocsin.fallback.run" }}}}on {{{{ {host} }}}}: tocsin {{{{ . }}}}{{{{ {flags} }}}}{{{{ end }}}}"#
         );
-        templates.insert(parse("fallback.tmpl", &format!("{FALLBACK}{run}"), true)?);
+        templates.insert(parse("fallback.tmpl", &format!("{BACKUP_TEMPLATES}{run}"), true)?);
         let links = access.links;
-        Ok(Self { fallback: Some(Arc::new(FallbackDefaults { templates, links })), ..self })
+        Ok(Self { backup: Some(Arc::new(BackupDefaults { templates, links })), ..self })
     }
 
-    /// The set with which a fallback compiles `source`, the default of some field. `None` outside a
-    /// fallback, and if the config's template files redefine a template that `source` reaches.
+    /// The set with which a backup compiles `source`, the default of some field. `None` outside a
+    /// backup, and if the config's template files redefine a template that `source` reaches.
     #[must_use]
-    pub fn fallback_defaults(&self, source: &str) -> Option<&Self> {
-        let fallback = self.fallback.as_ref()?;
+    pub fn backup_defaults(&self, source: &str) -> Option<&Self> {
+        let backup = self.backup.as_ref()?;
         let program = self.link(source).ok()?;
         // The first unit is `source` itself.
         let mut included = program.units.iter().skip(1);
         if included.all(|unit| unit.definition.source.is_builtin) {
-            Some(&fallback.templates)
+            Some(&backup.templates)
         } else {
             None
         }
     }
 
     #[must_use]
-    pub fn is_for_fallback(&self) -> bool {
-        self.fallback.is_some()
+    pub fn is_for_backup(&self) -> bool {
+        self.backup.is_some()
     }
 
-    /// Only a fallback omits links.
+    /// Only a backup omits links.
     #[must_use]
     pub fn ui_links(&self) -> UiLinks {
-        self.fallback.as_ref().map_or(UiLinks::Included, |fallback| fallback.links)
+        self.backup.as_ref().map_or(UiLinks::Included, |backup| backup.links)
     }
 
     /// Adds the templates that a file defines. `name` is the file's base name. A definition
@@ -266,7 +266,7 @@ impl Template {
     /// The template fails with this data or exceeds a limit. There is no partial output.
     pub fn render(&self, data: &Arc<Data>, environment: &Environment) -> Result<String, Error> {
         let (Mode::Text { set } | Mode::Html { set }) = &self.mode;
-        let data = if set.is_fallback_default { &Arc::new(data.for_fallback()) } else { data };
+        let data = if set.is_backup_default { &Arc::new(data.for_backup()) } else { data };
         let mut machine = Machine::new(environment, Arc::clone(data), &self.mode);
         let out = eval::render(&mut machine, &self.program, data)?;
         Ok(String::from_utf8(out)

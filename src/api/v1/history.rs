@@ -213,7 +213,7 @@ pub(super) fn event(entry: &SearchEntry, with_labels: bool) -> Value {
         event[name] = value;
     }
 
-    if entry.fallback {
+    if entry.backup {
         event["fallback"] = json!(true);
         if !entry.cause.is_empty() {
             event["fallbackReason"] = json!(entry.cause);

@@ -261,7 +261,7 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
     }
 
     let delivery = table.live.delivery.as_ref();
-    let is_fallback = delivery.is_some_and(|it| it.plan().options().is_fallback());
+    let is_backup = delivery.is_some_and(|it| it.plan().options().is_backup());
     let mut is_forwarded = delivery.is_none() || alert.is_covered;
     for (group, member, muted) in table.groups(entry) {
         if let Some(muted) = muted.filter(|_| !alert.is_covered) {
@@ -271,7 +271,7 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
         } else if !group.has_integrations() && !alert.is_covered {
             count(summaries, LineState::Nobody, Arc::clone(&group.options.receiver));
         } else {
-            is_forwarded |= add_receiver(summaries, group, alert, member, is_fallback);
+            is_forwarded |= add_receiver(summaries, group, alert, member, is_backup);
         }
     }
     is_forwarded
@@ -284,7 +284,7 @@ fn add_receiver(
     group: &LiveGroup,
     alert: &LiveAlert,
     member: LiveMember,
-    is_fallback: bool,
+    is_backup: bool,
 ) -> bool {
     let statuses = group.statuses(alert, member).map(|(_, status)| match status {
         NotifyStatus::Failed { next, error, .. } => (LineState::Failed, None, next, error),
@@ -293,8 +293,8 @@ fn add_receiver(
             (LineState::Pending, None, next, None)
         }
         NotifyStatus::Notified { at, next } => (LineState::Notified, at, next, None),
-        // The fallback's incident is still open.
-        NotifyStatus::NotifiedBefore { at, .. } if is_fallback => {
+        // The backup's incident is still open.
+        NotifyStatus::NotifiedBefore { at, .. } if is_backup => {
             (LineState::Notified, Some(at), None, None)
         }
         NotifyStatus::NotifiedBefore { next, .. } => (LineState::Pending, None, next, None),

@@ -42,12 +42,12 @@ pub(crate) async fn show(
     respond(headers, result.await)
 }
 
-/// Says what tocsin's own routes are for. They are a fallback's also while it is paging.
+/// Says what tocsin's own routes are for. They are a backup's also while it is paging.
 fn notifies(own: Option<&Plan>) -> &'static str {
     match own.map(Plan::options) {
         None => "alertmanagers",
         Some(options) if options.shadow => "shadow",
-        Some(options) if options.is_fallback() => "fallback",
+        Some(options) if options.is_backup() => "fallback",
         Some(_) => "tocsin",
     }
 }

@@ -32,7 +32,7 @@ pub(super) fn write(directory: &Path, stand_ins: SocketAddr) -> anyhow::Result<(
     Ok(())
 }
 
-/// Turns the written files into a sidecar's: it forwards to `alertmanager`, and has a fallback.
+/// Turns the written files into a sidecar's: it forwards to `alertmanager`, and has a backup.
 pub(super) fn write_sidecar(
     directory: &Path,
     alertmanager: SocketAddr,
@@ -41,12 +41,12 @@ pub(super) fn write_sidecar(
     let targets = format!("- targets: ['{alertmanager}']\n");
     std::fs::write(directory.join("examples/alertmanagers.yml"), targets)?;
     // Unlike a plain webhook, the preset sends the page as a person would read it.
-    let fallback = format!(
+    let backup = format!(
         "route: {{receiver: backup, group_by: [alertname], group_wait: 1s, group_interval: 2s}}\n\
          receivers: [{{name: backup, \
          webhook_configs: [{{preset: gotify, url: 'http://{stand_ins}/backup?token=demo'}}]}}]\n"
     );
-    std::fs::write(directory.join("fallback.yml"), fallback)
+    std::fs::write(directory.join("fallback.yml"), backup)
 }
 
 /// A directory that is deleted on drop.

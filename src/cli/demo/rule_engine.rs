@@ -52,7 +52,7 @@ const INCIDENTS: [Incident; 14] = [
         hours: -2.5..9.0,
     },
     // A bad release that is rolled back at once. It is only a warning, because the demo breaks the
-    // pager now, and a page this short would resolve before the fallback's deadline.
+    // pager now, and a page this short would resolve before the backup's deadline.
     Incident {
         name: "SlowRequests",
         severity: "warning",
@@ -199,9 +199,9 @@ mod tests {
         }
     }
 
-    /// The fallback needs about 7s, and an hour of the demo's day takes 12s.
+    /// The backup needs about 7s, and an hour of the demo's day takes 12s.
     #[test]
-    fn every_page_lasts_until_the_fallback_sends_it() {
+    fn every_page_lasts_until_the_backup_sends_it() {
         for page in INCIDENTS.iter().filter(|incident| incident.severity == "critical") {
             assert!(page.hours.end - page.hours.start >= 1.0, "{}", page.name);
         }

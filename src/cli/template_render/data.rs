@@ -38,7 +38,7 @@ fn data(node: &Node<'_>, local: &Zone) -> anyhow::Result<Data> {
         route_labels: fields.kv("routeLabels")?,
         external_url: fields.text("externalURL")?,
         route_labels_rendered: true,
-        fallback: None,
+        backup: None,
     })
 }
 
@@ -187,6 +187,6 @@ pub(super) fn sample(now: &Time) -> Data {
         route_labels: Kv::default(),
         external_url: "https://example.com".into(),
         route_labels_rendered: true,
-        fallback: None,
+        backup: None,
     }
 }

@@ -152,7 +152,7 @@ impl EngineHandle {
         drop(self.mailbox.send(Command::Event(event)).await);
     }
 
-    /// Records what the Alertmanagers' logs show. Only a fallback takes the `events`.
+    /// Records what the Alertmanagers' logs show. Only a backup takes the `events`.
     pub(crate) async fn confirmed(&self, reports: Vec<Report>, events: Vec<DeliveryEvent>) {
         self.request(|reply| Command::Confirmed { reports, events, reply }).await;
     }

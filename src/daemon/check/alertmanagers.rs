@@ -41,14 +41,14 @@ pub(super) fn alertmanager_findings(
     observed: Option<&Observation>,
     forwarding: &Forwarding,
     config: &Config,
-    is_fallback: bool,
+    is_backup: bool,
 ) -> Vec<Finding> {
     let followed = if is_implied(config) { observed } else { None };
     if let Some(finding) = followed.and_then(unusable_list) {
         return vec![finding];
     }
 
-    let link = Link { forwarding, observed, followed, is_fallback };
+    let link = Link { forwarding, observed, followed, is_backup };
     let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
     let mut findings: Vec<Finding> = entries.flat_map(|entry| link.entry(entry)).collect();
     link.add_empty_list(&mut findings);
@@ -127,7 +127,7 @@ struct Link<'a> {
     observed: Option<&'a Observation>,
     /// Set if the Alertmanagers are those that Prometheus lists.
     followed: Option<&'a Observation>,
-    is_fallback: bool,
+    is_backup: bool,
 }
 
 impl Link<'_> {
@@ -208,7 +208,7 @@ impl Link<'_> {
             );
         }
 
-        let fix = if self.observed.is_some() || self.is_fallback {
+        let fix = if self.observed.is_some() || self.is_backup {
             "See tocsin's log. If this is Prometheus's own file, its relative paths and its \
              discovery may not work here. With --prometheus.url, tocsin needs no prometheus.yml."
         } else {
@@ -250,7 +250,7 @@ impl Link<'_> {
         if accepting > 0 {
             return Finding::warning(message, &fix);
         }
-        if !self.is_fallback {
+        if !self.is_backup {
             return Finding::failed(message, &fix);
         }
 

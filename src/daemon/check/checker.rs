@@ -34,7 +34,7 @@ pub(super) struct Checker {
     /// Whether the last verdict warned of an open listener, which is logged once.
     pub(super) was_open: bool,
     confirmation: Confirmation,
-    /// `None` unless tocsin is a fallback.
+    /// `None` unless tocsin is a backup.
     coverage: Option<RuleCoverage>,
 }
 
@@ -78,7 +78,7 @@ impl Checker {
         let lapse = lapse::sentence(&facts.lapses);
         let promise = match &lapse {
             Some(sentence) => sentence,
-            None if facts.fallback().is_some() => "If Alertmanager does not page, tocsin does.",
+            None if facts.backup().is_some() => "If Alertmanager does not page, tocsin does.",
             None => "tocsin receives alerts and can notify its receivers.",
         };
         let mut verdict = Verdict::new(links.collect(), promise, facts.now);
@@ -100,7 +100,7 @@ impl Checker {
     fn is_forwarder(&self, facts: &Facts) -> bool {
         let options = &self.options;
         let has_heartbeat = options.heartbeat_url.is_some() || options.heartbeat_url_file.is_some();
-        let expects_protection = facts.fallback().is_some()
+        let expects_protection = facts.backup().is_some()
             || options.pagers.is_some()
             || !options.must_page.is_empty()
             || (has_heartbeat && Condition::of(options, &facts.prepared) == Condition::Protected);
@@ -122,8 +122,8 @@ impl Checker {
 
     fn coverage(&mut self, facts: &Facts) -> Vec<Finding> {
         let old = self.coverage.take();
-        let Some(fallback) = facts.fallback() else { return Vec::new() };
-        let coverage = RuleCoverage::update(old, facts, fallback, self.options.alerts_relabel);
+        let Some(backup) = facts.backup() else { return Vec::new() };
+        let coverage = RuleCoverage::update(old, facts, backup, self.options.alerts_relabel);
         self.coverage.insert(coverage).findings(facts)
     }
 
@@ -149,7 +149,7 @@ impl Checker {
             now: *now,
             was_protected: self.evidence.loss.was_protected,
         };
-        if facts.fallback().is_none() {
+        if facts.backup().is_none() {
             return receivers.findings(None);
         }
         receivers.update(&mut self.evidence.integrations);
@@ -166,7 +166,7 @@ fn pager_findings(watched: &Watched<'_>, pagers: &[Pager], facts: &Facts) -> Vec
     failing.chain(watched.findings()).chain(untested(pagers)).collect()
 }
 
-/// Returns true for a fallback, and for a sidecar that only confirms.
+/// Returns true for a backup, and for a sidecar that only confirms.
 fn is_watching(facts: &Facts) -> bool {
-    facts.fallback().is_some() || (facts.confirmation.is_some() && !facts.notifies())
+    facts.backup().is_some() || (facts.confirmation.is_some() && !facts.notifies())
 }

@@ -1,4 +1,4 @@
-//! The Coverage link: whether each alert that pages would reach an integration of the fallback.
+//! The Coverage link: whether each alert that pages would reach an integration of the backup.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashMap};
@@ -26,7 +26,7 @@ const ROOT_FIX: &str = "Give the root route in fallback.yml a receiver with an i
 /// The results for one version of the rules and routes. With 10,000 rules they take seconds.
 pub(super) struct RuleCoverage {
     paging: Arc<Paging>,
-    fallback: Arc<Plan>,
+    backup: Arc<Plan>,
     rules_version: Option<u64>,
     mutes: Mutes,
     pub(super) tally: Tally,
@@ -50,25 +50,25 @@ impl RuleCoverage {
     pub(super) fn update(
         old: Option<Self>,
         facts: &Facts,
-        fallback: &Arc<Plan>,
+        backup: &Arc<Plan>,
         relabels: bool,
     ) -> Self {
         let rules_version = facts.rules.known().map(|(version, _)| version);
         let mutes = Mutes::new(&facts.paging, &facts.silences, &facts.firing, facts.now);
         if let Some(old) = old
             && Arc::ptr_eq(&old.paging, &facts.paging)
-            && Arc::ptr_eq(&old.fallback, fallback)
+            && Arc::ptr_eq(&old.backup, backup)
             && old.rules_version == rules_version
             && old.mutes == mutes
         {
             return old;
         }
 
-        let judge = Judge { paging: &facts.paging, fallback };
+        let judge = Judge { paging: &facts.paging, backup };
         let selectors = &judge.paging.flags().must_page;
         let mut coverage = Self {
             paging: Arc::clone(&facts.paging),
-            fallback: Arc::clone(fallback),
+            backup: Arc::clone(backup),
             rules_version,
             mutes,
             tally: Tally::default(),
@@ -84,8 +84,7 @@ impl RuleCoverage {
 
     fn examine_rules(&mut self, rules: &[Rule], config: &Config, relabels: bool) {
         let paging = &*self.paging;
-        self.tally =
-            Tally::new(Judge { paging, fallback: &self.fallback }, rules, config, relabels);
+        self.tally = Tally::new(Judge { paging, backup: &self.backup }, rules, config, relabels);
 
         let file = config.prometheus.as_deref();
         let (router, relabeling) = (Router::new(paging, file, None), file.filter(|_| relabels));
@@ -109,7 +108,7 @@ impl RuleCoverage {
 
     /// Adds the firing alerts to the results for the rules.
     fn alert_findings(&mut self, facts: &Facts) -> Vec<Finding> {
-        let judge = Judge { paging: &self.paging, fallback: &self.fallback };
+        let judge = Judge { paging: &self.paging, backup: &self.backup };
         let router = LazyCell::new(|| Router::new(judge.paging, None, None));
         let mut old = std::mem::take(&mut self.fates);
         let mut problems = self.problems.clone();
@@ -149,10 +148,10 @@ impl RuleCoverage {
 
     pub(super) fn findings(&mut self, facts: &Facts) -> Vec<Finding> {
         let mut findings = self.alert_findings(facts);
-        let judge = Judge { paging: &self.paging, fallback: &self.fallback };
+        let judge = Judge { paging: &self.paging, backup: &self.backup };
         findings.extend(self.standing.iter().cloned());
 
-        if judge.in_fallback(&facts.silent) == Fate::Unprotected {
+        if judge.in_backup(&facts.silent) == Fate::Unprotected {
             let alert = format_label_set(&facts.silent);
             findings.push(Finding::failed(
                 format!(
@@ -208,9 +207,9 @@ fn unprotected_finding(names: &BTreeSet<&str>, paging: &Paging) -> Option<Findin
     })
 }
 
-/// Fails if some alert of this selector would reach no integration of the fallback.
+/// Fails if some alert of this selector would reach no integration of the backup.
 fn gap(judge: Judge<'_>, selector: &Matchers) -> Option<Finding> {
-    let (plan, cases) = (judge.fallback, cases(selector));
+    let (plan, cases) = (judge.backup, cases(selector));
     let find_miss = |is_wanted: &dyn Fn(usize) -> bool| {
         let class = |known| Class { known, assumed: selector.as_slice() };
         cases.iter().find_map(|known| class(known).reach(plan, is_wanted).miss)
@@ -328,7 +327,7 @@ fn risk(problem: &Problem, lost: &BTreeSet<String>) -> Option<Risk> {
     }
 }
 
-/// Asks for at least one rule that the fallback would page for.
+/// Asks for at least one rule that the backup would page for.
 fn evidence_finding(tally: &Tally) -> Option<Finding> {
     let users = &tally.users;
     if users.protected > 0 {

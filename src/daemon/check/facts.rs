@@ -37,7 +37,7 @@ pub(super) struct Facts {
     pub(super) confirmation: Option<Arc<Summary>>,
     pub(super) paging: Arc<Paging>,
     pub(super) rules: Rules,
-    /// The labels of the firing alerts, if tocsin is a fallback.
+    /// The labels of the firing alerts, if tocsin is a backup.
     pub(super) firing: Vec<LabelSet>,
     /// The copies of the Alertmanagers' silences.
     pub(super) silences: Vec<Arc<Silence>>,
@@ -136,8 +136,8 @@ impl Facts {
         seen: SeenSenders,
     ) -> Option<Self> {
         let prepared = Arc::clone(&daemon.prepared.borrow());
-        let is_fallback = fallback_of(&prepared).is_some();
-        let limit = if is_fallback { MAX_ALERTS } else { 0 };
+        let is_backup = backup_of(&prepared).is_some();
+        let limit = if is_backup { MAX_ALERTS } else { 0 };
         let read = daemon.engine.read(move |state| {
             let alerts = state.engine.alerts().iter().map(|stored| &stored.alert);
             let firing = alerts.filter(|alert| !alert.is_resolved_at(state.now)).take(limit);
@@ -156,12 +156,8 @@ impl Facts {
         let traffic = Traffic::collect(daemon, &forwarding, &senders).await?;
         let prometheus = daemon.prometheus.as_ref().map(|handle| handle.observed.borrow().clone());
         let polled = prometheus.as_ref();
-        let mut alertmanagers = alertmanagers::alertmanager_findings(
-            polled,
-            &forwarding,
-            &prepared.config,
-            is_fallback,
-        );
+        let mut alertmanagers =
+            alertmanagers::alertmanager_findings(polled, &forwarding, &prepared.config, is_backup);
         alertmanagers.extend(setup::alertmanager_warnings(daemon, &forwarding.queues));
 
         let mut rule_engine = rule_engine::silent(daemon, now);
@@ -181,7 +177,7 @@ impl Facts {
 
         let confirmation = daemon.confirmation();
         let lapses = daemon.engine.read(|state| state.engine.lapses(state.now)).await?;
-        let view = daemon.engine.delivery().await.filter(|_| is_fallback);
+        let view = daemon.engine.delivery().await.filter(|_| is_backup);
         let silences = view.iter().flat_map(|view| view.silences().iter());
         let silences = silences.map(|(silence, _)| Arc::clone(silence)).collect();
         let name = polled.map_or("…", Observation::name);
@@ -217,13 +213,13 @@ impl Facts {
         }
     }
 
-    pub(super) fn fallback(&self) -> Option<&Arc<Plan>> {
-        fallback_of(&self.prepared)
+    pub(super) fn backup(&self) -> Option<&Arc<Plan>> {
+        backup_of(&self.prepared)
     }
 
     /// tocsin's own receivers are the backup, unless they get every alert.
     pub(super) fn receivers_name(&self) -> &'static str {
-        if self.notifies() && self.fallback().is_none() { "Receivers" } else { "Backup" }
+        if self.notifies() && self.backup().is_none() { "Receivers" } else { "Backup" }
     }
 
     /// Returns true if tocsin has receivers, and is not a shadow.
@@ -232,6 +228,6 @@ impl Facts {
     }
 }
 
-pub(super) fn fallback_of(prepared: &PreparedDelivery) -> Option<&Arc<Plan>> {
-    prepared.plan.as_ref().filter(|plan| plan.options().is_fallback())
+pub(super) fn backup_of(prepared: &PreparedDelivery) -> Option<&Arc<Plan>> {
+    prepared.plan.as_ref().filter(|plan| plan.options().is_backup())
 }

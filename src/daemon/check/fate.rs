@@ -1,6 +1,6 @@
 //! What becomes of an alert if its pager breaks.
 //!
-//! The fallback's own code answers that for concrete labels. A rule has only some of its alerts'
+//! The backup's own code answers that for concrete labels. A rule has only some of its alerts'
 //! labels, so for a rule this also finds out whether the others could change the answer.
 
 use std::collections::BTreeSet;
@@ -12,22 +12,22 @@ use crate::model::{LabelSet, Matchers};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Fate {
-    /// It does not page, or a route of the fallback opts out.
+    /// It does not page, or a route of the backup opts out.
     Quiet,
     /// Whether it pages depends on a configuration that tocsin has not read.
     Unknown,
-    /// It pages, and reaches an integration of the fallback.
+    /// It pages, and reaches an integration of the backup.
     Protected,
-    /// As `Protected`, except when the fallback's own time intervals mute it.
+    /// As `Protected`, except when the backup's own time intervals mute it.
     Timed,
-    /// It pages, and reaches no integration of the fallback.
+    /// It pages, and reaches no integration of the backup.
     Unprotected,
 }
 
 #[derive(Clone, Copy)]
 pub(super) struct Judge<'a> {
     pub(super) paging: &'a Paging,
-    pub(super) fallback: &'a Plan,
+    pub(super) backup: &'a Plan,
 }
 
 impl Judge<'_> {
@@ -35,16 +35,16 @@ impl Judge<'_> {
         match self.paging.of(labels) {
             Pages::No(_) => Fate::Quiet,
             Pages::InOutage if !self.paging.must_page(labels) => Fate::Unknown,
-            _ => self.in_fallback(labels),
+            _ => self.in_backup(labels),
         }
     }
 
     /// The fate of an alert that is known to page.
-    pub(super) fn in_fallback(self, labels: &LabelSet) -> Fate {
-        let routes = self.fallback.routes.matching(labels);
+    pub(super) fn in_backup(self, labels: &LabelSet) -> Fate {
+        let routes = self.backup.routes.matching(labels);
         let notifying: Vec<usize> =
             routes.iter().copied().filter(|it| self.notifies(*it)).collect();
-        if notifying.iter().any(|route| !is_timed(self.fallback, *route)) {
+        if notifying.iter().any(|route| !is_timed(self.backup, *route)) {
             return Fate::Protected;
         }
         if !notifying.is_empty() {
@@ -52,7 +52,7 @@ impl Judge<'_> {
         }
         let may_opt_out =
             !self.paging.must_page(labels) && labels.get("alertname") != Some(RULE_ENGINE_SILENT);
-        if may_opt_out && routes.iter().all(|route| self.fallback.discards(*route)) {
+        if may_opt_out && routes.iter().all(|route| self.backup.discards(*route)) {
             Fate::Quiet
         } else {
             Fate::Unprotected
@@ -61,23 +61,23 @@ impl Judge<'_> {
 
     /// Returns true if every alert of the rule has the `fate` of its `known` labels.
     pub(super) fn is_determined(self, known: &LabelSet, fate: Fate, spread: &Spread) -> bool {
-        let Self { paging, fallback } = self;
+        let Self { paging, backup } = self;
         if !paging.of(known).may_page() {
             return !spread.may_page;
         }
-        let reach = Class::of(known).reach(fallback, &|route| self.notifies(route));
+        let reach = Class::of(known).reach(backup, &|route| self.notifies(route));
         let may_notify = reach.routes.iter().any(|route| self.notifies(*route));
         match fate {
             Fate::Unknown => false,
             Fate::Protected | Fate::Timed => spread.always_pages && reach.miss.is_none(),
             Fate::Unprotected => spread.always_pages && !may_notify,
-            Fate::Quiet => reach.routes.iter().all(|route| fallback.discards(*route)),
+            Fate::Quiet => reach.routes.iter().all(|route| backup.discards(*route)),
         }
     }
 
-    /// Returns true if this route of the fallback leads to an integration.
+    /// Returns true if this route of the backup leads to an integration.
     pub(super) fn notifies(self, route: usize) -> bool {
-        self.fallback.integrations_of(route).next().is_some()
+        self.backup.integrations_of(route).next().is_some()
     }
 }
 

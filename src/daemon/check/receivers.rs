@@ -110,7 +110,7 @@ impl Receivers<'_> {
         }
     }
 
-    /// A fallback is rarely used, so it needs a delivery with its `versions` as proof. Other modes
+    /// A backup is rarely used, so it needs a delivery with its `versions` as proof. Other modes
     /// pass `None`, and need only not be failing.
     pub(super) fn findings(&self, versions: Option<&Versions>) -> Vec<Finding> {
         let (mut findings, mut working) = (Vec::new(), Vec::new());

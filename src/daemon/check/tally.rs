@@ -1,4 +1,4 @@
-//! Takes each alerting rule through the Alertmanagers' routes and the fallback's.
+//! Takes each alerting rule through the Alertmanagers' routes and the backup's.
 
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
@@ -100,7 +100,7 @@ impl Tally {
             self.miscased.insert(name.clone());
         } else if flags.pagers.flag().is_none()
             && is_discarded(judge.paging, known)
-            && matches!(judge.in_fallback(known), Fate::Protected | Fate::Timed)
+            && matches!(judge.in_backup(known), Fate::Protected | Fate::Timed)
         {
             self.needless.insert(name.clone());
         }

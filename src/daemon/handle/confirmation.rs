@@ -42,7 +42,7 @@ impl Handle {
         let notifies = match plan.as_ref().map(|plan| plan.options()) {
             None => "never",
             Some(options) if options.shadow => "shadow",
-            Some(options) if options.is_fallback() => "fallback",
+            Some(options) if options.is_backup() => "fallback",
             Some(_) => "always",
         };
         let receivers = plan.iter().flat_map(|plan| &plan.definition().receivers);

@@ -28,13 +28,13 @@ impl Handle {
     }
 
     /// The chain of tocsin IDs, starting with this one, that leads to something that notifies.
-    /// `asking` is the tocsin that sends alerts here. If two fallbacks forward to each other, only
+    /// `asking` is the tocsin that sends alerts here. If two backups forward to each other, only
     /// the one with the lower ID claims to notify.
     #[must_use]
     pub fn notifying_path(&self, asking: &str) -> Option<String> {
         let notifies = match self.engine.notifying() {
             DeliveryRole::Always => true,
-            DeliveryRole::Fallback => *self.id < *asking || !self.manager.forwards_to(asking),
+            DeliveryRole::Backup => *self.id < *asking || !self.manager.forwards_to(asking),
             DeliveryRole::Inactive => false,
         };
         if notifies { Some(self.id.to_string()) } else { self.manager.path_to_notifier(asking) }

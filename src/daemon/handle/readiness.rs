@@ -56,7 +56,7 @@ impl Handle {
     }
 
     /// The lines of `/-/ready?verbose` that need the engine: failing Alertmanagers, confirmation,
-    /// the fallback's state, unreadable silences, failing receivers and missed alerts.
+    /// the backup's state, unreadable silences, failing receivers and missed alerts.
     pub async fn delivery_health(&self) -> Vec<(String, String)> {
         let view =
             tokio::time::timeout(ENGINE_TIMEOUT, self.engine.forwarding()).await.ok().flatten();
@@ -76,8 +76,8 @@ impl Handle {
         let silences = self.upstream.warnings().into_iter().chain(unapplied.unwrap_or_default());
         let silences = silences.map(|warning| ("silences".to_owned(), warning));
 
-        let is_active = self.engine.notifying() == DeliveryRole::Fallback;
-        let fallback = view.fallback(is_active).map(|state| ("fallback".to_owned(), state));
+        let is_active = self.engine.notifying() == DeliveryRole::Backup;
+        let backup = view.backup(is_active).map(|state| ("fallback".to_owned(), state));
 
         let confirmation = self.confirmation();
         let counts = confirmation.as_ref().map(|summary| &summary.counts);
@@ -88,7 +88,7 @@ impl Handle {
         let forwarding = self.forwarding_problems().await.into_iter();
         forwarding
             .chain(confirmation)
-            .chain(fallback)
+            .chain(backup)
             .chain(silences)
             .chain(receivers)
             .chain([alerts])

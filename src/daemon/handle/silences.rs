@@ -43,7 +43,7 @@ impl Handle {
     }
 
     /// Expires a silence and waits until the change is durable. Expiring it twice is not an error.
-    /// An idle fallback rejects the request unless the silence was made in tocsin.
+    /// An idle backup rejects the request unless the silence was made in tocsin.
     pub async fn expire_silence(&self, id: SmolStr) -> Result<(), SilenceEditError> {
         let now = clock::now();
         let belongs_upstream = |silence: &Arc<Silence>| {
@@ -53,10 +53,10 @@ impl Handle {
         };
         if self.engine.notifying() == DeliveryRole::Inactive
             && let Some(delivery) = self.engine.delivery().await
-            && delivery.plan().options().is_fallback()
+            && delivery.plan().options().is_backup()
             && delivery.silences().get(&id).is_some_and(belongs_upstream)
         {
-            return Err(SilenceError::FallbackIdle.into());
+            return Err(SilenceError::BackupIdle.into());
         }
         self.await_durable(self.engine.expire_silence(id).await).await.map(|_id| ())
     }

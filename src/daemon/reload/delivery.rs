@@ -42,7 +42,7 @@ pub(crate) struct PreparedDelivery {
     pub(crate) warnings: Vec<Warning>,
 }
 
-/// Publishes the configuration. A fallback for the Alertmanagers that Prometheus lists has a second
+/// Publishes the configuration. A backup for the Alertmanagers that Prometheus lists has a second
 /// version, which applies until forwarding to them has worked.
 #[derive(Debug, Default)]
 pub(crate) struct DeliverySwitch {
@@ -98,7 +98,7 @@ pub(crate) fn subscribe(
                     let name = name.get_or_init(|| fallback_name::resolve(&options));
                     PlanDefinition {
                         entries: entries(),
-                        ..PlanDefinition::from_config(file, options.fallback(Arc::clone(name)))
+                        ..PlanDefinition::from_config(file, options.backup(Arc::clone(name)))
                     }
                 } else {
                     PlanDefinition::from_config(file, options.delivery())
@@ -123,12 +123,12 @@ pub(crate) fn subscribe(
         let switch = Arc::clone(&switch);
         let config = Arc::clone(config);
         let forwards = config.forwards();
-        let is_fallback = prepared.plan.as_ref().is_some_and(|plan| plan.options().is_fallback());
+        let is_backup = prepared.plan.as_ref().is_some_and(|plan| plan.options().is_backup());
         Ok(Box::new(move || {
             if let Some(plan) = &prepared.plan {
                 log_delivery_mode(plan.options(), forwards);
-                if is_fallback && !plan.definition().escalations.is_empty() {
-                    tracing::warn!(component = "delivery", "{ESCALATION_IN_FALLBACK}");
+                if is_backup && !plan.definition().escalations.is_empty() {
+                    tracing::warn!(component = "delivery", "{ESCALATION_IN_BACKUP}");
                 }
             }
             log_unused(&config);
@@ -150,8 +150,8 @@ fn prepare(
 ) -> Result<PreparedDelivery, SubscriberError> {
     let mut templates = load_templates(&file.templates)
         .map_err(|error| format!("failed to parse templates: {error}"))?;
-    if definition.options.is_fallback() {
-        templates = templates.with_fallback_defaults(&external_url.access)?;
+    if definition.options.is_backup() {
+        templates = templates.with_backup_defaults(&external_url.access)?;
     }
     let context = Arc::new(NotifyContext {
         templates,
@@ -193,7 +193,7 @@ fn is_needed(config: &Config, receiver: &str) -> bool {
 }
 
 /// Startup and `check-config` say this if there are both Alertmanagers and escalation rules.
-pub(crate) const ESCALATION_IN_FALLBACK: &str = "With --delivery.local=fallback, escalation rules apply only to alerts that need \
+pub(crate) const ESCALATION_IN_BACKUP: &str = "With --delivery.local=fallback, escalation rules apply only to alerts that need \
      the backup. They do nothing while an Alertmanager is healthy";
 
 /// The longest backoff between retries to a failing Alertmanager.
@@ -244,8 +244,8 @@ fn log_unused(config: &Config) {
 impl PreparedDelivery {
     /// See [`DeliverySwitch`].
     fn unproven(&self) -> Result<Option<Self>, SubscriberError> {
-        let is_fallback = |plan: &&Arc<Plan>| plan.options().is_fallback();
-        let plan = self.plan.as_ref().filter(is_fallback).filter(|_| is_implied(&self.config));
+        let is_backup = |plan: &&Arc<Plan>| plan.options().is_backup();
+        let plan = self.plan.as_ref().filter(is_backup).filter(|_| is_implied(&self.config));
         let Some(plan) = plan else { return Ok(None) };
         let entries = self.config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
         let entries = entries.map(|entry| unproven_entry(*entry.hash().as_bytes())).collect();
@@ -254,10 +254,10 @@ impl PreparedDelivery {
         Ok(Some(Self { rules: Rules::of(&self.config, plan.clone()), plan, ..self.clone() }))
     }
 
-    /// Returns true for a fallback or a shadow. Cluster peers must not wait for either.
+    /// Returns true for a backup or a shadow. Cluster peers must not wait for either.
     pub(crate) fn comes_last(&self) -> bool {
         let options = self.plan.as_ref().map(|plan| plan.options());
-        options.is_some_and(|options| options.shadow || options.is_fallback())
+        options.is_some_and(|options| options.shadow || options.is_backup())
     }
 
     /// Returns true if notifications are only recorded, not sent.

@@ -7,7 +7,7 @@ use url::{Host, Url};
 
 use crate::daemon::Options;
 use crate::net::{ListenAddress, host_name};
-use crate::template::{FallbackAccess, UiLinks};
+use crate::template::{BackupAccess, UiLinks};
 
 /// The default of `--tocsin.url`.
 const DEFAULT_URL: &str = "http://127.0.0.1:9095";
@@ -18,7 +18,7 @@ const LOCAL_DOMAINS: [&str; 3] = [".localhost", ".svc", ".cluster.local"];
 pub(crate) struct ExternalUrl {
     /// The base of links in notifications.
     pub(super) url: Arc<str>,
-    pub(super) access: FallbackAccess,
+    pub(super) access: BackupAccess,
 }
 
 impl ExternalUrl {
@@ -30,7 +30,7 @@ impl ExternalUrl {
             Some(local) if local != DEFAULT_URL => format!(" --tocsin.url={local}"),
             _ => String::new(),
         };
-        let access = FallbackAccess {
+        let access = BackupAccess {
             links: if is_linked { UiLinks::Included } else { UiLinks::Omitted },
             host: host_name().unwrap_or_else(|| "tocsin's host".to_owned()),
             flags,

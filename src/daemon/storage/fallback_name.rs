@@ -39,7 +39,7 @@ pub(crate) fn warning(name: &str) -> Option<&'static str> {
 
 /// Returns the name from the flags, or else the one stored in the data directory.
 ///
-/// This blocks on the disk. It runs only once a configuration makes tocsin a fallback, so other
+/// This blocks on the disk. It runs only once a configuration makes tocsin a backup, so other
 /// modes leave no file behind.
 pub(crate) fn resolve(options: &Options) -> Arc<str> {
     let name = choose(options);

@@ -60,8 +60,8 @@ pub(crate) fn log(notice: &Notice) {
     }
 }
 
-/// Logs what the check's lines omit when the fallback starts or ends: they need a firing alert.
-pub(crate) fn log_fallback(is_active: bool, engine: &Engine) {
+/// Logs what the check's lines omit when the backup starts or ends: they need a firing alert.
+pub(crate) fn log_backup(is_active: bool, engine: &Engine) {
     let num_alerts = engine.held_resolves();
     if is_active && engine.delivery().stranded() == 0 {
         tracing::warn!(
@@ -79,9 +79,9 @@ pub(crate) fn log_fallback(is_active: bool, engine: &Engine) {
     }
 }
 
-/// Logs the first attempt of a fallback's notification. A failure gets a line of its own.
-pub(crate) fn log_fallback_page(page: &Notification) {
-    if !page.fallback || page.attempt > 1 {
+/// Logs the first attempt of a backup's notification. A failure gets a line of its own.
+pub(crate) fn log_backup_page(page: &Notification) {
+    if !page.backup || page.attempt > 1 {
         return;
     }
     let Some(alert) = page.leading_alert() else { return };
@@ -137,8 +137,8 @@ pub(crate) fn log_unnoticed(engine: &mut Engine) -> bool {
     true
 }
 
-/// Logs that a user has stopped the fallback's pages, or has allowed them again.
-pub(crate) fn log_fallback_silence(silence: &Silence, now: Timestamp) {
+/// Logs that a user has stopped the backup's pages, or has allowed them again.
+pub(crate) fn log_backup_silence(silence: &Silence, now: Timestamp) {
     let kind = if silence.is_acknowledgement() { "Acknowledgement" } else { "Silence" };
     let change = if silence.ends_at > now { "set" } else { "removed" };
     tracing::info!(

@@ -29,7 +29,7 @@ pub(crate) struct ForwardingView {
     /// How many alerts are stranded.
     pub(crate) stranded: usize,
     /// Whether an alert that matches `--delivery.fallback-on` fires.
-    pub(crate) is_fallback_forced: bool,
+    pub(crate) is_backup_forced: bool,
 }
 
 /// Alerts that were not delivered anywhere. The field names are part of the JSON API.
@@ -239,7 +239,7 @@ impl ForwardingView {
                 .collect(),
             plan: delivery.plan().cloned(),
             stranded: delivery.stranded(),
-            is_fallback_forced: delivery.is_fallback_forced(),
+            is_backup_forced: delivery.is_backup_forced(),
             integrations: delivery.counts().integrations.clone(),
             last_delivered: LastDelivered::new(delivery.plan(), &delivery.counts().integrations),
             missed: MissedAlerts {
@@ -251,10 +251,10 @@ impl ForwardingView {
         }
     }
 
-    /// The state of the fallback for `/-/ready?verbose`; `None` unless tocsin is one.
-    pub(crate) fn fallback(&self, is_active: bool) -> Option<String> {
+    /// The state of the backup for `/-/ready?verbose`; `None` unless tocsin is one.
+    pub(crate) fn backup(&self, is_active: bool) -> Option<String> {
         let name = self.plan.as_ref()?.options().fallback_name.as_ref()?;
-        let cause = if self.is_fallback_forced { " (--delivery.fallback-on)" } else { "" };
+        let cause = if self.is_backup_forced { " (--delivery.fallback-on)" } else { "" };
         Some(match self.stranded {
             0 if is_active => {
                 format!("active as {name}: all Alertmanagers are down; no alert needs the backup")

@@ -58,7 +58,7 @@ pub(crate) struct DeliveryStats {
     /// Firing alerts in aggregation groups, by state.
     pub(crate) alerts: BTreeMap<AlertState, usize>,
     pub(crate) groups: usize,
-    /// `None` unless tocsin is a fallback.
+    /// `None` unless tocsin is a backup.
     pub(crate) stranded: Option<StrandedCounts>,
     pub(crate) outcomes: Vec<(PageOutcome, u64)>,
     pub(crate) pipeline: PipelineCounts,

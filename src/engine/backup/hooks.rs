@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
-use super::fallback::awaited::EventStep;
 use super::missed::queue::Queues;
+use super::need::awaited::EventStep;
 use crate::engine::engine::Engine;
 use crate::engine::event::DeliveryEvent;
 use crate::engine::forwarding::ledger::RecordedOutcome;
@@ -116,7 +116,7 @@ impl Engine {
     /// The ledger has a new list of Alertmanagers.
     pub(in crate::engine) fn backup_on_discovery(&mut self, now: Timestamp, all: &[Destination]) {
         self.backup.acceptances.retain(all);
-        self.configure_fallback(now);
+        self.configure_backup(now);
     }
 }
 
@@ -124,7 +124,7 @@ impl Engine {
 impl Engine {
     /// A plan was applied or removed, and the groups follow it already.
     pub(in crate::engine) fn backup_on_plan(&mut self, now: Timestamp) {
-        self.configure_fallback(now);
+        self.configure_backup(now);
     }
 
     /// Delivery is to be confirmed at these entries of `alertmanagers`. The journal does not record
@@ -143,13 +143,13 @@ impl Engine {
             DeliveryEvent::Overdue(changes) => self.track_overdue(now, changes),
             DeliveryEvent::Evidence(changes) => self.track_evidence(now, changes),
             DeliveryEvent::FailingPagers(failing) => {
-                if let Some(fallback) = &mut self.delivery.fallback {
-                    fallback.evidence.failing.clone_from(failing);
+                if let Some(needs) = &mut self.delivery.needs {
+                    needs.evidence.failing.clone_from(failing);
                 }
             }
             DeliveryEvent::TimeoutsConfirmed(ids) => {
-                if let Some(fallback) = &mut self.delivery.fallback {
-                    fallback.timeouts.confirm(now, ids, &self.alerts);
+                if let Some(needs) = &mut self.delivery.needs {
+                    needs.timeouts.confirm(now, ids, &self.alerts);
                 }
             }
             _ => {}
@@ -196,7 +196,7 @@ impl Engine {
     /// The time from [`Self::next_backup_timer`] has come. This precedes a flush of the same
     /// instant, so that the flush includes the alerts that need the backup from then on.
     pub(in crate::engine) fn backup_on_timer(&mut self, at: Timestamp) {
-        self.fire_fallback_timers(at);
+        self.fire_backup_timers(at);
     }
 
     /// A timer of local delivery is about to fire, which may flush a group.

@@ -22,9 +22,9 @@
 
 pub(super) mod confirm;
 pub(super) mod failing;
-pub(super) mod fallback;
 mod hooks;
 pub(super) mod missed;
+pub(super) mod need;
 pub(super) mod outcome;
 pub(super) mod pagers;
 mod queries;

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::confirm::forwarded::Forwarded;
-use super::fallback::overdue::OverdueChanges;
+use super::need::overdue::OverdueChanges;
 use super::pagers::paging::Paging;
 use crate::engine::engine::Engine;
 use crate::engine::event::DeliveryEvent;
@@ -38,7 +38,7 @@ impl Engine {
     /// alerts. A log may show that one of them has resolved, and sending that one would page again.
     #[must_use]
     pub fn needs_logs_before_refill(&self, now: Timestamp) -> bool {
-        let Some(fallback) = &self.delivery.fallback else { return false };
+        let Some(needs) = &self.delivery.needs else { return false };
         let is_direct = |stored| {
             let mut all = self.ledger.destinations().iter();
             all.all(|state| self.delivery.direct.carries(stored, &state.destination))
@@ -47,7 +47,7 @@ impl Engine {
             && self.alerts.iter().any(|stored| {
                 stored.is_firing_at(now)
                     && stored.alert.updated_at >= self.delivery.grace.started_at
-                    && fallback.unaccepted_push(stored.id).is_none()
+                    && needs.unaccepted_push(stored.id).is_none()
                     && !is_direct(stored)
             })
     }
@@ -60,7 +60,7 @@ impl Engine {
     #[must_use]
     pub fn switch_outcomes(&self, confirms: bool) -> Option<DeliveryEvent> {
         let is_wanted =
-            confirms && self.delivery.plan.as_ref().is_none_or(|it| it.fallback.is_some());
+            confirms && self.delivery.plan.as_ref().is_none_or(|it| it.backup.is_some());
         (is_wanted != self.backup.outcomes.is_some())
             .then_some(DeliveryEvent::HasOutcomes(is_wanted))
     }
@@ -106,7 +106,7 @@ impl Engine {
 impl Engine {
     /// When [`Self::backup_on_timer`] is next due.
     pub(in crate::engine) fn next_backup_timer(&self) -> Option<Timestamp> {
-        self.delivery.fallback.as_ref()?.next_timeout()
+        self.delivery.needs.as_ref()?.next_timeout()
     }
 
     /// When a live poll must next review the awaited events or the missed pages.
@@ -116,10 +116,10 @@ impl Engine {
 
     /// Returns true if the journal must show that tocsin was running at `now`.
     pub(in crate::engine) fn is_backup_counting(&self, now: Timestamp) -> bool {
-        let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
+        let policy = self.delivery.plan.as_ref().and_then(|plan| plan.backup.as_ref());
         policy
-            .zip(self.delivery.fallback.as_ref())
-            .is_some_and(|(policy, fallback)| fallback.is_counting(now, policy))
+            .zip(self.delivery.needs.as_ref())
+            .is_some_and(|(policy, needs)| needs.is_counting(now, policy))
     }
 
     /// Returns the alerts of which an Alertmanager has accepted the latest push, if there is a
@@ -133,7 +133,7 @@ impl Engine {
                     .get_by_id(reported.id)
                     .is_some_and(|stored| reported.sequence >= stored.changed)
         };
-        let outcomes = self.delivery.fallback.iter().flat_map(|_| outcomes);
+        let outcomes = self.delivery.needs.iter().flat_map(|_| outcomes);
         outcomes.filter(is_accepted).map(|reported| reported.id).collect()
     }
 
@@ -149,11 +149,11 @@ impl Engine {
 
     /// Adds to a notification for the backup why it is sent.
     pub(in crate::engine) fn explain_to_backup(&self, notification: &mut Notification) {
-        self.add_fallback_reasons(notification);
+        self.add_backup_reasons(notification);
     }
 
     /// Adds the same reasons to the history's reports of those notifications.
     pub(in crate::engine) fn explain_backup_reports(&self, reports: &mut [(Timestamp, Report)]) {
-        self.report_fallback_reasons(reports);
+        self.report_backup_reasons(reports);
     }
 }

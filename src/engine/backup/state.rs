@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::confirm::acceptances::Acceptances;
-use super::fallback::awaited::AwaitedEvents;
-use super::fallback::decision::CopiedRules;
 use super::missed::queue::MissedPages;
+use super::need::awaited::AwaitedEvents;
+use super::need::decision::CopiedRules;
 use super::outcome::open::OpenFirings;
 use crate::model::{AlertId, FiringFacts, Timestamp};
 

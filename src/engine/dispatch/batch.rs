@@ -58,7 +58,7 @@ pub(crate) struct FlushAlert {
     /// `firing_for` and `resolved_for` from the notification log.
     pub(crate) restored: bool,
     /// Whether the alert's resolve passes the muting stages, as it does with
-    /// `--notify.resolve-when-muted` and in fallback mode.
+    /// `--notify.resolve-when-muted` and with a backup.
     pub(crate) unmutable: bool,
     pub(crate) firing_for: IntegrationSet,
     pub(crate) resolved_for: IntegrationSet,

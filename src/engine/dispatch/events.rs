@@ -24,7 +24,7 @@ impl LocalDelivery {
             DeliveryEvent::Overdue(_)
             | DeliveryEvent::Evidence(_)
             | DeliveryEvent::FailingPagers(_)
-            | DeliveryEvent::TimeoutsConfirmed(_) => self.fallback.is_some(),
+            | DeliveryEvent::TimeoutsConfirmed(_) => self.needs.is_some(),
             DeliveryEvent::DirectPath(_)
             | DeliveryEvent::HasOutcomes(_)
             | DeliveryEvent::Facts(_) => true,

@@ -31,8 +31,8 @@ pub(crate) type GroupSlot = u32;
 pub(crate) enum GroupKind {
     /// A route leads to it, and an Alertmanager would give it the same key.
     Routed,
-    /// A route leads to it, and its key has the fallback's label.
-    Fallback,
+    /// A route leads to it, and its key has the backup's label.
+    Backup,
     /// It belongs to a derived route. Alerts join it when they escalate.
     Escalation,
 }
@@ -43,7 +43,7 @@ impl GroupKind {
         self != Self::Escalation
     }
 
-    /// No Alertmanager can resolve a fallback incident or an escalation, so tocsin does, even under
+    /// No Alertmanager can resolve a backup incident or an escalation, so tocsin does, even under
     /// a silence.
     pub(super) fn resolves_when_muted(self) -> bool {
         self != Self::Routed
@@ -91,16 +91,16 @@ pub struct AggregationGroup {
 
 impl AggregationGroup {
     pub(crate) fn kind(&self) -> GroupKind {
-        match (&self.options.escalation, &self.options.fallback) {
+        match (&self.options.escalation, &self.options.backup) {
             (Some(_), _) => GroupKind::Escalation,
-            (None, Some(_)) => GroupKind::Fallback,
+            (None, Some(_)) => GroupKind::Backup,
             (None, None) => GroupKind::Routed,
         }
     }
 
-    /// Returns true if its key has the fallback's label. An escalation's key may have it too.
-    pub(super) fn has_fallback_key(&self) -> bool {
-        self.options.fallback.is_some()
+    /// Returns true if its key has the backup's label. An escalation's key may have it too.
+    pub(super) fn has_backup_key(&self) -> bool {
+        self.options.backup.is_some()
     }
 
     /// The alerts that are in it although their routes do not lead to it.

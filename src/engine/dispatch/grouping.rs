@@ -190,9 +190,9 @@ impl LocalDelivery {
                 .any(|group| group.admitted && group.member(id).is_some())
     }
 
-    /// Removes an alert that left the store from the fallback, the silence cache and the inhibitor.
+    /// Removes an alert that left the store from the backup, the silence cache and the inhibitor.
     pub fn forget(&mut self, id: AlertId, labels: &LabelSet) {
-        self.fallback.iter_mut().for_each(|fallback| fallback.forget(id));
+        self.needs.iter_mut().for_each(|needs| needs.forget(id));
         self.silences.matches.alert_removed(id);
         if let Some(plan) = &self.plan {
             self.inhibitor.forget(plan, id, labels);
@@ -250,7 +250,7 @@ impl LocalDelivery {
     }
 
     /// Returns true if an old alert's inhibitor may be about to arrive: the store is still filling
-    /// after a startup, or the fallback follows Alertmanager's inhibition rules.
+    /// after a startup, or the backup follows Alertmanager's inhibition rules.
     fn awaits_sources(&self, now: Timestamp) -> bool {
         now < self.filled_at || self.follows_pagers()
     }

@@ -15,7 +15,7 @@ use super::marker::AlertState;
 use super::nflog::Nflog;
 use super::outbox::Outbox;
 use crate::engine::action::Action;
-use crate::engine::backup::fallback::state::FallbackState;
+use crate::engine::backup::need::state::BackupNeeds;
 use crate::engine::cluster::Cluster;
 use crate::engine::counts::PipelineCounts;
 use crate::engine::mute::inhibit::Inhibitor;
@@ -42,7 +42,7 @@ pub struct LocalDelivery {
     pub(in crate::engine) nflog: Nflog,
     pub(in crate::engine) firings: Firings,
     /// Which alerts need the backup, and so pass the pipeline. `None` if there is no backup.
-    pub(in crate::engine) fallback: Option<FallbackState>,
+    pub(in crate::engine) needs: Option<BackupNeeds>,
     /// Where the polled Prometheus sends alerts itself. Only the backup writes it.
     pub(in crate::engine) direct: DirectPath,
     pub(in crate::engine) balance: Balance,

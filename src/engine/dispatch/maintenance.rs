@@ -14,7 +14,7 @@ impl LocalDelivery {
         self.silences.gc(now);
         let next = now + self.options().maintenance_interval.max(Duration::from_secs(1));
         self.maintenance_at = Some(next);
-        self.renew_fallback_entries(now, next);
+        self.renew_backup_entries(now, next);
         // After long downtime, expired entries are the only evidence of which restored alerts were
         // notified.
         if now > self.grace.ends_at() {
@@ -23,12 +23,12 @@ impl LocalDelivery {
         }
     }
 
-    /// Renews the log entries of open fallback incidents that would expire before `next`. A covered
+    /// Renews the log entries of open backup incidents that would expire before `next`. A covered
     /// alert causes no repeats, so nothing else keeps its entry.
-    fn renew_fallback_entries(&mut self, now: Timestamp, next: Timestamp) {
+    fn renew_backup_entries(&mut self, now: Timestamp, next: Timestamp) {
         let retention = self.options().retention;
         let is_open = |group: &&AggregationGroup| {
-            group.has_fallback_key() && group.members.iter().any(GroupMember::is_known)
+            group.has_backup_key() && group.members.iter().any(GroupMember::is_known)
         };
         for group in self.dispatcher.groups().filter(is_open) {
             for (integration, _) in &group.receiver.integrations {

@@ -8,13 +8,13 @@
 //! `fallback`, `firing`, `orphans` (alerts that a reload has moved) and `receipts` (what an
 //! integration has been told).
 
+pub(super) mod backup;
 pub(super) mod balance;
 pub(super) mod batch;
 pub(super) mod dispatcher;
 pub(super) mod due;
 pub(super) mod escalation;
 pub(super) mod events;
-pub(super) mod fallback;
 pub(super) mod firing;
 pub(super) mod flush;
 pub(super) mod group;

@@ -77,14 +77,11 @@ impl LocalDelivery {
             });
             let is_notified = |member: &GroupMember| {
                 member.is_known()
-                    || self
-                        .fallback
-                        .as_ref()
-                        .is_none_or(|fallback| fallback.needs_backup(member.id))
+                    || self.needs.as_ref().is_none_or(|needs| needs.needs_backup(member.id))
             };
-            // The Alertmanagers share a key that has no fallback label, so any firing alert may be
+            // The Alertmanagers share a key that has no backup label, so any firing alert may be
             // in it.
-            let is_shared = !group.has_fallback_key();
+            let is_shared = !group.has_backup_key();
             groups
                 .filter(|other| is_shared || other.key == group.key)
                 .flat_map(|other| other.members.iter().map(move |member| (other, member)))

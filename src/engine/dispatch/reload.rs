@@ -1,6 +1,6 @@
 //! Applies a new plan to the existing groups.
 //!
-//! A group survives a reload if its route key, receiver, fallback name and group labels stay the
+//! A group survives a reload if its route key, receiver, backup name and group labels stay the
 //! same. Routes that share all of these are paired up by their order. A surviving group keeps its
 //! alerts, timers and requests in flight. Changed intervals apply from its next flush.
 //!
@@ -25,7 +25,7 @@ use crate::engine::routing::receiver::PlannedReceiver;
 use crate::engine::routing::route::RouteOptions;
 use crate::model::{Alert, AlertId, Balance, ChangeOutcome, Expiry, Timestamp};
 
-/// Route key, receiver, fallback label, and the route's index among those that share them.
+/// Route key, receiver, backup label, and the route's index among those that share them.
 type RouteIdentity = (Arc<str>, Arc<str>, Option<Arc<str>>, usize);
 
 impl LocalDelivery {
@@ -340,7 +340,7 @@ impl LocalDelivery {
 }
 
 fn identity(route_key: &Arc<str>, options: &RouteOptions, number: usize) -> RouteIdentity {
-    (Arc::clone(route_key), Arc::clone(&options.receiver), options.fallback.clone(), number)
+    (Arc::clone(route_key), Arc::clone(&options.receiver), options.backup.clone(), number)
 }
 
 /// Each route's identity and index.

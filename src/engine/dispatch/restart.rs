@@ -94,7 +94,7 @@ impl LocalDelivery {
         self.firings.stop(self.grace, stopped_at);
         self.dispatcher.scheduler.reset(now);
         self.grace = self.grace.after(stopped_at, now);
-        self.fallback.iter_mut().for_each(|fallback| fallback.resume(stopped_at, now));
+        self.needs.iter_mut().for_each(|needs| needs.resume(stopped_at, now));
         self.inhibitor.set_grace(self.grace);
         // A timer fires as of its own time, which must not lie in the downtime.
         for slot in self.dispatcher.slots() {
@@ -128,7 +128,7 @@ impl LocalDelivery {
 
     pub(in crate::engine) fn set_clock_back(&mut self, now: Timestamp, by: Duration) {
         self.dispatcher.set_clock_back(now, by);
-        self.fallback.iter_mut().for_each(|fallback| fallback.set_clock_back(by));
+        self.needs.iter_mut().for_each(|needs| needs.set_clock_back(by));
         self.silences.matches.start_over();
         self.firings.set_clock_back(now);
         self.filled_at = (self.filled_at - by).max(Timestamp::ZERO);

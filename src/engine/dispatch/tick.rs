@@ -16,7 +16,7 @@ use super::pipeline::driver::FlushEvent;
 use super::pipeline::settle::NOT_SETTLED;
 use super::pipeline::wait::peer_wait;
 use crate::engine::action::{Action, Notice};
-use crate::engine::backup::fallback::state::FallbackState;
+use crate::engine::backup::need::state::BackupNeeds;
 use crate::engine::report::{Report, ReportLevel};
 use crate::model::{DeliveryId, DeliveryOutcome, Timestamp};
 
@@ -42,8 +42,7 @@ impl LocalDelivery {
             self.dispatcher.schedule(slot, None);
             return true;
         };
-        let held_until =
-            self.fallback.as_ref().and_then(FallbackState::held_until).unwrap_or_default();
+        let held_until = self.needs.as_ref().and_then(BackupNeeds::held_until).unwrap_or_default();
         let held_until = held_until.max(self.grace.started_at + plan.options().start_delay);
         if at < held_until {
             self.dispatcher.schedule(slot, Some(held_until));
@@ -76,7 +75,7 @@ impl LocalDelivery {
             return None;
         }
 
-        if resolves_when_muted || self.fallback.is_some() || flags.resolve_when_muted {
+        if resolves_when_muted || self.needs.is_some() || flags.resolve_when_muted {
             for alert in alerts.iter_mut().filter(|alert| alert.resolved && !alert.restored) {
                 alert.unmutable |= group.member(alert.id).is_some_and(GroupMember::is_known);
             }
@@ -132,7 +131,7 @@ impl LocalDelivery {
                 silences: &mut self.silences,
                 nflog: &mut self.nflog,
                 firings: &mut self.firings,
-                fallback: self.fallback.as_ref(),
+                needs: self.needs.as_ref(),
                 due: due.as_deref(),
                 counts: &mut self.counts,
                 balance: &mut self.balance,

@@ -36,7 +36,7 @@ impl Engine {
     }
 
     /// Decides what a restarted Alertmanager gets from tocsin. The pushes that tocsin skips are
-    /// excused, or the fallback would page for them.
+    /// excused, or the backup would page for them.
     fn refill(
         &mut self,
         now: Timestamp,
@@ -51,9 +51,9 @@ impl Engine {
             self.unwritten_records.push(record::restarted(now, destination));
         }
         let to = Recipient::new(destination, works_since, &self.delivery.direct);
-        let (grace, fallback) = (self.delivery.grace, self.delivery.fallback.as_ref());
+        let (grace, needs) = (self.delivery.grace, self.delivery.needs.as_ref());
         let has_ended =
-            |stored: &StoredAlert| fallback.is_some_and(|it| it.evidence.has_ended(stored));
+            |stored: &StoredAlert| needs.is_some_and(|it| it.evidence.has_ended(stored));
         let (excused, recorded) = self.ledger.skip_direct_resends(to, &self.alerts);
         self.ledger.refill(now, to, refill, grace, &self.alerts, has_ended);
         self.backup_on_skipped_resends(now, destination, &excused);

@@ -1,4 +1,4 @@
-//! Which entries of `alertmanagers` a fallback's silences belong to. A silence mutes only the
+//! Which entries of `alertmanagers` a backup's silences belong to. A silence mutes only the
 //! alerts that one of its owners receives.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,7 +11,7 @@ use crate::model::{LabelSet, PagesMissed, Silence};
 
 #[derive(Debug, Clone, Default)]
 pub struct SilenceOwners {
-    /// The entries of the current plan. Empty if it is not a fallback.
+    /// The entries of the current plan. Empty if it is not a backup.
     pub(super) entries: Arc<[AlertmanagerEntry]>,
     /// See `RouteTree::follows_names`.
     pub(super) follows_names: bool,

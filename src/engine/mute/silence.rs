@@ -30,9 +30,9 @@ const MAX_SILENCES_BYTES: usize = 128 << 20;
 /// Why a silence was rejected. Where Alertmanager has the same error, the message is the same.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SilenceError {
-    /// The fallback is idle, and the silence to expire is an Alertmanager's own.
+    /// The backup is idle, and the silence to expire is an Alertmanager's own.
     #[error("this silence was made at an Alertmanager; expire it there, and tocsin will follow")]
-    FallbackIdle,
+    BackupIdle,
     #[error("{0}")]
     Invalid(String),
     #[error("silence not found")]
@@ -258,7 +258,7 @@ impl Silences {
 
     /// Follows the entries of a new plan.
     pub(in crate::engine) fn set_entries(&mut self, plan: &Plan) {
-        let entries = plan.fallback.as_ref().map(|policy| Arc::clone(&policy.entries));
+        let entries = plan.backup.as_ref().map(|policy| Arc::clone(&policy.entries));
         let owners = &mut Arc::make_mut(&mut self.table).owners;
         let old = owners.entries();
         owners.entries = entries.unwrap_or_default();

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::engine::backup::fallback::awaited::EventStep;
 use crate::engine::backup::missed::queue::Queues;
+use crate::engine::backup::need::awaited::EventStep;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::event::DeliveryEvent;
 use crate::model::{AlertId, DeliveryId, DeliveryOutcome, LogEntry, LogKey, Silence, Timestamp};

@@ -8,7 +8,7 @@
 //! | 7 log | a value for each, sorted by key: key, entry |
 //! | 8 groups | sorted by serial; see `group_snapshot` |
 //! | 9 | only in version 2, and ignored |
-//! | 10 coverage | a value; absent unless tocsin is a fallback |
+//! | 10 coverage | a value; absent unless tocsin is a backup |
 //! | 11 firings | a value: their ends, and until when inhibitors may be missing |
 //! | 12 scheduler | a value: when it wakes, and what each lane has learned |
 
@@ -72,9 +72,9 @@ pub(crate) fn sections(delivery: &LocalDelivery) -> Vec<(u8, Vec<u8>)> {
     }
     sections.push((GROUPS, groups.bytes));
 
-    if let Some(fallback) = &delivery.fallback {
+    if let Some(needs) = &delivery.needs {
         let mut writer = Writer::default();
-        writer.value(fallback);
+        writer.value(needs);
         sections.push((COVERAGE, writer.bytes));
     }
 
@@ -124,7 +124,7 @@ pub(crate) fn restore(
                 }
             }
             GROUPS => read_groups(version, &mut delivery, &mut reader, alerts)?,
-            COVERAGE => delivery.fallback = Some(reader.value("coverage")?),
+            COVERAGE => delivery.needs = Some(reader.value("coverage")?),
             FIRINGS => (delivery.firings, delivery.filled_at) = reader.value("firings")?,
             // Version 5 paced by other rules, and a startup clears what the lanes have learned.
             SCHEDULER if version == v5::VERSION => {}

@@ -72,7 +72,7 @@ impl Engine {
         merged
     }
 
-    /// Keeps track of which integrations tocsin notified, so that they get the resolve in fallback
+    /// Keeps track of which integrations tocsin notified, so that they get the resolve in backup
     /// mode too.
     fn copy_notified(&mut self, old: &Self, stored: &StoredAlert, id: AlertId) {
         let labels = &stored.alert.labels;

@@ -2,10 +2,10 @@
 //! before changing a format.
 
 pub(super) mod alerts_record;
+mod backup_snapshot;
 pub(super) mod codec;
 pub(super) mod delivery_record;
 pub(super) mod delivery_snapshot;
-mod fallback_snapshot;
 pub(super) mod group_snapshot;
 pub(super) mod legacy;
 pub(super) mod loader;

@@ -29,7 +29,7 @@ pub(in crate::engine) struct OfScheduler {
     pub(in crate::engine) is_suspended: bool,
 }
 
-/// These apply while a fallback's stored plan is in force.
+/// These apply while a backup's stored plan is in force.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::engine) struct OfPlan {
     /// `Options::paging_revision`

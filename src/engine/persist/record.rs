@@ -4,7 +4,7 @@
 //!
 //! - 1 alerts: the path (empty if none), then entries; see `alerts_record`.
 //! - 2 destinations: a sequence of destinations. An empty URL means that none is discovered.
-//! - 3 outcomes: the destination; for the fallback, a count and the ids of the alerts whose latest
+//! - 3 outcomes: the destination; for the backup, a count and the ids of the alerts whose latest
 //!   push it accepted; then pairs of an id and a byte. The byte is the outcome's index times 2,
 //!   plus 1 for a resolve. Each id is stored as the signed difference to the previous one.
 //! - 4 delivery: a `DeliveryRecord`, as a value.

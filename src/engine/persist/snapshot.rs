@@ -15,7 +15,7 @@
 //! - 4 to 16: local delivery, including silences, the notification log and groups. See
 //!   `delivery_snapshot`.
 //! - 20 rejected: oldest first, each with its destination, labels, reason, time and count.
-//! - 21 timeouts, 23 overdue alerts, 24 evidence and 25 withheld alerts: see `fallback_snapshot`.
+//! - 21 timeouts, 23 overdue alerts, 24 evidence and 25 withheld alerts: see `backup_snapshot`.
 //! - 27 the direct path, 31 the awaited events, 32 the missed pages and 33 the lost events: likewise.
 //! - 30 kept events: a value that lists for each destination the ids of the kept alerts, each with
 //!   the time at which it times out there. It is absent if there are none.
@@ -41,7 +41,7 @@ use crate::engine::forwarding::ledger::Ledger;
 use crate::engine::forwarding::ledger::kept_event_state::Kept;
 use crate::engine::forwarding::ledger::progress::Progress;
 use crate::engine::forwarding::ledger::state::DestinationState;
-use crate::engine::persist::fallback_snapshot::{
+use crate::engine::persist::backup_snapshot::{
     self, AT_PAGERS, AWAITED_EVENTS, DIRECT_PATH, EVIDENCE, FAILING_PAGERS, LOST_EVENTS,
     MISSED_PAGES, OPEN_FIRINGS, OVERDUE, TIMEOUTS, WITHHELD,
 };
@@ -112,8 +112,8 @@ impl Snapshot {
         });
 
         let mut sections = delivery_snapshot::sections(delivery);
-        sections.extend(fallback_snapshot::sections(delivery, backup));
-        sections.extend(fallback_snapshot::section(LOST_EVENTS, &ledger.lost_events));
+        sections.extend(backup_snapshot::sections(delivery, backup));
+        sections.extend(backup_snapshot::section(LOST_EVENTS, &ledger.lost_events));
 
         Self {
             version: VERSION,
@@ -344,8 +344,8 @@ impl Snapshot {
             snapshot_sequence: self.sequence,
             alertname_limit: count_alertnames(&limits, &alerts),
             ledger: Ledger::restore(destinations, self.gone, self.rejected),
-            delivery: fallback_snapshot::restore(delivery, &self.delivery)?,
-            backup: fallback_snapshot::restore_backup(&self.delivery)?,
+            delivery: backup_snapshot::restore(delivery, &self.delivery)?,
+            backup: backup_snapshot::restore_backup(&self.delivery)?,
             alerts,
             ..Engine::new(limits)
         };

@@ -1,4 +1,4 @@
-//! The `alert_relabel_configs` of each `alertmanagers` entry, which the fallback evaluates.
+//! The `alert_relabel_configs` of each `alertmanagers` entry, which the backup evaluates.
 
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
@@ -59,7 +59,7 @@ impl EntryDefinition {
         }
     }
 
-    /// Marks rules that only turn the fallback off until forwarding has worked. They drop no alert.
+    /// Marks rules that only turn the backup off until forwarding has worked. They drop no alert.
     pub(crate) fn unproven(self) -> Self {
         Self { is_unproven: true, ..self }
     }

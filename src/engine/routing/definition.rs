@@ -25,7 +25,7 @@ pub struct PlanDefinition {
     pub inhibit_rules: Vec<InhibitRuleDefinition>,
     #[serde(default)]
     pub time_intervals: Vec<NamedTimeInterval>,
-    /// The entries of `alertmanagers`, if tocsin is their fallback.
+    /// The entries of `alertmanagers`, if tocsin is their backup.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub entries: Vec<EntryDefinition>,
     /// The `escalations` of `tocsin.yml`, in file order.
@@ -156,7 +156,7 @@ pub struct Options {
     pub max_silence_size_bytes: usize,
     /// The feature `classic-mode`, which rejects UTF-8 label names.
     pub classic_mode: bool,
-    /// `--delivery.fallback-after`; `None` unless tocsin is a fallback.
+    /// `--delivery.fallback-after`; `None` unless tocsin is a backup.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fallback_after: Option<Duration>,
     /// `--delivery.fallback-name`; set together with `fallback_after`.
@@ -165,10 +165,10 @@ pub struct Options {
     /// `--delivery.fallback-on`: one list of matchers per flag.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub fallback_on: Vec<Vec<MatcherDefinition>>,
-    /// `--delivery.confirm`, if tocsin is a fallback.
+    /// `--delivery.confirm`, if tocsin is a backup.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub confirms: bool,
-    /// `--delivery.pagers` as one regex, if tocsin is a fallback.
+    /// `--delivery.pagers` as one regex, if tocsin is a backup.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pagers: Option<String>,
     /// `--delivery.must-page`; set together with `pagers`.
@@ -177,7 +177,7 @@ pub struct Options {
     /// `--alerts.dead-mans-switch`; set together with `pagers`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub dead_mans_switches: Vec<String>,
-    /// The revision of the rules by which a fallback decides. A plan that 0.5.0 stored
+    /// The revision of the rules by which a backup decides. A plan that 0.5.0 stored
     /// has none, so a replay repeats that release's decisions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub paging_revision: Option<u8>,
@@ -195,7 +195,7 @@ impl Options {
     pub const PAGING_REVISION: u8 = 2;
 
     #[must_use]
-    pub const fn is_fallback(&self) -> bool {
+    pub const fn is_backup(&self) -> bool {
         self.fallback_after.is_some()
     }
 }

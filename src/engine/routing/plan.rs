@@ -10,7 +10,7 @@ use super::integration_set::MAX_INTEGRATIONS;
 use super::receiver::PlannedReceiver;
 use super::route::RouteTree;
 use super::time_interval::TimeIntervals;
-use crate::engine::backup::fallback::policy::FallbackPolicy;
+use crate::engine::backup::need::policy::BackupPolicy;
 use crate::model::{Escalation, IntegrationId, LabelSet, Matcher, Timestamp};
 
 #[derive(Debug)]
@@ -20,8 +20,8 @@ pub struct Plan {
     receivers: HashMap<Arc<str>, Arc<PlannedReceiver>>,
     pub inhibit_rules: Vec<InhibitRule>,
     pub time_intervals: TimeIntervals,
-    /// `None` unless tocsin is a fallback.
-    pub(in crate::engine) fallback: Option<FallbackPolicy>,
+    /// `None` unless tocsin is a backup.
+    pub(in crate::engine) backup: Option<BackupPolicy>,
 }
 
 /// Every other field is derived from the definition.
@@ -54,7 +54,7 @@ impl Plan {
 
         let mut routes = RouteTree::new(&definition.routes)?;
         if let Some(name) = &definition.options.fallback_name {
-            routes.mark_as_fallback(name);
+            routes.mark_as_backup(name);
         }
 
         for route in routes.iter() {
@@ -83,10 +83,10 @@ impl Plan {
 
         let inhibit_rules =
             definition.inhibit_rules.iter().map(InhibitRule::new).collect::<Result<_, _>>()?;
-        let fallback = FallbackPolicy::new(&definition)?;
+        let backup = BackupPolicy::new(&definition)?;
         routes.follows_names =
-            fallback.as_ref().is_some_and(|it| it.old_rules().allow_naming_pages_missed());
-        Ok(Self { definition, routes, receivers, inhibit_rules, time_intervals, fallback })
+            backup.as_ref().is_some_and(|it| it.old_rules().allow_naming_pages_missed());
+        Ok(Self { definition, routes, receivers, inhibit_rules, time_intervals, backup })
     }
 
     #[must_use]
@@ -126,8 +126,8 @@ impl Plan {
 
     /// Returns true if the alert matches `--delivery.fallback-on`.
     #[must_use]
-    pub fn is_fallback_trigger(&self, labels: &LabelSet) -> bool {
-        self.fallback.as_ref().is_some_and(|policy| policy.is_trigger(labels))
+    pub fn is_backup_trigger(&self, labels: &LabelSet) -> bool {
+        self.backup.as_ref().is_some_and(|policy| policy.is_trigger(labels))
     }
 
     pub(in crate::engine) fn has_integration(&self, integration: &IntegrationId) -> bool {

@@ -32,9 +32,9 @@ pub struct RouteOptions {
     pub active_time_intervals: Vec<Arc<str>>,
     /// The values are templates.
     pub labels: Arc<BTreeMap<SmolStr, String>>,
-    /// The value of the group label `tocsin` that marks fallback notifications: `fallback:NAME`.
-    #[serde(default)]
-    pub fallback: Option<Arc<str>>,
+    /// The value of the group label `tocsin` that marks backup notifications: `fallback:NAME`.
+    #[serde(default, rename = "fallback")]
+    pub backup: Option<Arc<str>>,
     /// The rule behind a derived route.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub escalation: Option<Arc<Escalation>>,
@@ -46,7 +46,7 @@ impl RouteOptions {
     /// never share a key.
     #[must_use]
     pub fn notified_labels(&self, group_labels: &LabelSet) -> LabelSet {
-        let Some(mark) = &self.fallback else { return group_labels.clone() };
+        let Some(mark) = &self.backup else { return group_labels.clone() };
         let mut labels = LabelSetBuilder::new(group_labels);
         if let Some(own) = group_labels.get("tocsin") {
             labels.set("exported_tocsin", own);
@@ -58,7 +58,7 @@ impl RouteOptions {
     /// Returns true if the alert has a group that no other can join. An update of an open incident
     /// might wake no one.
     pub(in crate::engine) fn is_sent_alone(&self, labels: &LabelSet) -> bool {
-        self.fallback.is_some() && PagesMissed::of(labels).is_some()
+        self.backup.is_some() && PagesMissed::of(labels).is_some()
     }
 
     /// The labels of the group that an alert with `labels` belongs to.
@@ -215,11 +215,11 @@ impl RouteTree {
         self.routes.iter()
     }
 
-    /// Marks the notifications of every route as those of the fallback called `name`.
-    pub(super) fn mark_as_fallback(&mut self, name: &str) {
+    /// Marks the notifications of every route as those of the backup called `name`.
+    pub(super) fn mark_as_backup(&mut self, name: &str) {
         let mark: Arc<str> = Arc::from(format!("fallback:{name}"));
         for route in &mut self.routes {
-            Arc::make_mut(&mut route.options).fallback = Some(Arc::clone(&mark));
+            Arc::make_mut(&mut route.options).backup = Some(Arc::clone(&mark));
         }
     }
 
@@ -237,8 +237,8 @@ impl RouteTree {
     #[must_use]
     pub fn matching(&self, labels: &LabelSet) -> Vec<usize> {
         let mut found = Vec::new();
-        let is_fallback = self.routes.first().is_some_and(|root| root.options.fallback.is_some());
-        if is_fallback && let Some(to) = PagesMissed::of(labels) {
+        let is_backup = self.routes.first().is_some_and(|root| root.options.backup.is_some());
+        if is_backup && let Some(to) = PagesMissed::of(labels) {
             let is_diverted = self.follows_names && self.search_by_name(0, labels, &mut found);
             if !is_diverted {
                 let addressed = self.addressed_route(to).filter(|route| !found.contains(route));
@@ -340,7 +340,7 @@ fn root(definition: &RouteDefinition) -> Result<Route, PlanError> {
         mute_time_intervals: Vec::new(),
         active_time_intervals: Vec::new(),
         labels: Arc::default(),
-        fallback: None,
+        backup: None,
         escalation: None,
     };
 
@@ -393,7 +393,7 @@ fn inherit(parent: &RouteOptions, own: &RouteDefinition) -> RouteOptions {
         mute_time_intervals: own.mute_time_intervals.clone(),
         active_time_intervals: own.active_time_intervals.clone(),
         labels,
-        fallback: None,
+        backup: None,
         escalation: None,
     }
 }

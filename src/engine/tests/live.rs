@@ -130,8 +130,8 @@ fn shows_until_when_a_route_is_muted() {
     assert_eq!(muted, Some((vec![name], Some(at(65 * 60)))));
 }
 
-/// A fallback whose Alertmanager never responds.
-fn fallback(definition: PlanDefinition) -> Sim {
+/// A backup whose Alertmanager never responds.
+fn backup(definition: PlanDefinition) -> Sim {
     let options = Options {
         fallback_after: Some(secs(120)),
         fallback_name: Some("eu".into()),
@@ -144,7 +144,7 @@ fn fallback(definition: PlanDefinition) -> Sim {
 
 #[test]
 fn a_covered_alert_is_forwarded_and_not_pending() {
-    let mut sim = fallback(plan(vec![root(&["group"])]));
+    let mut sim = backup(plan(vec![root(&["group"])]));
     sim.fire(&[("name", "a")]);
     assert_eq!(notify_statuses(&sim, "a"), [NotifyStatus::Forwarded]);
     sim.advance(secs(200));
@@ -209,7 +209,7 @@ fn local_inhibit_rules_mute_nothing_while_alertmanagers_notify() {
         ..InhibitRuleDefinition::default()
     };
     let mut sim =
-        fallback(PlanDefinition { inhibit_rules: vec![rule], ..plan(vec![root(&["group"])]) });
+        backup(PlanDefinition { inhibit_rules: vec![rule], ..plan(vec![root(&["group"])]) });
     sim.engine.set_report_level(ReportLevel::Changes);
     sim.fire(&[("name", "source")]);
     sim.fire(&[("name", "target")]);

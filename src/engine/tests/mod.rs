@@ -1,11 +1,11 @@
 //! Tests of the engine in virtual time.
 
+mod backup;
 mod confirm;
 mod dispatcher;
 mod escalation;
 mod events;
 mod failing;
-mod fallback;
 mod golden;
 mod hung_requests;
 mod inhibition;

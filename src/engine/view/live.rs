@@ -10,7 +10,7 @@ use super::delivery::DeliveryView;
 use super::escalation::{NextEscalation, NextEscalations};
 use super::live_alert::LiveAlert;
 use super::notify_status::{LiveGroup, LiveMember, NotifyStatus};
-use crate::engine::backup::fallback::withheld::Withheld;
+use crate::engine::backup::need::withheld::Withheld;
 use crate::engine::dispatch::firing::acknowledges;
 use crate::engine::engine::Engine;
 use crate::engine::forwarding::ledger::kept_event_state::Kept;
@@ -30,7 +30,7 @@ pub struct StatusView {
     pub alerts: Vec<LiveAlert>,
     /// The alerts that have timed out since the last sweep, so that no report covers them yet.
     pub timed_out: Vec<Arc<Alert>>,
-    /// The alerts that have timed out, and whose resolve the fallback is holding back.
+    /// The alerts that have timed out, and whose resolve the backup is holding back.
     pub held: Vec<Arc<Alert>>,
     /// The alerts that have timed out and are still retried, each with a push URL. That is empty for
     /// an entry without Alertmanagers.
@@ -132,7 +132,7 @@ impl Engine {
             let index = alertmanagers.iter().position(|url| *url == rejected.destination.url)?;
             Some(((stored.id, index), Arc::clone(&rejected.reason)))
         });
-        let fallback = self.delivery.fallback.as_ref();
+        let needs = self.delivery.needs.as_ref();
         StatusView {
             at: now,
             delivery: self.delivery.view(),
@@ -146,7 +146,7 @@ impl Engine {
             groups,
             has_outcomes: self.backup.outcomes.is_some(),
             is_idle: self.delivery.is_idle(),
-            withheld: fallback.map(|fallback| fallback.withheld.all().clone()).unwrap_or_default(),
+            withheld: needs.map(|needs| needs.withheld.all().clone()).unwrap_or_default(),
             escalations: NextEscalations::new(&self.delivery, now),
             rejections: rejections.collect(),
             alertmanagers,
@@ -218,15 +218,15 @@ impl StatusView {
     pub fn stranded(&self) -> Option<usize> {
         self.delivery
             .as_ref()
-            .filter(|delivery| delivery.plan().fallback.is_some() && !self.is_idle)?;
+            .filter(|delivery| delivery.plan().backup.is_some() && !self.is_idle)?;
         let uncovered = self.alerts.iter().filter(|it| !it.is_covered);
         Some(uncovered.filter(|it| PagesMissed::of(&it.alert.labels).is_none()).count())
     }
 
     /// A firing alert that matches `--delivery.fallback-on`.
     #[must_use]
-    pub fn fallback_trigger(&self) -> Option<&Alert> {
-        let policy = self.delivery.as_ref()?.plan().fallback.as_ref()?;
+    pub fn backup_trigger(&self) -> Option<&Alert> {
+        let policy = self.delivery.as_ref()?.plan().backup.as_ref()?;
         self.alerts.iter().map(|live| &*live.alert).find(|alert| policy.is_trigger(&alert.labels))
     }
 

@@ -20,7 +20,7 @@ pub struct LiveAlert {
     pub is_in_grace: bool,
     /// Whether this is a kept event, which no longer fires in tocsin.
     pub has_timed_out: bool,
-    /// Whether tocsin is a fallback and leaves this alert to the Alertmanagers.
+    /// Whether tocsin is a backup and leaves this alert to the Alertmanagers.
     pub is_covered: bool,
     /// `None` unless tocsin is a sidecar that confirms delivery.
     pub facts: Option<Arc<FiringFacts>>,

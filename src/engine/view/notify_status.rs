@@ -45,7 +45,7 @@ pub struct LiveMember {
     notified: IntegrationSet,
     /// The integrations for which no page is due.
     delivered: IntegrationSet,
-    /// Whether an acknowledgement keeps the fallback from paging.
+    /// Whether an acknowledgement keeps the backup from paging.
     is_held_back: bool,
 }
 
@@ -128,9 +128,9 @@ impl LocalDelivery {
             .map(|(member, _)| member)
             .peekable();
         let is_quiet = repeating.peek().is_none();
-        let reminders = self.fallback.as_ref().map(|fallback| {
+        let reminders = self.needs.as_ref().map(|needs| {
             repeating
-                .filter_map(|member| fallback.reminder_at(member.id, group.options.group_interval))
+                .filter_map(|member| needs.reminder_at(member.id, group.options.group_interval))
                 .collect()
         });
 
@@ -140,7 +140,7 @@ impl LocalDelivery {
                 id: member.id,
                 notified: member.told(),
                 delivered: member.paged(firing, is_idle(member.id)),
-                is_held_back: self.fallback.is_some()
+                is_held_back: self.needs.is_some()
                     && group.kind().is_routed()
                     && !member.is_known()
                     && firing.is_acknowledged(member.id, &self.silences, now),

@@ -24,9 +24,9 @@ pub(crate) struct CurrentState {
     pub(crate) starts_at: Timestamp,
     /// What mutes the alert for all receivers.
     pub(crate) mute: Option<Mute>,
-    /// True if tocsin is a fallback and leaves the alert to the Alertmanagers.
+    /// True if tocsin is a backup and leaves the alert to the Alertmanagers.
     pub(crate) is_covered: bool,
-    /// Why the fallback leaves it alone although no Alertmanager covers it.
+    /// Why the backup leaves it alone although no Alertmanager covers it.
     pub(crate) withheld: Option<Withheld>,
     pub(crate) acknowledgement: Option<Arc<Silence>>,
     /// For a muted group, only the integrations that were notified before.

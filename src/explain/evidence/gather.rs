@@ -71,7 +71,7 @@ pub(crate) fn gather(
     let silences = sources.live.delivery.iter().flat_map(|view| view.silences().iter());
     let period = (evidence.began, evidence.ended().unwrap_or(evidence.at));
     near_misses::add(&mut evidence.near_misses, silences.map(|(one, _)| one), &labels, period);
-    evidence.fallback_trigger = fallback_trigger(sources, &evidence)?;
+    evidence.backup_trigger = backup_trigger(sources, &evidence)?;
     evidence.alertmanagers.inhibitors = past_inhibitors(sources, &evidence)?;
     if evidence.facts.is_none() {
         evidence.facts = older_facts(sources, &evidence)?;
@@ -131,13 +131,12 @@ fn narrow(
 }
 
 /// Returns the name of the `--delivery.fallback-on` alert that strands this one, or made it page.
-fn fallback_trigger(
+fn backup_trigger(
     sources: &Sources,
     evidence: &AlertEvidence,
 ) -> Result<Option<String>, HistoryError> {
     let name = |name: &str| truncate_for_display(name).into_owned();
-    if let Some(trigger) = evidence.is_stranded().then(|| sources.live.fallback_trigger()).flatten()
-    {
+    if let Some(trigger) = evidence.is_stranded().then(|| sources.live.backup_trigger()).flatten() {
         return Ok(Some(name(trigger.name())));
     }
     let mut decisions = evidence.past.decisions.iter();
@@ -146,7 +145,7 @@ fn fallback_trigger(
         return Ok(None);
     };
     let firing = read(sources, |history| history.firing_at(&Matchers::default(), forced.at))?;
-    let trigger = firing.iter().find(|labels| plan.is_fallback_trigger(labels));
+    let trigger = firing.iter().find(|labels| plan.is_backup_trigger(labels));
     Ok(trigger.and_then(|labels| labels.get("alertname")).map(name))
 }
 
@@ -246,7 +245,7 @@ fn of_alert(
         disagreement: (live.disagreements.iter())
             .rfind(|found| question.at.is_none() && found.labels == *labels)
             .cloned(),
-        fallback_trigger: None,
+        backup_trigger: None,
         near_misses: Vec::new(),
         other_evidence: Vec::new(),
         content,

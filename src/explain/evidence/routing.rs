@@ -16,7 +16,7 @@ pub(crate) enum Mode {
     /// There is no `alertmanager.yml`.
     Never,
     Always,
-    Fallback,
+    Backup,
     Shadow,
 }
 
@@ -97,7 +97,7 @@ impl Routing {
 
         let mode = match plan.options() {
             options if options.shadow => Mode::Shadow,
-            options if options.is_fallback() => Mode::Fallback,
+            options if options.is_backup() => Mode::Backup,
             _ => Mode::Always,
         };
         Self { rules: rules.clone(), mode, routes: routes.collect() }

@@ -45,12 +45,12 @@ pub(crate) struct AlertEvidence {
     pub(crate) following: Following,
     /// `None` unless tocsin is a sidecar that confirms delivery.
     pub(crate) facts: Option<Arc<FiringFacts>>,
-    /// True if the alert has timed out, and the fallback is holding back its resolve.
+    /// True if the alert has timed out, and the backup is holding back its resolve.
     pub(crate) is_resolve_held: bool,
     /// Set if rule engines have recently disagreed on whether the alert fires.
     pub(crate) disagreement: Option<Disagreement>,
     /// The name of an alert that matched `--delivery.fallback-on` when it mattered for this one.
-    pub(crate) fallback_trigger: Option<String>,
+    pub(crate) backup_trigger: Option<String>,
     pub(crate) near_misses: Vec<NearMiss>,
     /// The receiver in the question.
     pub(crate) receiver: Option<String>,
@@ -156,15 +156,15 @@ impl AlertEvidence {
         self.firing()?.resolved_at.filter(|_| self.current.is_none())
     }
 
-    /// Returns true if the alert is firing and no Alertmanager covers it, so the fallback applies.
+    /// Returns true if the alert is firing and no Alertmanager covers it, so the backup applies.
     pub(crate) fn is_stranded(&self) -> bool {
-        self.config.routing.mode == Mode::Fallback
+        self.config.routing.mode == Mode::Backup
             && self.current.as_ref().is_some_and(|current| !current.is_covered)
     }
 
-    /// Returns the acknowledgement that keeps the fallback from paging, or did so until the alert ended.
+    /// Returns the acknowledgement that keeps the backup from paging, or did so until the alert ended.
     pub(crate) fn held_back_by(&self) -> Option<&Silence> {
-        if self.config.routing.mode != Mode::Fallback || self.while_firing().next().is_some() {
+        if self.config.routing.mode != Mode::Backup || self.while_firing().next().is_some() {
             return None;
         }
         if let Some(current) = &self.current {
@@ -243,7 +243,7 @@ impl AlertEvidence {
     }
 
     /// Returns true if every Alertmanager that gets the alert has silenced it since it started, by
-    /// the fallback's copy of their silences.
+    /// the backup's copy of their silences.
     pub(crate) fn is_silenced_everywhere(&self) -> bool {
         let since = self.current.as_ref().and_then(|current| current.silenced_upstream_since);
         // Without a history, the arrival of an alert with a future `startsAt` is unknown.

@@ -284,7 +284,7 @@ fn a_stranded_alert_names_the_failing_alertmanager() {
     tocsin.forwarding_errors.insert(destination("am").url.to_string(), "connection refused".into());
     tocsin.fire("Disk");
     let mut evidence = tocsin.evidence("Disk");
-    evidence.config.routing.mode = Mode::Fallback;
+    evidence.config.routing.mode = Mode::Backup;
     evidence.current.as_mut().unwrap().is_covered = false;
     let text = "Forwarding to am fails: connection refused.";
     assert_verdict(&rendered(&evidence), "unknown", 3, text);
@@ -326,14 +326,14 @@ fn a_silence_upstream_after_the_arrival_is_late_even_if_the_start_is_later() {
 }
 
 #[test]
-fn a_failure_of_the_fallback_stays_in_the_verdict_after_an_alertmanager_accepts() {
+fn a_failure_of_the_backup_stays_in_the_verdict_after_an_alertmanager_accepts() {
     let mut tocsin = Instance::with(Some("route: {receiver: pager}"), Some(&["am"]));
     tocsin.replies.insert(("pager", 0), Reply::BadRequest);
     let state = tocsin.fire("Disk");
     tocsin.run_until(at(40));
     report(&mut tocsin, "am", &state, ChangeOutcome::Delivered);
     let mut evidence = tocsin.evidence("Disk");
-    evidence.config.routing.mode = Mode::Fallback;
+    evidence.config.routing.mode = Mode::Backup;
     evidence.current.as_mut().unwrap().is_covered = true;
     let response = rendered(&evidence);
     assert_verdict(
@@ -383,7 +383,7 @@ fn the_fallback_names_its_timer_and_its_trigger() {
     assert!(events.contains("as the backup; Broken matched --delivery.fallback-on"), "{events}");
 }
 
-fn fallback(hosts: &[&str], entries: Vec<EntryDefinition>) -> Instance {
+fn backup(hosts: &[&str], entries: Vec<EntryDefinition>) -> Instance {
     let mut tocsin = sidecar(hosts);
     tocsin.entries = entries;
     let options = Options {
@@ -418,7 +418,7 @@ fn copy_silence(tocsin: &mut Instance, id: &str, matchers: &[(&str, MatchType, &
 
 #[test]
 fn an_alertmanager_whose_entry_drops_the_alert_is_not_blamed() {
-    let mut tocsin = fallback(&["prod", "staging"], Vec::new());
+    let mut tocsin = backup(&["prod", "staging"], Vec::new());
     for (host, error) in [("prod", "refused"), ("staging", "is it a login?")] {
         tocsin.forwarding_errors.insert(destination(host).url.to_string(), error.into());
     }
@@ -442,7 +442,7 @@ fn an_alertmanager_whose_entry_drops_the_alert_is_not_blamed() {
 #[test]
 fn a_copied_silence_decides_while_its_alertmanager_is_down() {
     let entry = EntryDefinition::new(destination("am").set, &[], NameValidation::Utf8);
-    let mut tocsin = fallback(&["am"], vec![entry.clone()]);
+    let mut tocsin = backup(&["am"], vec![entry.clone()]);
     let owners = ["Early", "Late"].map(|id| (SmolStr::new(id), BTreeSet::from([entry.key()])));
     tocsin.handle(Event::Delivery(DeliveryEvent::SilenceOwners(Vec::from(owners))));
     copy_silence(&mut tocsin, "Early", &[("alertname", MatchType::Equal, "Early")]);
@@ -460,8 +460,8 @@ fn a_copied_silence_decides_while_its_alertmanager_is_down() {
 }
 
 #[test]
-fn the_fallback_records_a_mute_only_for_an_alert_that_it_would_page_for() {
-    let mut tocsin = fallback(&["am"], Vec::new());
+fn the_backup_records_a_mute_only_for_an_alert_that_it_would_page_for() {
+    let mut tocsin = backup(&["am"], Vec::new());
     let mutes = |tocsin: &Instance| {
         let found = tocsin.sources().history.unwrap().search(&Search::default()).unwrap();
         found.counts.get("silenced").copied()
@@ -476,7 +476,7 @@ fn the_fallback_records_a_mute_only_for_an_alert_that_it_would_page_for() {
 
 #[test]
 fn a_held_resolve_is_named() {
-    let mut tocsin = fallback(&["am"], Vec::new());
+    let mut tocsin = backup(&["am"], Vec::new());
     let alert = Alert {
         labels: labels("Disk"),
         annotations: labels("summary=full"),
@@ -591,7 +591,7 @@ fn an_outage_stays_in_the_explanation_after_it_has_ended() {
 
 #[test]
 fn an_acknowledgement_does_not_claim_to_stop_an_alertmanagers_repeats() {
-    let mut tocsin = fallback(&["am"], Vec::new());
+    let mut tocsin = backup(&["am"], Vec::new());
     let state = tocsin.fire("Disk");
     tocsin.run_until(at(200));
     tocsin.acknowledge("Disk", Duration::from_hours(1));

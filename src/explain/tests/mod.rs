@@ -1,10 +1,10 @@
 //! Tests `explain` against a real engine and a real history, on a virtual clock.
 
+mod backup;
 mod confirmation;
 mod counters;
 mod course;
 mod escalations;
-mod fallback;
 mod forwarding;
 mod instance;
 mod missing_evidence;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::fallback::fallback;
+use super::backup::backup;
 use super::instance::{Instance, at};
 use super::report::report_with;
 use super::timeline::record_at_failing_pager;
@@ -16,7 +16,7 @@ fn push(tocsin: &mut Instance, second: u64, end: u64) {
 
 #[test]
 fn the_page_and_the_views_count_it_from_its_first_push() {
-    let (mut tocsin, _) = fallback();
+    let (mut tocsin, _) = backup();
     for second in [10, 70, 130, 190] {
         push(&mut tocsin, second, second + 7200);
     }

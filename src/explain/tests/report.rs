@@ -368,7 +368,7 @@ fn a_page_that_alertmanager_missed_names_who_was_paged_instead() {
     assert_eq!(report["problems"][0]["pagedInstead"], json!(["pager", "quiet"]), "{report:#}");
 }
 
-/// A fallback whose Alertmanager accepts nothing, so that it pages for `Disk` after 2m.
+/// A backup whose Alertmanager accepts nothing, so that it pages for `Disk` after 2m.
 fn stranded() -> (Instance, Arc<Alert>) {
     let mut tocsin = Instance::with(None, Some(&["am"]));
     let (after, name) = (Some(Duration::from_mins(2)), Some("a".into()));
@@ -379,7 +379,7 @@ fn stranded() -> (Instance, Arc<Alert>) {
 }
 
 #[test]
-fn the_fallbacks_first_page_is_listed_and_its_repeats_are_not() {
+fn the_backups_first_page_is_listed_and_its_repeats_are_not() {
     let (mut tocsin, _) = stranded();
     tocsin.run_until(at(5 * HOUR));
     let report = report(&tocsin, 0);
@@ -394,7 +394,7 @@ fn the_fallbacks_first_page_is_listed_and_its_repeats_are_not() {
 }
 
 #[test]
-fn only_named_pagers_and_the_fallback_count_as_paging() {
+fn only_named_pagers_and_the_backup_count_as_paging() {
     let (mut tocsin, alert) = stranded();
     log(&mut tocsin, 300, &[&alert], &[]);
     let of = |pagers| report_with(&tocsin, 0, |request| request.pagers = named_pagers(pagers));
@@ -409,7 +409,7 @@ fn only_named_pagers_and_the_fallback_count_as_paging() {
 }
 
 #[test]
-fn a_firing_that_the_fallback_paged_for_is_not_unnotified() {
+fn a_firing_that_the_backup_paged_for_is_not_unnotified() {
     let (mut tocsin, alert) = stranded();
     let state = ConfirmationState::Muted(UpstreamMute::Silence("id".into()));
     let subject = ConfirmationSubject::Integration(pagerduty(0));

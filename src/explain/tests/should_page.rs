@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
+use super::backup::backup;
 use super::confirmation::{forward, notify, overdue, set, waiting};
-use super::fallback::fallback;
 use super::instance::{Instance, Reply, at};
 use super::report::{log, matchers, report_with};
 use super::timeline::end_at_failing_pager;
@@ -38,7 +38,7 @@ pub(super) fn write_as_0_6_0(tocsin: &Instance, name: &str, cause: &str, rule: &
 
 #[test]
 fn a_short_firing_in_an_outage_reached_no_one_and_a_long_one_the_backup() {
-    let (mut tocsin, _) = fallback();
+    let (mut tocsin, _) = backup();
     tocsin.fire("SiteDown site=eu");
     tocsin.run_until(at(75));
     tocsin.resolve("SiteDown site=eu", 0);
@@ -51,7 +51,7 @@ fn a_short_firing_in_an_outage_reached_no_one_and_a_long_one_the_backup() {
 
 #[test]
 fn a_firing_under_the_backups_open_incident_was_not_missed() {
-    let (mut tocsin, _) = fallback();
+    let (mut tocsin, _) = backup();
     tocsin.run_until(at(160));
     tocsin.resolve("Disk", 0);
     tocsin.run_until(at(161));
@@ -67,7 +67,7 @@ fn a_firing_under_the_backups_open_incident_was_not_missed() {
 
 #[test]
 fn a_failed_backup_reached_no_one() {
-    let (mut tocsin, _) = fallback();
+    let (mut tocsin, _) = backup();
     tocsin.replies.insert(("pager", 0), Reply::BadRequest);
     tocsin.run_until(at(600));
     let why = "Alertmanager is down or unreachable. The backup's page failed too.";
@@ -76,7 +76,7 @@ fn a_failed_backup_reached_no_one() {
 
 #[test]
 fn a_backup_page_has_its_own_reason_and_the_time_of_its_delivery() {
-    let (mut tocsin, alert) = fallback();
+    let (mut tocsin, alert) = backup();
     set(&mut tocsin, &alert, "oncall", waiting());
     write_as_0_6_0(&tocsin, "Disk", "all requests succeeded", "failure counters");
     tocsin.replies.insert(("pager", 0), Reply::Unavailable);
@@ -141,7 +141,7 @@ fn the_states_at_the_pager_decide() {
 
 #[test]
 fn a_firing_that_a_copied_rule_muted_was_not_due() {
-    let (mut tocsin, alert) = fallback();
+    let (mut tocsin, alert) = backup();
     tocsin.run_until(at(90));
     assert_eq!(rows(&tocsin), ["no_one Disk 1"]);
     tocsin.note(Report::Decided(vec![FiringDecision {

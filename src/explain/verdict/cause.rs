@@ -19,7 +19,7 @@ use crate::model::{ChangeOutcome, Suppression, Timestamp, UpstreamMute};
 /// 3. tocsin's copy of a silence mutes it, and no Alertmanager responds.
 /// 4. An Alertmanager accepted it.
 /// 5. tocsin attempted or decided something, or no Alertmanager accepted it. The latter comes first
-///    while the fallback leaves the alert to them.
+///    while the backup leaves the alert to them.
 /// 6. Nothing was attempted.
 pub(super) fn causes<'a>(
     evidence: &'a AlertEvidence,
@@ -63,7 +63,7 @@ fn speaks_for_alertmanagers(
 ) -> bool {
     match local {
         Cause::NotRouted(_) => evidence.is_routed_elsewhere(),
-        // The fallback's copy of a silence stands in for Alertmanagers that do not respond.
+        // The backup's copy of a silence stands in for Alertmanagers that do not respond.
         Cause::Muted(_) => {
             matches!(logged, None | Some(Kind::Unknown))
                 && evidence.alertmanagers.statuses.is_empty()
@@ -283,13 +283,13 @@ fn not_accepted<'a>(
     }
 
     let error = urls.iter().find_map(|url| alertmanagers.errors.get(*url));
-    let fallback = match current {
+    let backup = match current {
         Some(current) if current.withheld.is_none() && evidence.held_back_by().is_none() => {
             current.receivers(|status| *status == NotifyStatus::Forwarded)
         }
         _ => Vec::new(),
     };
-    Some(Cause::NotAccepted { urls, error: error.map(String::as_str), fallback })
+    Some(Cause::NotAccepted { urls, error: error.map(String::as_str), backup })
 }
 
 fn rejected(evidence: &AlertEvidence) -> Option<Cause<'_>> {
@@ -400,9 +400,9 @@ pub(super) fn deciding_rule(
         Cause::Waiting { receivers, .. } => {
             (RuleKind::Route, route_to(receivers.first().copied())?)
         }
-        // The fallback waits for its own timer, which no route sets.
+        // The backup waits for its own timer, which no route sets.
         Cause::ResolvedFirst { .. } | Cause::NotYet
-            if evidence.config.routing.mode == Mode::Fallback =>
+            if evidence.config.routing.mode == Mode::Backup =>
         {
             return None;
         }

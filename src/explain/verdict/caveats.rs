@@ -190,9 +190,9 @@ fn is_named_upstream(evidence: &AlertEvidence, mute: &Mute) -> bool {
     evidence.confirmations.states.iter().any(|one| one.state == silenced)
 }
 
-/// Finds an Alertmanager that may have notified besides the fallback, which sent `first`.
+/// Finds an Alertmanager that may have notified besides the backup, which sent `first`.
 fn also_forwarded<'a>(evidence: &AlertEvidence, first: &NotificationRecord) -> Option<Caveat<'a>> {
-    if !first.fallback || !evidence.confirmations.is_empty() {
+    if !first.backup || !evidence.confirmations.is_empty() {
         return None;
     }
     let at = evidence.forwarded(ChangeOutcome::Delivered).map(|sent| sent.at).min()?;
@@ -214,7 +214,7 @@ fn delay<'a>(evidence: &'a AlertEvidence, first: &'a NotificationRecord) -> Opti
     let acknowledgement = evidence.silences.iter().find(|it| {
         it.is_acknowledgement() && evidence.began <= it.starts_at && it.ends_at <= first.at
     });
-    if let Some(acknowledgement) = acknowledgement.filter(|_| first.fallback) {
+    if let Some(acknowledgement) = acknowledgement.filter(|_| first.backup) {
         return Some(Caveat::HeldBackBy(&acknowledgement.created_by));
     }
     let held = evidence.held().find(|held| {
@@ -325,7 +325,7 @@ fn delays(evidence: &AlertEvidence) -> impl Iterator<Item = Caveat<'_>> {
 fn outages<'a>(evidence: &'a AlertEvidence, cause: &Cause<'_>) -> Vec<Caveat<'a>> {
     let mut past = Vec::from_iter(&evidence.alertmanagers.outages);
     past.retain(|outage| !evidence.alertmanagers.errors.contains_key(&outage.url));
-    let main = match evidence.while_firing().rfind(|record| record.fallback) {
+    let main = match evidence.while_firing().rfind(|record| record.backup) {
         Some(page) => past.iter().rfind(|outage| outage.since <= page.at),
         None if matches!(cause, Cause::Delivered(_)) => None,
         None => past.iter().find(|outage| {

@@ -17,7 +17,7 @@ pub(super) fn doubt<'a>(evidence: &'a AlertEvidence, cause: &Cause<'_>) -> Optio
     }
 
     let forwards = evidence.config.routing.rules.forwards();
-    let notifies = matches!(evidence.config.routing.mode, Mode::Always | Mode::Fallback);
+    let notifies = matches!(evidence.config.routing.mode, Mode::Always | Mode::Backup);
     match cause {
         Cause::Delivered(_)
         | Cause::DeliveredBeforeHistory(_)

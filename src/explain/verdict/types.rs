@@ -97,7 +97,7 @@ pub(crate) enum Cause<'a> {
     NotAccepted {
         urls: Vec<&'a str>,
         error: Option<&'a str>,
-        fallback: Vec<&'a str>,
+        backup: Vec<&'a str>,
     },
     RejectedUpstream {
         url: &'a str,
@@ -147,7 +147,7 @@ pub(crate) enum Hold<'a> {
     Truncated,
     /// The source receiver has no integrations, so nothing can be undelivered.
     NothingToDeliver,
-    /// The Alertmanagers have the alert, so the fallback does not apply.
+    /// The Alertmanagers have the alert, so the backup does not apply.
     Covered,
     Resolved,
 }
@@ -295,11 +295,11 @@ pub(crate) enum Caveat<'a> {
     Retried(&'a str),
     /// What the first notification waited for, beyond `group_wait`.
     Waited(Held<'a>),
-    /// The author of an acknowledgement that held back the fallback's first page.
+    /// The author of an acknowledgement that held back the backup's first page.
     HeldBackBy(&'a str),
-    /// An Alertmanager had accepted the alert before the fallback notified.
+    /// An Alertmanager had accepted the alert before the backup notified.
     ForwardedFirst,
-    /// An Alertmanager accepted the alert at this time, after the fallback had notified.
+    /// An Alertmanager accepted the alert at this time, after the backup had notified.
     ForwardedLater(Timestamp),
     /// This silence may be meant for the alert, but cannot be applied for the given reason.
     UnusableSilence(&'a Silence, &'a str),
@@ -315,7 +315,7 @@ pub(crate) enum Caveat<'a> {
 #[derive(Debug)]
 pub(crate) enum UnsentResolve {
     Muted(Mute),
-    /// The alert has only timed out, and the fallback waits for its rule engine.
+    /// The alert has only timed out, and the backup waits for its rule engine.
     Held,
     /// `send_resolved: false`
     Disabled,
@@ -401,10 +401,10 @@ impl Verdict<'_> {
         self.is_notified() && (has_failed || self.is_overdue_upstream())
     }
 
-    /// Returns true if the fallback sent tocsin's first notification.
-    pub(crate) fn is_by_fallback(&self) -> bool {
+    /// Returns true if the backup sent tocsin's first notification.
+    pub(crate) fn is_by_backup(&self) -> bool {
         let Cause::Delivered(delivery) = &self.cause else { return false };
-        delivery.first.is_some_and(|first| first.fallback)
+        delivery.first.is_some_and(|first| first.backup)
     }
 
     /// Returns true if the Alertmanagers decide, and have muted the alert for an integration or

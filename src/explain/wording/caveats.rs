@@ -50,7 +50,7 @@ impl Sentences<'_> {
             Caveat::Muted(effect, mute) => self.muted(effect, mute),
             Caveat::Acknowledged { by, until, stops_repeats } => {
                 let effect = match self.evidence.config.routing.mode {
-                    Mode::Fallback => ". The Alertmanagers ignore that, and need a silence",
+                    Mode::Backup => ". The Alertmanagers ignore that, and need a silence",
                     _ if *stops_repeats => ", so it is not repeated",
                     _ => "",
                 };
@@ -95,7 +95,7 @@ impl Sentences<'_> {
             Caveat::Retried(error) => sentence(&format!("The earlier attempts failed: {error}")),
             Caveat::Waited(held) => sentence(&format!(
                 "The {} waited for {}",
-                if self.verdict.is_by_fallback() { "backup's page" } else { "notification" },
+                if self.verdict.is_by_backup() { "backup's page" } else { "notification" },
                 phrase(self.evidence, held.reason, Some(held.options))
             )),
             Caveat::HeldBackBy(by) => format!("Before that, {by} had acknowledged the alert."),
@@ -170,7 +170,7 @@ impl Sentences<'_> {
     /// Names what the verdict's first sentence may have left out.
     fn stranded(&self) -> String {
         let is_delivered = matches!(self.verdict.cause, Cause::Delivered(_));
-        if !is_delivered && let Some(name) = &self.evidence.fallback_trigger {
+        if !is_delivered && let Some(name) = &self.evidence.backup_trigger {
             return format!("{name} is firing and matches --delivery.fallback-on.");
         }
         let errors = &self.evidence.alertmanagers.errors;

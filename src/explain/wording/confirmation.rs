@@ -226,8 +226,8 @@ impl Sentences<'_> {
         };
 
         let was_overdue = self.evidence.confirmations.overdue_at.is_some();
-        if was_overdue || self.verdict.is_by_fallback() {
-            // Its end is not what kept the fallback from paging.
+        if was_overdue || self.verdict.is_by_backup() {
+            // Its end is not what kept the backup from paging.
             return state;
         }
         format!("The alert ended after {}, before {before}. {state}", seconds(lasted))

@@ -142,7 +142,7 @@ fn whole_verdict(
         let mut rules = Vec::from_iter(delivery.firsts.iter().filter_map(|first| rule_of(first)));
         rules.dedup();
         whole.rules = Some(rules);
-        whole.fallback = Some(delivery.first.is_some_and(|first| first.fallback));
+        whole.backup = Some(delivery.first.is_some_and(|first| first.backup));
     }
     if let Cause::Muted(mute) = &verdict.cause {
         whole.until = Some(mute.until.map(Timestamp::to_rfc3339_millis));
@@ -196,7 +196,7 @@ fn route(evidence: &AlertEvidence, route: &MatchedRoute) -> Route {
     Route {
         path: step_names(&route.path),
         receiver: route.options.receiver.to_string(),
-        fallback: evidence.config.routing.mode == Mode::Fallback,
+        backup: evidence.config.routing.mode == Mode::Backup,
         group_wait: format_duration(route.options.group_wait),
         group_interval: format_duration(route.options.group_interval),
         repeat_interval: format_duration(route.options.repeat_interval),

@@ -116,7 +116,7 @@ fn headline(
         }
         NotificationOutcome::Failed => ("failed", format!("Could not notify {to}{of_resolve}")),
         NotificationOutcome::Pending => ("pending", format!("Notifying {to}")),
-        muted if evidence.config.routing.mode == Mode::Fallback => {
+        muted if evidence.config.routing.mode == Mode::Backup => {
             (muted.as_str(), format!("tocsin found it {}", record.reason))
         }
         muted => (muted.as_str(), capitalize(&record.reason)),
@@ -144,7 +144,7 @@ fn detail(
     if repeats > 0 {
         parts.push(format!("identical failures not shown: {repeats}"));
     }
-    if record.fallback {
+    if record.backup {
         parts.push("as the backup".to_owned());
     }
     parts.extend(record.escalation.iter().map(ToString::to_string));

@@ -13,7 +13,7 @@ const PAGED_AGAIN: &str =
 /// Where tocsin's own side is read, if the verdict's cause lies elsewhere.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum LocalPlace {
-    /// No Alertmanager covers a stranded alert, so the fallback's decision comes first.
+    /// No Alertmanager covers a stranded alert, so the backup's decision comes first.
     First,
     /// That both pagers are broken matters more than who else was notified.
     AfterMissedPages,
@@ -159,15 +159,15 @@ impl Sentences<'_> {
         let local = self.verdict.local.as_ref()?;
         let what = match (self.evidence.config.routing.mode, place) {
             (Mode::Shadow, _) => return Some(self.shadow(local)),
-            (Mode::Fallback, LocalPlace::AfterMissedPages) => "The backup's page failed too",
-            (Mode::Fallback, _) => "The backup has not been paged",
+            (Mode::Backup, LocalPlace::AfterMissedPages) => "The backup's page failed too",
+            (Mode::Backup, _) => "The backup has not been paged",
             (_, LocalPlace::AfterMissedPages) => "tocsin itself failed too",
             _ => "tocsin itself has not notified",
         };
         Some(format!("{what}. {}", self.cause(local)))
     }
 
-    /// Why the fallback paged comes first, then who was notified, and then the present state.
+    /// Why the backup paged comes first, then who was notified, and then the present state.
     fn delivered(&self, delivery: &Delivery<'_>, upstream: Upstream) -> Vec<String> {
         let notified = self.delivery(delivery, ["was", "were"]);
         let own = if self.verdict.is_partial() {
@@ -182,7 +182,7 @@ impl Sentences<'_> {
         if !missed.is_empty() && !is_carried_over && self.was_overdue_at(first) {
             return [missed, own, others].concat();
         }
-        let mut parts = [Vec::from_iter(self.fallback_cause(first)), own, missed, others].concat();
+        let mut parts = [Vec::from_iter(self.backup_cause(first)), own, missed, others].concat();
         if self.is_second_page(first) {
             parts.push(PAGED_AGAIN.to_owned());
         }

@@ -40,7 +40,7 @@ pub(super) fn phrase(
         Reason::LogExpired => "the notification log's entry expired (--data.retention)".into(),
         Reason::Reminder => "a reminder that the alert still fires during the outage".into(),
         Reason::FallbackOn => {
-            let trigger = evidence.fallback_trigger.as_deref().unwrap_or("an alert");
+            let trigger = evidence.backup_trigger.as_deref().unwrap_or("an alert");
             format!("{trigger} matched --delivery.fallback-on")
         }
     }

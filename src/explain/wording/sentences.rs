@@ -15,7 +15,7 @@ use crate::model::{Escalation, Timestamp, UpstreamMute, quote, truncate_for_disp
 const MAX_FAILURES: usize = 3;
 /// Receivers with further delays are only counted.
 const MAX_DELAYS: usize = 4;
-/// The fallback may notify of an overdue alert before the history receives that state.
+/// The backup may notify of an overdue alert before the history receives that state.
 const OVERDUE_TOLERANCE: Duration = Duration::from_secs(10);
 
 pub(super) struct Sentences<'a> {
@@ -29,22 +29,22 @@ impl Sentences<'_> {
         self.evidence.confirmations.overdue_at.is_some_and(|at| at <= page.at + OVERDUE_TOLERANCE)
     }
 
-    /// Returns true if the fallback sent `page` in an outage, after Alertmanager had paged.
+    /// Returns true if the backup sent `page` in an outage, after Alertmanager had paged.
     pub(super) fn is_second_page(&self, page: &NotificationRecord) -> bool {
-        let AlertEvidence { confirmations, following, fallback_trigger, .. } = self.evidence;
+        let AlertEvidence { confirmations, following, backup_trigger, .. } = self.evidence;
         let mut earlier = confirmations.notified.iter().filter(|(_, at)| *at < page.at);
         let was_paged = earlier.any(|(id, _)| following.pagers.contains(&id.receiver, &id.kind));
-        let is_outage = confirmations.overdue_at.is_none() && fallback_trigger.is_none();
-        page.fallback && was_paged && is_outage
+        let is_outage = confirmations.overdue_at.is_none() && backup_trigger.is_none();
+        page.backup && was_paged && is_outage
     }
 
-    /// Says why the fallback sent `page`, if it did. Older releases did not record the reason.
-    pub(super) fn fallback_cause(&self, page: &NotificationRecord) -> Option<String> {
-        let AlertEvidence { alertmanagers, fallback_trigger, .. } = self.evidence;
+    /// Says why the backup sent `page`, if it did. Older releases did not record the reason.
+    pub(super) fn backup_cause(&self, page: &NotificationRecord) -> Option<String> {
+        let AlertEvidence { alertmanagers, backup_trigger, .. } = self.evidence;
         let has_failed = !alertmanagers.outages.is_empty() || !alertmanagers.errors.is_empty();
-        if !page.fallback {
+        if !page.backup {
             None
-        } else if let Some(name) = fallback_trigger
+        } else if let Some(name) = backup_trigger
             && !self.was_overdue_at(page)
         {
             Some(format!("The alert {name} matched --delivery.fallback-on."))
@@ -131,8 +131,8 @@ impl Sentences<'_> {
                     host(url)
                 )
             }
-            Cause::NotAccepted { urls, error, fallback } => {
-                not_accepted(urls, "alert", *error) + &self.if_none_does(fallback)
+            Cause::NotAccepted { urls, error, backup } => {
+                not_accepted(urls, "alert", *error) + &self.if_none_does(backup)
             }
             Cause::RejectedUpstream { url, error } => {
                 sentence(&format!("{} rejected the alert: {error}", host(url)))
@@ -181,14 +181,14 @@ impl Sentences<'_> {
         if self.verdict.is_firing_now { "is" } else { "was" }
     }
 
-    fn if_none_does(&self, fallback: &[&str]) -> String {
-        if fallback.is_empty() {
+    fn if_none_does(&self, backup: &[&str]) -> String {
+        if backup.is_empty() {
             return String::new();
         }
         // The engine applies the copied mutes only when the alert would be stranded.
         let is_following = self.evidence.following.is_enabled;
         let unless = if is_following { ", unless Alertmanager's rules mute the alert" } else { "" };
-        format!(" If no Alertmanager does, tocsin pages {}{unless}.", list(fallback))
+        format!(" If no Alertmanager does, tocsin pages {}{unless}.", list(backup))
     }
 
     fn not_routed(&self, receiver: &str) -> String {
@@ -288,7 +288,7 @@ impl Sentences<'_> {
             _ if first.is_by_peer() => " by a cluster peer",
             Some(rule) if rule.when == "acknowledged" => " of the acknowledgement",
             Some(_) => " by escalation",
-            None if first.fallback => " as the backup",
+            None if first.backup => " as the backup",
             None => "",
         };
         // The time since the alert began is not the delay of a second page.

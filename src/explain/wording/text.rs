@@ -26,7 +26,7 @@ fn label(kind: Kind, verdict: Option<&Verdict<'_>>) -> &'static str {
 
     match kind {
         Kind::Notified if verdict.is_some_and(Verdict::is_held_upstream) => "PARTIAL",
-        Kind::Notified if verdict.is_some_and(Verdict::is_by_fallback) => "FALLBACK",
+        Kind::Notified if verdict.is_some_and(Verdict::is_by_backup) => "FALLBACK",
         Kind::Notified => "NOTIFIED",
         Kind::Partial => "PARTIAL",
         Kind::Truncated => "TRUNCATED",

@@ -160,7 +160,7 @@ fn reloads(evidence: &AlertEvidence) -> Vec<Event> {
         });
         let detail = if new == old && is_regrouped {
             format!("Still routed to {new}, but group_by moved it to another group")
-        } else if new == old && evidence.config.routing.mode == Mode::Fallback {
+        } else if new == old && evidence.config.routing.mode == Mode::Backup {
             // Finding the Alertmanagers changes the configuration too.
             return None;
         } else if new == old {

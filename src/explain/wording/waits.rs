@@ -36,7 +36,7 @@ impl Sentences<'_> {
         let not_accepted = "No Alertmanager had accepted the alert from tocsin yet";
         let what = match self.evidence.config.routing.mode {
             Mode::Never => not_accepted.to_owned(),
-            Mode::Fallback => format!("{not_accepted}, and the backup had not been paged"),
+            Mode::Backup => format!("{not_accepted}, and the backup had not been paged"),
             Mode::Always | Mode::Shadow => "tocsin had not sent a notification yet".to_owned(),
         };
         what + &self.why_withheld()
@@ -46,7 +46,7 @@ impl Sentences<'_> {
     pub(super) fn awaited(&self) -> &'static str {
         match self.evidence.config.routing.mode {
             Mode::Never => "an Alertmanager accepted it from tocsin",
-            Mode::Fallback => "an Alertmanager accepted it or the backup was paged",
+            Mode::Backup => "an Alertmanager accepted it or the backup was paged",
             Mode::Always | Mode::Shadow => "tocsin sent a notification",
         }
     }

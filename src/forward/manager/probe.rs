@@ -7,19 +7,19 @@ use super::state::{Recipient, SendResult, TaskResult};
 use crate::forward::post::PostVerdict;
 use crate::model::{Accepted, Destination};
 
-/// Without a fallback: the probe interval, and how old a target's status may be when a request is sent.
+/// Without a backup: the probe interval, and how old a target's status may be when a request is sent.
 const PROBE_INTERVAL: Duration = Duration::from_secs(30);
 const MAX_STATUS_AGE: Duration = Duration::from_mins(1);
 
 impl Manager {
-    /// Each Alertmanager that has accepted nothing for a while is sent an empty list. A fallback sets
-    /// its own `interval` for that, and `None` means that there is no fallback.
+    /// Each Alertmanager that has accepted nothing for a while is sent an empty list. A backup sets
+    /// its own `interval` for that, and `None` means that there is no backup.
     pub fn set_probe_interval(&self, interval: Option<Duration>) {
         self.0.probe_interval.send_replace(interval);
         self.set_more();
     }
 
-    pub(super) fn has_fallback(&self) -> bool {
+    pub(super) fn has_backup(&self) -> bool {
         self.0.probe_interval.borrow().is_some()
     }
 
@@ -27,7 +27,7 @@ impl Manager {
         self.0.probe_interval.borrow().unwrap_or(PROBE_INTERVAL)
     }
 
-    /// With a fallback, [`Self::note_status`] is called once a minute. This is 70s by default, so
+    /// With a backup, [`Self::note_status`] is called once a minute. This is 70s by default, so
     /// that forwarding does not repeat that request, and shrinks with `--delivery.fallback-after`.
     pub(super) fn max_status_age(&self) -> Duration {
         self.0.probe_interval.borrow().map_or(MAX_STATUS_AGE, |interval| interval * 7)

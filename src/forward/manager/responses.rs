@@ -73,7 +73,7 @@ impl Manager {
             SendResult::Outdated => return alertmanager.put_back(batch.ids, now, instant),
             SendResult::Connected => alertmanager.health.mark_healthy(now),
             SendResult::Restarted(at) => {
-                alertmanager.found_process(at, refill, self.has_fallback(), now);
+                alertmanager.found_process(at, refill, self.has_backup(), now);
                 // After a restart, the store returns the batch with the refill.
                 if !refill.is_restart() {
                     alertmanager.put_back(batch.ids, now, instant);

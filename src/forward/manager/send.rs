@@ -32,19 +32,19 @@ impl Manager {
             store.report(destination.clone(), outcomes, true).await;
         }
 
-        let (mut states, mut withheld) = self.withhold(&to, states).await;
-        if states.is_empty() && !withheld.is_empty() {
+        let (mut states, mut held) = self.hold_resolves(&to, states).await;
+        if states.is_empty() && !held.is_empty() {
             match self.probe_instead(&to).await {
-                Some(sent) => return to.probed(Batch::of(&withheld).ids, sent),
-                None => states = std::mem::take(&mut withheld),
+                Some(sent) => return to.probed(Batch::of(&held).ids, sent),
+                None => states = std::mem::take(&mut held),
             }
         }
 
-        let withheld = Batch::of(&withheld).ids;
-        ids.retain(|id| !withheld.contains(id));
+        let held = Batch::of(&held).ids;
+        ids.retain(|id| !held.contains(id));
         let mut result = self.send_states(to, ids, states).await;
         if let TaskResult::Posted { later, .. } = &mut result {
-            later.extend(withheld);
+            later.extend(held);
         }
         result
     }

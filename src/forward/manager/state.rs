@@ -109,14 +109,14 @@ impl Recipient {
         self.unsent(Vec::new(), sent)
     }
 
-    /// The result of an empty list that was posted in place of the `withheld` alerts.
-    pub(super) fn probed(self, withheld: Vec<AlertId>, sent: SendResult) -> TaskResult {
+    /// The result of an empty list that was posted in place of the `held` alerts.
+    pub(super) fn probed(self, held: Vec<AlertId>, sent: SendResult) -> TaskResult {
         let (batch, later) = match &sent {
             // They count as errors, as if the request had carried them.
             SendResult::Responded { verdict: PostVerdict::Failed { .. }, .. } => {
-                (Batch { ids: withheld, is_withheld: true, ..Batch::default() }, Vec::new())
+                (Batch { ids: held, is_held: true, ..Batch::default() }, Vec::new())
             }
-            _ => (Batch::default(), withheld),
+            _ => (Batch::default(), held),
         };
         TaskResult::Posted { destination: self.destination, batch, later, sent }
     }

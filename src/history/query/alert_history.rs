@@ -339,7 +339,7 @@ fn record(row: &Row<'_>, labels: &LabelSet, firing: bool) -> rusqlite::Result<No
         unconfirmed: row.get("unconfirmed")?
             || row.get::<_, Option<i64>>("unconfirmed_at")?.is_some(),
         in_flight: answered_at.is_none() && (outcome == NotificationOutcome::Pending || is_retried),
-        fallback: row.get("fallback")?,
+        backup: row.get("fallback")?,
         escalation: details::escalation(row)?,
         cause: row.get("cause")?,
         comment: row.get::<_, Option<String>>("comment")?.unwrap_or_default(),

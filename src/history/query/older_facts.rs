@@ -27,7 +27,7 @@ pub(super) struct FiringRows<'a> {
     /// The notifications by tocsin and its peers.
     pub(super) own: Vec<&'a ActivityRecord>,
     pub(super) is_forwarded: bool,
-    /// When the fallback last found it muted.
+    /// When the backup last found it muted.
     pub(super) muted_at: Option<Timestamp>,
     pub(super) is_acknowledged: bool,
     /// Whether the backup's incident from an earlier firing was still open.

@@ -29,7 +29,7 @@ const EXTRA_ROWS: usize = 5000;
 const MAX_MERGED_SPREAD_MILLIS: u64 = 2000;
 /// Groups that flush together finish in any order, so this many entries may lie between two parts.
 const MAX_MERGE_DISTANCE: usize = 100;
-/// The [`SearchEntry::why`] of the fallback's reminder.
+/// The [`SearchEntry::why`] of the backup's reminder.
 const REMINDER: &str = "reminder during an outage";
 
 /// The filters of a search.
@@ -123,7 +123,7 @@ pub struct SearchEntry {
     pub why: String,
     /// The service's response, or what muted the notification.
     pub reason: String,
-    /// The ID of the silence, the fingerprint of the inhibiting alert, or a fallback page's reason.
+    /// The ID of the silence, the fingerprint of the inhibiting alert, or a backup page's reason.
     pub cause: String,
     pub attempts: u32,
     /// How long the last attempt took.
@@ -136,8 +136,8 @@ pub struct SearchEntry {
     pub unconfirmed: bool,
     pub warnings: Vec<String>,
     pub escalation: Option<Escalation>,
-    /// True if tocsin notified as the fallback for the Alertmanagers.
-    pub fallback: bool,
+    /// True if tocsin notified as the backup for the Alertmanagers.
+    pub backup: bool,
     pub rule: Rule,
     /// The push URL of the Alertmanager, if the entry describes what one did.
     pub alertmanager: Option<String>,
@@ -241,13 +241,13 @@ const fn is_routine(outcome: NotificationOutcome) -> bool {
     matches!(outcome, UpstreamWaiting | UpstreamConfirmed | UpstreamNoFailureSeen)
 }
 
-/// A row calls the fallback's reminder a repeat. Only the engine's decision tells them apart.
+/// A row calls the backup's reminder a repeat. Only the engine's decision tells them apart.
 pub(super) fn name_reminders(
     connection: &Connection,
     entries: &mut [SearchEntry],
 ) -> rusqlite::Result<()> {
     let is_repeat = |entry: &SearchEntry| {
-        entry.fallback && entry.why == NotificationReason::RepeatIntervalElapsed.as_str()
+        entry.backup && entry.why == NotificationReason::RepeatIntervalElapsed.as_str()
     };
     let repeats = entries.iter().filter(|entry| is_repeat(entry));
     let Some(since) = repeats.map(|entry| entry.at).min() else { return Ok(()) };
@@ -363,7 +363,7 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
         unconfirmed: row.get("unconfirmed")?,
         warnings: details::warnings(row)?,
         escalation: details::escalation(row)?,
-        fallback: row.get("fallback")?,
+        backup: row.get("fallback")?,
         rule: if outcome.is_upstream() { Rule::default() } else { Rule::from_row(row)? },
         alertmanager: outcome.is_upstream().then(|| row.get("file")).transpose()?,
     })

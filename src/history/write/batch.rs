@@ -23,7 +23,7 @@ impl RowWriter<'_> {
         let prefetched = events.iter().inspect(|events| prefetch_changed(events));
         for (index, event) in prefetched.flatten().enumerate() {
             // If the response is in the same batch, write the row only once, with that response.
-            // That lacks a fallback's reason.
+            // That lacks a backup's reason.
             let is_awaited = matches!(&event.report, Report::Notify { request, answer: RequestStatus::InFlight }
                 if request.fallback_reason.is_empty()
                     && last_responses.get(&request.delivery.0).is_some_and(|answer| *answer > index));

@@ -252,7 +252,7 @@ impl<'a> RowWriter<'a> {
             first.map(|alert| truncate_for_display(alert.summary())).unwrap_or_default(),
             i64::try_from(alerts.len()).unwrap_or(i64::MAX),
             row.why,
-            row.fallback,
+            row.backup,
             row.reason,
             row.unconfirmed_at.is_some() && !row.outcome.is_upstream(),
             row.retried,

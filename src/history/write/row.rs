@@ -53,8 +53,8 @@ pub(super) struct NotificationRow<'a> {
     /// The kind of the error in `reason`.
     pub(super) failure: Option<FailureReason>,
     pub(super) why: &'static str,
-    /// True if tocsin notified as the fallback for the Alertmanagers.
-    pub(super) fallback: bool,
+    /// True if tocsin notified as the backup for the Alertmanagers.
+    pub(super) backup: bool,
     /// If the notification failed but may have arrived: when this attempt started.
     pub(super) unconfirmed_at: Option<i64>,
     /// True if another attempt was scheduled.
@@ -91,7 +91,7 @@ impl<'a> NotificationRow<'a> {
             } else {
                 request.reason.as_str()
             },
-            fallback: request.fallback,
+            backup: request.backup,
             cause: request.fallback_reason.clone(),
             duration,
             attempts: request.attempts,

@@ -84,9 +84,9 @@ impl Pagerduty {
         });
         let mut links: Vec<_> = links.collect();
         if links.is_empty()
-            && let Some(templates) = build.fallback_defaults(&config.description)
+            && let Some(templates) = build.backup_defaults(&config.description)
         {
-            links = fallback_links(templates);
+            links = backup_links(templates);
         }
 
         let policy =
@@ -231,8 +231,8 @@ impl Notifier for Pagerduty {
     }
 }
 
-/// The links that go with a fallback's default description.
-fn fallback_links(templates: &TemplateSet) -> Vec<[Field; 2]> {
+/// The links that go with a backup's default description.
+fn backup_links(templates: &TemplateSet) -> Vec<[Field; 2]> {
     let link = |href, text| [href, text].map(|source| Field::text(templates, "links", source));
     vec![
         link("{{ template \"_tocsin.fallback.runbook_url\" . }}", "Runbook"),

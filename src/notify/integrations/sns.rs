@@ -62,7 +62,7 @@ impl Sns {
         let policy =
             ResponsePolicy { details: error_message, check_body, ..ResponsePolicy::default() };
         let message = build.text("message", &config.message);
-        let is_default = build.fallback_defaults(&config.message).is_some()
+        let is_default = build.backup_defaults(&config.message).is_some()
             || build.is_default(&config.message, &message);
 
         Ok(Self {

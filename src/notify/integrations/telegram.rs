@@ -42,8 +42,8 @@ pub(super) struct Telegram {
 
 impl Telegram {
     pub(super) fn new(config: &TelegramConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
-        // A fallback's default message is plain text.
-        let is_plain = build.fallback_defaults(&config.message).is_some();
+        // A backup's default message is plain text.
+        let is_plain = build.backup_defaults(&config.message).is_some();
         let parse_mode = if is_plain { "" } else { config.parse_mode.as_str() };
         let message = match parse_mode {
             "HTML" => build.html("message", &config.message),

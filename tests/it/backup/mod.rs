@@ -3,9 +3,9 @@
 mod audit;
 mod confirmation;
 mod explain_confirmation;
-mod fallback;
 mod hangs;
 mod pagers;
+mod paging;
 mod polling;
 pub(crate) mod protection;
 mod upstream;

@@ -19,7 +19,7 @@ fn alertmanager_yml(hook: &Sink) -> String {
 
 /// A tocsin that falls back after a second. Its requests to the Alertmanagers time out after
 /// `timeout`.
-fn fallback(alertmanagers: &[String], timeout: &str, hook: &Sink) -> TocsinBuilder {
+fn backup(alertmanagers: &[String], timeout: &str, hook: &Sink) -> TocsinBuilder {
     let entry = json!({ "timeout": timeout, "static_configs": [{ "targets": alertmanagers }] });
     TocsinBuilder::new(&format!("alerting:\n  alertmanagers:\n    - {entry}\n"))
         .file("alertmanager.yml", alertmanager_yml(hook))

@@ -662,9 +662,9 @@ async fn explain_includes_the_state_at_the_alertmanager() {
     }
 }
 
-/// No Alertmanager responds. The alert is pending at first, and then the fallback notifies.
+/// No Alertmanager responds. The alert is pending at first, and then the backup notifies.
 #[tokio::test]
-async fn a_fallback_is_explained_before_and_after() {
+async fn a_backup_is_explained_before_and_after() {
     let sink = Sink::start().await;
     let dead = free_port();
     for (after, kind, sentence) in [

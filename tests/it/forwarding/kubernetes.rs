@@ -283,7 +283,7 @@ fn example(file: &str) -> Vec<Value> {
     documents
 }
 
-/// Points the fallback's receiver and the heartbeat at a new sink, and removes the wait before the
+/// Points the backup's receiver and the heartbeat at a new sink, and removes the wait before the
 /// first page.
 async fn start_pager(root: &str) -> Sink {
     let pager = Sink::start().await;
@@ -308,7 +308,7 @@ async fn wait_for_notification(pager: &Sink, name: &str) {
 }
 
 /// The sink has no configuration for tocsin to read, so every alert pages in an outage.
-async fn assert_fallback_pages(tocsin: &Api, alertmanager: &Sink, pager: &Sink) {
+async fn assert_backup_pages(tocsin: &Api, alertmanager: &Sink, pager: &Sink) {
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
     alertmanager.wait_for(1).await;
     alertmanager.set_reply(Reply::Status(503));
@@ -384,7 +384,7 @@ async fn example_runs(file: &str) {
     eventually(file, || async { tocsin.get("/-/ready").await }).await;
     wait_for_active(&tocsin, &[sink.address().to_string()]).await;
     wait_for_notification(&pager, "TocsinTestNotification").await;
-    assert_fallback_pages(&tocsin, &sink, &pager).await;
+    assert_backup_pages(&tocsin, &sink, &pager).await;
     assert_probe_succeeds(container, &tocsin).await;
 }
 

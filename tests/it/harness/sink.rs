@@ -136,7 +136,7 @@ impl State {
                 (400, Vec::new(), "\"start time must be before end time\"".to_owned())
             }
             _ if is_status => ok(json!({ "uptime": self.uptime }).to_string()),
-            // In fallback mode, tocsin polls the Alertmanager's silences.
+            // With a backup, tocsin polls the Alertmanager's silences.
             _ if path.ends_with("/api/v2/silences") => ok("[]"),
             _ if path.ends_with("/slack-webhook") => ok("ok"),
             _ => ok(""),

@@ -17,7 +17,7 @@ pub(crate) const FALLBACK_AFTER: Duration = Duration::from_secs(8);
 /// With these fields of its route, the backup is paged at once.
 pub(crate) const BACKUP_TIMERS: &str = "group_wait: 0s, group_interval: 1s";
 
-/// The guide's fallback, which pages the sink's path `/fallback`. `timers` are fields of its route.
+/// The guide's backup, which pages the sink's path `/fallback`. `timers` are fields of its route.
 pub(crate) fn backup(sink: &Sink, timers: &str) -> String {
     format!(
         "route: {{receiver: backup, group_by: [alertname], {timers}}}\n\
@@ -111,9 +111,9 @@ impl Site {
     }
 
     /// Starts tocsin with the [`sidecar_flags`] for the site's Prometheus.
-    pub(crate) async fn start_sidecar(&mut self, fallback: &str, changed: &[&str]) {
+    pub(crate) async fn start_sidecar(&mut self, backup: &str, changed: &[&str]) {
         let flags = sidecar_flags(&self.prometheus.api().address(), changed);
-        self.start_tocsin(fallback, &flags).await;
+        self.start_tocsin(backup, &flags).await;
     }
 
     /// The key of an entry in Prometheus's `alertmanagers` that discovers what [`Self::list`] lists.

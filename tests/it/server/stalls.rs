@@ -59,7 +59,7 @@ enum Mode {
     Forward,
     Standalone,
     /// Its Alertmanager is down.
-    Fallback,
+    Backup,
     Shadow,
 }
 
@@ -82,7 +82,7 @@ fn builder(mode: Mode, sink: &Sink) -> TocsinBuilder {
     match mode {
         Mode::Forward => sidecar(),
         Mode::Standalone => TocsinBuilder::new(&routes),
-        Mode::Fallback => {
+        Mode::Backup => {
             sink.set_reply_at("/api/v2/alerts", Reply::Status(503));
             with_routes().flag("--delivery.fallback-after=1s")
         }
@@ -140,7 +140,7 @@ impl Deployment {
 
 /// Runs `test` concurrently in every mode, alone and as a cluster of two.
 async fn in_every_mode<F: Future<Output = ()> + Send + 'static>(test: impl Fn(Mode, usize) -> F) {
-    let modes = [Mode::Forward, Mode::Standalone, Mode::Fallback, Mode::Shadow];
+    let modes = [Mode::Forward, Mode::Standalone, Mode::Backup, Mode::Shadow];
     let tests = modes.into_iter().flat_map(|mode| [test(mode, 1), test(mode, 2)]);
     tests.collect::<JoinSet<()>>().join_all().await;
 }

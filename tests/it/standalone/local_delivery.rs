@@ -323,10 +323,10 @@ async fn with_both_kinds_of_file_an_alert_is_forwarded_and_notified() {
     tocsin.assert_balance().await;
 }
 
-/// The fallback notifies each stranded alert once, across a kill, and resolves it after the
+/// The backup notifies each stranded alert once, across a kill, and resolves it after the
 /// Alertmanager is back.
 #[tokio::test]
-async fn the_fallback_opens_and_resolves_an_incident_for_each_stranded_alert() {
+async fn the_backup_opens_and_resolves_an_incident_for_each_stranded_alert() {
     let (alertmanager, hook) = (Sink::start().await, Sink::start().await);
     let mut tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()])
         .file("alertmanager.yml", alertmanager_yml(&hook, "0s", "1s"))
@@ -345,7 +345,7 @@ async fn the_fallback_opens_and_resolves_an_incident_for_each_stranded_alert() {
     for number in 0..5 {
         tocsin.push(&firing(&format!("Ours{number}"))).await.unwrap();
     }
-    // A kill loses none of the alerts that wait for the fallback.
+    // A kill loses none of the alerts that wait for the backup.
     tocsin.kill().await;
     tocsin.start().await;
     tocsin.push(&firing("Theirs")).await.unwrap();
@@ -366,7 +366,7 @@ async fn the_fallback_opens_and_resolves_an_incident_for_each_stranded_alert() {
 
 /// An Alertmanager accepts an alert and dies during `group_wait`, before it has notified.
 #[tokio::test]
-async fn the_fallback_notifies_an_alert_that_a_dying_alertmanager_accepted() {
+async fn the_backup_notifies_an_alert_that_a_dying_alertmanager_accepted() {
     let (alertmanager, hook) = (Sink::start().await, Sink::start().await);
     let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()])
         .file("alertmanager.yml", alertmanager_yml(&hook, "1s", "1s"))
@@ -387,9 +387,9 @@ async fn the_fallback_notifies_an_alert_that_a_dying_alertmanager_accepted() {
     tocsin.assert_balance().await;
 }
 
-/// The silences of a dead Alertmanager still apply to the fallback.
+/// The silences of a dead Alertmanager still apply to the backup.
 #[tokio::test]
-async fn the_fallback_respects_the_alertmanagers_silences() {
+async fn the_backup_respects_the_alertmanagers_silences() {
     let hook = Sink::start().await;
     let (is_down, state) = watch::channel(false);
     let alertmanager = MockServer::start(move |recorded| {

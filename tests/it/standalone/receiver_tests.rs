@@ -58,7 +58,7 @@ async fn wait_for_marker(sink: &Sink) {
 }
 
 #[tokio::test]
-async fn an_idle_fallback_reports_a_dead_receiver_until_a_test_succeeds() {
+async fn an_idle_backup_reports_a_dead_receiver_until_a_test_succeeds() {
     let (alertmanager, sink) = (Sink::start().await, Sink::start().await);
     sink.set_reply_at("/oncall", Reply::Status(404));
     let builder = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()])

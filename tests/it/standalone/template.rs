@@ -58,7 +58,7 @@ fn data(value: &Value) -> Arc<Data> {
         route_labels: kv(value, "routeLabels"),
         external_url: text(value, "externalURL").into(),
         route_labels_rendered: true,
-        fallback: None,
+        backup: None,
     })
 }
 

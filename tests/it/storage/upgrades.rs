@@ -77,7 +77,7 @@ impl Fixture {
         fixtures.into_iter()
     }
 
-    /// These have no escalation rules and no silence to hand over, and their fallback used the
+    /// These have no escalation rules and no silence to hand over, and their backup used the
     /// Alertmanagers' group keys.
     fn is_before_0_2(self) -> bool {
         RELEASES[..2].contains(&self.release)
@@ -261,7 +261,7 @@ async fn the_binary_keeps_acknowledgements_and_escalation_clocks() {
 }
 
 #[tokio::test]
-async fn the_binary_ends_a_fallback_and_hands_over_its_silence_before_the_alerts() {
+async fn the_binary_ends_a_backup_and_hands_over_its_silence_before_the_alerts() {
     for fixture in Fixture::sampled("fallback") {
         let receiver = Sink::start().await;
         let alertmanager = MockServer::start(|request| match request.uri.path() {

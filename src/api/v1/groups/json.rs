@@ -31,12 +31,12 @@ struct GroupsJson<'a> {
     /// Who sends notifications: `tocsin`, `alertmanagers`, `fallback` (the Alertmanagers while they
     /// are reachable) or `shadow` (tocsin only shows what it would send).
     notifies: &'static str,
-    /// How many alerts are stranded. Absent unless the fallback is active.
+    /// How many alerts are stranded. Absent unless the backup is active.
     #[serde(skip_serializing_if = "Option::is_none")]
     stranded: Option<usize>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     undelivered: Vec<Notification>,
-    /// The names of the alerts that have timed out, and whose fallback incidents stay open.
+    /// The names of the alerts that have timed out, and whose backup incidents stay open.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     held: BTreeSet<Cow<'a, str>>,
     problems: Vec<Problem>,
@@ -57,7 +57,7 @@ struct RowJson<'a> {
     /// The most alarming first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     outcomes: Vec<OutcomeLine>,
-    /// True if tocsin is a fallback and leaves all of these alerts to the Alertmanagers.
+    /// True if tocsin is a backup and leaves all of these alerts to the Alertmanagers.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     covered: bool,
     alerts: Vec<AlertJson<'a>>,

@@ -31,7 +31,7 @@ impl EngineTask {
         while let Some(action) = self.deps.engine.next_action() {
             match action {
                 Action::Deliver(notification) => {
-                    notices::log_fallback_page(&notification);
+                    notices::log_backup_page(&notification);
                     // Wait for the journal: a notification that a crash forgets would never be
                     // followed by its resolve.
                     self.deps.runner.deliver(notification, self.deps.journal.all_durable());
@@ -72,11 +72,11 @@ impl EngineTask {
         let notifying = self.deps.engine.delivery().role();
         self.notifying.send_if_modified(|known| std::mem::replace(known, notifying) != notifying);
 
-        // The wait after a clock gap pauses the fallback without ending it.
+        // The wait after a clock gap pauses the backup without ending it.
         let stranded = self.deps.engine.delivery().stranded();
-        let is_fallback = notifying == DeliveryRole::Fallback || (self.is_fallback && stranded > 0);
-        if std::mem::replace(&mut self.is_fallback, is_fallback) != is_fallback {
-            notices::log_fallback(is_fallback, &self.deps.engine);
+        let is_backup = notifying == DeliveryRole::Backup || (self.is_backup && stranded > 0);
+        if std::mem::replace(&mut self.is_backup, is_backup) != is_backup {
+            notices::log_backup(is_backup, &self.deps.engine);
         }
     }
 
@@ -152,7 +152,7 @@ pub(super) fn request_of(notification: Notification) -> NotifyRequest {
         },
         integration: notification.integration,
         reason: notification.reason,
-        fallback: notification.fallback,
+        backup: notification.backup,
         fallback_reason: String::new(),
         attempts: notification.attempt,
         flushed_at: notification.at,

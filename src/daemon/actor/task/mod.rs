@@ -89,7 +89,7 @@ pub(crate) fn start(deps: Dependencies, mailbox: Mailbox) {
         drained: None,
         silent: mailbox.silent,
         notifying: mailbox.notifying,
-        is_fallback: false,
+        is_backup: false,
         receipts: Vec::new(),
         push: None,
         late_resends: LateResendLog::default(),
@@ -122,8 +122,8 @@ struct EngineTask {
     drained: Option<oneshot::Sender<()>>,
     silent: watch::Sender<Vec<SilentRuleEngine>>,
     notifying: watch::Sender<DeliveryRole>,
-    /// Whether the start of the fallback has been logged.
-    is_fallback: bool,
+    /// Whether the start of the backup has been logged.
+    is_backup: bool,
     /// The receivers' latest responses, until they are attached to the engine's reports.
     receipts: Vec<(DeliveryId, Receipt)>,
     /// The origin of the latest push, until it is attached to the engine's reports.
@@ -306,9 +306,9 @@ impl EngineTask {
     fn confirmed(&mut self, now: Timestamp, reports: Vec<Report>, events: Vec<DeliveryEvent>) {
         reports.into_iter().for_each(|report| self.deps.engine.note(now, report));
         let plan = self.deps.engine.delivery().plan();
-        let is_fallback = plan.is_some_and(|plan| plan.options().is_fallback());
+        let is_backup = plan.is_some_and(|plan| plan.options().is_backup());
         for event in events {
-            if is_fallback || matches!(event, DeliveryEvent::Facts(_)) {
+            if is_backup || matches!(event, DeliveryEvent::Facts(_)) {
                 self.handle_at(now, Event::Delivery(event));
             }
         }

@@ -1,4 +1,4 @@
-//! Creates, updates and expires silences, and notes the edits that a fallback must hand over.
+//! Creates, updates and expires silences, and notes the edits that a backup must hand over.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -101,7 +101,7 @@ impl EngineTask {
     }
 
     fn hands_over_silences(&self) -> bool {
-        self.deps.engine.delivery().plan().is_some_and(|plan| plan.options().is_fallback())
+        self.deps.engine.delivery().plan().is_some_and(|plan| plan.options().is_backup())
     }
 
     fn silence(&self, id: &str) -> Option<Arc<Silence>> {
@@ -120,7 +120,7 @@ impl EngineTask {
                 notices::log_matcher_mistakes(&silence);
             }
             if self.hands_over_silences() && !self.deps.log_silences {
-                notices::log_fallback_silence(&silence, now);
+                notices::log_backup_silence(&silence, now);
             }
         }
         if self.deps.log_silences

@@ -200,7 +200,7 @@ impl Poller {
     /// it finds none.
     async fn find_missing(&self) -> HashSet<SmolStr> {
         let view = self.upstream.engine.delivery().await;
-        let view = view.filter(|view| view.has_settled && view.plan().options().is_fallback());
+        let view = view.filter(|view| view.has_settled && view.plan().options().is_backup());
         let now = clock::now();
         let is_missing = |silence: &Silence| {
             silence.state_at(now) != SilenceState::Expired

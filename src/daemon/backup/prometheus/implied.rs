@@ -21,7 +21,7 @@ pub(crate) fn is_implied(config: &Config) -> bool {
         && config.files.iter().all(|(kind, ..)| *kind != FileKind::Prometheus)
 }
 
-/// The entry as the fallback sees it until forwarding has worked once. It is meant to receive only
+/// The entry as the backup sees it until forwarding has worked once. It is meant to receive only
 /// the alerts that tocsin raises, so a wrong setup strands no others.
 pub(crate) fn unproven_entry(set: [u8; 16]) -> EntryDefinition {
     let names = format!("{RULE_ENGINE_SILENT}|{PROTECTION_LOST}|ExpectedAlertMissing");

@@ -2,7 +2,7 @@
 //! raises `RuleEngineSilent` when its alerts would go unnoticed.
 //!
 //! At each poll of `task`, `reader` updates the `observation`. Three parts then judge it: `proof`
-//! (may the fallback rely on the list?), `rule_engine_silent` (has a `fault` lasted long enough to
+//! (may the backup rely on the list?), `rule_engine_silent` (has a `fault` lasted long enough to
 //! page?) and `timeouts` (has a timed-out alert really ended?). `direct` tells the engine what
 //! Prometheus delivers without tocsin.
 

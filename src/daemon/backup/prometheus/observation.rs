@@ -128,7 +128,7 @@ pub(crate) struct Observation {
     pub(super) resend_due_at: Option<Timestamp>,
     /// Two listed Alertmanagers that have long been in separate clusters.
     pub(crate) separate_pair: Option<[String; 2]>,
-    /// Whether the fallback pages for all alerts that the listed Alertmanagers do not accept.
+    /// Whether the backup pages for all alerts that the listed Alertmanagers do not accept.
     pub(crate) is_proven: bool,
     /// The push URLs that Prometheus delivers to, while tocsin cannot connect or log in.
     pub(crate) locked_out: BTreeSet<String>,

@@ -1,7 +1,7 @@
-//! Whether the fallback may page for the alerts that the listed Alertmanagers do not accept.
+//! Whether the backup may page for the alerts that the listed Alertmanagers do not accept.
 //!
 //! A list that has never accepted a request from tocsin may only need a proxy, credentials or a
-//! name that Prometheus has. Then Prometheus still delivers, and the fallback must not page.
+//! name that Prometheus has. Then Prometheus still delivers, and the backup must not page.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Confirms the timeouts of the polled Prometheus's alerts from its rules.
 //!
-//! The fallback keeps the incident of a timed-out alert open until there is evidence that the alert
+//! The backup keeps the incident of a timed-out alert open until there is evidence that the alert
 //! has ended. The engine takes pushes without the alert as evidence, but an idle Prometheus sends
 //! none, and the engine does not know that a renamed Prometheus is the same rule engine.
 

@@ -20,7 +20,7 @@ pub(crate) struct RuleAnswer {
     pub(crate) receivers: Vec<Arc<Receiver>>,
     /// Where further labels could lead.
     pub(crate) other_receivers: Vec<Arc<OtherReceiver>>,
-    /// The fallback's receivers. `None` without a fallback, and for a rule that cannot page.
+    /// The backup's receivers. `None` without a backup, and for a rule that cannot page.
     pub(crate) backups: Option<Vec<Arc<str>>>,
     pub(crate) problem: Option<RoutingProblem>,
     /// Why Prometheus's last evaluation failed.

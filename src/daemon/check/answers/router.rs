@@ -23,7 +23,7 @@ type Shared = HashSet<Arc<OtherReceiver>>;
 
 pub(crate) struct Router<'a> {
     paging: &'a Paging,
-    fallback: Option<&'a Plan>,
+    backup: Option<&'a Plan>,
     judge: RuleJudge<'a>,
     /// By entry of `alertmanagers`.
     trees: Vec<Vec<Tree<'a>>>,
@@ -34,13 +34,13 @@ impl<'a> Router<'a> {
     pub(crate) fn new(
         paging: &'a Paging,
         file: Option<&'a PrometheusConfig>,
-        fallback: Option<&'a Plan>,
+        backup: Option<&'a Plan>,
     ) -> Self {
         let mut trees = Vec::new();
         for entry in paging.entries() {
             trees.push(entry.plans().iter().map(|plan| Tree::new(plan)).collect());
         }
-        Self { paging, fallback, judge: RuleJudge::new(paging, file), trees }
+        Self { paging, backup, judge: RuleJudge::new(paging, file), trees }
     }
 
     /// Problems come first. `relabeling` is what tocsin applies after Prometheus's own.
@@ -130,8 +130,7 @@ impl<'a> Router<'a> {
             one.possible = one.tree.possible_routes(&one.labels).collect();
         }
         let (mut outcome, problem) = self.judge(known, &routed, &spread);
-        let mut backups =
-            self.fallback.filter(|_| spread.may_page).map(|plan| backups(plan, known));
+        let mut backups = self.backup.filter(|_| spread.may_page).map(|plan| backups(plan, known));
 
         // Each new value starts a new alert, with a new `for` and a new deadline.
         if labels.as_ref().is_some_and(|labels| value_label(rule, labels).is_some()) {
@@ -275,9 +274,9 @@ fn other_receivers(
     others
 }
 
-fn backups(fallback: &Plan, labels: &LabelSet) -> Vec<Arc<str>> {
-    let routes = fallback.routes.matching(labels).into_iter();
-    let integrations = routes.flat_map(|route| fallback.integrations_of(route));
+fn backups(backup: &Plan, labels: &LabelSet) -> Vec<Arc<str>> {
+    let routes = backup.routes.matching(labels).into_iter();
+    let integrations = routes.flat_map(|route| backup.integrations_of(route));
     Vec::from_iter(BTreeSet::from_iter(integrations.map(|id| Arc::clone(&id.receiver))))
 }
 

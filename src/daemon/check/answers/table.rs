@@ -6,7 +6,7 @@ use super::answer::RuleAnswer;
 use super::router::Router;
 use crate::daemon::Handle;
 use crate::daemon::backup::prometheus::Rule;
-use crate::daemon::check::facts::fallback_of;
+use crate::daemon::check::facts::backup_of;
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::engine::Paging;
 
@@ -28,8 +28,8 @@ impl RuleTable {
     pub(crate) fn answers(&self) -> &[RuleAnswer] {
         self.answers.get_or_init(|| {
             let file = self.prepared.config.prometheus.as_deref();
-            let fallback = fallback_of(&self.prepared).map(Arc::as_ref);
-            let router = Router::new(&self.paging, file, fallback);
+            let backup = backup_of(&self.prepared).map(Arc::as_ref);
+            let router = Router::new(&self.paging, file, backup);
             router.answers(&self.rules, file.filter(|_| self.relabels))
         })
     }

@@ -100,7 +100,7 @@ fn headline(verdict: &Verdict, facts: &Facts, worst: Option<&Part>) -> (&'static
     let has_failed = worst.is_some_and(|part| part.status == LinkStatus::Failed);
     if !verdict.protected {
         ("Not protected", LinkStatus::Failed)
-    } else if has_failed && facts.fallback().is_some() {
+    } else if has_failed && facts.backup().is_some() {
         ("Protected by backup", passing)
     } else {
         ("Protected", passing)

@@ -111,7 +111,7 @@ fn new_settings_need_a_drill_but_keep_the_heartbeat_even_if_the_clock_is_set_bac
 }
 
 #[test]
-fn the_first_line_follows_what_the_fallback_sends() {
+fn the_first_line_follows_what_the_backup_sends() {
     let mut world = protected();
     world.fire_every_rule();
     let mut seen = Vec::new();
@@ -124,7 +124,7 @@ fn the_first_line_follows_what_the_fallback_sends() {
     assert!(seen[11].contains("Alertmanager had not notified oncall (webhook)"), "{seen:?}");
 
     let mut world = protected();
-    world.reload_fallback(&Route::to("none"));
+    world.reload_backup(&Route::to("none"));
     world.fire_every_rule();
     world.run(12);
     assert!(world.verdict().lapse.unwrap().ends_with("mutes or discards the alert."));
@@ -290,6 +290,6 @@ fn the_backup_is_blamed_only_for_its_own_routes() {
     assert_shows(&mut world, false, "`tocsin audit`");
 
     world.reload_alertmanager(&Route::to("oncall"));
-    world.reload_fallback(&Route::to("none"));
+    world.reload_backup(&Route::to("none"));
     assert_eq!(failed_parts(&mut world), [PartId::Receivers]);
 }

@@ -154,7 +154,7 @@ impl Route {
         root
     }
 
-    fn of_fallback(rng: &mut Rng) -> Self {
+    fn of_backup(rng: &mut Rng) -> Self {
         let mut root = Self::to("backup");
         if chance(rng, 45) {
             root.receiver = "none";
@@ -236,7 +236,7 @@ pub(crate) enum Program {
 pub(crate) struct Setup {
     pub(crate) rules: Vec<Rule>,
     pub(crate) alertmanager: Route,
-    pub(crate) fallback: Route,
+    pub(crate) backup_routes: Route,
     /// The routes of both before they drifted. The drill ran with these.
     pub(crate) earlier: [Route; 2],
     /// Whether the Alertmanager is older than 0.28.
@@ -266,7 +266,7 @@ impl Setup {
     pub(crate) fn generate(seed: u64) -> Self {
         let rng = &mut Rng::with_seed(seed);
         let names = &["A", "B", "C", "D", "E", "F"][..rng.usize(3..=6)];
-        let earlier = [Route::of_alertmanager(rng), Route::of_fallback(rng)];
+        let earlier = [Route::of_alertmanager(rng), Route::of_backup(rng)];
         let naming = match rng.u8(0..10) {
             0..=5 => Some("pagers"),
             6..=8 => Some("confirm-only"),
@@ -279,7 +279,7 @@ impl Setup {
             } else {
                 earlier[0].clone()
             },
-            fallback: if chance(rng, 20) { Route::of_fallback(rng) } else { earlier[1].clone() },
+            backup_routes: if chance(rng, 20) { Route::of_backup(rng) } else { earlier[1].clone() },
             earlier,
             is_old: chance(rng, 20),
             naming,
@@ -339,7 +339,7 @@ impl Setup {
     }
 
     fn reaches_backup(&self, labels: Labels) -> bool {
-        self.fallback.matching(labels).iter().any(|route| route.receiver == "backup")
+        self.backup_routes.matching(labels).iter().any(|route| route.receiver == "backup")
     }
 
     /// Returns true if a person should be woken now. Without named pagers, tocsin promises that only
@@ -355,9 +355,9 @@ impl Setup {
         }
     }
 
-    /// Returns true if the fallback's routes opt out of the alert, or their time intervals mute it.
+    /// Returns true if the backup's routes opt out of the alert, or their time intervals mute it.
     fn is_waived(&self, labels: Labels) -> bool {
-        let routes = self.fallback.matching(labels);
+        let routes = self.backup_routes.matching(labels);
         if self.reaches_backup(labels) {
             return routes.iter().all(|route| route.receiver != "backup" || route.is_muted());
         }

@@ -7,7 +7,7 @@ use super::model::{Backup, Program, Setup, doubts};
 use super::world::{MINUTE, World, rejected};
 use crate::seeds;
 
-/// The deadline is 7m30s. A read and the fallback's `group_wait` follow it.
+/// The deadline is 7m30s. A read and the backup's `group_wait` follow it.
 const MINUTES_TO_PAGE: u32 = 11;
 
 #[derive(Debug, Default)]
@@ -37,7 +37,7 @@ fn drift(setup: &Setup) -> World {
         Backup::Drilled | Backup::Untried => {}
     }
     world.reload_alertmanager(&setup.alertmanager);
-    world.reload_fallback(&setup.fallback);
+    world.reload_backup(&setup.backup_routes);
     if setup.restarts {
         world.restart(MINUTE * 120);
     }
@@ -84,7 +84,7 @@ fn run(seed: u64, tally: &mut Tally) {
         setup.flags(),
         setup.rules,
         setup.alertmanager.yaml("", ""),
-        setup.fallback.yaml("", ""),
+        setup.backup_routes.yaml("", ""),
     );
     tally.protected += 1;
     tally.pages += promised.len();

@@ -58,7 +58,7 @@ pub(super) struct World {
     checker: Checker,
     pub(super) alertmanager: Alertmanager,
     integrations: Vec<IntegrationId>,
-    /// The backup's key in the fallback's configuration.
+    /// The key in the backup's configuration.
     pub(super) key: &'static str,
     /// How the backup fails. `None` while it works.
     pub(super) backup_failure: Option<DeliveryOutcome>,
@@ -114,7 +114,7 @@ impl World {
         let command = Options::augment_args(clap::Command::new("tocsin"));
         let matches = command.get_matches_from(arguments.into_iter().chain(setup.flags()));
         let options = Options::from_arg_matches(&matches).unwrap();
-        let [routes, fallback] = &setup.earlier;
+        let [routes, backup_routes] = &setup.earlier;
         let mut world = Self {
             setup: setup.clone(),
             now: START,
@@ -140,7 +140,7 @@ impl World {
             firing_since: None,
             paged: BTreeSet::new(),
         };
-        world.reload_fallback(fallback);
+        world.reload_backup(backup_routes);
         world.start();
         world
     }
@@ -155,12 +155,12 @@ impl World {
         self.submit(Event::Destinations([destination()].into_iter().collect()));
     }
 
-    pub(super) fn reload_fallback(&mut self, routes: &Route) {
+    pub(super) fn reload_backup(&mut self, routes: &Route) {
         let text = routes.yaml("http://backup", "");
         let file =
             AlertmanagerFile::parse(Path::new("f.yml"), text.as_str(), MatcherMode::default());
         let definition =
-            PlanDefinition::from_config(&file.unwrap(), self.options.fallback("eu".into()));
+            PlanDefinition::from_config(&file.unwrap(), self.options.backup("eu".into()));
         let plan =
             Arc::new(Plan::new(PlanDefinition { entries: entries(), ..definition }).unwrap());
         self.submit(Event::PlanApplied(Arc::clone(&plan)));

@@ -31,7 +31,7 @@ pub struct Verdict {
     /// For a forwarder, and a tocsin without receivers: whether forwarding works.
     #[serde(default)]
     pub forwarding: Option<String>,
-    /// While alerts are overdue, misrouted or stranded: the cause, and what the fallback has sent.
+    /// While alerts are overdue, misrouted or stranded: the cause, and what the backup has sent.
     #[serde(default)]
     pub lapse: Option<String>,
     /// The Alertmanagers' integrations that wake a person.

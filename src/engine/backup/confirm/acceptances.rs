@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::engine::backup::fallback::overdue::EntryHash;
+use crate::engine::backup::need::overdue::EntryHash;
 use crate::engine::forwarding::ledger::{Ledger, RecordedOutcome};
 use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};

@@ -28,14 +28,14 @@ use super::firing::{ForwardedFiring, RoundPass};
 use super::forwarded::ForwardedEntry;
 use super::groups::{Groups, OpenGroup};
 use super::listing::answers::{ListedAlert, Purpose, Question, alertname};
-use super::listing::copied_mutes::CopiedRules;
+use super::listing::copied_mutes::CopiedInhibitors;
 use super::logs::Logs;
 use super::pagers::{PagerRouting, ReadFailure, Routing};
 use super::round::Round;
 use super::source::{Reading, Source};
 use super::unknown::{NoLog, UnknownReason};
 use crate::engine::backup::failing::health::{EntryHealth, RoutedIntegration};
-use crate::engine::backup::fallback::stored_evidence::StaleEntryGuard;
+use crate::engine::backup::need::stored_evidence::StaleEntryGuard;
 use crate::engine::report::Report;
 use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
 use crate::engine::routing::plan::Plan;
@@ -278,7 +278,7 @@ impl Entry {
             pagers,
             health: &self.health,
             groups: Groups::new(&self.plans, &self.logs.activity),
-            copied: CopiedRules::new(&self.plans),
+            copied: CopiedInhibitors::new(&self.plans),
             entry_url: self.url(),
             entry_failure: self.failure(),
         };

@@ -32,7 +32,7 @@ use super::forwarded::ForwardedAlert;
 use super::groups::Groups;
 use super::groups::schedule::Schedule;
 use super::listing::answers::Purpose;
-use super::listing::copied_mutes::CopiedRules;
+use super::listing::copied_mutes::CopiedInhibitors;
 use super::listing_summary::{ListingSummary, Unmuted};
 use super::log_evidence::{LogMention, MentionKind};
 use super::pagers::{PagerRouting, ReadFailure};
@@ -41,7 +41,7 @@ use super::source::Finding;
 use super::state::Role;
 use crate::engine::backup::failing::health::{EntryHealth, IntegrationHealth};
 use crate::engine::backup::failing::without_log::CountedResults;
-use crate::engine::backup::fallback::stored_evidence::{AtPager, LastSeen};
+use crate::engine::backup::need::stored_evidence::{AtPager, LastSeen};
 use crate::engine::dispatch::nflog::alert_hash;
 use crate::engine::routing::plan::Plan;
 use crate::model::{
@@ -94,7 +94,7 @@ pub(super) struct RoundPass<'a> {
     pub(super) health: &'a EntryHealth,
     pub(super) groups: Groups<'a>,
     /// The inhibition rules and time intervals, for alerts that the Alertmanagers cannot list.
-    pub(super) copied: CopiedRules<'a>,
+    pub(super) copied: CopiedInhibitors<'a>,
     /// The push URL that stands for the entry.
     pub(super) entry_url: Arc<str>,
     /// Set if none of the entry's Alertmanagers can be read.

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use super::acceptances::EntryAcceptances;
 use crate::engine::backup::failing::summary::FailingPagers;
-use crate::engine::backup::fallback::overdue::EntryHash;
-use crate::engine::backup::fallback::stored_evidence::{AtPager, LastSeen, StaleEntryGuard};
+use crate::engine::backup::need::overdue::EntryHash;
+use crate::engine::backup::need::stored_evidence::{AtPager, LastSeen, StaleEntryGuard};
 use crate::engine::backup::outcome::open::{FiringKey, OpenFiring};
 use crate::engine::backup::pagers::copies::Copies;
 use crate::engine::backup::pagers::paging::{Pages, Paging};
@@ -136,18 +136,18 @@ impl Engine {
         if stored.phase == Change::Resolved {
             return true;
         }
-        let Some(fallback) = &self.delivery.fallback else { return false };
+        let Some(needs) = &self.delivery.needs else { return false };
         !self.delivery.grace.is_firing(&stored.alert, now)
-            && !fallback.timeouts.is_unconfirmed(stored.id, &stored.alert, now)
+            && !needs.timeouts.is_unconfirmed(stored.id, &stored.alert, now)
     }
 
     pub(in crate::engine::backup) fn overdue(&self) -> impl Iterator<Item = (AlertId, EntryHash)> {
-        self.delivery.fallback.iter().flat_map(|fallback| fallback.overdue.iter())
+        self.delivery.needs.iter().flat_map(|needs| needs.overdue.iter())
     }
 
     fn forwarded_to(&self, entry: &EntryAcceptances, now: Timestamp) -> ForwardedEntry {
         let set = entry.rules.set;
-        let fallback = self.delivery.fallback.as_ref();
+        let needs = self.delivery.needs.as_ref();
         let states = self.ledger.destinations().iter();
         let states: Vec<_> = states
             .filter(|state| state.destination.set == set && !state.destination.url.is_empty())
@@ -167,18 +167,18 @@ impl Engine {
 
             let is_direct =
                 states.iter().any(|it| self.delivery.direct.carries(stored, &it.destination));
-            let at_pagers = fallback.and_then(|it| it.evidence.at_pagers.get(&(stored.id, set)));
+            let at_pagers = needs.and_then(|it| it.evidence.at_pagers.get(&(stored.id, set)));
             alerts.push(ForwardedAlert {
                 id: stored.id,
                 alert: Arc::clone(&stored.alert),
                 firing: if stored.is_firing_at(now) { Some(stored.changed) } else { None },
                 accepted_at: accepted_at.unwrap_or_default().min(now),
-                is_overdue: fallback.is_some_and(|fallback| fallback.overdue.is_at(stored.id, set)),
+                is_overdue: needs.is_some_and(|needs| needs.overdue.is_at(stored.id, set)),
                 is_direct,
                 is_valid: now < stored.valid_until(),
                 is_awaited: self.is_awaited(stored),
                 has_ended,
-                last_seen: fallback.and_then(|fallback| fallback.evidence.last_seen(stored.id)),
+                last_seen: needs.and_then(|needs| needs.evidence.last_seen(stored.id)),
                 at_pagers: at_pagers.cloned().unwrap_or_default(),
             });
         }

@@ -10,7 +10,7 @@
 
 use super::firing::ForwardedFiring;
 use super::pagers::PagerRouting;
-use crate::engine::backup::fallback::stored_evidence::LastSeen;
+use crate::engine::backup::need::stored_evidence::LastSeen;
 use crate::model::{AlertId, Confirmation, ConfirmationState, ConfirmationSubject, Timestamp};
 
 /// The summaries that differ from the stored ones, each with the sequence number of its firing.

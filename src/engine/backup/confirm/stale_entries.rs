@@ -24,8 +24,8 @@ use super::deadline;
 use super::firing::ForwardedFiring;
 use super::forwarded::ForwardedAlert;
 use super::round::Round;
-use crate::engine::backup::fallback::overdue::EntryHash;
-use crate::engine::backup::fallback::stored_evidence::StaleEntryGuard;
+use crate::engine::backup::need::overdue::EntryHash;
+use crate::engine::backup::need::stored_evidence::StaleEntryGuard;
 use crate::engine::backup::pagers::paging::Paging;
 use crate::model::{LogKey, Timestamp};
 

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
 use super::counters::Series;
-use crate::engine::backup::fallback::overdue::EntryHash;
+use crate::engine::backup::need::overdue::EntryHash;
 use crate::model::{IntegrationId, Timestamp};
 
 /// A pager that has failed, and has not delivered since. The order of the fields is part of the

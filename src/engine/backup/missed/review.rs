@@ -133,7 +133,7 @@ impl Engine {
     fn is_turned_on(&self, labels: &LabelSet) -> bool {
         let Some(plan) = &self.delivery.plan else { return false };
         let mut routes = plan.routes.matching(labels).into_iter();
-        plan.fallback.is_some() && routes.any(|route| plan.integrations_of(route).next().is_some())
+        plan.backup.is_some() && routes.any(|route| plan.integrations_of(route).next().is_some())
     }
 
     /// The limits for pushed alerts do not apply, because a storm is when pages are missed.

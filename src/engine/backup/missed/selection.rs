@@ -76,7 +76,7 @@ impl Engine {
         };
         let labels = &stored.alert.labels;
         // A silence may have been copied or compared only after the end.
-        if plan.fallback.as_ref().is_none_or(|policy| policy.is_dropped_everywhere(labels))
+        if plan.backup.as_ref().is_none_or(|policy| policy.is_dropped_everywhere(labels))
             || delivery.silences.known_mute(id, fired.end).is_some()
         {
             return;

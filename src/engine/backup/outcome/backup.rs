@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::lockout::Lockout;
-use crate::engine::backup::fallback::stored_evidence::LastSeen;
+use crate::engine::backup::need::stored_evidence::LastSeen;
 use crate::engine::backup::pagers::mutes::{CopiedMute, muting_interval};
 use crate::engine::backup::pagers::timers::RouteTimers;
 use crate::engine::dispatch::group::AggregationGroup;
@@ -74,7 +74,7 @@ impl Engine {
         let firing = self.alerts.iter().filter(|it| self.delivery.grace.is_firing(&it.alert, now));
         let lapses = firing.filter(|it| it.origin != Origin::Backup).filter_map(|stored| {
             let needs_backup =
-                self.delivery.fallback.as_ref().is_some_and(|it| it.needs_backup(stored.id));
+                self.delivery.needs.as_ref().is_some_and(|it| it.needs_backup(stored.id));
             let facts = match self.backup.outcomes.as_ref().and_then(|it| it.latest(stored.id)) {
                 Some(facts) if needs_backup || is_lapse(facts) => Arc::clone(facts),
                 None if needs_backup => {
@@ -94,11 +94,11 @@ impl Engine {
         id: AlertId,
         facts: &FiringFacts,
     ) -> AtBackup {
-        let Some(fallback) = &self.delivery.fallback else { return AtBackup::Absent };
+        let Some(needs) = &self.delivery.needs else { return AtBackup::Absent };
         if matches!(facts.backup, AtBackup::Paged(..)) {
             return facts.backup.clone();
         }
-        if fallback.needs_backup(id) {
+        if needs.needs_backup(id) {
             return self.backup_while_needed(now, id, facts);
         }
 
@@ -118,7 +118,7 @@ impl Engine {
 
         // Alertmanager cannot report a mute of an alert that it does not have, so tocsin's copies
         // must show it.
-        let is_unwatched = fallback.withheld.all().contains_key(&id)
+        let is_unwatched = needs.withheld.all().contains_key(&id)
             || self.backup.acceptances.are_all_failing(&self.ledger)
             || facts.pagers.iter().any(|at| at.stage == PageStage::NotAccepted)
             || (facts.phase == FiringPhase::Ended && self.is_unaccepted(id));
@@ -223,17 +223,17 @@ impl Engine {
     /// When the alert will need the backup if no Alertmanager accepts it. `None` if that time is
     /// not known yet.
     fn backup_due_at(&self, id: AlertId, facts: &FiringFacts) -> Option<Timestamp> {
-        let fallback = self.delivery.fallback.as_ref()?;
-        let is_withheld = fallback.withheld.all().contains_key(&id);
+        let needs = self.delivery.needs.as_ref()?;
+        let is_withheld = needs.withheld.all().contains_key(&id);
         // The wait of an alert that was paged or muted depends on its next push.
-        let last_seen = fallback.evidence.last_seen(id);
-        if last_seen == Some(LastSeen::Muted) || (fallback.is_confirmed(id) && !is_withheld) {
+        let last_seen = needs.evidence.last_seen(id);
+        if last_seen == Some(LastSeen::Muted) || (needs.is_confirmed(id) && !is_withheld) {
             return None;
         }
 
         // A running Alertmanager gets a skipped alert with its next push.
         if !(is_withheld
-            || fallback.is_undecided(id)
+            || needs.is_undecided(id)
             || self.backup.acceptances.are_all_failing(&self.ledger))
         {
             return None;
@@ -247,7 +247,7 @@ impl Engine {
         let alert = &self.alerts.get_by_id(id)?.alert;
         let group_wait = waits.min().unwrap_or_default();
         let waited_at = alert.starts_at.min(alert.updated_at) + group_wait;
-        let needs_backup_at = fallback.needs_backup_at(id)?;
+        let needs_backup_at = needs.needs_backup_at(id)?;
         if needs_backup_at >= waited_at {
             return Some(needs_backup_at);
         }

@@ -85,7 +85,7 @@ impl Engine {
     /// Returns true while forwarding has never worked. tocsin's own setup may then be wrong, while
     /// the Alertmanagers are fine.
     pub(super) fn is_unproven(&self) -> bool {
-        let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
+        let policy = self.delivery.plan.as_ref().and_then(|plan| plan.backup.as_ref());
         policy.is_some_and(|policy| policy.entries.iter().any(|entry| entry.is_unproven))
     }
 }

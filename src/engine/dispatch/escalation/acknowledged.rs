@@ -54,7 +54,7 @@ impl LocalDelivery {
             !member.orphaned
                 && member.state == AlertState::Active
                 && !member.alert.is_resolved_at(now)
-                && self.fallback.as_ref().is_none_or(|fallback| fallback.needs_backup(member.id))
+                && self.needs.as_ref().is_none_or(|needs| needs.needs_backup(member.id))
                 && route.matchers.matches(&member.alert.labels)
         });
         let mut ids: Vec<AlertId> = members.map(|member| member.id).collect();

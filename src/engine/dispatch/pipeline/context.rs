@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::engine::backup::fallback::state::FallbackState;
+use crate::engine::backup::need::state::BackupNeeds;
 use crate::engine::cluster::Cluster;
 use crate::engine::counts::{IntegrationCounts, PipelineCounts};
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
@@ -30,8 +30,8 @@ pub(crate) struct FlushContext<'a> {
     pub(crate) silences: &'a mut Silences,
     pub(crate) nflog: &'a mut Nflog,
     pub(in crate::engine) firings: &'a mut Firings,
-    /// `None` unless tocsin is a fallback.
-    pub(crate) fallback: Option<&'a FallbackState>,
+    /// `None` unless tocsin is a backup.
+    pub(crate) needs: Option<&'a BackupNeeds>,
     /// The alerts that are due for escalation, sorted by id. `None` unless the group is derived.
     pub(crate) due: Option<&'a [AlertId]>,
     pub(crate) counts: &'a mut PipelineCounts,
@@ -40,19 +40,19 @@ pub(crate) struct FlushContext<'a> {
 }
 
 impl FlushContext<'_> {
-    /// Has the outcomes reviewed that this flush of a fallback can change.
+    /// Has the outcomes reviewed that this flush of a backup can change.
     pub(super) fn touch(&mut self, batch: &FlushBatch) {
-        let Some(fallback) = self.fallback else { return };
+        let Some(needs) = self.needs else { return };
         let is_sent = |alert: &FlushAlert| {
             !(alert.firing_for | alert.resolved_for).is_empty() && alert.muted.is_none()
         };
-        let touched = batch.alerts.iter().filter(|it| is_sent(it) || fallback.needs_backup(it.id));
+        let touched = batch.alerts.iter().filter(|it| is_sent(it) || needs.needs_backup(it.id));
         self.outbox.touched.extend(touched.map(|alert| alert.id));
     }
 
     /// Returns true if there is a backup and the alert does not need it.
     pub(super) fn is_left_to_alertmanager(&self, id: AlertId) -> bool {
-        self.fallback.is_some_and(|fallback| !fallback.needs_backup(id))
+        self.needs.is_some_and(|needs| !needs.needs_backup(id))
     }
 
     /// Returns true if the group is derived and its rule does not apply to the alert at present.

@@ -80,7 +80,7 @@ fn special_reason(
         Some(DecisionReason::Unconfirmed)
     } else if !member.has_paged(IntegrationSet::single(run.bit)) {
         let was_acknowledged = has_lost_acknowledgement(member, run.bit, context);
-        let is_forced = context.fallback.is_some_and(|fallback| fallback.forced_until.is_some());
+        let is_forced = context.needs.is_some_and(|needs| needs.forced_until.is_some());
         let forced = is_forced.then_some(DecisionReason::FallbackOn);
         was_acknowledged.then_some(DecisionReason::AcknowledgementEnded).or(forced)
     } else if run.reason == NotificationReason::RepeatIntervalElapsed {

@@ -72,9 +72,9 @@ fn is_repeat_due(
     if logged_at < batch.at - batch.options.repeat_interval {
         return pushed().next().is_some() && !context.are_all_quiet(run.bit, batch);
     }
-    let Some(fallback) = context.fallback else { return false };
+    let Some(needs) = context.needs else { return false };
     pushed().any(|alert| {
-        let due = fallback.reminder_at(alert.id, batch.options.group_interval);
+        let due = needs.reminder_at(alert.id, batch.options.group_interval);
         due.is_some_and(|due| logged_at < due && due <= batch.at) && !context.is_quiet(alert.id)
     })
 }

@@ -4,7 +4,7 @@ use super::context::FlushContext;
 use super::decisions::report_held;
 use super::deduplicate::deduplicate_run;
 use super::escalation::{escalation, update_clocks};
-use super::fallback::fallback;
+use super::fallback::needs;
 use super::firings::update_firings;
 use super::inhibit::inhibit;
 use super::muting::record_muted;
@@ -30,7 +30,7 @@ pub(super) const BEFORE_WAIT: &[Stage] = &[inhibit, time_active, time_mute, sile
 
 /// These run before each pass of the dedup stage, so possibly several times per flush. Each records
 /// the outcome of the alerts that it drops.
-const AFTER_WAIT: &[Stage] = &[fallback, escalation];
+const AFTER_WAIT: &[Stage] = &[needs, escalation];
 
 /// A number is an index into `Flush::runs`.
 #[derive(Debug)]

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! once per flush:   settle → inhibit → time_active → time_mute → silence → firings → wait
-//! after the wait:   fallback → escalation
+//! after the wait:   backup → escalation
 //! per integration:  dedup → retry → set_notifies
 //! ```
 //!

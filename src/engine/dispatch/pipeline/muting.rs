@@ -67,7 +67,7 @@ fn report_muted(batch: &FlushBatch, context: &mut FlushContext<'_>) {
     let mut muted: Vec<(Suppression, Vec<MutedAlert>)> = Vec::new();
     for alert in &batch.alerts {
         let by = match &alert.muted_by {
-            // The idle fallback would have sent nothing anyway.
+            // The idle backup would have sent nothing anyway.
             _ if has_nothing_to_send(alert, context) => None,
             // The Alertmanagers' silences apply to an alert that is left to them, but tocsin's
             // inhibition rules and time intervals do not.

@@ -62,12 +62,12 @@ pub(super) fn start(
 /// that no Alertmanager has delivered.
 fn begin_ticket(run: &mut IntegrationRun, batch: &FlushBatch, context: &FlushContext<'_>) {
     let mut due = run.due(batch, context);
-    if let Some(fallback) = context.fallback {
-        due.retain(|alert| !fallback.is_confirmed(alert.id));
+    if let Some(needs) = context.needs {
+        due.retain(|alert| !needs.is_confirmed(alert.id));
     }
     if due.iter().any(|alert| run.ticket.lacks(alert.hash)) {
         // In an outage, old and new alerts come to need the backup at the same moment.
-        let starts_at = match context.fallback {
+        let starts_at = match context.needs {
             Some(_) => due.iter().map(|alert| alert.alert.starts_at).max(),
             None => None,
         };
@@ -157,7 +157,7 @@ fn notification(
         previous_at: run.logged_at,
         receiver_data: run.receiver_data.clone(),
         deadline: batch.deadline,
-        fallback: is_fallback(batch, context),
+        backup: is_backup(batch, context),
     }
 }
 
@@ -244,7 +244,7 @@ fn succeed(
     count_escalated(run.bit, batch, context);
     let receiver_data = receiver_data.or_else(|| run.receiver_data.clone());
     set_notifies(run, NotifiedBy::Us, receiver_data, batch, context);
-    if run.attempts > 1 || is_fallback(batch, context) {
+    if run.attempts > 1 || is_backup(batch, context) {
         context.outbox.push(Action::Notice(Notice::NotifyRecovered {
             group_key: Arc::clone(&context.group.key),
             integration: run.integration.clone(),
@@ -331,7 +331,7 @@ fn report(
         integration: run.integration.clone(),
         reason: run.reason,
         is_after_acknowledgement: is_after_acknowledgement(run.bit, batch, context),
-        fallback: is_fallback(batch, context),
+        backup: is_backup(batch, context),
         fallback_reason: String::new(),
         attempts: run.attempts,
         flushed_at: batch.at,
@@ -344,8 +344,8 @@ fn report(
 
 /// A group can outlive the `--delivery.local` under which it opened its incident, in both
 /// directions.
-fn is_fallback(batch: &FlushBatch, context: &FlushContext<'_>) -> bool {
-    batch.options.fallback.is_some() || context.fallback.is_some()
+fn is_backup(batch: &FlushBatch, context: &FlushContext<'_>) -> bool {
+    batch.options.backup.is_some() || context.needs.is_some()
 }
 
 /// The alert as the notification shows it. A restored alert that counts as firing although its

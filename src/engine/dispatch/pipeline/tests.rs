@@ -210,7 +210,7 @@ fn with_inhibitor(inhibitor: &Inhibitor, test: impl FnOnce(&mut FlushContext<'_>
         silences: &mut silences,
         nflog: &mut Nflog::default(),
         firings: &mut Default::default(),
-        fallback: None,
+        needs: None,
         due: None,
         counts: &mut PipelineCounts::default(),
         balance: &mut Balance::default(),

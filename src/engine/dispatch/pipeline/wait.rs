@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use super::context::FlushContext;
 use crate::engine::cluster::Cluster;
+use crate::engine::dispatch::backup::held::is_held;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
-use crate::engine::dispatch::fallback::held::is_held;
 use crate::engine::dispatch::flush::{Flush, Phase, flush_timeout};
 use crate::model::Timestamp;
 
@@ -67,7 +67,7 @@ pub(super) fn refresh_batch(batch: &mut FlushBatch, kept: &[u64], context: &mut 
         }
 
         if resolved
-            && is_held(context.group, member, context.fallback, context.firings, context.nflog, now)
+            && is_held(context.group, member, context.needs, context.firings, context.nflog, now)
         {
             continue;
         }

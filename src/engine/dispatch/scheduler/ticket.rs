@@ -24,7 +24,7 @@ pub(crate) struct Ticket {
     pub(in crate::engine) abandoned: u8,
     /// How many of its requests got a 2xx that was not recognized.
     pub(in crate::engine) unrecognized: u8,
-    /// In a fallback, the latest `startsAt` of its page. Pages that come due together go by this.
+    /// In a backup, the latest `startsAt` of its page. Pages that come due together go by this.
     #[serde(default)]
     pub(in crate::engine) starts_at: Timestamp,
 }

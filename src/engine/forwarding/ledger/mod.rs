@@ -220,7 +220,7 @@ impl Ledger {
         }
     }
 
-    /// Records for the fallback that no destination has accepted an alert's latest push.
+    /// Records for the backup that no destination has accepted an alert's latest push.
     pub(in crate::engine) fn set_unaccepted(&mut self, slot: AlertSlot) {
         for state in &mut self.destinations {
             state.progress_mut(slot).set_push_accepted(false);
@@ -244,7 +244,7 @@ impl Ledger {
         is_excused
     }
 
-    /// The fallback is off, so nothing would mark these pushes as accepted.
+    /// The backup is off, so nothing would mark these pushes as accepted.
     pub(in crate::engine) fn forget_unaccepted(&mut self) {
         self.all_progress().for_each(|progress| progress.set_push_accepted(true));
     }

@@ -12,7 +12,7 @@
 //! | Unsent | It is pushed, refilled or retried by a user | The forwarder reports its latest state, a refill skips it, or tocsin restarts |
 //! | Awaited | A refill finds it firing, and lost or missed | The forwarder reports any of its states, or it resolves |
 //! | Skipped | A refill leaves its pending firing to the rule engine | It changes |
-//! | Push unaccepted | It is pushed to a fallback | Something that notifies accepts that push, or it is excused |
+//! | Push unaccepted | It is pushed to a backup | Something that notifies accepts that push, or it is excused |
 //!
 //! Snapshots store the byte, without Unsent and Awaited.
 
@@ -90,7 +90,7 @@ impl Progress {
         self.has_accepted_change() && !self.has_any(UNSENT)
     }
 
-    /// For the fallback: returns true if it has accepted a firing alert's latest push, even if that
+    /// For the backup: returns true if it has accepted a firing alert's latest push, even if that
     /// was a resend. A skipped one counts too.
     pub(super) fn has_latest_push(self) -> bool {
         self.has_any(FIRING_ACCEPTED | SKIPPED) && !self.has_any(PUSH_UNACCEPTED)

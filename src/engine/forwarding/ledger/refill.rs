@@ -165,7 +165,7 @@ impl Ledger {
     }
 
     /// Stops retrying the direct firing alerts that the rule engine is about to resend, or that an
-    /// Alertmanager of the entry has accepted before. Returns those that the fallback may count as
+    /// Alertmanager of the entry has accepted before. Returns those that the backup may count as
     /// accepted, and the pending changes that this has ended.
     ///
     /// Prometheus may have restarted or lost the rule since their last push. At a restarted

@@ -1,6 +1,6 @@
 //! The reader of journal version 2, as far as it differs from the current version.
 //!
-//! Version 2 had a *gate* in place of the current fallback. It estimated what the Alertmanagers had
+//! Version 2 had a *gate* in place of the current backup. It estimated what the Alertmanagers had
 //! notified, and used their group keys. Its decisions cannot be repeated, so no group flushes under
 //! a plan of the gate. The next plan finds the gate's open incidents in the groups and the
 //! notification log, and resolves them under their old keys like any others that a reload leaves
@@ -24,7 +24,7 @@ use crate::model::{DeliveryId, DeliveryOutcome, LogEntry, LogKey, Silence, Times
 pub(in crate::engine) const VERSION: u8 = 2;
 
 fn is_gate(options: &Options) -> bool {
-    options.is_fallback() && options.fallback_name.is_none()
+    options.is_backup() && options.fallback_name.is_none()
 }
 
 /// Suspends a plan that was read from the journal, if it is one of the gate.

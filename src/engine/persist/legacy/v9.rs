@@ -10,7 +10,7 @@ pub(in crate::engine) fn upgrade(engine: &mut Engine) {
     let polled = &engine.delivery.direct;
     Origins { polled, switches: &engine.limits.switches }.classify_all(&mut engine.alerts);
 
-    if engine.delivery.fallback.is_some() {
+    if engine.delivery.needs.is_some() {
         for stored in engine.alerts.iter() {
             engine.backup.awaited.record_push(stored);
         }

@@ -45,7 +45,7 @@ struct Watched {
     is_resolved: bool,
     accepted_at: Option<Timestamp>,
     silenced_at: Timestamp,
-    /// The last moment at which something excused the fallback from paging.
+    /// The last moment at which something excused the backup from paging.
     excused_at: Timestamp,
     /// The last moment at which another replica had it firing.
     elsewhere_at: Timestamp,
@@ -341,7 +341,7 @@ impl Checker {
         });
         watched.was_demanded = true;
         if waited < limit {
-            // The page may still wait for the fallback's `group_interval`.
+            // The page may still wait for the backup's `group_interval`.
             if watched.was_overdue {
                 return Ok(());
             }

@@ -358,7 +358,7 @@ fn a_reload_before_an_alert_does_not_excuse_its_failure() {
 }
 
 #[test]
-fn the_page_that_a_repaired_route_causes_ends_the_fallback() {
+fn the_page_that_a_repaired_route_causes_ends_the_backup() {
     for (answer, is_overdue) in [(Answer::Ok, false), (Answer::Refuse, true)] {
         let mut world = site(Setup::Counters, &routing("chat", vec![]), answer);
         world.set_pagers(".*/webhook");

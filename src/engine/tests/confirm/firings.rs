@@ -191,7 +191,7 @@ fn an_undelivered_alert_is_paged_when_its_rule_engine_returns() {
 #[test]
 fn a_source_inhibits_for_as_long_as_the_grace_extends_its_targets() {
     let mut world = with_grace(&inhibiting());
-    world.fallback = inhibiting();
+    world.backup = inhibiting();
     world.start();
     let mut standalone = Sim::new(inhibiting());
     standalone.engine.limits.timeout_grace = secs(15 * MINUTE);

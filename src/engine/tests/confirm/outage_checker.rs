@@ -1,4 +1,4 @@
-//! Judges the fallback from outside: by what a model Alertmanager that never fails does, and by
+//! Judges the backup from outside: by what a model Alertmanager that never fails does, and by
 //! what the receivers got. `docs/reference/rare-cases.md` lists the exemptions.
 
 use std::collections::BTreeMap;
@@ -28,7 +28,7 @@ pub(super) struct OutageChecker {
     /// Which Alertmanagers are reachable and since when they run, and when that last changed.
     reachable: Vec<Option<Timestamp>>,
     changed_at: Timestamp,
-    /// How many of the fallback's notifications have been judged.
+    /// How many of the backup's notifications have been judged.
     judged: usize,
     pub(super) counts: BTreeMap<&'static str, usize>,
 }
@@ -60,7 +60,7 @@ struct Watched {
     /// only be waiting for `for`, so that is no pause.
     is_interrupted: bool,
     was_demanded: bool,
-    /// Whether the fallback's last message says that it fires.
+    /// Whether the backup's last message says that it fires.
     is_open: bool,
 }
 
@@ -116,7 +116,7 @@ fn fires_upstream_since(world: &World, name: &str, at: Timestamp) -> bool {
 /// `None` once the alert has left the store, after which tocsin collects no evidence.
 fn has_unconfirmed_timeout(world: &World, name: &str) -> Option<bool> {
     let engine = &world.sidecar.engine;
-    let timeouts = &engine.delivery().fallback.as_ref().unwrap().timeouts;
+    let timeouts = &engine.delivery().needs.as_ref().unwrap().timeouts;
     let stored = engine.alerts().get(&labels_of(name));
     stored.map(|it| timeouts.is_unconfirmed(it.id, &it.alert, world.now()))
 }
@@ -177,7 +177,7 @@ impl OutageChecker {
         *self.counts.entry(what).or_default() += 1;
     }
 
-    /// Fails if the fallback has just opened an incident without cause.
+    /// Fails if the backup has just opened an incident without cause.
     fn check_pages(
         &mut self,
         watched: &mut Watched,

@@ -169,12 +169,12 @@ fn simulate(is_polled: bool, seeds: impl Iterator<Item = u64> + Clone) {
 }
 
 #[test]
-fn the_fallback_pages_for_what_a_healthy_alertmanager_would_and_for_nothing_else() {
+fn the_backup_pages_for_what_a_healthy_alertmanager_would_and_for_nothing_else() {
     // In seeds 120 and 404, a target returns just before its source. In 5630, the Alertmanagers miss
     // the second of two long pauses. In 8185, one first accepts a paged alert after tocsin's restart.
     // In 6146, a peer returns with a log from before a resolve. In 9607, an inhibition is momentary.
     // In 708, Alertmanager still lists a time interval that has ended.
-    // A sample keeps 120, in which the fallback must page.
+    // A sample keeps 120, in which the backup must page.
     simulate(
         false,
         seeds::up_to(10)
@@ -193,7 +193,7 @@ fn long_outages() {
 fn leaving_resends_to_a_polled_prometheus_loses_no_page() {
     // In seed 844, an alert times out while Prometheus restarts, and returns to its open incident.
     // In 9984, it leaves the store in between.
-    // A sample keeps 844, in which the fallback must page.
+    // A sample keeps 844, in which the backup must page.
     simulate(true, seeds::up_to(8).chain([844]).chain(seeds::unless_sample([9984])));
 }
 

@@ -1,4 +1,4 @@
-//! `--delivery.pagers`: in an outage, the fallback pages for what Alertmanager would page for.
+//! `--delivery.pagers`: in an outage, the backup pages for what Alertmanager would page for.
 //!
 //! Alertmanager sends the alerts whose name begins with `page` to its pager, and the others to chat.
 
@@ -55,7 +55,7 @@ pub(super) fn numbered(prefix: &str, count: usize) -> Vec<&'static str> {
     (0..count).map(|number| &*format!("{prefix}{number}").leak()).collect()
 }
 
-/// The alerts that the fallback has paged for since the last call.
+/// The alerts that the backup has paged for since the last call.
 pub(super) fn paged(world: &mut World) -> Vec<String> {
     let names = world.sidecar.take_sent().into_iter().flat_map(|(_, names)| names);
     let names: BTreeSet<String> = names.filter(|name| !name.starts_with('-')).collect();
@@ -315,7 +315,7 @@ fn an_entry_inhibits_only_the_alerts_that_it_receives() {
 }
 
 #[test]
-fn with_confirm_only_the_fallbacks_own_routes_select_the_alerts() {
+fn with_confirm_only_the_backups_own_routes_select_the_alerts() {
     let mut world = World::new(&usual(), 1);
     world.flags.confirm_only = Some(Regex::matcher("team/.*").unwrap());
     world.start();
@@ -352,7 +352,7 @@ fn an_entry_that_only_chats_does_not_cover_for_the_one_that_pages() {
 }
 
 #[test]
-fn the_fallback_resolves_its_page_after_the_alert_has_stopped_paging() {
+fn the_backup_resolves_its_page_after_the_alert_has_stopped_paging() {
     let mut world = protected(&usual());
     world.answer("team", Answer::Refuse);
     world.fire("page");

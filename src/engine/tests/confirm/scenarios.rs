@@ -64,7 +64,7 @@ fn a_delivered_alert_is_confirmed_however_long_it_fires() {
 
 #[test]
 #[ignore = "slow"]
-fn a_failing_receiver_pages_through_the_fallback_until_it_is_repaired() {
+fn a_failing_receiver_pages_through_the_backup_until_it_is_repaired() {
     let mut world = failing(&upstream());
     world.run(7);
     assert_eq!(world.states("a"), ["waiting until 7:30"]);
@@ -180,7 +180,7 @@ fn peers_confirm_for_one_that_dies_or_restarts() {
 }
 
 #[test]
-fn an_unreadable_log_is_unknown_and_leaves_the_fallback_as_it_is() {
+fn an_unreadable_log_is_unknown_and_leaves_the_backup_as_it_is() {
     let mut world = failing(&upstream());
     world.alertmanagers[0].broken.insert(Link::ClusterPort);
     world.run(30);

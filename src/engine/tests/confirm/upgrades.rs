@@ -148,8 +148,8 @@ fn an_alert_that_returns_after_an_upgrade_gets_time_to_be_accepted() {
             world.sidecar.push(&labels, START, now);
         }
         world.sidecar.push(&labels, now, now + secs(4 * MINUTE));
-        let fallback = world.sidecar.engine.delivery().fallback.as_ref().unwrap();
-        assert_eq!(fallback.needing_backup().len(), 0, "resolves: {resolves}");
+        let backup = world.sidecar.engine.delivery().needs.as_ref().unwrap();
+        assert_eq!(backup.needing_backup().len(), 0, "resolves: {resolves}");
     }
 }
 

@@ -44,8 +44,8 @@ fn one_pagers_success_does_not_hide_anothers_failure() {
 fn an_event_waits_for_each_receiver_and_integration_of_the_backup() {
     for broken in ["other/webhook/0", "team/webhook/1"] {
         let mut world = world(true, 1);
-        world.fallback = with_two_receivers(world.fallback.clone());
-        world.fallback.receivers[0] = receiver("team", &[true, true]);
+        world.backup = with_two_receivers(world.backup.clone());
+        world.backup.receivers[0] = receiver("team", &[true, true]);
         world.start();
         world.sidecar.answers.insert(broken.to_owned(), Answer::Refuse);
         push_in_outage(&mut world);

@@ -24,8 +24,8 @@ pub(super) fn world(has_backup: bool, replicas: u32) -> World {
         world.has_backup = has_backup;
         world.flags.confirm = has_backup;
         world.flags.pagers = Some("webhook".parse().unwrap());
-        world.fallback = plan(vec![root(&["alertname"])]);
-        world.fallback.routes[0].group_interval = Some(secs(MINUTE));
+        world.backup = plan(vec![root(&["alertname"])]);
+        world.backup.routes[0].group_interval = Some(secs(MINUTE));
         for alertmanager in &mut world.alertmanagers {
             alertmanager.has_metrics = true;
             alertmanager.flushes_at_once = true;

@@ -1,4 +1,4 @@
-//! What the fallback stores from confirmation, with every enum variant.
+//! What the backup stores from confirmation, with every enum variant.
 
 use std::sync::Arc;
 
@@ -7,10 +7,10 @@ use serde_json::json;
 use super::values::{self, at};
 use crate::engine::backup::failing::summary::{FailingPager, FailingPagers};
 use crate::engine::backup::failing::without_log::{CountedResults, Failures};
-use crate::engine::backup::fallback::stored_evidence::{
+use crate::engine::backup::need::stored_evidence::{
     AtPager, EvidenceChanges, LastSeen, Pauses, StaleEntryGuard, StoredEvidence,
 };
-use crate::engine::backup::fallback::withheld::WithheldAlerts;
+use crate::engine::backup::need::withheld::WithheldAlerts;
 use crate::engine::backup::pagers::copies::{ConfigCopy, Copies};
 use crate::engine::persist::codec::Writer;
 use crate::engine::{DirectPath, Withheld};

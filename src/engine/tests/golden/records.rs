@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use super::values::{self, Named, alert, at, cluster, destination, secs, silence};
 use crate::engine::DeliveryEvent;
-use crate::engine::backup::fallback::awaited::{EventPage, EventStep};
-use crate::engine::backup::fallback::overdue::OverdueChanges;
 use crate::engine::backup::missed::batch::Batch;
 use crate::engine::backup::missed::queue::{Queues, State};
+use crate::engine::backup::need::awaited::{EventPage, EventStep};
+use crate::engine::backup::need::overdue::OverdueChanges;
 use crate::engine::forwarding::ledger::RecordedOutcome;
 use crate::engine::persist::alerts_record::{AlertEntry, AlertsRecord, EVICTED};
 use crate::engine::persist::delivery_record::DeliveryRecord;
@@ -157,7 +157,7 @@ fn delivery_records() -> Vec<(String, DeliveryRecord)> {
         DeliveryRecord::Plan(values::escalation_plan().encode()),
     ));
     all.push(("Plan/rotation".to_owned(), DeliveryRecord::Plan(values::rotation_plan().encode())));
-    all.push(("Plan/fallback".to_owned(), DeliveryRecord::Plan(values::fallback_plan().encode())));
+    all.push(("Plan/fallback".to_owned(), DeliveryRecord::Plan(values::backup_plan().encode())));
     let mut add =
         |name: String, event| all.push((format!("Event/{name}"), DeliveryRecord::Event(event)));
     for (name, event) in events() {

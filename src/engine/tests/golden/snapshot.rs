@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::values::{self, alert, at, destination, secs};
 use crate::engine::Loss;
-use crate::engine::backup::fallback::state::FallbackState;
+use crate::engine::backup::need::state::BackupNeeds;
 use crate::engine::backup::outcome::open::FiringKey;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::escalation::clocks::Clocks;
@@ -119,7 +119,7 @@ pub(super) fn engine() -> Engine {
         delivery.nflog.merge(key, entry, Timestamp::ZERO);
     }
     delivery.silences.restore_owners(silence_owners().into_iter().collect());
-    delivery.fallback = Some(fallback_state());
+    delivery.needs = Some(backup_state());
     delivery.direct = super::evidence::direct_path();
     delivery.direct.has_list = true;
     delivery.firings.suspend();
@@ -233,10 +233,10 @@ fn flush(number: usize, options: &RouteOptions, member: &GroupMember) -> Flush {
         muted_by: None,
     };
     let group_wait = if number == 0 { secs(7) } else { options.group_wait };
-    let fallback = (number == 0).then(|| "fallback:eu".into());
+    let backup = (number == 0).then(|| "fallback:eu".into());
     let escalation =
         values::escalation_plan().escalations().next().filter(|_| number == 0).cloned();
-    let options = Arc::new(RouteOptions { group_wait, fallback, escalation, ..options.clone() });
+    let options = Arc::new(RouteOptions { group_wait, backup, escalation, ..options.clone() });
     let phases = variants!(Phase: Settling, Waiting(at(33)), Notifying, Cancelled, Settled(at(34)));
     Flush {
         batch: FlushBatch { at: at(35), deadline: at(36), options, alerts: vec![alert] },
@@ -294,7 +294,7 @@ fn lanes() -> StoredScheduler {
 }
 
 /// The fields are private, so they are set by name.
-fn fallback_state() -> FallbackState {
+fn backup_state() -> BackupNeeds {
     let fields = json!({
         "alertmanagers": [{"destination": destination(), "down_at": at(41), "is_tried": true}],
         "unaccepted": {"1": at(42)},
@@ -303,9 +303,9 @@ fn fallback_state() -> FallbackState {
         "forced_until": at(45),
         "held_until": at(46),
     });
-    let mut fallback: FallbackState = serde_json::from_value(fields).unwrap();
-    fallback.overdue.0.insert((AlertId(3), [1; 16]));
-    fallback.evidence = super::evidence::evidence();
-    fallback.withheld = super::evidence::withheld();
-    fallback
+    let mut backup: BackupNeeds = serde_json::from_value(fields).unwrap();
+    backup.overdue.0.insert((AlertId(3), [1; 16]));
+    backup.evidence = super::evidence::evidence();
+    backup.withheld = super::evidence::withheld();
+    backup
 }

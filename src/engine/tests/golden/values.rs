@@ -156,7 +156,7 @@ fn time_interval(name: &str) -> NamedTimeInterval {
 }
 
 /// [`plan`] with the fields that version 3 added.
-pub(super) fn fallback_plan() -> Plan {
+pub(super) fn backup_plan() -> Plan {
     let rule = RelabelConfig {
         source_labels: Some(vec!["team".into()]),
         separator: ",".into(),

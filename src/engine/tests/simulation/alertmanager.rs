@@ -199,7 +199,7 @@ impl Alertmanager {
                 group: key.to_string(),
                 alerts: fires.chain(resolves).collect(),
                 is_confirmed: answer == Answer::Ok,
-                is_fallback: false,
+                is_backup: false,
                 is_reminder: false,
             });
         }

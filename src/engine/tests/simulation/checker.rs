@@ -52,7 +52,7 @@ pub(super) enum TradeOff {
     RestoredAsFiring,
     UnconfirmedAcrossRestart,
     FiringUntilItsEnd,
-    FallbackReminder,
+    BackupReminder,
 }
 
 /// How many seconds a notification may lag behind: rule engines evaluate once a minute.
@@ -149,7 +149,7 @@ pub(super) fn check_messages(world: &World) -> Vec<Violation> {
         let incident = (message.to.clone(), message.group.clone());
         let was_confirmed = !unconfirmed.remove(&incident);
         if !changed && was_confirmed && !message.to.ends_with("/1") {
-            let reminder = Violation::TradeOff(TradeOff::FallbackReminder);
+            let reminder = Violation::TradeOff(TradeOff::BackupReminder);
             violations.push(if message.is_reminder { reminder } else { Violation::Repeat });
         }
         if !message.is_confirmed {
@@ -215,7 +215,7 @@ pub(super) fn check_final_state(world: &World, state: &mut FinalState) {
                         .messages
                         .iter()
                         .rfind(has_firing)
-                        .is_some_and(|message| !message.is_fallback)
+                        .is_some_and(|message| !message.is_backup)
             };
             // Peers that were all down at once miss each other's notifications. The group's next
             // message then omits the alert, and no log shows that its resolve is missing.

@@ -5,9 +5,9 @@
 //! Alertmanagers. `paging` checks what happens before the end: that every due page is sent.
 
 mod alertmanager;
+mod backup;
 pub(super) mod ceilings;
 mod checker;
-mod fallback;
 mod load;
 pub(super) mod notifier;
 mod paging;
@@ -48,7 +48,7 @@ struct Setting {
     /// The rule engines also send to the Alertmanager directly.
     beside: bool,
     /// `--delivery.local=fallback`.
-    fallback: bool,
+    backup: bool,
 }
 
 const ALONE: Setting = Setting {
@@ -56,7 +56,7 @@ const ALONE: Setting = Setting {
     notifiers: 1,
     before_alertmanager: false,
     beside: false,
-    fallback: false,
+    backup: false,
 };
 const SIDECAR: Setting = Setting { before_alertmanager: true, beside: true, ..ALONE };
 
@@ -297,8 +297,8 @@ simulations! {
     in_a_cluster(24): Setting { rule_engines: 2, notifiers: 2, ..ALONE },
     beside_an_alertmanager(12): SIDECAR,
     a_pair_before_an_alertmanager(12): Setting { rule_engines: 2, notifiers: 2, beside: false, ..SIDECAR },
-    as_a_fallback(6): Setting { fallback: true, ..SIDECAR },
-    as_fallbacks_in_a_cluster(4): Setting { rule_engines: 2, notifiers: 2, fallback: true, ..SIDECAR },
+    as_a_backup(6): Setting { backup: true, ..SIDECAR },
+    as_backups_in_a_cluster(4): Setting { rule_engines: 2, notifiers: 2, backup: true, ..SIDECAR },
 
 }
 
@@ -311,7 +311,7 @@ fn rare_scenarios() {
     };
     let stop = |seconds| Notifier { which: 0, how: Downtime::Stop, seconds };
     let outage = |seconds| Alertmanager { how: Downtime::Stop, seconds };
-    let (fallback, pair) = (Setting { fallback: true, ..SIDECAR }, |one| Setting {
+    let (backup, pair) = (Setting { backup: true, ..SIDECAR }, |one| Setting {
         rule_engines: 2,
         notifiers: 2,
         ..one
@@ -324,7 +324,7 @@ fn rare_scenarios() {
         Alertmanager { how: Downtime::Frozen, seconds: 1149 },
         Notifier { which: 1, how: Downtime::Frozen, seconds: 894 },
     );
-    is_true(pair(fallback), vec![(786, Fires(0)), (881, hangs), (703, frozen), (1452, Fires(0))]);
+    is_true(pair(backup), vec![(786, Fires(0)), (881, hangs), (703, frozen), (1452, Fires(0))]);
     // Setting the clock back does not make a resolved alert fire again.
     let scenario = vec![
         (1286, Fires(5)),
@@ -333,13 +333,13 @@ fn rare_scenarios() {
         (740, Step::ClockBack { seconds: 1259 }),
     ];
     assert_eq!(check_messages(&run(&scenario, pair(ALONE), true).0), []);
-    // A restarted tocsin does not repeat its peer's fallback notification.
+    // A restarted tocsin does not repeat its peer's backup notification.
     let scenario = vec![(295, Fires(3)), (36, stop(462)), (65, outage(735)), (823, Fires(3))];
-    let reminder = Violation::TradeOff(TradeOff::FallbackReminder);
-    assert_eq!(check_messages(&run(&scenario, pair(fallback), true).0), [reminder]);
-    // A peer sends a fallback notification while this tocsin is down.
+    let reminder = Violation::TradeOff(TradeOff::BackupReminder);
+    assert_eq!(check_messages(&run(&scenario, pair(backup), true).0), [reminder]);
+    // A peer sends a backup notification while this tocsin is down.
     is_true(
-        pair(fallback),
+        pair(backup),
         vec![
             (4, UpstreamResponse(Answer::Retry)),
             (0, Fires(1)),
@@ -366,7 +366,7 @@ fn rare_scenarios() {
     // tocsin notifies a restored alert as firing after the Alertmanager has notified it as
     // resolved.
     is_true(
-        fallback,
+        backup,
         vec![
             (766, outage(911)),
             (107, Fires(4)),

@@ -28,9 +28,9 @@ pub(crate) struct Message {
     /// The name of each alert, and whether it is firing.
     pub(super) alerts: Vec<(String, bool)>,
     pub(super) is_confirmed: bool,
-    /// Whether it is a fallback notification from tocsin.
-    pub(super) is_fallback: bool,
-    /// Whether it is the fallback's reminder. `repeat_interval` is longer than any run.
+    /// Whether it is a backup notification from tocsin.
+    pub(super) is_backup: bool,
+    /// Whether it is the backup's reminder. `repeat_interval` is longer than any run.
     pub(super) is_reminder: bool,
 }
 
@@ -147,8 +147,8 @@ impl Notifier for Sim {
                 .map(|alert| (name(alert), !sent.notification.is_resolved(alert)))
                 .collect(),
             is_confirmed: sent.is_confirmed,
-            is_fallback: sent.notification.fallback,
-            is_reminder: sent.notification.fallback
+            is_backup: sent.notification.backup,
+            is_reminder: sent.notification.backup
                 && sent.notification.reason == NotificationReason::RepeatIntervalElapsed,
         };
         self.sent.drain(..).map(|sent| message(&sent)).collect()

@@ -202,18 +202,18 @@ impl Sidecar {
         time: &Arc<Time>,
         upstream: &Arc<Mutex<Upstream>>,
         cluster: Cluster,
-        fallback: bool,
+        backup: bool,
     ) -> Self {
-        let fallback_after = fallback.then(|| secs(120));
+        let fallback_after = backup.then(|| secs(120));
         let options = Options {
             fallback_after,
-            fallback_name: fallback.then(|| "site".into()),
+            fallback_name: backup.then(|| "site".into()),
             ..Options::default()
         };
         let mut sim = Sim::new(PlanDefinition { options, ..definition(0) });
         sim.cluster = cluster;
         Notifier::settle(&mut sim);
-        if !fallback {
+        if !backup {
             sim.handle(Event::PlanRemoved);
         }
         let (daemon, number) = (Daemon::new(time, sim), cluster.position as usize);

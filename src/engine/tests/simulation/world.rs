@@ -58,9 +58,8 @@ impl World {
         let notifier = |position: u32| -> Option<Box<dyn Notifier>> {
             let cluster = Cluster { position, settled: setting.notifiers == 1 };
             match &upstream {
-                Some((upstream, time)) => tocsin.then(|| {
-                    Box::new(Sidecar::new(time, upstream, cluster, setting.fallback)) as _
-                }),
+                Some((upstream, time)) => tocsin
+                    .then(|| Box::new(Sidecar::new(time, upstream, cluster, setting.backup)) as _),
                 None if !tocsin => Some(Box::new(alertmanager(position))),
                 None => {
                     let mut sim = Sim::new(definition(0));
@@ -138,7 +137,7 @@ impl World {
             }
             // Each peer receives from every rule engine, except in a pair of forwarding sidecars.
             let is_pair =
-                self.upstream.is_some() && self.rule_engines.len() > 1 && !self.setting.fallback;
+                self.upstream.is_some() && self.rule_engines.len() > 1 && !self.setting.backup;
             let mut is_received = false;
             for (index, node) in self.notifiers.iter_mut().enumerate() {
                 let is_reachable = node.down.is_none() && node.resumed_at != Some(self.now);
@@ -214,7 +213,7 @@ impl World {
 
     fn recover(&mut self) {
         let is_back = self.upstream().is_some_and(|mut upstream| upstream.come_up(self.now));
-        if is_back && self.setting.fallback {
+        if is_back && self.setting.backup {
             self.heal_receivers();
         }
         for index in 0..self.notifiers.len() {
@@ -248,7 +247,7 @@ impl World {
             // if tocsin has notified the alert before.
             Step::Receiver { answer, .. }
                 if *answer != Answer::Ok
-                    && self.setting.fallback
+                    && self.setting.backup
                     && self.upstream().is_some_and(|upstream| upstream.down.is_none()) => {}
             Step::Fires(index) => self.set(*index, true),
             Step::Resolves(index) => self.set(*index, false),

@@ -69,7 +69,7 @@ pub(super) struct World {
     /// Without a backup, tocsin only forwards.
     pub(super) has_backup: bool,
     /// `fallback.yml`
-    pub(super) fallback: PlanDefinition,
+    pub(super) backup: PlanDefinition,
     /// The `alert_relabel_configs` of the entries that have none in `entry_rules`.
     pub(super) relabel: Vec<RelabelConfig>,
     pub(super) entry_rules: BTreeMap<[u8; 16], Vec<RelabelConfig>>,
@@ -126,7 +126,7 @@ impl World {
             flags,
             has_backup: true,
             // Each alert has its own group, so that no page waits for `group_interval`.
-            fallback: plan(vec![root(&["name"])]),
+            backup: plan(vec![root(&["name"])]),
             relabel: Vec::new(),
             entry_rules: BTreeMap::new(),
             timeout: secs(10),

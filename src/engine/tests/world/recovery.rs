@@ -18,7 +18,7 @@ pub(super) fn assert_recoverable(sim: &Sim) {
         adopt_backup_states(&mut copy, engine);
 
         // The bytes cover all of these, but their difference is hard to read.
-        assert_eq!(copy.delivery.fallback, engine.delivery.fallback, "from the {source}");
+        assert_eq!(copy.delivery.needs, engine.delivery.needs, "from the {source}");
         assert_eq!(copy.backup.awaited, engine.backup.awaited, "from the {source}");
         assert_eq!(copy.backup.missed, engine.backup.missed, "from the {source}");
         let firings = |it: &Engine| it.backup.outcomes.as_ref().map(|open| open.stored());

@@ -94,11 +94,11 @@ impl World {
         }
     }
 
-    /// Returns true if the fallback treats the alert as overdue.
+    /// Returns true if the backup treats the alert as overdue.
     pub(crate) fn is_overdue(&self, name: &str) -> bool {
         let engine = &self.sidecar.engine;
-        let known = engine.alerts().get(&labels_of(name)).zip(engine.delivery().fallback.as_ref());
-        known.is_some_and(|(stored, fallback)| fallback.overdue.is_at(stored.id, ENTRY))
+        let known = engine.alerts().get(&labels_of(name)).zip(engine.delivery().needs.as_ref());
+        known.is_some_and(|(stored, backup)| backup.overdue.is_at(stored.id, ENTRY))
     }
 
     /// The alert's state at each integration.

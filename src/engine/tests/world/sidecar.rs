@@ -121,7 +121,7 @@ impl World {
         self.sidecars().filter(|it| it.down.is_none())
     }
 
-    /// Adds a second tocsin with this fallback name. It runs from the next [`Self::start`] on.
+    /// Adds a second tocsin with this backup name. It runs from the next [`Self::start`] on.
     pub(crate) fn add_peer(&mut self, name: &str) {
         self.peer = Some(Sidecar::new(&self.time, name, self.now()));
     }
@@ -199,8 +199,8 @@ impl World {
         }
         let name = Arc::clone(&self.sidecar_at(index).name);
         // The server's limit depends on the machine.
-        let options = Options { max_requests: usize::MAX, ..self.flags.fallback(name) };
-        let definition = PlanDefinition { options, entries: planned, ..self.fallback.clone() };
+        let options = Options { max_requests: usize::MAX, ..self.flags.backup(name) };
+        let definition = PlanDefinition { options, entries: planned, ..self.backup.clone() };
         let (limits, confirms) = (self.flags.store(), self.flags.confirm);
         let sim = &mut self.sidecar_at(index).sim;
         sim.engine.limits = limits;

@@ -19,7 +19,7 @@ async fn attempts(rig: &Rig, seconds: u64) -> Vec<bool> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_idle_alertmanager_is_probed_more_often_for_the_fallback() {
+async fn an_idle_alertmanager_is_probed_more_often_for_the_backup() {
     let rig = probing().await;
     assert_eq!(attempts(&rig, 35).await, [true; 3]);
     assert_eq!(rig.metric("prometheus_notifications_sent_total", "one"), Some(0.0));
@@ -94,7 +94,7 @@ async fn an_alertmanager_counts_as_up_while_hanging_alerts_leave_no_time_for_pro
 }
 
 #[tokio::test(start_paused = true)]
-async fn with_a_fallback_a_probe_that_finds_a_restart_resends_every_firing_alert() {
+async fn with_a_backup_a_probe_that_finds_a_restart_resends_every_firing_alert() {
     let rig = probing().await;
     rig.push(rig.firing(numbered(0..2)));
     rig.settle().await;

@@ -185,7 +185,7 @@ async fn an_alertmanager_that_accepts_only_empty_pushes_is_failing() {
     }
 }
 
-/// If this counted as delivered, neither the Alertmanager nor the fallback would notify.
+/// If this counted as delivered, neither the Alertmanager nor the backup would notify.
 #[tokio::test(start_paused = true)]
 async fn a_login_page_is_not_a_delivery() {
     let rig = Rig::with(&["am"], |_| {}).await;
@@ -285,7 +285,7 @@ async fn a_valid_alert_is_delivered_before_the_rejections_of_its_batch_are_verif
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
     assert_eq!(rig.network.attempts("am"), 15 + 1, "each part, and the first verification");
-    // Otherwise the fallback would take the Alertmanager for unreachable.
+    // Otherwise the backup would take the Alertmanager for unreachable.
     let attempted = rig.store.attempted.lock().unwrap().clone();
     assert!(attempted.windows(4).all(|it| it.contains(&true)), "{attempted:?}");
 

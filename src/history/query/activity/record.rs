@@ -32,8 +32,8 @@ pub struct ActivityRecord {
     /// True if it was sent only because alerts resolved.
     pub is_resolve: bool,
     pub is_repeat: bool,
-    /// True if tocsin notified as the fallback for the Alertmanagers.
-    pub is_fallback: bool,
+    /// True if tocsin notified as the backup for the Alertmanagers.
+    pub is_backup: bool,
     /// The reason that such a page gave. Empty if it was not recorded.
     pub fallback_reason: Box<str>,
     /// The firing alerts that the message had.
@@ -74,7 +74,7 @@ pub(super) fn read(
     let is_resolve = why == SomeAlertsResolved.as_str() || why == AllAlertsResolved.as_str();
     let has_failed = entry.outcome.is_undelivered();
     let answered_at = row.get::<_, Option<i64>>(2)?.unwrap_or(entry.at);
-    let is_fallback: bool = row.get(6)?;
+    let is_backup: bool = row.get(6)?;
     let mut record = ActivityRecord {
         at: timestamp(entry.at),
         delivered_at: (!has_failed).then(|| timestamp(answered_at)),
@@ -83,8 +83,8 @@ pub(super) fn read(
         integration: row.get_ref(4)?.as_str()?.into(),
         is_resolve,
         is_repeat: why == RepeatIntervalElapsed.as_str(),
-        is_fallback,
-        fallback_reason: if is_fallback { row.get(7)? } else { Box::default() },
+        is_backup,
+        fallback_reason: if is_backup { row.get(7)? } else { Box::default() },
         firing: firing(&alerts).collect(),
         escalation: None,
         trouble: None,

@@ -1,7 +1,7 @@
 //! What holds for every integration and preset, tested against mocks with the services' rules.
 
+mod backup;
 mod escaping;
-mod fallback;
 mod limits;
 mod previews;
 mod rejections;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::model::Notification;
 use crate::notify::testing::{self, MockService, alert, notification};
 use crate::notify::{Integration, NotifyContext};
-use crate::template::{FallbackAccess, UiLinks};
+use crate::template::{BackupAccess, UiLinks};
 
 const REASON: &str =
     "Alertmanager has not notified oncall (pagerduty), and reports failed requests";
@@ -21,15 +21,15 @@ fn page(count: usize, summary: &str, labels: &[(&str, &str)]) -> Notification {
         all.extend_from_slice(labels);
         alert(&all, &[("fallback_reason", REASON), ("summary", summary)], Duration::ZERO)
     });
-    Notification { fallback: true, ..notification(alerts.collect()) }
+    Notification { backup: true, ..notification(alerts.collect()) }
 }
 
 /// The text that a backup with this integration sends.
 async fn text_of(yaml: &str, page: Notification) -> String {
     let context = NotifyContext::clone(&testing::context());
     let access =
-        FallbackAccess { links: UiLinks::Included, host: "prom-1".into(), flags: String::new() };
-    let templates = context.templates.clone().with_fallback_defaults(&access).unwrap();
+        BackupAccess { links: UiLinks::Included, host: "prom-1".into(), flags: String::new() };
+    let templates = context.templates.clone().with_backup_defaults(&access).unwrap();
     let context = Arc::new(NotifyContext { templates, ..context });
 
     let accepted = if yaml == TWILIO {
@@ -94,7 +94,7 @@ async fn a_jobs_output_keeps_its_last_line() {
     ];
     let alerts = vec![alert(&labels, &annotations, Duration::ZERO)];
 
-    for text in texts(Notification { fallback: true, ..notification(alerts) }).await {
+    for text in texts(Notification { backup: true, ..notification(alerts) }).await {
         assert!(text.contains(error) && text.encode_utf16().count() <= 630, "{text}");
     }
 }

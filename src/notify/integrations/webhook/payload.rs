@@ -123,7 +123,7 @@ fn parse(
     let mut templates = &build.context.templates;
     let mut escaped = Escaped::Nothing;
     if is_default {
-        templates = templates.fallback_defaults(source).unwrap_or(templates);
+        templates = templates.backup_defaults(source).unwrap_or(templates);
         escaped = Escaped::Everything;
     }
     let field = match role {

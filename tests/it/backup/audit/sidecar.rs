@@ -17,10 +17,10 @@ async fn start(routes: &[&str], rules: &[&str], flags: &[&str]) -> (Site, MockSe
     site.add_alertmanager(Release::Newest, &setup.config, &[]).await;
     let prometheus =
         setup.prometheus(&[site.alertmanagers[0].address(), site.tocsin.address()]).await;
-    let fallback = backup(&site.sink, "").replace("{url:", "{send_resolved: false, url:");
+    let backup = backup(&site.sink, "").replace("{url:", "{send_resolved: false, url:");
     let url = format!("--prometheus.url=http://{}", prometheus.address());
     let usual = [&url, "--prometheus.poll-interval=1s", "--delivery.fallback-after=2m"];
-    site.start_sidecar(&fallback, &[&usual, flags].concat()).await;
+    site.start_sidecar(&backup, &[&usual, flags].concat()).await;
     (site, prometheus)
 }
 

@@ -11,7 +11,7 @@ use super::lost_pages::reason;
 use super::services::{
     Clustering, config, send, start_alertmanagers, start_forwarder, wait_for_failed_requests,
 };
-use super::{readiness, sorted_alerts, wait_for_fallback, wait_for_read_after, wait_for_readiness};
+use super::{readiness, sorted_alerts, wait_for_backup, wait_for_read_after, wait_for_readiness};
 use crate::harness::{BACKUP_TIMERS, Release, Reply, Service, Site, silence};
 
 const REVOKED: Service = Service { name: "revoked", kind: "pagerduty" };
@@ -189,5 +189,5 @@ async fn a_storm_of_inhibited_alerts_hides_no_page() {
     }
     assert_eq!(site.tocsin.push(&json!(alerts)).await, Ok(200));
     wait_for_readiness(&site.tocsin, &["1001 muted, 1 overdue, 0 unknown"]).await;
-    wait_for_fallback(&site.sink, &["+Storm"]).await;
+    wait_for_backup(&site.sink, &["+Storm"]).await;
 }

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::harness::{Alertmanager, Api, Release, Sink, ago, cluster_flags, eventually, silence};
 
-/// The annotation `fallback_reason` of the fallback's first notification of an alert.
+/// The annotation `fallback_reason` of the backup's first notification of an alert.
 pub(super) fn reason(sink: &Sink, name: &str) -> String {
     let mut requests = sink.received().into_iter();
     let page =
@@ -45,12 +45,12 @@ receivers:
     let alertmanager =
         Alertmanager::start_with(Release::Newest, &config, &cluster_flags(&[])).await;
     silence(&Api::new(alertmanager.port()), "Silenced", false).await;
-    let tocsin = receivers.fallback(&[alertmanager.address()]);
+    let tocsin = receivers.backup(&[alertmanager.address()]);
     let tocsin = tocsin.flag("--delivery.confirm-only=pager/.*");
     let tocsin = tocsin.flag("--delivery.must-page=alertname!=\"Minor\"").start().await;
     fire(&tocsin, &["Paged", "Chat", "Unrouted", "Discarded", "Silenced", "Inhibited", "Minor"])
         .await;
-    receivers.wait_for_fallback(&["+Chat", "+Unrouted"]).await;
+    receivers.wait_for_backup(&["+Chat", "+Unrouted"]).await;
     wait_for_read_after(&tocsin, Duration::from_secs(1)).await;
     wait_for_readiness(&tocsin, &["1 confirmed, 0 waiting, 4 muted, 0 overdue", "2 misrouted"])
         .await;
@@ -76,7 +76,7 @@ async fn a_new_firing_is_paged_although_the_log_lists_the_previous_one() {
     let receivers = Receivers::start().await;
     let alertmanager = receivers.alertmanager(Release::Newest, &[]).await;
     let api = Api::new(alertmanager.port());
-    let tocsin = receivers.fallback(&[alertmanager.address()]).start().await;
+    let tocsin = receivers.backup(&[alertmanager.address()]).start().await;
     // The other alert keeps the group's log entry as it is.
     let alert = |id: &str, ends_at| json!([{ "labels": { "alertname": "Again", "id": id }, "startsAt": ago(1), "endsAt": ago(ends_at) }]);
     for id in ["again", "other"] {
@@ -90,7 +90,7 @@ async fn a_new_firing_is_paged_although_the_log_lists_the_previous_one() {
     wait_for_readiness(&tocsin, &["1 muted"]).await;
     let expiry = api.request(reqwest::Method::DELETE, &format!("/api/v2/silence/{silence}"));
     assert_eq!(expiry.send().await.expect("a response").status(), 200);
-    receivers.wait_for_fallback(&["+Again"]).await;
+    receivers.wait_for_backup(&["+Again"]).await;
     assert_eq!(reason(&receivers.0, "Again"), "Alertmanager has not notified works (webhook)");
 }
 
@@ -99,7 +99,7 @@ async fn a_new_firing_is_paged_although_the_log_lists_the_previous_one() {
 async fn a_flapping_alert_is_paged_while_its_receiver_fails() {
     let receivers = Receivers::start().await;
     let alertmanager = receivers.alertmanager(Release::Newest, &[]).await;
-    let tocsin = receivers.fallback(&[alertmanager.address()]).start().await;
+    let tocsin = receivers.backup(&[alertmanager.address()]).start().await;
     eventually("a page", || async {
         fire(&tocsin, &["Broken"]).await;
         sleep(ALERT_DEADLINE / 2).await;
@@ -115,7 +115,7 @@ async fn a_flapping_alert_is_paged_while_its_receiver_fails() {
 async fn an_alert_that_only_another_replica_resolves_is_not_paged_in_its_grace() {
     let receivers = Receivers::start().await;
     let alertmanager = receivers.alertmanager(Release::Newest, &[]).await;
-    let tocsin = receivers.fallback(&[alertmanager.address()]);
+    let tocsin = receivers.backup(&[alertmanager.address()]);
     let tocsin = tocsin.flag("--alerts.timeout-grace=15m").start().await;
     push(&tocsin, &["Delivered", "Broken"], &ago(-4)).await;
     wait_for_readiness(&tocsin, &["1 confirmed, 1 waiting"]).await;

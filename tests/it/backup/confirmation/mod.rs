@@ -34,7 +34,7 @@ use crate::harness::{
 /// With the `group_interval` of [`Receivers::alertmanager_yml`].
 const ALERT_DEADLINE: Duration = FALLBACK_AFTER.saturating_add(Duration::from_secs(1));
 
-/// The webhooks of the Alertmanagers and of the fallback.
+/// The webhooks of the Alertmanagers and of the backup.
 struct Receivers(Sink);
 
 impl Receivers {
@@ -85,8 +85,8 @@ receivers:
         Alertmanager::start_with(release, &self.alertmanager_yml(), &cluster_flags(flags)).await
     }
 
-    /// A sidecar with a fallback and `--delivery.confirm`.
-    fn fallback(&self, alertmanagers: &[String]) -> TocsinBuilder {
+    /// A sidecar with a backup and `--delivery.confirm`.
+    fn backup(&self, alertmanagers: &[String]) -> TocsinBuilder {
         let config = format!(
             "route: {{receiver: oncall, group_by: [alertname], group_wait: 0s, group_interval: 1s}}\n\
              receivers: [{{name: oncall, webhook_configs: [{{url: 'http://{}/fallback'}}]}}]\n",
@@ -101,8 +101,8 @@ receivers:
         sorted_alerts(&self.0, path)
     }
 
-    async fn wait_for_fallback(&self, wanted: &[&str]) {
-        wait_for_fallback(&self.0, wanted).await;
+    async fn wait_for_backup(&self, wanted: &[&str]) {
+        wait_for_backup(&self.0, wanted).await;
     }
 }
 
@@ -113,8 +113,8 @@ fn sorted_alerts(sink: &Sink, path: &str) -> Vec<String> {
     alerts
 }
 
-/// Waits for as many fallback notifications as `wanted` has, and compares them.
-async fn wait_for_fallback(sink: &Sink, wanted: &[&str]) {
+/// Waits for as many backup notifications as `wanted` has, and compares them.
+async fn wait_for_backup(sink: &Sink, wanted: &[&str]) {
     let enough =
         || async { Some(sorted_alerts(sink, "/fallback")).filter(|all| all.len() >= wanted.len()) };
     assert_eq!(eventually(&format!("{wanted:?} from the fallback"), enough).await, wanted);

@@ -86,7 +86,7 @@ async fn unreadable_counters_are_a_warning_in_the_check_and_the_log() {
         _ => ok("[]"),
     })
     .await;
-    let tocsin = receivers.fallback(&[proxy.address()]).start().await;
+    let tocsin = receivers.backup(&[proxy.address()]).start().await;
     fire(&tocsin, &["Discarded"]).await;
     prove(&tocsin).await;
 

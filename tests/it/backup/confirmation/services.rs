@@ -48,7 +48,7 @@ pub(super) async fn start_alertmanagers(
     }
 }
 
-/// Starts a tocsin that forwards to `addresses`. `timers` are fields of the fallback's route.
+/// Starts a tocsin that forwards to `addresses`. `timers` are fields of the backup's route.
 pub(super) async fn start_forwarder_for(
     site: &mut Site,
     addresses: &[String],

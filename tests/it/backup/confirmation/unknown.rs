@@ -41,7 +41,7 @@ async fn assert_never_overdue(receivers: &Receivers, tocsin: &Tocsin) {
 
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn without_a_readable_cluster_port_the_fallback_works_as_without_the_flag() {
+async fn without_a_readable_cluster_port_the_backup_works_as_without_the_flag() {
     let receivers = Receivers::start().await;
     let mut peers = Vec::new();
     for flag in [
@@ -52,7 +52,7 @@ async fn without_a_readable_cluster_port_the_fallback_works_as_without_the_flag(
         peers.push(receivers.alertmanager(Release::Newest, &[flag]).await);
     }
     let addresses: Vec<String> = peers.iter().map(|peer| peer.address()).collect();
-    let tocsin = receivers.fallback(&addresses).start().await;
+    let tocsin = receivers.backup(&addresses).start().await;
     let reasons = ["clustering is off", "allow TCP connections", "--cluster.label"];
     wait_for_reasons(&tocsin, &Vec::from_iter(addresses.iter().map(|it| &**it).zip(reasons))).await;
     assert_never_overdue(&receivers, &tocsin).await;
@@ -60,7 +60,7 @@ async fn without_a_readable_cluster_port_the_fallback_works_as_without_the_flag(
     for peer in &mut peers {
         peer.kill().await;
     }
-    receivers.wait_for_fallback(&["+Broken"]).await;
+    receivers.wait_for_backup(&["+Broken"]).await;
 }
 
 #[tokio::test]
@@ -87,7 +87,7 @@ async fn another_instances_log_is_no_evidence() {
     }
     let mut addresses: Vec<String> = forwarders.iter().map(|it| it.address()).collect();
     addresses.push(mapped.address());
-    let tocsin = receivers.fallback(&addresses).start().await;
+    let tocsin = receivers.backup(&addresses).start().await;
     let reasons = ["does not itself notify"; 3].into_iter().chain(["another Alertmanager"]);
     wait_for_reasons(&tocsin, &Vec::from_iter(addresses.iter().map(|it| &**it).zip(reasons))).await;
     assert_never_overdue(&receivers, &tocsin).await;

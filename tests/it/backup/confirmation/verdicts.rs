@@ -1,4 +1,4 @@
-//! Which alerts are confirmed, muted or overdue, and what the fallback makes of that.
+//! Which alerts are confirmed, muted or overdue, and what the backup makes of that.
 
 use std::time::Duration;
 
@@ -16,9 +16,9 @@ async fn only_undelivered_alerts_are_paged(
     has_muted_by: bool,
 ) {
     silence(target, "Silenced", false).await;
-    let tocsin = receivers.fallback(&[target.address()]).start().await;
+    let tocsin = receivers.backup(&[target.address()]).start().await;
     fire(&tocsin, &ALERTS).await;
-    receivers.wait_for_fallback(&["+Broken", "+HalfBroken"]).await;
+    receivers.wait_for_backup(&["+Broken", "+HalfBroken"]).await;
 
     let (muted, unknown) = if has_muted_by { (4, 0) } else { (3, 1) };
     let counts = |confirmed, overdue| {
@@ -44,7 +44,7 @@ async fn only_undelivered_alerts_are_paged(
     assert_eq!(tocsin.metric("tocsin_confirmation_latency_seconds_count", &[]).await, confirmed);
 
     resolve(&tocsin, &["Broken"]).await;
-    receivers.wait_for_fallback(&["+Broken", "+HalfBroken", "-Broken"]).await;
+    receivers.wait_for_backup(&["+Broken", "+HalfBroken", "-Broken"]).await;
 }
 
 async fn with_alertmanager(release: Release) {
@@ -56,24 +56,24 @@ async fn with_alertmanager(release: Release) {
 
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn the_fallback_pages_what_the_oldest_alertmanager_does_not_deliver() {
+async fn the_backup_pages_what_the_oldest_alertmanager_does_not_deliver() {
     with_alertmanager(Release::Oldest).await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn the_fallback_pages_what_the_middle_alertmanager_does_not_deliver() {
+async fn the_backup_pages_what_the_middle_alertmanager_does_not_deliver() {
     with_alertmanager(Release::Middle).await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn the_fallback_pages_what_the_newest_alertmanager_does_not_deliver() {
+async fn the_backup_pages_what_the_newest_alertmanager_does_not_deliver() {
     with_alertmanager(Release::Newest).await;
 }
 
 #[tokio::test]
-async fn the_fallback_pages_what_another_tocsin_does_not_deliver() {
+async fn the_backup_pages_what_another_tocsin_does_not_deliver() {
     let receivers = Receivers::start().await;
     let builder = TocsinBuilder::new(&receivers.alertmanager_yml());
     let target = cluster_flags(&[]).into_iter().fold(builder, TocsinBuilder::flag).start().await;
@@ -85,10 +85,10 @@ async fn the_fallback_pages_what_another_tocsin_does_not_deliver() {
 async fn only_the_selected_integrations_can_be_overdue_and_none_without_the_flag() {
     let receivers = Receivers::start().await;
     let alertmanager = receivers.alertmanager(Release::Newest, &[]).await;
-    let fallback = receivers.fallback(&[alertmanager.address()]);
-    let mut tocsin = fallback.flag("--delivery.confirm-only=.*/webhook").start().await;
+    let backup = receivers.backup(&[alertmanager.address()]);
+    let mut tocsin = backup.flag("--delivery.confirm-only=.*/webhook").start().await;
     fire(&tocsin, &["HalfBroken", "Broken"]).await;
-    receivers.wait_for_fallback(&["+Broken"]).await;
+    receivers.wait_for_backup(&["+Broken"]).await;
     wait_for_read_after(&tocsin, Duration::from_secs(2)).await;
     wait_for_readiness(&tocsin, &["1 confirmed, 0 waiting, 0 muted, 1 overdue"]).await;
     wait_for_readiness(&tocsin, &["1 alert needs the backup"]).await;
@@ -107,7 +107,7 @@ async fn only_the_selected_integrations_can_be_overdue_and_none_without_the_flag
 async fn a_selection_that_matches_no_integration_is_reported() {
     let receivers = Receivers::start().await;
     let alertmanager = receivers.alertmanager(Release::Newest, &[]).await;
-    let tocsin = receivers.fallback(&[alertmanager.address()]);
+    let tocsin = receivers.backup(&[alertmanager.address()]);
     let tocsin = tocsin.flag("--delivery.confirm-only=webhook").start().await;
     fire(&tocsin, &["Broken"]).await;
     tocsin.wait_for_log(&["--delivery.confirm-only matches no integration"]).await;
@@ -128,13 +128,13 @@ async fn other_peers_confirm_while_one_is_dead_or_restarting() {
         peers.push(receivers.alertmanager(Release::Newest, &flags).await);
     }
     let addresses: Vec<String> = peers.iter().map(|peer| peer.address()).collect();
-    let tocsin = receivers.fallback(&addresses).start().await;
+    let tocsin = receivers.backup(&addresses).start().await;
     fire(&tocsin, &["Before"]).await;
     wait_for_readiness(&tocsin, &["1 confirmed, 0 waiting"]).await;
 
     peers[0].kill().await;
     fire(&tocsin, &["During", "Broken"]).await;
-    receivers.wait_for_fallback(&["+Broken"]).await;
+    receivers.wait_for_backup(&["+Broken"]).await;
     wait_for_readiness(&tocsin, &["2 confirmed, 0 waiting, 0 muted, 1 overdue"]).await;
 
     for peer in &mut peers {
@@ -154,7 +154,7 @@ async fn other_peers_confirm_while_one_is_dead_or_restarting() {
 async fn a_killed_sidecar_does_not_page_twice_and_resolves_its_incident() {
     let receivers = Receivers::start().await;
     let alertmanager = receivers.alertmanager(Release::Newest, &[]).await;
-    let mut tocsin = receivers.fallback(&[alertmanager.address()]).start().await;
+    let mut tocsin = receivers.backup(&[alertmanager.address()]).start().await;
     fire(&tocsin, &["Broken"]).await;
     // A crash may repeat a request in flight. The response to a later push shows that its result
     // is on disk.
@@ -171,5 +171,5 @@ async fn a_killed_sidecar_does_not_page_twice_and_resolves_its_incident() {
     wait_for_read_after(&tocsin, ALERT_DEADLINE + Duration::from_secs(2)).await;
     wait_for_readiness(&tocsin, &["1 confirmed, 0 waiting, 0 muted, 1 overdue"]).await;
     resolve(&tocsin, &["Broken"]).await;
-    receivers.wait_for_fallback(&["+Broken", "-Broken"]).await;
+    receivers.wait_for_backup(&["+Broken", "-Broken"]).await;
 }

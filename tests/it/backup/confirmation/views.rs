@@ -24,7 +24,7 @@ async fn start(receivers: &Receivers) -> (Tocsin, Tocsin) {
     let alertmanager = TocsinBuilder::new(&receivers.alertmanager_yml());
     let flags = cluster_flags(&[]).into_iter();
     let alertmanager = flags.fold(alertmanager, TocsinBuilder::flag).start().await;
-    let sidecar = receivers.fallback(&[alertmanager.address()]).start().await;
+    let sidecar = receivers.backup(&[alertmanager.address()]).start().await;
     (alertmanager, sidecar)
 }
 
@@ -65,7 +65,7 @@ async fn a_sidecar_shows_whom_the_alertmanager_has_and_has_not_notified() {
     assert!(row("  Broken{").contains("}: Alertmanager had not"), "{report}");
     assert!(row("Delivered").ends_with(" Paged"), "{report}");
 
-    // The fallback may yet page for an alert that it leaves to the Alertmanager.
+    // The backup may yet page for an alert that it leaves to the Alertmanager.
     let covered = tocsin.json("/api/v1/acknowledgements?filter=alertname=Delivered").await;
     assert_eq!(covered["notifies"], "fallback");
     assert_eq!(covered["toAcknowledge"]["alerts"], 1);

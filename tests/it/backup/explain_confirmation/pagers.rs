@@ -22,13 +22,13 @@ inhibit_rules: [{{source_matchers: [alertname=Paged], target_matchers: [alertnam
         .flag("--cluster.settle-timeout=0s")
         .start()
         .await;
-    let fallback = format!(
+    let backup = format!(
         "route: {{receiver: backup, {timers}}}
 receivers: [{{name: backup, webhook_configs: [{{url: 'http://{at}/backup'}}]}}]
 "
     );
     let sidecar = TocsinBuilder::forwarding_to(&[alertmanager.address()])
-        .file("fallback.yml", fallback)
+        .file("fallback.yml", backup)
         .flag("--config.file=fallback.yml")
         .flag("--delivery.pagers=oncall/webhook")
         .flag("--delivery.confirm-interval=500ms")

@@ -47,9 +47,9 @@ async fn start(flags: &[&str]) -> Site {
         site.discovery()
     );
     site.prometheus.launch("3.", &config, &rules(&[], 0), &["--rules.alert.resend-delay=5s"]).await;
-    let fallback = backup(&site.sink, "group_wait: 1s, group_interval: 1s");
+    let backup = backup(&site.sink, "group_wait: 1s, group_interval: 1s");
     let usual = ["--delivery.pagers=pagerduty", "--prometheus.poll-interval=1s"];
-    site.start_sidecar(&fallback, &[&usual, flags].concat()).await;
+    site.start_sidecar(&backup, &[&usual, flags].concat()).await;
     add_two_alertmanagers(&mut site).await;
     list(&site).await;
     site
@@ -109,7 +109,7 @@ async fn wait_for_round(site: &Site, delay: Duration) {
     wait_for_round_after(&site.tocsin, delay, |_| true).await;
 }
 
-/// The alerts that the fallback has paged for, as `Name/number`.
+/// The alerts that the backup has paged for, as `Name/number`.
 fn pages(site: &Site) -> Vec<String> {
     let requests = site.sink.received();
     let alerts = requests.iter().filter(|it| it.path == "/fallback").flat_map(Received::alerts);
@@ -120,7 +120,7 @@ fn pages(site: &Site) -> Vec<String> {
     Vec::from_iter(names.collect::<BTreeSet<_>>())
 }
 
-/// Waits until the fallback has paged for `count` alerts, and for as long as any other could take.
+/// Waits until the backup has paged for `count` alerts, and for as long as any other could take.
 async fn settled_pages(site: &Site, count: usize) -> Vec<String> {
     site.wait_until(&format!("{count} fallback pages"), || pages(site).len() >= count).await;
     wait_for_round(site, ALERT_DEADLINE).await;

@@ -1,4 +1,4 @@
-//! The fallback pages for what Alertmanager would page for, and for nothing else.
+//! The backup pages for what Alertmanager would page for, and for nothing else.
 
 use super::{
     NOTHING, SILENT_AFTER, pages, rules, settled_pages, start, wait_for_round, wait_for_state,

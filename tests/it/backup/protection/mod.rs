@@ -29,7 +29,7 @@ fn rules(is_firing: bool) -> String {
     )
 }
 
-/// Pages `path` of the sink for critical alerts. It suits both an Alertmanager and the fallback.
+/// Pages `path` of the sink for critical alerts. It suits both an Alertmanager and the backup.
 pub(crate) fn paging(sink: &Sink, path: &str) -> String {
     format!(
         "route:
@@ -100,7 +100,7 @@ async fn listed_site(changed: &[&str]) -> Site {
 }
 
 /// Starts a listed tocsin with this `fallback`. Only `changed` says what pages.
-async fn start_listed(site: &mut Site, fallback: impl Fn(&Sink) -> String, changed: &[&str]) {
-    site.start_sidecar(&fallback(&site.sink), changed).await;
+async fn start_listed(site: &mut Site, backup: impl Fn(&Sink) -> String, changed: &[&str]) {
+    site.start_sidecar(&backup(&site.sink), changed).await;
     site.list_all();
 }

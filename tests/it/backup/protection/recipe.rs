@@ -1,4 +1,4 @@
-//! From an existing Prometheus to a fallback page.
+//! From an existing Prometheus to a backup page.
 
 use super::{rules, start_site, start_tocsin};
 use crate::harness::{Reply, notified, prove, wait_for_check, wait_for_pages};

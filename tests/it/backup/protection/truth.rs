@@ -34,14 +34,14 @@ fn rules(setup: &Setup, is_firing: bool) -> String {
 /// Runs the setup's history up to the verdict.
 async fn drift(setup: &Setup) -> Site {
     let mut site = Site::new().await;
-    let [alertmanager, fallback] = &setup.earlier;
+    let [alertmanager, backup] = &setup.earlier;
     let release = if setup.is_old { Release::Oldest } else { Release::Newest };
     let clustering = if setup.is_clustered { &[][..] } else { &[NO_CLUSTERING] };
     site.add_alertmanager(release, &config(alertmanager, &site.sink), clustering).await;
     start_prometheus(&mut site, "3.", "", &rules(setup, false)).await;
     let flags = setup.flags();
     let flags = Vec::from_iter(flags.iter().map(String::as_str));
-    start_listed(&mut site, |sink| config(fallback, sink), &flags).await;
+    start_listed(&mut site, |sink| config(backup, sink), &flags).await;
     let drill = ["check", "--drill", "--receiver=backup"];
     if setup.backup != Backup::Untried {
         site.tocsin.command(&drill).await;
@@ -52,11 +52,11 @@ async fn drift(setup: &Setup) -> Site {
     if setup.backup == Backup::Revoked {
         site.tocsin.command(&drill).await;
     }
-    let mut fallback = config(&setup.fallback, &site.sink);
+    let mut backup = config(&setup.backup_routes, &site.sink);
     if setup.backup == Backup::Rekeyed {
-        fallback = fallback.replace("/backup'", "/backup?key=second'");
+        backup = backup.replace("/backup'", "/backup?key=second'");
     }
-    site.tocsin.set_config(&fallback);
+    site.tocsin.set_config(&backup);
     assert_eq!(site.tocsin.reload().await.0, 200);
     site.alertmanagers[0].set_config(&config(&setup.alertmanager, &site.sink));
     assert_eq!(site.alertmanagers[0].api().reload().await.0, 200);

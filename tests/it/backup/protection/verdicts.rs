@@ -105,7 +105,7 @@ async fn the_readme_setup_has_no_warning_and_remembers_a_missed_page() {
 
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn a_rule_that_pages_and_that_the_fallback_ignores_is_named() {
+async fn a_rule_that_pages_and_that_the_backup_ignores_is_named() {
     let edit = |config: String| config.replace("=\"critical\"", "=~\"critical|page\"");
     let all = [("DiskFull", "critical", false), ("Load", "page", false), ("Memory", "page", false)];
     let mut site = start(Release::Newest, edit, &rules(&all)).await;

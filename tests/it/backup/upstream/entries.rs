@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{active_silences, alertmanager_yml, fallback, only_silence, silence};
+use super::{active_silences, alertmanager_yml, backup, only_silence, silence};
 use crate::harness::{Alertmanager, Api, MockServer, RecordedRequest, Release, Sink, Tocsin};
 use crate::harness::{ago, eventually, free_addr, ok};
 
@@ -24,7 +24,7 @@ fn prometheus_yml(production: &str, staging: &str, timeout: &str) -> String {
 
 async fn start(production: &str, staging: &str, hook: &Sink) -> Tocsin {
     let config = prometheus_yml(production, staging, "10s");
-    fallback(&[], "10s", hook).file("prometheus.yml", config).start().await
+    backup(&[], "10s", hook).file("prometheus.yml", config).start().await
 }
 
 async fn fire(to: &Api, name: &str, env: &str) {

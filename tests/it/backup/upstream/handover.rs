@@ -1,10 +1,10 @@
-//! Silences that are created, edited or expired in tocsin during a fallback reach real
+//! Silences that are created, edited or expired in tocsin during a backup reach real
 //! Alertmanagers once.
 
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{active_silences, alertmanager_yml, fallback, only_silence, push, silence};
+use super::{active_silences, alertmanager_yml, backup, only_silence, push, silence};
 use crate::harness::{
     Alertmanager, Api, Release, Sink, Tocsin, ago, eventually, free_addr, send_signal,
 };
@@ -32,7 +32,7 @@ fn signal(alertmanagers: &[Alertmanager], name: &str) {
     }
 }
 
-async fn wait_for_fallback(hook: &Sink) {
+async fn wait_for_backup(hook: &Sink) {
     hook.wait_for_body(|body| body["fallback"] == true).await;
 }
 
@@ -71,7 +71,7 @@ impl Deployment {
         for index in 2..4 {
             let builder = cluster_flags(index)
                 .into_iter()
-                .fold(fallback(&targets, "1s", &hook), |it, flag| it.flag(flag));
+                .fold(backup(&targets, "1s", &hook), |it, flag| it.flag(flag));
             tocsins.push(builder.start().await);
         }
         Self { hook, alertmanagers, tocsins }
@@ -83,7 +83,7 @@ impl Deployment {
         for tocsin in &self.tocsins {
             push(tocsin, "Down", 3600).await;
         }
-        wait_for_fallback(&self.hook).await;
+        wait_for_backup(&self.hook).await;
         set_silence(&self.tocsins[1], &silence(3600)).await;
         only_silence(&[&self.tocsins[0], &self.tocsins[1]]).await;
     }
@@ -138,16 +138,16 @@ async fn with_a_copied_silence(hook: &Sink) -> (Alertmanager, Api, Tocsin, Value
     let alertmanager = Alertmanager::start(Release::Newest, &alertmanager_yml(hook)).await;
     let upstream = Api::new(alertmanager.port());
     set_silence(&upstream, &silence(600)).await;
-    let tocsin = fallback(&[alertmanager.address()], "1s", hook).start().await;
+    let tocsin = backup(&[alertmanager.address()], "1s", hook).start().await;
     let copy = only_silence(&[&tocsin, &upstream]).await;
     (alertmanager, upstream, tocsin, copy)
 }
 
-/// Starts a fallback with an alert that no silence mutes.
+/// Starts a backup with an alert that no silence mutes.
 async fn stop_and_fall_back(alertmanager: &mut Alertmanager, tocsin: &Tocsin, hook: &Sink) {
     alertmanager.stop().await;
     assert_eq!(tocsin.push(&json!([{ "labels": { "alertname": "Other" } }])).await, Ok(200));
-    wait_for_fallback(hook).await;
+    wait_for_backup(hook).await;
 }
 
 #[tokio::test]

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::json;
 
-use super::{fallback, only_silence, push, silence};
+use super::{backup, only_silence, push, silence};
 use crate::harness::{
     MockResponse, MockServer, RecordedRequest, Reply, Sink, TocsinBuilder, ago, eventually, ok,
 };
@@ -43,7 +43,7 @@ async fn the_log_and_readiness_warn_while_silences_cannot_be_read() {
     })
     .await;
     let hook = Sink::start().await;
-    let tocsin = fallback(&[proxy.address()], "10s", &hook).start().await;
+    let tocsin = backup(&[proxy.address()], "10s", &hook).start().await;
     tocsin.wait_for_log(&["WARN", "Cannot read the Alertmanager's silences", "405"]).await;
     let warning =
         format!("silences: cannot be read from http://{}/api/v2/alerts (405", proxy.address());
@@ -65,7 +65,7 @@ async fn a_hung_alertmanager_does_not_delay_the_silences_of_another() {
     let (hook, hung, healthy) =
         (Sink::start().await, Sink::start().await, MockServer::start(alertmanager).await);
     hung.set_reply(Reply::Never);
-    let tocsin = fallback(&both(&hung, &healthy), "1h", &hook).start().await;
+    let tocsin = backup(&both(&hung, &healthy), "1h", &hook).start().await;
     assert_eq!(only_silence(&[&tocsin]).await["id"], SILENCE_ID);
 }
 

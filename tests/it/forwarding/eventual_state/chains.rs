@@ -59,8 +59,8 @@ async fn three_in_a_row_deliver_everything_to_an_alertmanager() {
     .await;
 }
 
-/// A tocsin in fallback mode.
-async fn with_fallback(alertmanagers: &[String], hook: &Sink) -> Tocsin {
+/// A tocsin with a backup.
+async fn with_backup(alertmanagers: &[String], hook: &Sink) -> Tocsin {
     TocsinBuilder::forwarding_to(alertmanagers)
         .file("alertmanager.yml", alertmanager_yml(hook))
         .flag("--config.file=alertmanager.yml")
@@ -82,11 +82,11 @@ async fn resend_until_notified(tocsins: &[&Tocsin], name: &str, hook: &Sink) {
 
 /// The regional tocsin accepts all alerts, whether or not its Alertmanager is up.
 #[tokio::test]
-async fn the_fallback_detects_a_dead_alertmanager_behind_another_tocsin() {
+async fn the_backup_detects_a_dead_alertmanager_behind_another_tocsin() {
     let (hook, alertmanager) = (Sink::start().await, mock_alertmanager().await);
     let regional =
         TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
-    let sidecar = with_fallback(&[regional.address()], &hook).await;
+    let sidecar = with_backup(&[regional.address()], &hook).await;
     for _ in 0..20 {
         push(&sidecar, &[fires("a", "Down", 3600.0)]).await;
         tokio::time::sleep(Duration::from_millis(500)).await;
@@ -104,11 +104,8 @@ async fn the_fallback_detects_a_dead_alertmanager_behind_another_tocsin() {
 async fn three_that_list_each_other_fall_back_when_the_alertmanager_is_dead() {
     let hook = Sink::start().await;
     let dead = free_addr().to_string();
-    let (one, two, three) = tokio::join!(
-        with_fallback(&[], &hook),
-        with_fallback(&[], &hook),
-        with_fallback(&[], &hook)
-    );
+    let (one, two, three) =
+        tokio::join!(with_backup(&[], &hook), with_backup(&[], &hook), with_backup(&[], &hook));
     let all = [&one, &two, &three];
     for tocsin in all {
         let others = all.iter().filter(|other| other.address() != tocsin.address());

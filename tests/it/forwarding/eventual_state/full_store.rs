@@ -76,9 +76,9 @@ async fn resolves_pending_for_a_failing_receiver_do_not_block_new_alerts() {
 #[tokio::test]
 async fn events_that_wait_for_a_dead_alertmanager_do_not_lock_out_the_backup() {
     let hook = Sink::start().await;
-    let fallback = format!("global: {{resolve_timeout: 1s}}\n{}", backup(&hook, BACKUP_TIMERS));
+    let backup = format!("global: {{resolve_timeout: 1s}}\n{}", backup(&hook, BACKUP_TIMERS));
     let tocsin = TocsinBuilder::forwarding_to(&[free_addr().to_string()])
-        .file("fallback.yml", fallback)
+        .file("fallback.yml", backup)
         .flag("--config.file=fallback.yml")
         .flag("--delivery.local=fallback")
         .flag("--delivery.fallback-after=1s")

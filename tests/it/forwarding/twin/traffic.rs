@@ -66,8 +66,8 @@ impl Twin {
         let rules = setup.rules_yml(&[("Page", 0)], has_tocsin);
         site.prometheus.launch(setup.prometheus, &config, &rules, &setup.prometheus_flags()).await;
         if has_tocsin {
-            let fallback = setup.fallback_yml(site.sink.address(), "backup", "first");
-            site.start_tocsin(&fallback, &setup.tocsin_flags(&site.prometheus.api().url(""))).await;
+            let backup = setup.fallback_yml(site.sink.address(), "backup", "first");
+            site.start_tocsin(&backup, &setup.tocsin_flags(&site.prometheus.api().url(""))).await;
             wait_until_listed(&site.tocsin, &alertmanager).await;
             prove(&site.tocsin).await;
         }

@@ -114,7 +114,7 @@ impl Running {
         Alert::clone(&self.engine.alerts().get(&labels(name)).expect("a stored alert").alert)
     }
 
-    /// Lets time pass, and returns the notifications sent. Those under a fallback key end in its
+    /// Lets time pass, and returns the notifications sent. Those under a backup key end in its
     /// label.
     pub(super) fn run_for(&mut self, duration: Duration) -> Vec<String> {
         let end = self.now + duration;
@@ -247,9 +247,9 @@ fn escalations_from_before_an_upgrade_are_resolved() {
     }
 }
 
-/// Starts on a fallback fixture as the daemon does: with a plan that has a fallback name. Since
+/// Starts on a backup fixture as the daemon does: with a plan that has a backup name. Since
 /// 0.2.0 that name is stored.
-fn start_fallback(fixture: Fixture, is_back: bool) -> Running {
+fn start_backup(fixture: Fixture, is_back: bool) -> Running {
     let engine = recovered(fixture);
     assert_eq!(firing(&engine), ["Forwarded", "Incident"]);
     assert_eq!(engine.ledger().balance().pending, 1);
@@ -276,9 +276,9 @@ fn resolves_under_stored_name(fixture: Fixture) -> Vec<String> {
 
 #[test]
 #[ignore = "slow"]
-fn an_open_fallback_incident_is_resolved_under_its_old_key() {
+fn an_open_backup_incident_is_resolved_under_its_old_key() {
     for fixture in Fixture::sampled("fallback") {
-        let mut running = start_fallback(fixture, true);
+        let mut running = start_backup(fixture, true);
         assert_eq!(running.run_for(SETTLED), [""; 0]);
         let resolved = if fixture.is_before_0_2() {
             vec!["team resolved Incident".to_owned()]
@@ -295,7 +295,7 @@ fn an_open_fallback_incident_is_resolved_under_its_old_key() {
 #[test]
 fn an_outage_that_outlasts_the_upgrade_opens_new_incidents_and_resolves_all() {
     for fixture in Fixture::sampled("fallback").filter(|fixture| fixture.is_before_0_2()) {
-        let mut running = start_fallback(fixture, false);
+        let mut running = start_backup(fixture, false);
         let opened = ["team firing Forwarded fallback:new", "team firing Incident fallback:new"];
         assert_eq!(running.run_for(SETTLED), opened);
         running.resolve("Incident");
@@ -312,7 +312,7 @@ fn an_outage_that_outlasts_the_upgrade_opens_new_incidents_and_resolves_all() {
 #[test]
 fn an_outage_that_outlasts_the_upgrade_keeps_its_own_incidents() {
     for fixture in Fixture::sampled("fallback").filter(|fixture| !fixture.is_before_0_2()) {
-        let mut running = start_fallback(fixture, false);
+        let mut running = start_backup(fixture, false);
         assert_eq!(silences(&running.engine), ["HandedOver"]);
         assert_eq!(running.run_for(SETTLED), [""; 0]);
         running.resolve("Incident");

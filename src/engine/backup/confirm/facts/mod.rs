@@ -32,7 +32,7 @@ use self::continuity::{EntryRead, ReadContinuity};
 use self::read::PagerRead;
 use super::clock::Clock;
 use super::entry::Entry;
-use crate::engine::backup::fallback::overdue::EntryHash;
+use crate::engine::backup::need::overdue::EntryHash;
 use crate::engine::backup::outcome::open::{FactChanges, FiringKey, OpenFiring};
 use crate::engine::backup::pagers::paging::Paging;
 use crate::model::{

@@ -27,7 +27,7 @@ use super::read::PagerRead;
 use crate::engine::backup::confirm::delivery::ExpectedDelivery;
 use crate::engine::backup::failing::health::IntegrationHealth;
 use crate::engine::backup::failing::without_log::CountedResults;
-use crate::engine::backup::fallback::stored_evidence::LastSeen;
+use crate::engine::backup::need::stored_evidence::LastSeen;
 use crate::model::PageEvidence::{self, Logged, Lost, Mixed, NotSent, Success};
 use crate::model::{AtBackup, FiringFacts, LostEvidence, Obstacle, PageStage};
 

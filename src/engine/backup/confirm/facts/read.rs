@@ -12,7 +12,7 @@ use super::continuity::EntryRead;
 use super::flushes::{self, Excused};
 use crate::engine::backup::confirm::delivery::ExpectedDelivery;
 use crate::engine::backup::failing::health::IntegrationHealth;
-use crate::engine::backup::fallback::stored_evidence::LastSeen;
+use crate::engine::backup::need::stored_evidence::LastSeen;
 use crate::engine::backup::outcome::open::OpenFiring;
 use crate::engine::backup::pagers::paging::Paging;
 use crate::model::{

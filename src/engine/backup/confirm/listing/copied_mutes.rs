@@ -19,9 +19,9 @@ use crate::model::{Alert, AlertId, LabelSet, Timestamp, UpstreamMute};
 
 /// The configurations of one entry, each with its inhibition sources in one round.
 #[derive(Debug)]
-pub(in crate::engine::backup::confirm) struct CopiedRules<'a>(Vec<(&'a Plan, Inhibitor)>);
+pub(in crate::engine::backup::confirm) struct CopiedInhibitors<'a>(Vec<(&'a Plan, Inhibitor)>);
 
-impl<'a> CopiedRules<'a> {
+impl<'a> CopiedInhibitors<'a> {
     pub(in crate::engine::backup::confirm) fn new(plans: &'a [Arc<Plan>]) -> Self {
         let grace = RestartGrace::default();
         Self(plans.iter().map(|plan| (&**plan, Inhibitor::new(plan, grace))).collect())

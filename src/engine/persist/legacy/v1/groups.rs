@@ -108,7 +108,7 @@ pub(super) fn restore(
         restore_group(engine, plan, group)?;
     }
 
-    // In fallback mode version 1 grouped an alert only once it was about to notify it.
+    // With a backup version 1 grouped an alert only once it was about to notify it.
     let now = engine.polled_at;
     let mut alerts: Vec<_> =
         engine.alerts.slots().filter(|(_, stored)| stored.is_firing_at(now)).collect();

@@ -9,7 +9,7 @@
 //! | 5 plan | its JSON |
 //! | 6 silences, 7 log | one after the other |
 //! | 8 groups | see `group` |
-//! | 9 fallback, 10 contacts | fallback timers, which restart |
+//! | 9 fallback, 10 contacts | the backup's timers, which restart |
 
 use std::collections::BTreeMap;
 use std::io::BufRead;

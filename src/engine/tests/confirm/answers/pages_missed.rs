@@ -12,7 +12,7 @@ use crate::model::{ACKNOWLEDGEMENT, LogEntry, NotifiedBy, Timestamp};
 /// The pager rejects every request. The backup has these routes, and `source` inhibits `a`.
 fn broken(routes: Vec<RouteDefinition>) -> World {
     let mut world = site(Setup::Counters, &config("slack"), Answer::Refuse);
-    world.fallback = routing("team", routes);
+    world.backup = routing("team", routes);
     world.start();
     world
 }
@@ -82,7 +82,7 @@ fn it_goes_to_the_receivers_that_the_firing_would_have_reached() {
         RouteDefinition { mute_time_intervals: vec!["noon".into()], ..route("name=d", "team") };
     let rest = route("alertname=~.+", "null");
     let mut world = broken(vec![both, route("name=~a|b|c", "chat"), at_noon, rest]);
-    world.fallback.inhibit_rules[0].source_matchers = vec![matcher("name=noise")];
+    world.backup.inhibit_rules[0].source_matchers = vec![matcher("name=noise")];
     world.start();
 
     world.fire("noise");
@@ -97,9 +97,9 @@ fn it_goes_to_the_receivers_that_the_firing_would_have_reached() {
 #[test]
 fn it_is_not_forwarded_inhibits_nothing_and_is_not_stranded() {
     let mut world = broken(Vec::new());
-    world.fallback.inhibit_rules[0].source_matchers = vec![matcher("severity=critical")];
+    world.backup.inhibit_rules[0].source_matchers = vec![matcher("severity=critical")];
     world.start();
-    world.reload(&world.fallback.clone());
+    world.reload(&world.backup.clone());
     miss(&mut world, &["b"]);
     world.run(8);
     world.restart_alertmanagers();
@@ -200,7 +200,7 @@ fn it_is_retried_across_restarts_for_a_day() {
 #[test]
 fn a_broken_integration_does_not_hold_back_the_next_one() {
     let mut world = broken(Vec::new());
-    world.fallback.receivers[0] = receiver("team", &[false, false]);
+    world.backup.receivers[0] = receiver("team", &[false, false]);
     world.start();
     world.sidecar.answers.insert("team/webhook/0".to_owned(), Answer::Refuse);
     miss(&mut world, &["a"]);
@@ -327,7 +327,7 @@ fn a_mute_before_or_after_the_end_of_a_firing_does_not_leave_it_out() {
     // The firings end at 0:50.
     for muted in [10..30, 70..9 * MINUTE] {
         let mut world = broken(Vec::new());
-        world.fallback.inhibit_rules[0].source_matchers = vec![matcher("name=noise")];
+        world.backup.inhibit_rules[0].source_matchers = vec![matcher("name=noise")];
         world.start();
         world.confirm();
         ["a", "b", "c"].into_iter().for_each(|name| world.fire(name));

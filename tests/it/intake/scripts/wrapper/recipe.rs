@@ -24,10 +24,10 @@ async fn run_line(tocsin: &Tocsin, timeout: &str, job: &str) {
 #[ignore = "needs real peers"]
 async fn beside_a_backup_both_alerts_are_routed_to_the_pager() {
     let backup = Sink::start().await;
-    let fallback = read("examples/compose/tocsin/fallback.yml")
+    let config = read("examples/compose/tocsin/fallback.yml")
         .replace("hooks.example.org", &backup.address().to_string());
     let entry = block("/etc/tocsin/jobs.yml").replace("27h", "1s");
-    let tocsin = TocsinBuilder::new(&fallback)
+    let tocsin = TocsinBuilder::new(&config)
         .file("tocsin.yml", read("examples/compose/tocsin/tocsin.yml") + &entry)
         .flag("--config.file=tocsin.yml")
         .start()

@@ -1,0 +1,87 @@
+//! Keeps an incident at the backup open while its alert has only timed out.
+//!
+//! Suppose that the backup is paged at 03:02, and Prometheus dies at 03:10. The alert times out at
+//! 03:14. Alertmanager would send a resolve then, although nothing has been fixed.
+//!
+//! Until `engine::backup::need::timeouts` confirms that the alert has ended, it is *held*: it
+//! counts as firing for the integrations that were sent it, and for no others. It causes no repeats
+//! or escalations. Everywhere else, including inhibition, it has ended.
+
+use std::sync::Arc;
+
+use crate::engine::backup::need::state::BackupNeeds;
+use crate::engine::dispatch::batch::FlushBatch;
+use crate::engine::dispatch::firing::Firings;
+use crate::engine::dispatch::group::{AggregationGroup, GroupSlot};
+use crate::engine::dispatch::local_delivery::LocalDelivery;
+use crate::engine::dispatch::member::GroupMember;
+use crate::engine::dispatch::nflog::Nflog;
+use crate::engine::routing::integration_set::IntegrationSet;
+use crate::model::{Alert, LogEntry, Timestamp};
+
+/// Returns true if a member that is not firing at `at` is held.
+pub(in crate::engine::dispatch) fn is_held(
+    group: &AggregationGroup,
+    member: &GroupMember,
+    needs: Option<&BackupNeeds>,
+    firings: &Firings,
+    nflog: &Nflog,
+    at: Timestamp,
+) -> bool {
+    // A peer may have received the resolve.
+    let has_resolved = |entry: &LogEntry| {
+        entry.timestamp >= member.alert.updated_at && entry.resolved.contains(&member.hash)
+    };
+    let Some(needs) = needs else { return false };
+    firings.old_rules().allow_holding_timeouts()
+        && member.is_known()
+        && group.has_backup_key()
+        && needs.timeouts.is_unconfirmed(member.id, &member.alert, at)
+        && !group.entries(nflog).any(has_resolved)
+}
+
+impl LocalDelivery {
+    /// Returns true if the member is firing, or is held.
+    pub(in crate::engine::dispatch) fn keeps_open(
+        &self,
+        group: &AggregationGroup,
+        member: &GroupMember,
+        at: Timestamp,
+    ) -> bool {
+        self.grace.is_firing(&member.alert, at)
+            || is_held(group, member, self.needs.as_ref(), &self.firings, &self.nflog, at)
+    }
+
+    /// The held alerts, once for each of their groups.
+    pub(in crate::engine) fn held_alerts(&self, now: Timestamp) -> Vec<Arc<Alert>> {
+        let groups = self.dispatcher.groups().filter(|group| group.has_backup_key());
+        let held = groups.flat_map(|group| {
+            group.members.iter().filter(move |member| {
+                !self.grace.is_firing(&member.alert, now) && self.keeps_open(group, member, now)
+            })
+        });
+        held.map(|member| Arc::clone(&member.alert)).collect()
+    }
+
+    /// Turns the resolves of the held alerts in a new batch into firing alerts.
+    pub(in crate::engine::dispatch) fn hold_timeouts(
+        &mut self,
+        slot: GroupSlot,
+        batch: &mut FlushBatch,
+    ) {
+        let Some(group) = self.dispatcher.group(slot).filter(|group| group.has_backup_key()) else {
+            return;
+        };
+        for alert in batch.alerts.iter_mut().filter(|alert| alert.resolved) {
+            let Some(member) = group.member(alert.id) else { continue };
+            if self.keeps_open(group, member, batch.at) {
+                alert.resolved = false;
+                alert.restored = false;
+                alert.firing_for = member.known_to();
+                alert.resolved_for = IntegrationSet::EMPTY;
+                // The next sweep would do this, but too late to prevent a repeat.
+                self.needs.iter_mut().for_each(|needs| needs.set_resolved(alert.id));
+            }
+        }
+    }
+}
