@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
-use tocsin::engine::{DeliveryEvent, Engine, Event, StoreLimits};
+use tocsin::engine::{DeliveryInput, Engine, Input, StoreLimits};
 use tocsin::model::statepb::{
     decode_log_entry, decode_silence, encode_log_entry, encode_silence, entries,
 };
@@ -20,7 +20,7 @@ fuzz_target!(|data: &[u8]| {
     // The whole input may also be a single entry.
     for bytes in entries(data.clone()).flatten().chain([data]) {
         for event in events(&bytes) {
-            if let Some(record) = engine.handle(now, Event::Delivery(event)).record {
+            if let Some(record) = engine.handle(now, Input::Delivery(event)).record {
                 replayed.replay(&record).expect("the engine's own record replays");
             }
         }
@@ -36,14 +36,14 @@ fuzz_target!(|data: &[u8]| {
 });
 
 /// The events for an entry: none if it is invalid.
-fn events(bytes: &Bytes) -> Vec<DeliveryEvent> {
+fn events(bytes: &Bytes) -> Vec<DeliveryInput> {
     let mut events = Vec::new();
     if let Ok((silence, expires_at)) = decode_silence(bytes) {
         for silence in [silence.clone(), Silence { wire: None, ..silence.clone() }] {
             let encoded = encode_silence(&silence, expires_at);
             assert_eq!(decode_silence(&encoded), Ok((silence, expires_at)));
         }
-        events.push(DeliveryEvent::PeerSilence { silence: Box::new(silence), expires_at });
+        events.push(DeliveryInput::PeerSilence { silence: Box::new(silence), expires_at });
     }
     if let Ok((key, entry)) = decode_log_entry(bytes, NotifiedBy::Peer) {
         let encoded = encode_log_entry(&key, &entry);
@@ -51,7 +51,7 @@ fn events(bytes: &Bytes) -> Vec<DeliveryEvent> {
             decode_log_entry(&encoded, NotifiedBy::Peer).expect("an encoded entry decodes");
         // Compare the bytes, because NaN is not equal to itself.
         assert_eq!(encode_log_entry(&again_key, &again), encoded);
-        events.push(DeliveryEvent::PeerEntry { key, entry });
+        events.push(DeliveryInput::PeerEntry { key, entry });
     }
     events
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use crate::config::{AlertmanagerFile, ExpectedAlertConfig, TocsinFile};
 use crate::engine::{
-    Cluster, DeliveryEvent, Engine, Event, Options, Plan, PlanDefinition, Report, ReportLevel,
+    Cluster, DeliveryInput, Engine, Input, Options, Plan, PlanDefinition, Report, ReportLevel,
     Scheduled, StoreLimits, VirtualRun,
 };
 use crate::model::{
@@ -64,8 +64,8 @@ impl DryRun {
             outages: Vec::new(),
         };
         run.engine.set_report_level(ReportLevel::Changes);
-        run.submit(Event::PlanApplied(Arc::clone(plan)));
-        run.submit(Event::Delivery(DeliveryEvent::Started {
+        run.submit(Input::PlanApplied(Arc::clone(plan)));
+        run.submit(Input::Delivery(DeliveryInput::Started {
             cluster: Cluster::default(),
             stopped_at: started_at,
         }));
@@ -88,13 +88,13 @@ impl DryRun {
             timeout: false,
         });
         let alerts = states.collect();
-        self.submit(Event::Alerts { alerts, path: None });
+        self.submit(Input::Alerts { alerts, path: None });
     }
 
     /// Adds a silence, which may start in the future.
     pub(super) fn silence(&mut self, silence: Silence) {
         let expires_at = silence.ends_at + SILENCE_RETENTION;
-        self.submit(Event::Delivery(DeliveryEvent::PeerSilence {
+        self.submit(Input::Delivery(DeliveryInput::PeerSilence {
             silence: Box::new(silence),
             expires_at,
         }));

@@ -19,7 +19,7 @@ use super::storage::json_file::{DISK_TIMEOUT, JsonFile};
 use super::storage::state_files::SharedState;
 use super::{DeliveryMode, Options, clock};
 use crate::config::ClusterTls;
-use crate::engine::{self, DeliveryEvent, Event};
+use crate::engine::{self, DeliveryInput, Input};
 use crate::gossip::{
     Channel, ClusterCollector, ClusterView, Entry, Metrics, Peer, PeerContext, StateKey, Status,
 };
@@ -188,8 +188,8 @@ impl ClusterPeer {
             };
             tokio::join!(
                 settling,
-                forward_updates(&this.broadcaster.silences, &engine, silence_event),
-                forward_updates(&this.broadcaster.log, &engine, log_event),
+                forward_updates(&this.broadcaster.silences, &engine, silence_input),
+                forward_updates(&this.broadcaster.log, &engine, log_input),
                 persist_contact(&this.peer, &this.contact),
             );
         })))
@@ -254,14 +254,14 @@ fn entries(state: &SharedState) -> Vec<Entry> {
 async fn forward_updates(
     channel: &Channel,
     engine: &EngineHandle,
-    event: fn(&Bytes) -> Result<DeliveryEvent, statepb::StateError>,
+    input: fn(&Bytes) -> Result<DeliveryInput, statepb::StateError>,
 ) {
     loop {
         for entry in channel.changes().await {
             let bytes = entry.bytes.clone();
             // Compiling a silence's regexes can be slow.
-            match tokio::task::spawn_blocking(move || event(&bytes)).await {
-                Ok(Ok(event)) => engine.send_event(Event::Delivery(event)).await,
+            match tokio::task::spawn_blocking(move || input(&bytes)).await {
+                Ok(Ok(input)) => engine.send_input(Input::Delivery(input)).await,
                 Err(_stopping) => return,
                 Ok(Err(err)) => {
                     tracing::warn!(
@@ -276,15 +276,15 @@ async fn forward_updates(
     }
 }
 
-fn silence_event(bytes: &Bytes) -> Result<DeliveryEvent, statepb::StateError> {
+fn silence_input(bytes: &Bytes) -> Result<DeliveryInput, statepb::StateError> {
     let (silence, expires_at) = statepb::decode_silence(bytes)?;
     silence.matcher_sets.compiled();
-    Ok(DeliveryEvent::PeerSilence { silence: Box::new(silence), expires_at })
+    Ok(DeliveryInput::PeerSilence { silence: Box::new(silence), expires_at })
 }
 
-fn log_event(bytes: &Bytes) -> Result<DeliveryEvent, statepb::StateError> {
+fn log_input(bytes: &Bytes) -> Result<DeliveryInput, statepb::StateError> {
     let (key, entry) = statepb::decode_log_entry(bytes, NotifiedBy::Peer)?;
-    Ok(DeliveryEvent::PeerEntry { key, entry })
+    Ok(DeliveryInput::PeerEntry { key, entry })
 }
 
 async fn persist_contact(peer: &Peer, file: &JsonFile) {

@@ -39,7 +39,7 @@ use super::telemetry::delivery_metrics::DeliveryMetrics;
 use super::telemetry::discovery_log;
 use super::{DeliveryMode, Options, clock};
 use crate::discovery::{ManagerTask, TargetSets};
-use crate::engine::{Cluster, DeliveryEvent, Engine, Event, WorkBudget};
+use crate::engine::{Cluster, DeliveryInput, Engine, Input, WorkBudget};
 use crate::event_recorder::Recorder;
 use crate::forward::BoxFuture;
 use crate::history::{self, History};
@@ -135,8 +135,8 @@ impl Daemon {
             background.push(spawn(task.run(Arc::clone(&handle), delivery, sender)));
         } else {
             // An earlier run may have polled a Prometheus.
-            let none = DeliveryEvent::DirectPath(Box::default());
-            handle.engine.send_event(Event::Delivery(none)).await;
+            let none = DeliveryInput::DirectPath(Box::default());
+            handle.engine.send_input(Input::Delivery(none)).await;
         }
         let discovering = CancellationToken::new();
         tokio::spawn(parts.discovery.run(discovering.clone()));

@@ -1,4 +1,4 @@
-//! The engine's state and its accessors. `handle` applies events to it, and `poll` fires its
+//! The engine's state and its accessors. `handle` applies inputs to it, and `poll` fires its
 //! timers.
 
 use super::action::Action;
@@ -17,9 +17,9 @@ use crate::lz4::Compressor;
 use crate::model::{Sequence, Timestamp};
 
 /// The alert store, the forwarding ledger, the backup and local delivery, as a pure function of
-/// events and their times.
+/// inputs and their times.
 ///
-/// The caller passes each event to [`Self::handle`] and appends the returned record to the journal.
+/// The caller passes each input to [`Self::handle`] and appends the returned record to the journal.
 /// When [`Self::next_timeout`] is reached, it calls [`Self::poll`]. After either, it calls these in
 /// order:
 ///
@@ -27,7 +27,7 @@ use crate::model::{Sequence, Timestamp};
 /// 2. [`Self::take_reports`], for the history.
 /// 3. [`Self::next_action`], until it returns `None`.
 ///
-/// Between events it calls [`Self::compare_silences`] while [`Self::is_behind`], and writes a
+/// Between inputs it calls [`Self::compare_silences`] while [`Self::is_behind`], and writes a
 /// snapshot if [`Self::take_snapshot_request`] asks for one. The daemon's task does this on the wall
 /// clock, and [`VirtualRun`](super::VirtualRun) in virtual time.
 #[derive(Debug)]
@@ -57,7 +57,7 @@ pub struct Engine {
     /// Records that must reach the journal before the next one.
     pub(super) unwritten_records: Vec<Vec<u8>>,
     pub(super) compressor: Compressor,
-    /// Counts the events that changed what the API and the web UI show.
+    /// Counts the inputs that changed what the API and the web UI show.
     pub(super) revision: u64,
 }
 
@@ -156,7 +156,7 @@ impl Engine {
         self.delivery.silences.budget = budget;
     }
 
-    /// The next side effect. Call this until it returns `None` after every event and every poll.
+    /// The next side effect. Call this until it returns `None` after every input and every poll.
     pub fn next_action(&mut self) -> Option<Action> {
         let mut action = self.delivery.next_action()?;
         if let Action::Deliver(notification) = &mut action
@@ -167,7 +167,7 @@ impl Engine {
         Some(action)
     }
 
-    /// A counter that grows whenever an event changes which alerts fire or who is notified. Resends
+    /// A counter that grows whenever an input changes which alerts fire or who is notified. Resends
     /// and the mere passing of time do not change it.
     #[must_use]
     pub fn revision(&self) -> u64 {

@@ -1,9 +1,9 @@
-//! Applies events to the engine and produces their journal records.
+//! Applies inputs to the engine and produces their journal records.
 
 use std::sync::Arc;
 
 use super::engine::Engine;
-use super::event::{DeliveryEvent, Event, Handled};
+use super::input::{DeliveryInput, Handled, Input};
 use super::mute::silence::{SilenceChange, SilenceError};
 use super::persist::delivery_record::DeliveryRecord;
 use super::persist::record;
@@ -22,25 +22,25 @@ impl Engine {
         record::joined(std::mem::take(&mut self.unwritten_records))
     }
 
-    /// Fires the timers that are due, then applies an event that happened at `now`.
-    pub fn handle(&mut self, now: Timestamp, event: Event) -> Handled {
+    /// Fires the timers that are due, then applies an input that happened at `now`.
+    pub fn handle(&mut self, now: Timestamp, input: Input) -> Handled {
         self.delivery.firings.resume(self.polled_at);
-        let due = match &event {
-            Event::Delivery(event) => Self::due_before(now, event),
+        let due = match &input {
+            Input::Delivery(input) => Self::due_before(now, input),
             _ => Some(now),
         };
         if let Some(due) = due {
             self.poll(due);
         }
 
-        // `apply` consumes the event, so these are read first.
+        // `apply` consumes the input, so these are read first.
         let may_be_resends = matches!(
-            event,
-            Event::Alerts { .. } | Event::Outcomes { .. } | Event::Attempted { .. }
+            input,
+            Input::Alerts { .. } | Input::Outcomes { .. } | Input::Attempted { .. }
         );
         let ends_downtime =
-            matches!(event, Event::Delivery(DeliveryEvent::Started { .. } | DeliveryEvent::Gap(_)));
-        let mut handled = self.apply(now, event);
+            matches!(input, Input::Delivery(DeliveryInput::Started { .. } | DeliveryInput::Gap(_)));
+        let mut handled = self.apply(now, input);
         self.backup_on_applied(now);
 
         let has_change = handled.accepted.iter().any(|accepted| accepted.change.is_some());
@@ -61,72 +61,72 @@ impl Engine {
         handled
     }
 
-    /// The time up to which timers fire before a delivery event. After a startup or a clock step,
+    /// The time up to which timers fire before a delivery input. After a startup or a clock step,
     /// `now` says nothing about what was due.
-    pub(super) fn due_before(now: Timestamp, event: &DeliveryEvent) -> Option<Timestamp> {
-        match event {
-            DeliveryEvent::Started { .. } => None,
-            DeliveryEvent::ClockSetBack(by) => Some(now + *by),
-            DeliveryEvent::Gap(length) => Some(now - *length),
+    pub(super) fn due_before(now: Timestamp, input: &DeliveryInput) -> Option<Timestamp> {
+        match input {
+            DeliveryInput::Started { .. } => None,
+            DeliveryInput::ClockSetBack(by) => Some(now + *by),
+            DeliveryInput::Gap(length) => Some(now - *length),
             _ => Some(now),
         }
     }
 
-    fn apply(&mut self, now: Timestamp, event: Event) -> Handled {
-        let record = match event {
-            Event::Alerts { alerts, path } => return self.handle_alerts(now, alerts, path),
-            Event::Destinations(active) => {
+    fn apply(&mut self, now: Timestamp, input: Input) -> Handled {
+        let record = match input {
+            Input::Alerts { alerts, path } => return self.handle_alerts(now, alerts, path),
+            Input::Destinations(active) => {
                 self.set_destinations(now, &active).then(|| record::destinations(now, &active))
             }
-            Event::Outcomes { destination, outcomes, notifies } => {
+            Input::Outcomes { destination, outcomes, notifies } => {
                 self.handle_outcomes(now, &destination, &outcomes, notifies)
             }
-            Event::Attempted { destination, accepted } => {
+            Input::Attempted { destination, accepted } => {
                 let changed = self.note_attempt(now, &destination, accepted);
                 changed.then(|| record::attempted(now, &destination, accepted))
             }
-            Event::Restarted { destination, started_at } => {
+            Input::Restarted { destination, started_at } => {
                 self.ledger.hold_stale_resolves(now, &destination, started_at, &self.alerts);
                 None
             }
-            Event::Unreachable(destination) => {
+            Input::Unreachable(destination) => {
                 let changed = self.note_unreachable(now, &destination);
                 changed.then(|| record::unreachable(now, &destination))
             }
-            Event::Outage { url, error, at } => {
+            Input::Outage { url, error, at } => {
                 self.delivery.outbox.reports.note(now, || Report::Outage { url, error, at });
                 None
             }
-            Event::Rejected { destination, id, reason } => {
+            Input::Rejected { destination, id, reason } => {
                 let is_known = self.reject(now, &destination, id, &reason);
                 is_known.then(|| record::rejected(now, &destination, id, &reason))
             }
-            Event::SwitchRequired(names) => {
+            Input::SwitchRequired(names) => {
                 self.rule_engines.require_switch(names);
                 None
             }
-            Event::PolledSender { name } => {
+            Input::PolledSender { name } => {
                 self.rule_engines.set_polled(name);
                 None
             }
-            Event::PlanApplied(plan) => {
+            Input::PlanApplied(plan) => {
                 let applied = DeliveryRecord::Plan(plan.encode());
                 self.apply_plan(now, plan);
                 Some(record::delivery(now, &applied))
             }
-            Event::PlanRemoved => {
+            Input::PlanRemoved => {
                 let removed = self.remove_plan(now);
                 removed.then(|| record::delivery(now, &DeliveryRecord::Plan(Vec::new())))
             }
-            Event::SilenceSet { silence, new_id } => {
+            Input::SilenceSet { silence, new_id } => {
                 let result = self.delivery.set_silence(*silence, new_id, now);
                 return self.silence_handled(now, result);
             }
-            Event::SilenceExpired(id) => {
+            Input::SilenceExpired(id) => {
                 let result = self.delivery.expire_silence(&id, now);
                 return self.silence_handled(now, result);
             }
-            Event::Delivery(event) => self.handle_delivery(now, event),
+            Input::Delivery(input) => self.handle_delivery(now, input),
         };
         Handled { record, ..Handled::default() }
     }
@@ -151,22 +151,22 @@ impl Engine {
         record::outcomes(now, destination, &recorded, &accepted)
     }
 
-    /// Applies a delivery event, and returns its record.
-    fn handle_delivery(&mut self, now: Timestamp, event: DeliveryEvent) -> Option<Vec<u8>> {
-        if matches!(&event, DeliveryEvent::DirectPath(path) if **path == self.delivery.direct) {
+    /// Applies a delivery input, and returns its record.
+    fn handle_delivery(&mut self, now: Timestamp, input: DeliveryInput) -> Option<Vec<u8>> {
+        if matches!(&input, DeliveryInput::DirectPath(path) if **path == self.delivery.direct) {
             return None;
         }
 
-        self.apply_to_store(now, &event);
-        let entry = self.delivery.handle_recorded(now, event)?;
+        self.apply_to_store(now, &input);
+        let entry = self.delivery.handle_recorded(now, input)?;
         Some(record::delivery(now, &entry))
     }
 
-    /// Applies a delivery event to everything but local delivery, which must get it next: the
+    /// Applies a delivery input to everything but local delivery, which must get it next: the
     /// store, the ledger, the rule engine watchdog and the backup.
-    pub(super) fn apply_to_store(&mut self, now: Timestamp, event: &DeliveryEvent) {
-        match *event {
-            DeliveryEvent::Started { stopped_at, .. } => {
+    pub(super) fn apply_to_store(&mut self, now: Timestamp, input: &DeliveryInput) {
+        match *input {
+            DeliveryInput::Started { stopped_at, .. } => {
                 let reports = &mut self.delivery.outbox.reports;
                 reports.note(now, || Report::Started);
                 if !stopped_at.is_zero() && stopped_at < now {
@@ -179,12 +179,12 @@ impl Engine {
                 self.end_downtime(stopped_at);
                 self.backup_on_startup();
             }
-            DeliveryEvent::Gap(length) => {
+            DeliveryInput::Gap(length) => {
                 self.delivery.outbox.reports.note(now, || Report::Downtime(now - length));
                 self.end_downtime(now - length);
                 self.backup_on_downtime();
             }
-            DeliveryEvent::ClockSetBack(by) => {
+            DeliveryInput::ClockSetBack(by) => {
                 self.rule_engines.forget();
                 self.alerts.set_back(now, by);
                 self.ledger.set_clock_back(by);
@@ -195,7 +195,7 @@ impl Engine {
                 self.swept_at = self.swept_at.min(now);
                 self.polled_at = now;
             }
-            _ => self.backup_on_read(now, event),
+            _ => self.backup_on_read(now, input),
         }
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::action::{Action, Notice};
 use super::engine::Engine;
-use super::event::{Handled, LateResend};
+use super::input::{Handled, LateResend};
 use super::persist::alerts_record::AlertsRecord;
 use super::report::Report;
 use super::store::alerts::HashedAlert;

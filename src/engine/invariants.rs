@@ -1,9 +1,9 @@
-//! The accounting invariants, which debug builds check after every event: each accepted change is
+//! The accounting invariants, which debug builds check after every input: each accepted change is
 //! pending or has exactly one outcome.
 
 use super::engine::Engine;
 
-/// Recounting a larger store after every event would make the tests of storms quadratic.
+/// Recounting a larger store after every input would make the tests of storms quadratic.
 const MAX_RECOUNTED_ALERTS: usize = 64;
 
 impl Engine {

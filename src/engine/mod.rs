@@ -8,14 +8,14 @@
 //!   routes, `dispatch` groups it, and `mute` has the silences and inhibitions. A group that is due
 //!   flushes through `dispatch::pipeline`, which queues an [`Action`] for the caller.
 //!
-//! Every decision is a function of state, event and time. [`Engine::handle`] applies an event, and
+//! Every decision is a function of state, input and time. [`Engine::handle`] applies an input, and
 //! [`Engine::poll`] fires the timers that are due. The engine has no clock, I/O, locks or
 //! randomness, and hash order never affects its results. Replaying the journal therefore reproduces
 //! the state of [`Engine`].
 //!
 //! The backup's [`Confirmer`] is never replayed. It runs outside `Engine`, and holds what has been
 //! read from the Alertmanagers: their logs and counters, and each alert's deadline. Only its
-//! conclusions enter `Engine` as events. After a restart, it starts from those and reads again.
+//! conclusions enter `Engine` as inputs. After a restart, it starts from those and reads again.
 
 mod accept;
 mod action;
@@ -27,9 +27,9 @@ mod dispatch;
 mod backup;
 #[expect(clippy::module_inception, reason = "the module is named after its main type")]
 mod engine;
-mod event;
 mod forwarding;
 mod handle;
+mod input;
 mod intake;
 mod invariants;
 mod mute;
@@ -59,8 +59,8 @@ pub use dispatch::local_delivery::{AlertStatus, LocalDelivery};
 pub use dispatch::marker::AlertState;
 pub use dispatch::nflog::alert_hash;
 pub use engine::Engine;
-pub use event::{DeliveryEvent, Event, Handled, LateResend};
 pub use forwarding::ledger::lost_events::{Loss, LostEvents};
+pub use input::{DeliveryInput, Handled, Input, LateResend};
 pub use mute::budget::WorkBudget;
 pub use mute::inhibit::Target;
 pub use mute::silence::SilenceError;

@@ -9,7 +9,7 @@ use crate::cli::dry_run::{DryRun, FOREVER};
 use crate::config::ExpectedAlertConfig;
 use crate::daemon::ExpectedAlertMonitor;
 use crate::engine::VirtualRun as _;
-use crate::engine::{Event, LiveGroup, NotifyRequest, NotifyStatus, Plan, Report, RequestStatus};
+use crate::engine::{Input, LiveGroup, NotifyRequest, NotifyStatus, Plan, Report, RequestStatus};
 use crate::model::{ACKNOWLEDGEMENT, Alert, LabelSet, Silence, Timestamp};
 
 /// How often Prometheus resends an alert.
@@ -83,7 +83,7 @@ impl Simulation {
     fn raise(&mut self, alerts: Vec<Alert>) {
         for alert in alerts {
             if let Some(alert) = self.run.engine.raised(self.run.now, alert) {
-                self.run.submit(Event::Alerts { alerts: vec![alert], path: None });
+                self.run.submit(Input::Alerts { alerts: vec![alert], path: None });
             }
         }
     }

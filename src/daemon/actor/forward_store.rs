@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use super::mailbox::EngineHandle;
 use crate::daemon::backup::alertmanagers::Upstream;
 use crate::daemon::storage::known_targets;
-use crate::engine::Event;
+use crate::engine::Input;
 use crate::forward::{BoxFuture, KnownTargets, Store};
 use crate::model::{
     Accepted, AlertId, Destination, ForwardOutcome, PendingAlerts, Refill, Timestamp,
@@ -25,9 +25,9 @@ pub(crate) struct ForwardStore {
 }
 
 impl ForwardStore {
-    fn send(&self, event: Event) -> BoxFuture<()> {
+    fn send(&self, input: Input) -> BoxFuture<()> {
         let engine = self.engine.clone();
-        Box::pin(async move { engine.send_event(event).await })
+        Box::pin(async move { engine.send_input(input).await })
     }
 }
 
@@ -48,7 +48,7 @@ impl Store for ForwardStore {
     }
 
     fn restarted(&self, destination: Destination, started_at: Timestamp) -> BoxFuture<()> {
-        self.send(Event::Restarted { destination, started_at })
+        self.send(Input::Restarted { destination, started_at })
     }
 
     fn backlog(
@@ -102,11 +102,11 @@ impl Store for ForwardStore {
         outcomes: Vec<ForwardOutcome>,
         notifies: bool,
     ) -> BoxFuture<()> {
-        self.send(Event::Outcomes { destination, outcomes, notifies })
+        self.send(Input::Outcomes { destination, outcomes, notifies })
     }
 
     fn attempted(&self, destination: Destination, accepted: bool) -> BoxFuture<()> {
-        self.send(Event::Attempted { destination, accepted })
+        self.send(Input::Attempted { destination, accepted })
     }
 
     fn unreachable(&self, destination: Destination) -> BoxFuture<bool> {
@@ -116,17 +116,17 @@ impl Store for ForwardStore {
                 engine.read(move |state| state.engine.is_losing_events(state.now, &failing));
             let is_losing = asked.await == Some(true);
             if is_losing {
-                engine.send_event(Event::Unreachable(destination)).await;
+                engine.send_input(Input::Unreachable(destination)).await;
             }
             is_losing
         })
     }
 
     fn outage(&self, url: Arc<str>, error: Option<String>, at: Timestamp) -> BoxFuture<()> {
-        self.send(Event::Outage { url, error, at })
+        self.send(Input::Outage { url, error, at })
     }
 
     fn reject(&self, destination: Destination, id: AlertId, reason: String) -> BoxFuture<()> {
-        self.send(Event::Rejected { destination, id, reason })
+        self.send(Input::Rejected { destination, id, reason })
     }
 }

@@ -13,7 +13,7 @@ use crate::daemon::storage::state_files::SharedState;
 use crate::daemon::telemetry::queues::ForwardingView;
 use crate::daemon::telemetry::stats::{EngineStats, TaskCounters};
 use crate::engine::{
-    DeliveryEvent, DeliveryRole, DeliveryView, Engine, Event, Report, SilenceError,
+    DeliveryInput, DeliveryRole, DeliveryView, Engine, Input, Report, SilenceError,
     SilentRuleEngine,
 };
 use crate::history::PushOrigin;
@@ -60,7 +60,7 @@ pub(crate) enum Command {
         push: Arc<PushOrigin>,
         reply: oneshot::Sender<PushResult>,
     },
-    Event(Event),
+    Input(Input),
     SetSilence {
         silence: Box<Silence>,
         reply: oneshot::Sender<SilenceResult>,
@@ -79,7 +79,7 @@ pub(crate) enum Command {
     Read(Box<dyn FnOnce(&ReadState<'_>) + Send>),
     Confirmed {
         reports: Vec<Report>,
-        events: Vec<DeliveryEvent>,
+        inputs: Vec<DeliveryInput>,
         reply: oneshot::Sender<()>,
     },
     RetryRejected {
@@ -146,15 +146,15 @@ impl EngineHandle {
         self.request(|reply| Command::Push { alerts, path, push, reply }).await
     }
 
-    /// Sends an event without waiting for its result.
-    pub(crate) async fn send_event(&self, event: Event) {
-        // Fails only during shutdown. The next startup recomputes what the event was about.
-        drop(self.mailbox.send(Command::Event(event)).await);
+    /// Sends an input without waiting for its result.
+    pub(crate) async fn send_input(&self, input: Input) {
+        // Fails only during shutdown. The next startup recomputes what the input was about.
+        drop(self.mailbox.send(Command::Input(input)).await);
     }
 
-    /// Records what the Alertmanagers' logs show. Only a backup takes the `events`.
-    pub(crate) async fn confirmed(&self, reports: Vec<Report>, events: Vec<DeliveryEvent>) {
-        self.request(|reply| Command::Confirmed { reports, events, reply }).await;
+    /// Records what the Alertmanagers' logs show. Only a backup takes the `inputs`.
+    pub(crate) async fn confirmed(&self, reports: Vec<Report>, inputs: Vec<DeliveryInput>) {
+        self.request(|reply| Command::Confirmed { reports, inputs, reply }).await;
     }
 
     /// Later commands see the update. It is dropped during shutdown.
@@ -174,7 +174,7 @@ impl EngineHandle {
 
     /// Replaces the set of discovered Alertmanagers.
     pub(crate) async fn destinations(&self, active: Vec<Destination>) {
-        self.send_event(Event::Destinations(active.clone())).await;
+        self.send_input(Input::Destinations(active.clone())).await;
         let active: Vec<_> = active.into_iter().filter(|known| !known.url.is_empty()).collect();
         self.active.send_if_modified(|known| std::mem::replace(known, active) != *known);
     }

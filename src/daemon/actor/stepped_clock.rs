@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::daemon::clock::now;
-use crate::engine::DeliveryEvent;
+use crate::engine::DeliveryInput;
 use crate::model::Timestamp;
 
 /// If the wall clock falls behind the monotonic clock by more than this, it was set back.
@@ -34,7 +34,7 @@ pub(crate) struct SteppedClock {
     at: Instant,
     /// For this much more running time, requests may date from before a gap.
     stale_for: Duration,
-    /// True if the engine has waited for an event since the last reading.
+    /// True if the engine has waited for an input since the last reading.
     was_idle: bool,
     pulse: Arc<Mutex<Pulse>>,
 }
@@ -94,17 +94,17 @@ impl SteppedClock {
     pub(crate) fn start(
         &mut self,
         known: Timestamp,
-        on_step: &mut dyn FnMut(Timestamp, DeliveryEvent),
+        on_step: &mut dyn FnMut(Timestamp, DeliveryInput),
     ) -> Timestamp {
         (self.wall, self.at) = (now(), Instant::now());
         if known > self.wall + MIN_STEP_BACK {
-            on_step(self.wall, DeliveryEvent::ClockSetBack(known.since(self.wall)));
+            on_step(self.wall, DeliveryInput::ClockSetBack(known.since(self.wall)));
         }
         self.wall
     }
 
     /// Returns the current time, after calling `on_step` if the clock has stepped.
-    pub(crate) fn now(&mut self, on_step: &mut dyn FnMut(Timestamp, DeliveryEvent)) -> Timestamp {
+    pub(crate) fn now(&mut self, on_step: &mut dyn FnMut(Timestamp, DeliveryInput)) -> Timestamp {
         // The process can be paused between two readings. Bracketing the wall clock keeps such a
         // pause from looking like a step back.
         let before = Instant::now();
@@ -127,7 +127,7 @@ impl SteppedClock {
         &mut self,
         wall: Timestamp,
         at: Range<Instant>,
-        on_step: &mut dyn FnMut(Timestamp, DeliveryEvent),
+        on_step: &mut dyn FnMut(Timestamp, DeliveryInput),
     ) -> Timestamp {
         let elapsed = at.start.saturating_duration_since(self.at);
         let expected = self.wall + elapsed;
@@ -138,10 +138,10 @@ impl SteppedClock {
         if wall > last + MIN_GAP && (!may_be_work || Pulse::lock(&self.pulse).has_gap(last..wall)) {
             self.wall = wall;
             self.stale_for = STALE_WINDOW;
-            on_step(wall, DeliveryEvent::Gap(wall.since(last)));
+            on_step(wall, DeliveryInput::Gap(wall.since(last)));
         } else if expected > wall + MIN_STEP_BACK {
             self.wall = wall;
-            on_step(wall, DeliveryEvent::ClockSetBack(expected.since(wall)));
+            on_step(wall, DeliveryInput::ClockSetBack(expected.since(wall)));
         } else {
             // A small step back is NTP slewing. Hold the time until the clock catches up.
             self.wall = last.max(wall);
@@ -172,8 +172,8 @@ mod tests {
             [(1010, 10), (1012, 13), (1030, 31), (1032, 33), (4613, 34), (4612, 34), (1015, 36)]
                 .map(|(wall, after)| read(wall, after));
         assert_eq!(read, [1010, 1012, 1030, 1032, 4613, 4613, 1015]);
-        let gap = |seconds| DeliveryEvent::Gap(Duration::from_secs(seconds));
-        let back = DeliveryEvent::ClockSetBack(Duration::from_secs(3600));
+        let gap = |seconds| DeliveryInput::Gap(Duration::from_secs(seconds));
+        let back = DeliveryInput::ClockSetBack(Duration::from_secs(3600));
         assert_eq!(steps, [(1030, gap(18)), (4613, gap(3581)), (1015, back)]);
     }
 

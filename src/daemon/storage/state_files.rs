@@ -19,7 +19,7 @@ use bytes::{Bytes, BytesMut};
 use tokio::time::Instant;
 
 use super::permissions::chown_advice;
-use crate::engine::{DeliveryEvent, LocalDelivery};
+use crate::engine::{DeliveryInput, LocalDelivery};
 use crate::journal::{is_denied, sync_directory};
 use crate::model::statepb::{self, StateError};
 use crate::model::{LogEntry, LogKey, NotifiedBy, Silence, Timestamp};
@@ -73,14 +73,14 @@ impl SharedState {
         Self { silences, log }
     }
 
-    /// The events that merge this state into the engine.
-    pub(crate) fn into_events(self) -> impl Iterator<Item = DeliveryEvent> {
+    /// The inputs that merge this state into the engine.
+    pub(crate) fn into_inputs(self) -> impl Iterator<Item = DeliveryInput> {
         let silences =
-            self.silences.into_iter().map(|(silence, expires_at)| DeliveryEvent::PeerSilence {
+            self.silences.into_iter().map(|(silence, expires_at)| DeliveryInput::PeerSilence {
                 silence: Box::new(Arc::unwrap_or_clone(silence)),
                 expires_at,
             });
-        let log = self.log.into_iter().map(|(key, entry)| DeliveryEvent::PeerEntry { key, entry });
+        let log = self.log.into_iter().map(|(key, entry)| DeliveryInput::PeerEntry { key, entry });
         silences.chain(log)
     }
 
@@ -291,7 +291,7 @@ mod tests {
         state.write_log(directory.path(), at(99)).unwrap();
         let read = SharedState::read(directory.path());
         assert_eq!((&read.silences, &read.log), (&state.silences, &state.log));
-        assert_eq!(read.into_events().count(), 3);
+        assert_eq!(read.into_inputs().count(), 3);
         state.write_silences(directory.path(), at(100)).unwrap();
         let written = state.write_log(directory.path(), at(100)).unwrap();
         assert_eq!(written.size, 0);

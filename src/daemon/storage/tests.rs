@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::recovery::recover;
 use super::set_aside::{mark_recovered, merge_set_aside};
-use crate::engine::{Engine, Event, StoreLimits};
+use crate::engine::{Engine, Input, StoreLimits};
 use crate::journal::{Disk, Files, Journal, Options, SetAside, SimulatedDisk};
 use crate::model::{Alert, Destination, LabelSet, Timestamp};
 
@@ -33,7 +33,7 @@ fn alert(name: &str, at: Timestamp) -> Alert {
 /// Returns the record of the push.
 fn push(engine: &mut Engine, alert: Alert) -> Vec<u8> {
     engine
-        .handle(alert.updated_at, Event::Alerts { alerts: vec![alert], path: None })
+        .handle(alert.updated_at, Input::Alerts { alerts: vec![alert], path: None })
         .record
         .unwrap()
 }
@@ -132,7 +132,7 @@ async fn what_was_pending_in_a_set_aside_journal_is_pending_again() {
     let forwarder = || {
         let mut engine = Engine::new(StoreLimits::default());
         let to = Destination { set: [1; 16], url: "http://am:9093/api/v2/alerts".into() };
-        engine.handle(minute(0), Event::Destinations(vec![to]));
+        engine.handle(minute(0), Input::Destinations(vec![to]));
         engine
     };
     let fires_for = |name: &str, length: Duration| Alert {

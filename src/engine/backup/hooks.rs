@@ -9,8 +9,8 @@ use std::time::Duration;
 use super::missed::queue::Queues;
 use super::need::awaited::EventStep;
 use crate::engine::engine::Engine;
-use crate::engine::event::DeliveryEvent;
 use crate::engine::forwarding::ledger::RecordedOutcome;
+use crate::engine::input::DeliveryInput;
 use crate::engine::routing::alertmanager_entry::EntryDefinition;
 use crate::engine::store::alerts::{AlertSlot, PutResult};
 use crate::model::{Alert, AlertId, Change, Destination, Timestamp};
@@ -135,19 +135,19 @@ impl Engine {
 
     /// Applies what the daemon has read from Prometheus or the Alertmanagers, and turns outcomes on
     /// or off. Other delivery events do not concern the backup.
-    pub(in crate::engine) fn backup_on_read(&mut self, now: Timestamp, event: &DeliveryEvent) {
+    pub(in crate::engine) fn backup_on_read(&mut self, now: Timestamp, event: &DeliveryInput) {
         match event {
-            DeliveryEvent::DirectPath(path) => self.track_direct_path(now, path),
-            DeliveryEvent::HasOutcomes(is_on) => self.set_has_outcomes(now, *is_on),
-            DeliveryEvent::Facts(changes) => self.track_facts(now, changes),
-            DeliveryEvent::Overdue(changes) => self.track_overdue(now, changes),
-            DeliveryEvent::Evidence(changes) => self.track_evidence(now, changes),
-            DeliveryEvent::FailingPagers(failing) => {
+            DeliveryInput::DirectPath(path) => self.track_direct_path(now, path),
+            DeliveryInput::HasOutcomes(is_on) => self.set_has_outcomes(now, *is_on),
+            DeliveryInput::Facts(changes) => self.track_facts(now, changes),
+            DeliveryInput::Overdue(changes) => self.track_overdue(now, changes),
+            DeliveryInput::Evidence(changes) => self.track_evidence(now, changes),
+            DeliveryInput::FailingPagers(failing) => {
                 if let Some(needs) = &mut self.delivery.needs {
                     needs.evidence.failing.clone_from(failing);
                 }
             }
-            DeliveryEvent::TimeoutsConfirmed(ids) => {
+            DeliveryInput::TimeoutsConfirmed(ids) => {
                 if let Some(needs) = &mut self.delivery.needs {
                     needs.timeouts.confirm(now, ids, &self.alerts);
                 }

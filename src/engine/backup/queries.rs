@@ -7,7 +7,7 @@ use super::confirm::forwarded::Forwarded;
 use super::need::overdue::OverdueChanges;
 use super::pagers::paging::Paging;
 use crate::engine::engine::Engine;
-use crate::engine::event::DeliveryEvent;
+use crate::engine::input::DeliveryInput;
 use crate::engine::report::Report;
 use crate::engine::store::alerts::StoredAlert;
 use crate::model::{
@@ -58,11 +58,11 @@ impl Engine {
     /// The event that turns outcomes on or off, if one is needed. A tocsin has outcomes if it
     /// `confirms`, and leaves the notifications to the Alertmanagers.
     #[must_use]
-    pub fn switch_outcomes(&self, confirms: bool) -> Option<DeliveryEvent> {
+    pub fn switch_outcomes(&self, confirms: bool) -> Option<DeliveryInput> {
         let is_wanted =
             confirms && self.delivery.plan.as_ref().is_none_or(|it| it.backup.is_some());
         (is_wanted != self.backup.outcomes.is_some())
-            .then_some(DeliveryEvent::HasOutcomes(is_wanted))
+            .then_some(DeliveryInput::HasOutcomes(is_wanted))
     }
 
     /// The change that clears the overdue alerts of an earlier run. Without `--delivery.confirm`,

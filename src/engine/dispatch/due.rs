@@ -3,7 +3,7 @@
 use super::flush::Phase;
 use super::group::AggregationGroup;
 use super::local_delivery::LocalDelivery;
-use super::pipeline::driver::FlushEvent;
+use super::pipeline::driver::FlushInput;
 use super::scheduler::Step;
 use super::timer::{Timer, TimerKind};
 use crate::engine::mute::budget::WorkSlice;
@@ -47,15 +47,15 @@ impl LocalDelivery {
             Due::Scheduler(_) => {}
             Due::Timer(Timer { kind, slot, .. }) => match kind {
                 TimerKind::Tick => self.tick(slot, at),
-                TimerKind::Deadline => self.on_flush(slot, FlushEvent::TimedOut, at),
-                TimerKind::Settled => self.on_flush(slot, FlushEvent::Start, at),
+                TimerKind::Deadline => self.on_flush(slot, FlushInput::TimedOut, at),
+                TimerKind::Settled => self.on_flush(slot, FlushInput::Start, at),
                 TimerKind::Waited => {
                     self.adopt_for(slot, at);
-                    self.on_flush(slot, FlushEvent::WaitEnded, at);
+                    self.on_flush(slot, FlushInput::WaitEnded, at);
                 }
                 TimerKind::Escalation => self.escalate_due(slot, at),
                 TimerKind::Retry(run_index) => {
-                    self.on_flush(slot, FlushEvent::Retry(run_index), at)
+                    self.on_flush(slot, FlushInput::Retry(run_index), at)
                 }
             },
         }
@@ -77,8 +77,8 @@ impl LocalDelivery {
         let limit = self.plan.as_ref().map_or(0, |plan| plan.options().max_requests);
         while let Some(step) = self.dispatcher.scheduler.next(&self.outbox, limit, now) {
             match step {
-                Step::Start(slot, index) => self.on_flush(slot, FlushEvent::Turn(index), now),
-                Step::Abandon(slot, index) => self.on_flush(slot, FlushEvent::Hung(index), now),
+                Step::Start(slot, index) => self.on_flush(slot, FlushInput::Turn(index), now),
+                Step::Abandon(slot, index) => self.on_flush(slot, FlushInput::Hung(index), now),
             }
         }
     }

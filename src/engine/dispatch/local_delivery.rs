@@ -160,7 +160,7 @@ impl LocalDelivery {
         self.outbox.next()
     }
 
-    /// Discards the queued actions, after replaying an event.
+    /// Discards the queued actions, after replaying an input.
     pub fn drop_actions(&mut self) {
         self.outbox.clear_actions();
     }

@@ -17,7 +17,7 @@ use super::flush::{Flush, RunState};
 use super::group::{AggregationGroup, GroupSlot};
 use super::local_delivery::LocalDelivery;
 use super::outbox::Outbox;
-use super::pipeline::driver::FlushEvent;
+use super::pipeline::driver::FlushInput;
 use crate::engine::mute::inhibit::Inhibitor;
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::plan::Plan;
@@ -88,7 +88,7 @@ impl LocalDelivery {
             let has_unnotified_alerts =
                 self.dispatcher.group(slot).is_some_and(has_unnotified_alerts);
             if was_rerouted || has_unnotified_alerts {
-                self.on_flush(slot, FlushEvent::Outdated, now);
+                self.on_flush(slot, FlushInput::Outdated, now);
             }
 
             // A fixed receiver or a newly routed alert should not have to wait for the next tick.
@@ -132,7 +132,7 @@ impl LocalDelivery {
         };
         let slots: Vec<GroupSlot> =
             self.dispatcher.slots().into_iter().filter(is_retrying).collect();
-        slots.iter().for_each(|slot| self.on_flush(*slot, FlushEvent::Outdated, now));
+        slots.iter().for_each(|slot| self.on_flush(*slot, FlushInput::Outdated, now));
         !slots.is_empty()
     }
 

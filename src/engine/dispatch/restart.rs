@@ -6,7 +6,7 @@ use super::flush::RunState;
 use super::group::{AggregationGroup, GroupSlot};
 use super::local_delivery::LocalDelivery;
 use super::nflog::Nflog;
-use super::pipeline::driver::FlushEvent;
+use super::pipeline::driver::FlushInput;
 use super::receipts::Receipts;
 use crate::engine::cluster::Cluster;
 use crate::model::Timestamp;
@@ -66,7 +66,7 @@ impl LocalDelivery {
                 self.dispatcher.change_flush(slot, |flush| {
                     flush.batch.deadline = flush.batch.deadline + length
                 });
-                self.on_flush(slot, FlushEvent::Outdated, now);
+                self.on_flush(slot, FlushInput::Outdated, now);
             } else {
                 self.restart_flush(slot, has_acknowledgements, now);
             }

@@ -1,4 +1,4 @@
-//! Starts a group's flush, passes events to it, and cleans up when it ends.
+//! Starts a group's flush, passes inputs to it, and cleans up when it ends.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use super::member::GroupMember;
 use super::nflog::alert_hash;
 use super::pipeline::context::FlushContext;
 use super::pipeline::driver;
-use super::pipeline::driver::FlushEvent;
+use super::pipeline::driver::FlushInput;
 use super::pipeline::settle::NOT_SETTLED;
 use super::pipeline::wait::peer_wait;
 use crate::engine::action::{Action, Notice};
@@ -32,7 +32,7 @@ impl LocalDelivery {
         self.dispatcher.schedule(slot, next);
         if let Some(mut batch) = batch {
             self.hold_timeouts(slot, &mut batch);
-            self.advance_flush(slot, Box::new(Flush::new(batch)), FlushEvent::Start, at);
+            self.advance_flush(slot, Box::new(Flush::new(batch)), FlushInput::Start, at);
         }
     }
 
@@ -93,13 +93,13 @@ impl LocalDelivery {
         Some(FlushBatch { at, deadline, options, alerts })
     }
 
-    /// Passes an event to a group's flush, if it has one.
-    pub(super) fn on_flush(&mut self, slot: GroupSlot, event: FlushEvent, now: Timestamp) {
+    /// Passes an input to a group's flush, if it has one.
+    pub(super) fn on_flush(&mut self, slot: GroupSlot, input: FlushInput, now: Timestamp) {
         let is_outdated =
-            matches!(event, FlushEvent::Turn(_)) && self.is_resolve_postponed(slot, now);
-        let event = if is_outdated { FlushEvent::Outdated } else { event };
+            matches!(input, FlushInput::Turn(_)) && self.is_resolve_postponed(slot, now);
+        let input = if is_outdated { FlushInput::Outdated } else { input };
         if let Some(flush) = self.dispatcher.take_flush(slot) {
-            self.advance_flush(slot, flush, event, now);
+            self.advance_flush(slot, flush, input, now);
         }
     }
 
@@ -107,10 +107,10 @@ impl LocalDelivery {
         &mut self,
         slot: GroupSlot,
         mut flush: Box<Flush>,
-        event: FlushEvent,
+        input: FlushInput,
         now: Timestamp,
     ) {
-        let is_start = matches!(event, FlushEvent::Start | FlushEvent::WaitEnded);
+        let is_start = matches!(input, FlushInput::Start | FlushInput::WaitEnded);
         let due = self.due_for(slot, now);
         let Dispatcher { groups, scheduler, .. } = &mut self.dispatcher;
         let group = groups.get_mut(slot as usize).and_then(Option::as_deref_mut);
@@ -118,7 +118,7 @@ impl LocalDelivery {
 
         driver::advance(
             &mut flush,
-            event,
+            input,
             &mut FlushContext {
                 now,
                 plan,
@@ -157,7 +157,7 @@ impl LocalDelivery {
         outcome: DeliveryOutcome,
     ) -> bool {
         let Some((slot, index)) = self.outbox.forget(delivery) else { return false };
-        self.on_flush(slot, FlushEvent::Finished(index, outcome), now);
+        self.on_flush(slot, FlushInput::Finished(index, outcome), now);
         self.run_scheduler(now);
         true
     }

@@ -6,7 +6,7 @@
 use super::flush::{IntegrationRun, RunState};
 use super::group::{AggregationGroup, GroupSlot};
 use super::local_delivery::LocalDelivery;
-use super::pipeline::driver::FlushEvent;
+use super::pipeline::driver::FlushInput;
 use crate::model::{NotificationReason, Timestamp};
 
 impl LocalDelivery {
@@ -43,7 +43,7 @@ impl LocalDelivery {
             && group.has_waiting_resolve()
             && members.any(|member| !member.alert.is_resolved_at(now))
         {
-            self.on_flush(slot, FlushEvent::Outdated, now);
+            self.on_flush(slot, FlushInput::Outdated, now);
         }
     }
 }

@@ -106,7 +106,7 @@ impl Engine {
         self.backup_on_attempt(now, to, accepted) || has_finished
     }
 
-    /// Returns true if [`Event::Unreachable`](crate::engine::Event::Unreachable) would change anything.
+    /// Returns true if [`Input::Unreachable`](crate::engine::Input::Unreachable) would change anything.
     #[must_use]
     pub fn is_losing_events(&self, now: Timestamp, failing: &Destination) -> bool {
         !self.events_in_doubt(now, failing).is_empty()

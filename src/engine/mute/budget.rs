@@ -75,8 +75,8 @@ impl WorkBudget {
         }
     }
 
-    /// A slice for a poll, which blocks other events. It allows only cheap comparisons until those
-    /// events have had as much time as the previous slice took.
+    /// A slice for a poll, which blocks other inputs. It allows only cheap comparisons until those
+    /// inputs have had as much time as the previous slice took.
     pub(in crate::engine) fn next_poll_slice(&self) -> WorkSlice {
         let slice = self.next();
         match &slice.clock {

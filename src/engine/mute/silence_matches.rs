@@ -1,7 +1,7 @@
 //! A cache of which silences match which alerts. Each pair is compared once, not at every flush.
 //!
 //! Missing results are computed on demand, so the cache affects no decision and is not in
-//! snapshots. The caller fills it in the background, one slice at a time between other events. A
+//! snapshots. The caller fills it in the background, one slice at a time between other inputs. A
 //! new alert usually leaves a `group_wait` for that. A group that comes due earlier is postponed;
 //! see `Engine::poll`.
 

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::engine::backup::missed::queue::Queues;
 use crate::engine::backup::need::awaited::EventStep;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
-use crate::engine::event::DeliveryEvent;
+use crate::engine::input::DeliveryInput;
 use crate::model::{AlertId, DeliveryId, DeliveryOutcome, LogEntry, LogKey, Silence, Timestamp};
 
 /// Longer error messages are truncated before they are recorded.
@@ -20,8 +20,9 @@ pub(crate) enum DeliveryRecord {
     Silences(Vec<(Silence, Timestamp)>),
     /// A request succeeded: its id, whether the receiver data changed, and the resulting log entry.
     Delivered(DeliveryId, bool, LogKey, LogEntry),
-    /// Any other event, unchanged.
-    Event(DeliveryEvent),
+    /// Any other input, unchanged.
+    #[serde(rename = "Event")]
+    Input(DeliveryInput),
     /// Timers fired up to the record's time.
     Polled,
     /// The group with this serial was postponed to this time, because its alerts had not been
@@ -34,20 +35,20 @@ pub(crate) enum DeliveryRecord {
 }
 
 impl LocalDelivery {
-    /// Handles an event and returns what the journal must record, if anything.
+    /// Handles an input and returns what the journal must record, if anything.
     pub(in crate::engine) fn handle_recorded(
         &mut self,
         now: Timestamp,
-        mut event: DeliveryEvent,
+        mut input: DeliveryInput,
     ) -> Option<DeliveryRecord> {
-        if let DeliveryEvent::Finished { outcome, .. } = &mut event
+        if let DeliveryInput::Finished { outcome, .. } = &mut input
             && let DeliveryOutcome::Retry { error, .. } | DeliveryOutcome::Failed { error, .. } =
                 outcome
         {
             error.truncate(error.floor_char_boundary(MAX_ERROR_BYTES));
         }
-        if let DeliveryEvent::Finished { delivery, outcome: DeliveryOutcome::Delivered(data) } =
-            event
+        if let DeliveryInput::Finished { delivery, outcome: DeliveryOutcome::Delivered(data) } =
+            input
         {
             let key = self.key_of(delivery)?;
             let changed = data.is_some();
@@ -55,6 +56,6 @@ impl LocalDelivery {
             let entry = self.nflog.get(&key.group_key, &key.integration)?.clone();
             return Some(DeliveryRecord::Delivered(delivery, changed, key, entry));
         }
-        self.handle(now, event.clone()).then_some(DeliveryRecord::Event(event))
+        self.handle(now, input.clone()).then_some(DeliveryRecord::Input(input))
     }
 }

@@ -87,8 +87,8 @@ impl Engine {
     /// Fires the timers that had fired when the record was written.
     fn replay_timers_before(&mut self, now: Timestamp, record: &Record) {
         match record {
-            Record::Delivery(DeliveryRecord::Event(event)) => {
-                if let Some(due) = Self::due_before(now, event) {
+            Record::Delivery(DeliveryRecord::Input(input)) => {
+                if let Some(due) = Self::due_before(now, input) {
                     self.replay_poll(due);
                 }
             }
@@ -156,9 +156,9 @@ impl Engine {
                 self.backup_on_replayed_misses(queues);
                 true
             }
-            DeliveryRecord::Event(event) => {
-                self.apply_to_store(now, &event);
-                self.delivery.handle(now, event)
+            DeliveryRecord::Input(input) => {
+                self.apply_to_store(now, &input);
+                self.delivery.handle(now, input)
             }
             DeliveryRecord::Silences(versions) => self.delivery.replay_silences(now, versions),
             DeliveryRecord::Delivered(id, has_new_data, key, entry) => {

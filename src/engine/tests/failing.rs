@@ -2,7 +2,7 @@
 
 use super::sim::{Answer, Sim, plan, root, secs};
 use super::stages::silence;
-use crate::engine::{Event, FailureStreak, IntegrationCounts, LastFailure, RouteDefinition};
+use crate::engine::{FailureStreak, Input, IntegrationCounts, LastFailure, RouteDefinition};
 use crate::model::{DeliveryOutcome, FailureReason, IntegrationId};
 
 fn webhook() -> IntegrationId {
@@ -74,7 +74,7 @@ fn a_failure_lasts_while_a_retry_is_pending() {
 fn a_silenced_notification_is_not_pending() {
     let mut sim = rejected(300);
     let silence = Box::new(silence(&["name=a"], 10 * 3600));
-    sim.handle(Event::SilenceSet { silence, new_id: "id".into() });
+    sim.handle(Input::SilenceSet { silence, new_id: "id".into() });
     assert!(failing_minutes(&mut sim, 120).is_some_and(|minutes| (60..65).contains(&minutes)));
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::sim::{Answer, START, Sim, plan, root, secs};
-use crate::engine::{DeliveryEvent, Event, PlanDefinition, VirtualRun as _};
+use crate::engine::{DeliveryInput, Input, PlanDefinition, VirtualRun as _};
 use crate::model::{DeliveryOutcome, FailureReason};
 
 fn definition() -> PlanDefinition {
@@ -23,7 +23,7 @@ fn end_request(sim: &mut Sim, at: u64, outcome: DeliveryOutcome) {
     sim.run_until(START + secs(at) - Duration::from_nanos(1));
     sim.now = START + secs(at);
     let delivery = sim.sent.last().unwrap().notification.delivery;
-    sim.handle(Event::Delivery(DeliveryEvent::Finished { delivery, outcome }));
+    sim.handle(Input::Delivery(DeliveryInput::Finished { delivery, outcome }));
     sim.advance(Duration::from_millis(1));
 }
 
@@ -37,7 +37,7 @@ fn requests_until(sim: &mut Sim, end: u64) -> Vec<u64> {
     while sim.now < START + secs(end) {
         sim.advance(secs(1));
         for delivery in std::mem::take(&mut sim.cancelled) {
-            sim.handle(Event::Delivery(DeliveryEvent::Finished {
+            sim.handle(Input::Delivery(DeliveryInput::Finished {
                 delivery,
                 outcome: no_response(),
             }));

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use super::sim::{Answer, START, Sim, matcher, plan, root, secs, silence_matcher};
 use crate::engine::routing::definition::InhibitRuleDefinition;
 use crate::engine::{
-    Event, MuteReason, NotifyStatus, Options, PlanDefinition, Report, ReportLevel, RouteDefinition,
+    Input, MuteReason, NotifyStatus, Options, PlanDefinition, Report, ReportLevel, RouteDefinition,
     StatusView,
 };
 use crate::model::{Destination, NamedTimeInterval, Silence, TimeInterval, TimeRange, Timestamp};
@@ -93,7 +93,7 @@ fn shows_what_mutes_an_alert() {
         comment: "why".to_owned(),
         ..Silence::default()
     };
-    sim.handle(Event::SilenceSet { silence: Box::new(silence), new_id: "1".into() });
+    sim.handle(Input::SilenceSet { silence: Box::new(silence), new_id: "1".into() });
     let live = live(&sim);
     let reasons: Vec<String> = live
         .alerts
@@ -138,7 +138,7 @@ fn backup(definition: PlanDefinition) -> Sim {
         ..Options::default()
     };
     let mut sim = Sim::new(PlanDefinition { options, ..definition });
-    sim.handle(Event::Destinations(vec![Destination { set: [1; 16], url: "http://am".into() }]));
+    sim.handle(Input::Destinations(vec![Destination { set: [1; 16], url: "http://am".into() }]));
     sim
 }
 
@@ -228,7 +228,7 @@ fn local_inhibit_rules_mute_nothing_while_alertmanagers_notify() {
 fn an_alert_that_several_alertmanagers_missed_counts_once() {
     let mut sim = Sim::new(plan(vec![root(&["group"])]));
     let to = |url: &str| Destination { set: [1; 16], url: Arc::from(url) };
-    sim.handle(Event::Destinations(vec![to("http://one"), to("http://two")]));
+    sim.handle(Input::Destinations(vec![to("http://one"), to("http://two")]));
     sim.fire(&[("name", "a")]);
     sim.resolve(&[("name", "a")]);
     assert_eq!(sim.engine.undelivered(sim.now).unnoticed, 0, "a request may still be in flight");
@@ -241,7 +241,7 @@ fn an_alert_that_several_alertmanagers_missed_counts_once() {
 fn counting_undelivered_alerts_does_not_scan_the_store() {
     let took = |count: usize| {
         let mut sim = Sim::new(plan(vec![root(&["group"])]));
-        sim.handle(Event::Destinations(vec![Destination {
+        sim.handle(Input::Destinations(vec![Destination {
             set: [1; 16],
             url: Arc::from("http://one"),
         }]));

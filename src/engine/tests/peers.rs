@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use super::sim::{Answer, Sent, Sim, labels, plan, root, secs, sent};
-use crate::engine::{Action, Cluster, DeliveryEvent, Event, alert_hash};
+use crate::engine::{Action, Cluster, DeliveryInput, Input, alert_hash};
 use crate::model::{ChangeOutcome, IntegrationId, LogEntry, LogKey, NotifiedBy, Suppression};
 
 /// The second of two peers, with one group for all alerts. It waits from 30s to 45s.
 fn second_peer() -> Sim {
     let mut sim = Sim::new(plan(vec![root(&[])]));
     let cluster = Cluster { position: 1, ..Cluster::default() };
-    sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
+    sim.handle(Input::Delivery(DeliveryInput::ClusterChanged(cluster)));
     sim
 }
 
@@ -34,7 +34,7 @@ pub(super) fn a_peer_notified(sim: &mut Sim, firing: &[&str], resolved: &[&str])
     let integration =
         IntegrationId { receiver: Arc::from("team"), kind: Arc::from("webhook"), index: 0 };
     let key = LogKey { group_key: Arc::from("{}:{}"), integration };
-    sim.handle(Event::Delivery(DeliveryEvent::PeerEntry { key, entry }));
+    sim.handle(Input::Delivery(DeliveryInput::PeerEntry { key, entry }));
 }
 
 /// The push number of the last notified state of an alert.

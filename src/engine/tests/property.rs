@@ -9,7 +9,7 @@ use proptest::prelude::*;
 
 use super::sim::{Answer, Sim, matcher, plan, receiver, root, secs, silence_matcher};
 use crate::engine::{
-    AlertView, Cluster, DeliveryEvent, Engine, Event, InhibitRuleDefinition, PlanDefinition,
+    AlertView, Cluster, DeliveryInput, Engine, InhibitRuleDefinition, Input, PlanDefinition,
     RouteDefinition, StoreLimits, WorkBudget,
 };
 use crate::model::{Silence, Timestamp};
@@ -232,7 +232,7 @@ impl Run {
                 };
                 let new_id = format!("silence-{}", self.silences).into();
                 let silence = Box::new(silence);
-                let handled = sim.handle(Event::SilenceSet { silence, new_id });
+                let handled = sim.handle(Input::SilenceSet { silence, new_id });
                 prop_assert!(handled.silence.is_some_and(|result| result.is_ok()));
             }
             Step::Silence { .. } => {}
@@ -247,7 +247,7 @@ impl Run {
             Step::Reload { variant } => sim.apply(definition(*variant, self.muting)),
             Step::Cluster { settled } => {
                 let cluster = Cluster { settled: *settled, ..Cluster::default() };
-                sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
+                sim.handle(Input::Delivery(DeliveryInput::ClusterChanged(cluster)));
             }
             Step::Clock { back } => {
                 let by = Duration::from_hours(1);
@@ -308,7 +308,7 @@ impl Run {
         self.sim.answers.clear();
         self.sim.latency = Duration::ZERO;
         let cluster = Cluster::default();
-        self.sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
+        self.sim.handle(Input::Delivery(DeliveryInput::ClusterChanged(cluster)));
         // After the clock was set back, the next pushes must be newer than all earlier ones.
         self.sim.advance(self.stepped + secs(4000));
         let now = self.sim.now;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::sim::{Answer, Sent, Sim, matcher, plan, receiver, root, secs, sent};
 use super::stages::silence;
 use crate::engine::{
-    DeliveryEvent, Event, Integration, NotifyStatus, Plan, PlanDefinition, Receiver,
+    DeliveryInput, Input, Integration, NotifyStatus, Plan, PlanDefinition, Receiver,
     RouteDefinition,
 };
 
@@ -188,7 +188,7 @@ fn a_silence_mutes_the_resolve_of_a_rerouted_alert() {
     sim.advance(secs(10));
     assert_eq!(sim.take_sent(), [sent(30, &["a"]), sent(40, &["a"])]);
     let silence = Box::new(silence(&["name=a"], 3600));
-    sim.handle(Event::SilenceSet { silence, new_id: "id".into() });
+    sim.handle(Input::SilenceSet { silence, new_id: "id".into() });
     sim.resolve(&[("name", "a"), ("team", "db")]);
     sim.advance(secs(7200));
     assert_eq!(sim.take_sent(), []);
@@ -250,7 +250,7 @@ fn removing_the_plan_stops_notifications_and_leaves_nothing_pending() {
     sim.advance(secs(40));
     sim.take_sent();
     sim.fire(&[("name", "c")]);
-    sim.handle(Event::PlanRemoved);
+    sim.handle(Input::PlanRemoved);
     sim.advance(secs(3600));
     assert_eq!(sim.engine.delivery().dispatcher().groups().count(), 0);
     assert!(sim.engine.delivery().balance().is_balanced());
@@ -511,13 +511,13 @@ fn a_reload_between_retries_does_not_send_newly_silenced_alerts() {
     sim.fire(&[("name", "a")]);
     sim.fire(&[("name", "b")]);
     sim.advance(secs(100));
-    sim.handle(Event::SilenceSet {
+    sim.handle(Input::SilenceSet {
         silence: Box::new(silence(&["name=a"], 3600)),
         new_id: "id".into(),
     });
     // A corrected URL is not part of the plan.
     sim.answers.clear();
-    sim.handle(Event::Delivery(DeliveryEvent::ReceiversReloaded));
+    sim.handle(Input::Delivery(DeliveryInput::ReceiversReloaded));
     sim.advance(secs(600));
     assert_eq!(sim.take_sent(), [sent(100, &["b"])]);
 }

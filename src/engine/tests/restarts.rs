@@ -3,7 +3,7 @@
 use super::peers::a_peer_notified;
 use super::sim::{Answer, Sim, matcher, plan, root, secs, sent};
 use crate::engine::{
-    Cluster, DeliveryEvent, Event, InhibitRuleDefinition, PlanDefinition, RouteDefinition,
+    Cluster, DeliveryInput, InhibitRuleDefinition, Input, PlanDefinition, RouteDefinition,
 };
 use crate::model::ChangeOutcome;
 
@@ -206,9 +206,9 @@ fn an_alert_that_a_peer_resolved_during_downtime_is_not_paged() {
     sim.take_sent();
     downtime(&mut sim, 10, true);
     let unsettled = Cluster { position: 1, settled: false };
-    sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(unsettled)));
+    sim.handle(Input::Delivery(DeliveryInput::ClusterChanged(unsettled)));
     a_peer_notified(&mut sim, &[], &["a"]);
-    sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(Cluster {
+    sim.handle(Input::Delivery(DeliveryInput::ClusterChanged(Cluster {
         settled: true,
         ..unsettled
     })));

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::sim::{START, Sim, labels, plan, root, secs};
-use crate::engine::{Event, Notice};
+use crate::engine::{Input, Notice};
 use crate::model::Alert;
 
 const ONE: &str = "http://one:9090/graph?g0.expr=up";
@@ -25,7 +25,7 @@ fn push(sim: &mut Sim, url: &str, names: &[&str]) {
         }
     };
     let alerts = names.iter().map(alert).collect();
-    sim.handle(Event::Alerts { alerts, path: None });
+    sim.handle(Input::Alerts { alerts, path: None });
 }
 
 /// Repeats the push once a minute.
@@ -88,7 +88,7 @@ fn a_silent_rule_engine_is_notified_and_resolved_when_it_returns() {
 #[test]
 fn the_polled_sender_is_left_to_the_daemon() {
     let mut sim = sim();
-    sim.handle(Event::PolledSender { name: Some("http://one:9090".into()) });
+    sim.handle(Input::PolledSender { name: Some("http://one:9090".into()) });
     repeat(&mut sim, ONE, &["a"], 3);
     repeat(&mut sim, OTHER, &["b"], 3);
     sim.advance(secs(1800));
@@ -232,7 +232,7 @@ fn invalid_generator_urls_and_those_with_passwords_are_not_watched() {
 #[test]
 fn beside_a_polled_sender_only_one_with_a_dead_mans_switch_can_be_silent() {
     let mut sim = sim();
-    sim.handle(Event::SwitchRequired(vec!["Watchdog".to_owned()]));
+    sim.handle(Input::SwitchRequired(vec!["Watchdog".to_owned()]));
     repeat(&mut sim, OTHER, &["a"], 3);
     repeat(&mut sim, "/explore?left=up", &["b", "Watchdog"], 3);
     sim.advance(secs(1800));

@@ -8,7 +8,7 @@ use crate::engine::dispatch::flush::RunState;
 use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record::{Record, decode};
 use crate::engine::{
-    Action, Cluster, DeliveryEvent, Engine, Event, Handled, Integration, MatcherDefinition, Notice,
+    Action, Cluster, DeliveryInput, Engine, Handled, Input, Integration, MatcherDefinition, Notice,
     Plan, PlanDefinition, Receiver, RouteDefinition, Scheduled, StoreLimits, VirtualRun,
     WorkBudget,
 };
@@ -195,15 +195,15 @@ impl Sim {
 
     fn start(&mut self) {
         let (cluster, stopped_at) = (self.cluster, self.engine.ran_until());
-        self.handle(Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
+        self.handle(Input::Delivery(DeliveryInput::Started { cluster, stopped_at }));
     }
 
     pub(super) fn apply(&mut self, definition: PlanDefinition) {
         let plan = Plan::new(definition).unwrap();
-        self.handle(Event::PlanApplied(Arc::new(plan)));
+        self.handle(Input::PlanApplied(Arc::new(plan)));
     }
 
-    pub(super) fn handle(&mut self, event: Event) -> Handled {
+    pub(super) fn handle(&mut self, event: Input) -> Handled {
         self.submit(event)
     }
 
@@ -233,7 +233,7 @@ impl Sim {
             generator_url: Arc::from(self.sender),
             timeout: false,
         };
-        self.handle(Event::Alerts { alerts: vec![alert], path: None }).accepted
+        self.handle(Input::Alerts { alerts: vec![alert], path: None }).accepted
     }
 
     /// The time of the next timer or response.
@@ -258,7 +258,7 @@ impl Sim {
         for (at, _) in &mut self.responses.0 {
             *at = *at - by;
         }
-        self.handle(Event::Delivery(DeliveryEvent::ClockSetBack(by)));
+        self.handle(Input::Delivery(DeliveryInput::ClockSetBack(by)));
     }
 
     /// Suspends the process. Responses are delayed by the same time.
@@ -267,7 +267,7 @@ impl Sim {
         for (at, _) in &mut self.responses.0 {
             *at = *at + length;
         }
-        self.handle(Event::Delivery(DeliveryEvent::Gap(length)));
+        self.handle(Input::Delivery(DeliveryInput::Gap(length)));
     }
 
     /// How many requests are in flight.
@@ -386,7 +386,7 @@ impl VirtualRun for Sim {
                 self.cancelled.push(cancelled);
                 let late = self.responses.0.iter_mut().filter(|(at, _)| *at > self.now + secs(4));
                 for (_, event) in late {
-                    if let DeliveryEvent::Finished { delivery, outcome } = event
+                    if let DeliveryInput::Finished { delivery, outcome } = event
                         && *delivery == cancelled
                     {
                         self.ambiguous += 1;

@@ -7,7 +7,7 @@ use super::sim::{
     Answer, START, Sim, labels, matcher, plan, receiver, root, secs, sent, silence_matcher,
 };
 use crate::engine::{
-    Action, AlertState, Cluster, DeliveryEvent, Event, InhibitRuleDefinition, Notice,
+    Action, AlertState, Cluster, DeliveryInput, InhibitRuleDefinition, Input, Notice,
     RouteDefinition,
 };
 use crate::model::{
@@ -27,7 +27,7 @@ pub(super) fn silence(matchers: &[&str], seconds: u64) -> Silence {
 
 fn set_silence(sim: &mut Sim, matchers: &[&str], until: u64) {
     let silence = Box::new(silence(matchers, until));
-    let handled = sim.handle(Event::SilenceSet { silence, new_id: format!("id-{until}").into() });
+    let handled = sim.handle(Input::SilenceSet { silence, new_id: format!("id-{until}").into() });
     assert!(handled.silence.unwrap().is_ok());
 }
 
@@ -189,7 +189,7 @@ fn time_intervals_mute_and_mark_the_group() {
 fn an_unsettled_cluster_delays_notifications_until_it_settles() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
     let cluster = |settled| {
-        Event::Delivery(DeliveryEvent::ClusterChanged(Cluster { settled, ..Cluster::default() }))
+        Input::Delivery(DeliveryInput::ClusterChanged(Cluster { settled, ..Cluster::default() }))
     };
     sim.handle(cluster(false));
     sim.fire(&[("name", "a")]);
@@ -203,7 +203,7 @@ fn an_unsettled_cluster_delays_notifications_until_it_settles() {
 fn an_unsettled_cluster_fails_the_flush_at_its_deadline() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
     let cluster = Cluster { settled: false, ..Cluster::default() };
-    sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
+    sim.handle(Input::Delivery(DeliveryInput::ClusterChanged(cluster)));
     sim.fire(&[("name", "a")]);
     sim.advance(secs(331));
     assert!(matches!(&sim.notices[..], [Notice::NotifyFailed { .. }]), "{:?}", sim.notices);
@@ -240,11 +240,11 @@ fn notified_by_a_peer(
 fn a_resolve_during_the_peer_wait_is_left_to_the_first_peer() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
     let cluster = Cluster { position: 1, ..Cluster::default() };
-    sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
+    sim.handle(Input::Delivery(DeliveryInput::ClusterChanged(cluster)));
     sim.fire(&[("name", "a")]);
     sim.advance(secs(31));
     let (key, entry) = notified_by_a_peer(&sim, "{}:{}", 0, &["a"]);
-    sim.handle(Event::Delivery(DeliveryEvent::PeerEntry { key, entry }));
+    sim.handle(Input::Delivery(DeliveryInput::PeerEntry { key, entry }));
     sim.advance(secs(5));
     sim.resolve(&[("name", "a")]);
     sim.advance(secs(308));
@@ -263,12 +263,12 @@ fn a_resolve_during_the_wait_for_peers_reaches_each_integration_once() {
     definition.receivers = vec![receiver("team", &[true, true])];
     let mut sim = Sim::new(definition);
     let cluster = Cluster { position: 1, ..Cluster::default() };
-    sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
+    sim.handle(Input::Delivery(DeliveryInput::ClusterChanged(cluster)));
     sim.fire(&[("name", "a")]);
     sim.fire(&[("name", "b")]);
     sim.advance(secs(31));
     let (key, entry) = notified_by_a_peer(&sim, "{}:{}", 0, &["a", "b"]);
-    sim.handle(Event::Delivery(DeliveryEvent::PeerEntry { key, entry }));
+    sim.handle(Input::Delivery(DeliveryInput::PeerEntry { key, entry }));
     sim.advance(secs(5));
     sim.resolve(&[("name", "a")]);
     sim.advance(secs(15));
@@ -289,13 +289,13 @@ fn a_resolve_during_the_wait_for_peers_reaches_each_integration_once() {
 fn the_second_peer_waits_and_notifies_only_what_the_first_did_not() {
     let mut sim = Sim::new(plan(vec![root(&["name"])]));
     let cluster = Cluster { position: 1, ..Cluster::default() };
-    sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
+    sim.handle(Input::Delivery(DeliveryInput::ClusterChanged(cluster)));
     sim.fire(&[("name", "a")]);
     sim.fire(&[("name", "b")]);
     sim.advance(secs(40));
     assert_eq!(sim.take_sent(), []);
     let (key, entry) = notified_by_a_peer(&sim, "{}:{name=\"a\"}", 0, &["a"]);
-    sim.handle(Event::Delivery(DeliveryEvent::PeerEntry {
+    sim.handle(Input::Delivery(DeliveryInput::PeerEntry {
         key: key.clone(),
         entry: entry.clone(),
     }));
@@ -450,18 +450,18 @@ fn an_acknowledgement_stops_repeats_but_not_other_notifications() {
     acknowledgement.annotations.insert(ACKNOWLEDGEMENT.to_owned(), "true".to_owned());
     let silence = Box::new(acknowledgement.clone());
     assert!(
-        sim.handle(Event::SilenceSet { silence, new_id: "id".into() }).silence.unwrap().is_ok()
+        sim.handle(Input::SilenceSet { silence, new_id: "id".into() }).silence.unwrap().is_ok()
     );
     // Longer than the notification log keeps an entry without repeats.
     sim.advance(secs(13 * HOUR));
     assert_eq!(sim.take_sent(), []);
     let status = sim.engine.delivery().status(&labels(&[("name", "a")]), sim.now);
     assert!(status.silenced_by.is_empty(), "it silences nothing");
-    sim.handle(Event::SilenceExpired("id".into()));
+    sim.handle(Input::SilenceExpired("id".into()));
     sim.advance(secs(300));
     assert_eq!(sim.take_sent().len(), 1, "the repeat is overdue");
     let again = Silence { starts_at: sim.now, ..acknowledgement };
-    sim.handle(Event::SilenceSet { silence: Box::new(again), new_id: "again".into() });
+    sim.handle(Input::SilenceSet { silence: Box::new(again), new_id: "again".into() });
     sim.advance(secs(1));
 
     sim.fire(&[("name", "b")]);
@@ -491,8 +491,8 @@ fn the_end_of_a_silence_does_not_notify_an_acknowledged_alert() {
     sim.advance(secs(60));
     let mut acknowledgement = silence(&["name=a"], 7200);
     acknowledgement.annotations.insert(ACKNOWLEDGEMENT.to_owned(), "true".to_owned());
-    sim.handle(Event::SilenceSet { silence: Box::new(acknowledgement), new_id: "one".into() });
-    sim.handle(Event::SilenceSet {
+    sim.handle(Input::SilenceSet { silence: Box::new(acknowledgement), new_id: "one".into() });
+    sim.handle(Input::SilenceSet {
         silence: Box::new(silence(&["name=a"], 600)),
         new_id: "two".into(),
     });

@@ -33,22 +33,22 @@ fn destination(name: &str) -> Destination {
     Destination { set: [7; 16], url: Arc::from(format!("http://{name}:9093/api/v2/alerts")) }
 }
 
-fn alerts(list: Vec<Alert>) -> Event {
-    Event::Alerts { alerts: list, path: None }
+fn alerts(list: Vec<Alert>) -> Input {
+    Input::Alerts { alerts: list, path: None }
 }
 
-fn active(names: &[&str]) -> Event {
-    Event::Destinations(names.iter().map(|name| destination(name)).collect())
+fn active(names: &[&str]) -> Input {
+    Input::Destinations(names.iter().map(|name| destination(name)).collect())
 }
 
-fn outcome(name: &str, accepted: &crate::model::Accepted, outcome: ChangeOutcome) -> Event {
+fn outcome(name: &str, accepted: &crate::model::Accepted, outcome: ChangeOutcome) -> Input {
     let outcome = ForwardOutcome {
         id: accepted.id,
         sequence: accepted.sequence,
         change: accepted.change,
         outcome,
     };
-    Event::Outcomes { destination: destination(name), outcomes: vec![outcome], notifies: true }
+    Input::Outcomes { destination: destination(name), outcomes: vec![outcome], notifies: true }
 }
 
 fn count(engine: &Engine, outcome: ChangeOutcome) -> u64 {
@@ -228,7 +228,7 @@ fn inputs() -> impl Strategy<Value = Vec<(i64, Step)>> {
 
 const NAMES: [&str; 3] = ["one", "two", "three"];
 
-fn event(input: &Step, now: i64, outcomes: &[crate::model::Accepted]) -> Option<Event> {
+fn event(input: &Step, now: i64, outcomes: &[crate::model::Accepted]) -> Option<Input> {
     match *input {
         Step::Push { alert: number, starts, lasts, annotation, timeout } => {
             let mut state = alert(&format!("alert{number}"), now + starts, now + starts.max(lasts));
@@ -248,12 +248,12 @@ fn event(input: &Step, now: i64, outcomes: &[crate::model::Accepted]) -> Option<
             if active.is_empty() {
                 active.push(Destination { url: Arc::from(""), ..destination("") });
             }
-            Some(Event::Destinations(active))
+            Some(Input::Destinations(active))
         }
         Step::Rejected { destination: which, nth } => {
             let id = outcomes.get(nth % outcomes.len().max(1))?.id;
             let reason = format!("no {nth}");
-            Some(Event::Rejected {
+            Some(Input::Rejected {
                 destination: destination(NAMES[usize::from(which)]),
                 id,
                 reason,
@@ -378,7 +378,7 @@ fn the_limit_per_alertname_counts_only_firing_alerts() {
         timeout: false,
     };
     let push = |engine: &mut Engine, now: i64, alerts: Vec<Alert>| {
-        let handled = engine.handle(at(now), Event::Alerts { alerts, path: None });
+        let handled = engine.handle(at(now), Input::Alerts { alerts, path: None });
         (handled.accepted.len(), handled.limited, handled.rejected)
     };
     let three = vec![

@@ -9,7 +9,7 @@ use super::stages::silence;
 use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::legacy::v5;
 use crate::engine::persist::record::{self, Record};
-use crate::engine::{Cluster, DeliveryEvent, Event, RouteDefinition};
+use crate::engine::{Cluster, DeliveryInput, Input, RouteDefinition};
 use crate::model::{ChangeOutcome, DeliveryId};
 
 /// Allows four concurrent requests. `z` is routed to its own receiver.
@@ -101,7 +101,7 @@ fn each_peer_uses_a_different_order() {
     let orders = [0, 1, 2].map(|position| {
         let mut sim = storm(&[]);
         sim.latency = secs(10);
-        sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(Cluster {
+        sim.handle(Input::Delivery(DeliveryInput::ClusterChanged(Cluster {
             position,
             ..Cluster::default()
         })));
@@ -208,7 +208,7 @@ fn a_retry_leaves_out_a_silenced_alert_which_is_sent_when_the_silence_ends() {
     ["1", "2"].iter().for_each(|disk| sim.fire(&[("name", "a"), ("disk", disk)]));
     sim.advance(secs(31));
     let silence = Box::new(silence(&["disk=2"], 300));
-    sim.handle(Event::SilenceSet { silence, new_id: "id".into() });
+    sim.handle(Input::SilenceSet { silence, new_id: "id".into() });
     sim.answers.clear();
     sim.advance(secs(400));
     let sizes =
@@ -252,7 +252,7 @@ fn a_success_of_version_5_counts_only_for_the_request_with_its_content() {
 #[test]
 fn queued_notifications_do_not_start_during_shutdown() {
     let mut sim = storm(&["a", "b", "c"]);
-    sim.handle(Event::Delivery(DeliveryEvent::Stopping));
+    sim.handle(Input::Delivery(DeliveryInput::Stopping));
     sim.advance(secs(250));
     assert_eq!(sim.take_sent(), [sent(30, &["a"]), sent(30, &["b"])]);
 }

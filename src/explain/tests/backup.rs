@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::confirmation::{explain_with, forward, notify, of, overdue, set};
 use super::instance::{Instance, Reply, assert_verdict, at, destination, rendered};
-use crate::engine::{Event, Options, Withheld};
+use crate::engine::{Input, Options, Withheld};
 use crate::history::Search;
 use crate::model::{Alert, ConfirmationState as State, UpstreamMute};
 
@@ -132,7 +132,7 @@ fn a_backup_page_names_the_outage_that_caused_it() {
     for (second, error) in [(5, Some("reset")), (10, None), (20, Some("refused")), (400, None)] {
         tocsin.run_until(at(second));
         let (url, error) = (destination("am").url, error.map(String::from));
-        tocsin.handle(Event::Outage { url, error, at: at(second) });
+        tocsin.handle(Input::Outage { url, error, at: at(second) });
     }
     let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
     assert!(text.contains("failed from 12:00:20 UTC") && !text.contains("reset"), "{text}");
@@ -197,7 +197,7 @@ fn a_silence_that_its_copy_takes_over_has_not_ended() {
         tocsin.run_until(at(second));
         tocsin.silence("Disk", Duration::from_hours(1));
     }
-    tocsin.handle(Event::SilenceExpired(at(10).unix_seconds().to_string().into()));
+    tocsin.handle(Input::SilenceExpired(at(10).unix_seconds().to_string().into()));
     tocsin.run_until(at(600));
     let events = tocsin.explain("Disk")["events"].to_string();
     assert!(events.contains("by ana continues") && !events.contains("Removed"), "{events}");
@@ -206,7 +206,7 @@ fn a_silence_that_its_copy_takes_over_has_not_ended() {
 #[test]
 fn the_pages_reason_comes_before_a_later_silence() {
     let (mut tocsin, alert) = backup();
-    tocsin.handle(Event::Attempted { destination: destination("am"), accepted: true });
+    tocsin.handle(Input::Attempted { destination: destination("am"), accepted: true });
     notify(&mut tocsin, &alert, "chat", 0);
     tocsin.run_until(at(200));
     forward(&mut tocsin, "Disk");

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::instance::{Instance, assert_verdict, at, destination, question, rendered, timeline};
 use crate::engine::{
-    ConfirmSettings, Confirmer, DeliveryEvent, EntryDefinition, Event, Options, Report,
+    ConfirmSettings, Confirmer, DeliveryInput, EntryDefinition, Input, Options, Report,
     VirtualRun as _, alert_hash,
 };
 use crate::explain::{Question, Sources, gather};
@@ -45,7 +45,7 @@ pub(super) fn overdue() -> State {
 pub(super) fn forward(tocsin: &mut Instance, name: &str) -> Arc<Alert> {
     let Accepted { id, sequence, change, alert, .. } = tocsin.fire(name);
     let outcomes = vec![ForwardOutcome { id, sequence, change, outcome: ChangeOutcome::Delivered }];
-    tocsin.handle(Event::Outcomes { destination: destination("am"), outcomes, notifies: true });
+    tocsin.handle(Input::Outcomes { destination: destination("am"), outcomes, notifies: true });
     alert
 }
 
@@ -308,7 +308,7 @@ fn a_clustered_shadow_does_not_take_a_peers_notification_for_its_own() {
         peer: None,
     };
     let key = LogKey { group_key: "{}:{}".into(), integration };
-    tocsin.handle(Event::Delivery(DeliveryEvent::PeerEntry { key, entry }));
+    tocsin.handle(Input::Delivery(DeliveryInput::PeerEntry { key, entry }));
     tocsin.run_until(at(60));
     let text = "tocsin would not have notified pager. The alert is inhibited by Down.";
     assert_verdict(&tocsin.explain("Disk"), "differs", 0, text);
@@ -549,7 +549,7 @@ fn a_resend_after_a_downtime_is_not_a_delay() {
             tocsin.push("Disk", at(0), tocsin.now + Duration::from_mins(4));
         let outcomes =
             vec![ForwardOutcome { id, sequence, change, outcome: ChangeOutcome::Delivered }];
-        tocsin.handle(Event::Outcomes { destination: destination("am"), outcomes, notifies: true });
+        tocsin.handle(Input::Outcomes { destination: destination("am"), outcomes, notifies: true });
         tocsin.restart(Duration::from_secs(400));
     }
     let events = tocsin.explain("Disk")["events"].to_string();

@@ -11,7 +11,7 @@ use super::instance::{
 };
 use crate::api::v1::testing;
 use crate::daemon::UpstreamStatus;
-use crate::engine::{DeliveryEvent, EntryDefinition, Event, Options, Pagers, Report};
+use crate::engine::{DeliveryInput, EntryDefinition, Input, Options, Pagers, Report};
 use crate::explain::Question;
 use crate::explain::evidence::Mode;
 use crate::history::Search;
@@ -31,7 +31,7 @@ fn report(tocsin: &mut Instance, host: &str, state: &Accepted, outcome: ChangeOu
         change: state.change,
         outcome,
     }];
-    tocsin.handle(Event::Outcomes { destination: destination(host), outcomes, notifies: true });
+    tocsin.handle(Input::Outcomes { destination: destination(host), outcomes, notifies: true });
 }
 
 fn disk_silence(starts_at: u64) -> Silence {
@@ -133,7 +133,7 @@ fn push_event(tocsin: &mut Instance) -> Accepted {
         generator_url: "".into(),
         timeout: true,
     };
-    tocsin.handle(Event::Alerts { alerts: vec![alert], path: None }).remove(0)
+    tocsin.handle(Input::Alerts { alerts: vec![alert], path: None }).remove(0)
 }
 
 /// The state of each line in the web UI's first row.
@@ -162,7 +162,7 @@ fn an_event_is_listed_until_it_times_out_at_an_alertmanager() {
 #[test]
 fn an_event_that_waits_for_discovery_is_listed_until_it_resolves() {
     let mut tocsin = sidecar(&[]);
-    tocsin.handle(Event::Destinations(vec![Destination { set: [0; 16], url: "".into() }]));
+    tocsin.handle(Input::Destinations(vec![Destination { set: [0; 16], url: "".into() }]));
     push_event(&mut tocsin);
     tocsin.run_until(at(3600));
     assert_eq!(listed(&tocsin), ["failed", "pending"]);
@@ -205,7 +205,7 @@ fn a_rejection_and_an_empty_discovery_are_named() {
     let mut tocsin = sidecar(&["strict"]);
     let state = tocsin.fire("Disk");
     report(&mut tocsin, "strict", &state, ChangeOutcome::Rejected);
-    tocsin.handle(Event::Rejected {
+    tocsin.handle(Input::Rejected {
         destination: destination("strict"),
         id: state.id,
         reason: "400".into(),
@@ -221,7 +221,7 @@ fn an_alertmanager_is_credited_only_with_what_it_accepted() {
     let mut tocsin = sidecar(&["old"]);
     let state = tocsin.fire("Disk");
     report(&mut tocsin, "old", &state, ChangeOutcome::Delivered);
-    tocsin.handle(Event::Destinations(vec![destination("new")]));
+    tocsin.handle(Input::Destinations(vec![destination("new")]));
     let response = tocsin.explain("Disk");
     assert_verdict(&response, "forwarded", 3, "old accepted the alert (http://old).");
     assert_eq!(response["events"][0]["detail"], "Accepted");
@@ -410,7 +410,7 @@ fn copy_silence(tocsin: &mut Instance, id: &str, matchers: &[(&str, MatchType, &
         created_by: "bob".into(),
         ..Silence::default()
     });
-    tocsin.handle(Event::Delivery(DeliveryEvent::PeerSilence {
+    tocsin.handle(Input::Delivery(DeliveryInput::PeerSilence {
         silence,
         expires_at: Timestamp::MAX,
     }));
@@ -444,7 +444,7 @@ fn a_copied_silence_decides_while_its_alertmanager_is_down() {
     let entry = EntryDefinition::new(destination("am").set, &[], NameValidation::Utf8);
     let mut tocsin = backup(&["am"], vec![entry.clone()]);
     let owners = ["Early", "Late"].map(|id| (SmolStr::new(id), BTreeSet::from([entry.key()])));
-    tocsin.handle(Event::Delivery(DeliveryEvent::SilenceOwners(Vec::from(owners))));
+    tocsin.handle(Input::Delivery(DeliveryInput::SilenceOwners(Vec::from(owners))));
     copy_silence(&mut tocsin, "Early", &[("alertname", MatchType::Equal, "Early")]);
     copy_silence(&mut tocsin, "Unowned", &[("alertname", MatchType::Equal, "Unowned")]);
     tocsin.run_until(at(10));
@@ -486,7 +486,7 @@ fn a_held_resolve_is_named() {
         generator_url: "http://prometheus:9090/graph".into(),
         timeout: false,
     };
-    tocsin.handle(Event::Alerts { alerts: vec![alert], path: None });
+    tocsin.handle(Input::Alerts { alerts: vec![alert], path: None });
     tocsin.run_until(at(900));
     let text = "tocsin is holding back the backup's resolve, so the incident stays open at pager.";
     assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
@@ -559,14 +559,14 @@ fn what_the_alertmanagers_report_is_passed_on() {
 #[test]
 fn an_outage_stays_in_the_explanation_after_it_has_ended() {
     let mut tocsin = sidecar(&["am"]);
-    let outage = |error: Option<&str>, second| Event::Outage {
+    let outage = |error: Option<&str>, second| Input::Outage {
         url: destination("am").url,
         error: error.map(String::from),
         at: at(second),
     };
     for pod in 0..30 {
         let url = destination(&format!("gone-{pod}")).url;
-        tocsin.handle(Event::Outage { url, error: Some("no route".into()), at: at(0) });
+        tocsin.handle(Input::Outage { url, error: Some("no route".into()), at: at(0) });
     }
     tocsin.run_until(at(1));
     tocsin.handle(outage(Some("connection refused"), 1));

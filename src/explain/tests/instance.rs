@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use crate::config::AlertmanagerFile;
 use crate::engine::{
-    Cluster, DeliveryEvent, Engine, EntryDefinition, EscalationDefinition, Event, Options, Plan,
+    Cluster, DeliveryInput, Engine, EntryDefinition, EscalationDefinition, Input, Options, Plan,
     PlanDefinition, Report, ReportLevel, RequestStatus, Scheduled, StoreLimits, VirtualRun,
 };
 use crate::explain::evidence::AlertEvidence;
@@ -145,7 +145,7 @@ impl Instance {
         instance.start(Timestamp::ZERO);
         if let Some(hosts) = alertmanagers {
             instance
-                .handle(Event::Destinations(hosts.iter().map(|host| destination(host)).collect()));
+                .handle(Input::Destinations(hosts.iter().map(|host| destination(host)).collect()));
         }
         if let Some(yaml) = yaml {
             instance.reload(yaml);
@@ -155,7 +155,7 @@ impl Instance {
 
     fn start(&mut self, stopped_at: Timestamp) {
         self.engine.set_report_level(ReportLevel::Changes);
-        self.handle(Event::Delivery(DeliveryEvent::Started {
+        self.handle(Input::Delivery(DeliveryInput::Started {
             cluster: Cluster::default(),
             stopped_at,
         }));
@@ -218,7 +218,7 @@ impl Instance {
         };
         let plan = Arc::new(Plan::new(plan).unwrap());
         self.rules = Rules::for_test(Some(&file), Some(Arc::clone(&plan)), self.rules.forwards());
-        self.handle(Event::PlanApplied(plan));
+        self.handle(Input::PlanApplied(plan));
         self.note(Report::Configured);
     }
 
@@ -227,7 +227,7 @@ impl Instance {
         self.report();
     }
 
-    pub(super) fn handle(&mut self, event: Event) -> Vec<Accepted> {
+    pub(super) fn handle(&mut self, event: Input) -> Vec<Accepted> {
         self.submit(event).accepted
     }
 
@@ -247,7 +247,7 @@ impl Instance {
             timeout: false,
         };
         self.last_push_at = Some(self.now);
-        self.handle(Event::Alerts { alerts: vec![alert], path: None }).remove(0)
+        self.handle(Input::Alerts { alerts: vec![alert], path: None }).remove(0)
     }
 
     /// Fires an alert that needs no resends.
@@ -281,7 +281,7 @@ impl Instance {
             annotations: annotations.collect(),
             ..Silence::default()
         });
-        self.handle(Event::SilenceSet {
+        self.handle(Input::SilenceSet {
             silence,
             new_id: self.now.unix_seconds().to_string().into(),
         });

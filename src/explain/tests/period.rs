@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::instance::{Instance, Reply, assert_verdict, at, labels, question};
-use crate::engine::{Event, Report};
+use crate::engine::{Input, Report};
 use crate::explain::Question;
 use crate::model::{MatcherMode, Silence};
 
@@ -53,7 +53,7 @@ fn silence(tocsin: &mut Instance, id: &str, matchers: &str, seconds: u64) {
         created_by: "ana".to_owned(),
         ..Silence::default()
     });
-    tocsin.handle(Event::SilenceSet { silence, new_id: id.into() });
+    tocsin.handle(Input::SilenceSet { silence, new_id: id.into() });
 }
 
 #[test]
@@ -136,7 +136,7 @@ fn a_silence_that_starts_too_late_is_shown() {
         ends_at: at(7200),
         ..Silence::default()
     });
-    tocsin.handle(Event::SilenceSet { silence, new_id: "3f2c".into() });
+    tocsin.handle(Input::SilenceSet { silence, new_id: "3f2c".into() });
     tocsin.fire("Disk");
     let note = tocsin.explain("Disk")["notes"][0].to_string();
     assert!(note.contains("matches, but starts only at 2026-01-06 13:00:00 UTC."), "{note}");

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::instance::{Instance, Reply, assert_verdict, at, labels, question, rendered, timeline};
-use crate::engine::{Cluster, DeliveryEvent, Event, Options};
+use crate::engine::{Cluster, DeliveryInput, Input, Options};
 use crate::history::Search;
 
 const PAGER: &str = "route: {receiver: pager}";
@@ -58,7 +58,7 @@ fn an_unsettled_cluster_and_the_turn_of_the_peers_are_named() {
     for (settled, end, text) in [(false, 200, "to settle."), (true, 40, "that notify first.")] {
         let mut tocsin = Instance::new(PAGER);
         let cluster = Cluster { settled, position: 2 };
-        tocsin.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
+        tocsin.handle(Input::Delivery(DeliveryInput::ClusterChanged(cluster)));
         tocsin.fire("Disk");
         tocsin.run_until(at(end));
         assert_verdict(&tocsin.explain_at("Disk", end - 1), "pending", 1, text);

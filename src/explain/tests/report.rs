@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::instance::{Instance, Reply, at, destination};
-use crate::engine::{Event, Options, Pagers, Report, VirtualRun};
+use crate::engine::{Input, Options, Pagers, Report, VirtualRun};
 use crate::history::{Scope, Search, Zone};
 use crate::model::{
     Accepted, Alert, Change, ChangeOutcome, Confirmation, ConfirmationState, ConfirmationSubject,
@@ -142,7 +142,7 @@ fn a_plain_sidecar_knows_firings_but_no_pages() {
     tocsin.run_until(at(HOUR + 600));
     let Accepted { id, sequence, change, .. } = tocsin.fire("Disk");
     let outcomes = vec![ForwardOutcome { id, sequence, change, outcome: ChangeOutcome::Delivered }];
-    tocsin.handle(Event::Outcomes { destination: destination("am"), outcomes, notifies: true });
+    tocsin.handle(Input::Outcomes { destination: destination("am"), outcomes, notifies: true });
     tocsin.run_until(at(2 * HOUR));
     // Confirmation that has never worked shows nothing either.
     let unread = report_with(&tocsin, HOUR, |request| request.confirms = true);

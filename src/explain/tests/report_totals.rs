@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::instance::{Instance, Reply, at, labels};
 use super::report::{BY_NAME, HOUR, report};
-use crate::engine::{Engine, Event, Scheduled, VirtualRun};
+use crate::engine::{Engine, Input, Scheduled, VirtualRun};
 use crate::model::{
     Alert, EscalateWhen, LabelSet, Notification, NotificationReason as Reason, Timestamp,
 };
@@ -139,7 +139,7 @@ impl World {
             generator_url: "".into(),
             timeout: false,
         };
-        self.submit(Event::Alerts { alerts: vec![alert], path: None });
+        self.submit(Input::Alerts { alerts: vec![alert], path: None });
     }
 
     fn expect_pages(&mut self, requests: &[(Notification, Option<Timestamp>)]) {

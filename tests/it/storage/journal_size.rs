@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tocsin::engine::{Engine, Event, StoreLimits};
+use tocsin::engine::{Engine, Input, StoreLimits};
 use tocsin::journal::{Disk, Durability, Journal, Options};
 use tocsin::model::{Alert, LabelSet, Timestamp};
 use tokio::time::Instant;
@@ -113,7 +113,7 @@ async fn simulate_day(directory: &Path, alerts: usize, options: Options) -> u64 
                 timeout: false,
             });
             let handled =
-                engine.handle(now, Event::Alerts { alerts: states.collect(), path: None });
+                engine.handle(now, Input::Alerts { alerts: states.collect(), path: None });
             position = Some(journal.append(handled.record.expect("a record")));
         }
         // A real push waits for every sync. Here that would only slow the test down.

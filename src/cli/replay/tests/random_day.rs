@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::*;
 use crate::config::AlertmanagerFile;
 use crate::engine::{
-    Action, Cluster, DeliveryEvent, Engine, Event, Options, Plan, PlanDefinition, ReportLevel,
+    Action, Cluster, DeliveryInput, Engine, Input, Options, Plan, PlanDefinition, ReportLevel,
     Scheduled, StoreLimits, VirtualRun,
 };
 use crate::history::{History, HistoryEvent, Settings};
@@ -76,7 +76,7 @@ fn history(storage: &Path) -> History {
     History::start(&settings, Rules::default(), false).unwrap()
 }
 
-fn plan(group_by: &str) -> Event {
+fn plan(group_by: &str) -> Input {
     let yaml = format!(
         "route: {{receiver: a, group_by: [{group_by}], repeat_interval: 1h, routes: \
          [{{receiver: b, continue: true}}, {{matchers: [alertname=~A.], continue: true}}, {{matchers: [alertname=A2]}}]}}\n\
@@ -85,7 +85,7 @@ fn plan(group_by: &str) -> Event {
          {{name: b, webhook_configs: [{{url: 'http://b/'}}, {{url: 'http://c/', send_resolved: false}}]}}]\n"
     );
     let file = AlertmanagerFile::parse(Path::new("a.yml"), &yaml, MatcherMode::default()).unwrap();
-    Event::PlanApplied(Arc::new(
+    Input::PlanApplied(Arc::new(
         Plan::new(PlanDefinition::from_config(&file, Options::default())).unwrap(),
     ))
 }
@@ -143,7 +143,7 @@ impl Instance {
         self.scheduled.0.clear();
         let cluster = Cluster { position: 1, ..Cluster::default() };
         let stopped_at = self.engine.ran_until();
-        self.submit(Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
+        self.submit(Input::Delivery(DeliveryInput::Started { cluster, stopped_at }));
     }
 
     fn random_delay(&mut self, seconds: u64) -> Duration {
@@ -165,12 +165,12 @@ impl Instance {
             }
             8 => {
                 self.now = self.now + downtime;
-                self.submit(Event::Delivery(DeliveryEvent::Gap(downtime)));
+                self.submit(Input::Delivery(DeliveryInput::Gap(downtime)));
             }
             _ => {}
         }
         let alerts = (0..18).filter_map(|number| self.evaluate(number)).collect();
-        self.send_to_both(Event::Alerts { alerts, path: None });
+        self.send_to_both(Input::Alerts { alerts, path: None });
         if self.random.u8(..) == 0 {
             let snapshot = self.engine.snapshot().into_bytes();
             self.durable = (snapshot.clone(), Vec::new());
@@ -212,7 +212,7 @@ impl Instance {
             ends_at: self.now + self.random_delay(7200),
             ..Silence::default()
         });
-        self.send_to_both(Event::SilenceSet {
+        self.send_to_both(Input::SilenceSet {
             silence,
             new_id: self.now.to_rfc3339_millis().into(),
         });
@@ -231,12 +231,12 @@ impl Instance {
         }
     }
 
-    fn schedule(&mut self, event: DeliveryEvent) {
+    fn schedule(&mut self, event: DeliveryInput) {
         let at = self.now + self.random_delay(20);
         self.scheduled.add(at, event);
     }
 
-    fn send_to_both(&mut self, event: Event) {
+    fn send_to_both(&mut self, event: Input) {
         self.peer.run_until(self.now);
         self.peer.submit(event.clone());
         self.submit(event);
@@ -258,7 +258,7 @@ impl VirtualRun for Instance {
             25..40 => DeliveryOutcome::Failed { error, reason, unconfirmed },
             _ => DeliveryOutcome::Delivered(None),
         };
-        self.schedule(DeliveryEvent::Finished { delivery: notification.delivery, outcome });
+        self.schedule(DeliveryInput::Finished { delivery: notification.delivery, outcome });
     }
 
     fn append_record(&mut self, record: Vec<u8>) {
@@ -278,7 +278,7 @@ struct Peer {
     engine: Engine,
     now: Timestamp,
     scheduled: Scheduled,
-    gossip: Vec<DeliveryEvent>,
+    gossip: Vec<DeliveryInput>,
 }
 
 impl VirtualRun for Peer {
@@ -293,7 +293,7 @@ impl VirtualRun for Peer {
     fn act(&mut self, action: Action) {
         if let Action::GossipEntry(key, entry) = action {
             let entry = LogEntry { by: NotifiedBy::Peer, ..entry };
-            self.gossip.push(DeliveryEvent::PeerEntry { key, entry });
+            self.gossip.push(DeliveryInput::PeerEntry { key, entry });
         }
     }
 }

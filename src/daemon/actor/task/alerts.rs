@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use super::EngineTask;
 use crate::daemon::actor::mailbox::PushResult;
 use crate::daemon::telemetry::debug_log;
-use crate::engine::Event;
+use crate::engine::Input;
 use crate::history::PushOrigin;
 use crate::model::{Alert, Timestamp};
 
@@ -20,7 +20,7 @@ impl EngineTask {
         push: &PushOrigin,
     ) -> PushResult {
         let began = Instant::now();
-        let handled = self.deps.engine.handle(now, Event::Alerts { alerts, path });
+        let handled = self.deps.engine.handle(now, Input::Alerts { alerts, path });
         self.publish_changes();
         self.counters.processing_time += began.elapsed();
         self.counters.processed += handled.accepted.len() as u64;

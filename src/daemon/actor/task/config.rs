@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::EngineTask;
 use crate::blocking::run_sized;
-use crate::engine::{DeliveryEvent, Event, Report, probe_interval};
+use crate::engine::{DeliveryInput, Input, Report, probe_interval};
 use crate::model::Timestamp;
 
 impl EngineTask {
@@ -16,23 +16,23 @@ impl EngineTask {
         match &prepared.plan {
             // Apply even an unchanged plan after a failure: the reload may have fixed the receiver.
             Some(plan) if current != Some(plan) || delivery.has_failed() => {
-                let applied = Event::PlanApplied(Arc::clone(plan));
+                let applied = Input::PlanApplied(Arc::clone(plan));
                 // Health checks must not wait while many alerts are routed.
                 run_sized(self.deps.engine.alerts().bytes(), || self.handle_at(now, applied));
             }
-            None if current.is_some() => self.handle_at(now, Event::PlanRemoved),
+            None if current.is_some() => self.handle_at(now, Input::PlanRemoved),
             _ => {}
         }
-        self.handle_at(now, Event::Delivery(DeliveryEvent::ReceiversReloaded));
+        self.handle_at(now, Input::Delivery(DeliveryInput::ReceiversReloaded));
 
         if let Some(entries) = &prepared.confirmed_entries {
             self.deps.engine.track_acceptances(entries);
         } else if let Some(changes) = self.deps.engine.forget_overdue() {
-            self.handle_at(now, Event::Delivery(DeliveryEvent::Overdue(changes)));
+            self.handle_at(now, Input::Delivery(DeliveryInput::Overdue(changes)));
         }
-        if let Some(event) = self.deps.engine.switch_outcomes(prepared.confirmed_entries.is_some())
+        if let Some(input) = self.deps.engine.switch_outcomes(prepared.confirmed_entries.is_some())
         {
-            self.handle_at(now, Event::Delivery(event));
+            self.handle_at(now, Input::Delivery(input));
         }
         let fallback_after = prepared.plan.as_ref().and_then(|plan| plan.options().fallback_after);
         self.deps.manager.set_probe_interval(fallback_after.map(probe_interval));

@@ -1,4 +1,4 @@
-//! The task that owns the engine. It timestamps each event, appends the resulting record to the
+//! The task that owns the engine. It timestamps each input, appends the resulting record to the
 //! journal and carries out the engine's actions. It never waits for disk or network.
 
 mod actions;
@@ -29,7 +29,7 @@ use crate::daemon::telemetry::late_resends::LateResendLog;
 use crate::daemon::telemetry::stats::TaskCounters;
 use crate::daemon::telemetry::{debug_log, notices};
 use crate::engine::{
-    Cluster, DeliveryEvent, DeliveryRole, Engine, Event, Handled, Report, ReportLevel,
+    Cluster, DeliveryInput, DeliveryRole, Engine, Handled, Input, Report, ReportLevel,
     SilentRuleEngine,
 };
 use crate::event_recorder::Recorder;
@@ -199,7 +199,7 @@ impl EngineTask {
     fn cluster_changed(&mut self, now: Timestamp) {
         let mut cluster = *self.deps.cluster.borrow_and_update();
         cluster.settled &= self.caught_up_at.is_none();
-        self.handle_at(now, Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
+        self.handle_at(now, Input::Delivery(DeliveryInput::ClusterChanged(cluster)));
     }
 
     /// Handles a finished attempt, together with any others that have finished, so that a storm
@@ -214,29 +214,29 @@ impl EngineTask {
         let now = self.now();
         for (delivery, outcome, receipt) in all {
             self.receipts.push((delivery, receipt));
-            self.handle_at(now, Event::Delivery(DeliveryEvent::Finished { delivery, outcome }));
+            self.handle_at(now, Input::Delivery(DeliveryInput::Finished { delivery, outcome }));
         }
     }
 
-    /// Feeds the startup events to the engine, all with the same timestamp.
+    /// Feeds the startup inputs to the engine, all with the same timestamp.
     fn handle_startup(&mut self) {
         self.report_recovered();
         // The run that wrote the journal has logged these.
         self.deps.engine.take_unnoticed();
         let now = self.clock.start(self.deps.engine.ran_until(), &mut |now, step| {
-            record(&self.deps.journal, self.deps.engine.handle(now, Event::Delivery(step)));
+            record(&self.deps.journal, self.deps.engine.handle(now, Input::Delivery(step)));
         });
         let cluster = *self.deps.cluster.borrow_and_update();
         self.snapshot_at = now;
         let stopped_at = self.deps.engine.ran_until();
-        self.handle_at(now, Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
+        self.handle_at(now, Input::Delivery(DeliveryInput::Started { cluster, stopped_at }));
         self.deps.expected_alerts.resume(now);
         self.apply(now);
         if let Some(events) = &self.deps.events {
             events.started(now, env!("CARGO_PKG_VERSION"));
         }
-        for event in std::mem::take(&mut self.deps.files).into_events() {
-            self.handle_at(now, Event::Delivery(event));
+        for input in std::mem::take(&mut self.deps.files).into_inputs() {
+            self.handle_at(now, Input::Delivery(input));
         }
     }
 
@@ -261,7 +261,7 @@ impl EngineTask {
                 };
                 let _gone = reply.send(result);
             }
-            Command::Event(event) => self.handle_at(now, event),
+            Command::Input(input) => self.handle_at(now, input),
             Command::SetSilence { silence, reply } => {
                 let _gone = reply.send(self.set_silence(now, silence));
             }
@@ -285,8 +285,8 @@ impl EngineTask {
                     expected_alerts: &self.deps.expected_alerts,
                 });
             }
-            Command::Confirmed { reports, events, reply } => {
-                self.confirmed(now, reports, events);
+            Command::Confirmed { reports, inputs, reply } => {
+                self.confirmed(now, reports, inputs);
                 let _gone = reply.send(());
             }
             Command::RetryRejected { wanted, reply } => {
@@ -296,28 +296,28 @@ impl EngineTask {
             }
             Command::Receivers(update) => self.update_receivers(now, update),
             Command::Drain { reply } => {
-                self.handle_at(now, Event::Delivery(DeliveryEvent::Stopping));
+                self.handle_at(now, Input::Delivery(DeliveryInput::Stopping));
                 self.drained = Some(reply);
             }
             Command::Stop { reply } => drop(reply),
         }
     }
 
-    fn confirmed(&mut self, now: Timestamp, reports: Vec<Report>, events: Vec<DeliveryEvent>) {
+    fn confirmed(&mut self, now: Timestamp, reports: Vec<Report>, inputs: Vec<DeliveryInput>) {
         reports.into_iter().for_each(|report| self.deps.engine.note(now, report));
         let plan = self.deps.engine.delivery().plan();
         let is_backup = plan.is_some_and(|plan| plan.options().is_backup());
-        for event in events {
-            if is_backup || matches!(event, DeliveryEvent::Facts(_)) {
-                self.handle_at(now, Event::Delivery(event));
+        for input in inputs {
+            if is_backup || matches!(input, DeliveryInput::Facts(_)) {
+                self.handle_at(now, Input::Delivery(input));
             }
         }
         // The history gets the reports before anyone can see their result.
         self.run_actions();
     }
 
-    fn handle_at(&mut self, now: Timestamp, event: Event) {
-        record(&self.deps.journal, self.deps.engine.handle(now, event));
+    fn handle_at(&mut self, now: Timestamp, input: Input) {
+        record(&self.deps.journal, self.deps.engine.handle(now, input));
         self.publish_changes();
     }
 

@@ -9,7 +9,7 @@ use super::EngineTask;
 use crate::daemon::actor::mailbox::SilenceResult;
 use crate::daemon::backup::alertmanagers::{self};
 use crate::daemon::telemetry::notices;
-use crate::engine::{DeliveryEvent, Event, SilenceError};
+use crate::engine::{DeliveryInput, Input, SilenceError};
 use crate::model::{Silence, SilenceState, Timestamp};
 
 impl EngineTask {
@@ -24,7 +24,7 @@ impl EngineTask {
         if !self.hands_over_silences() || (old.is_none() && !silence.id.is_empty()) {
             return self.change_silence(
                 now,
-                Event::SilenceSet { silence, new_id: random_id() },
+                Input::SilenceSet { silence, new_id: random_id() },
                 message,
             );
         }
@@ -37,12 +37,12 @@ impl EngineTask {
         } else {
             alertmanagers::new_silence_id()
         };
-        let mut result = self.change_silence(now, Event::SilenceSet { silence, new_id }, message);
+        let mut result = self.change_silence(now, Input::SilenceSet { silence, new_id }, message);
         let Ok(id) = &result.id else { return result };
 
         self.deps.upstream.edits.record(old.as_deref(), self.silence(id).as_deref(), now);
-        if let Some(event) = old.as_ref().and_then(|old| self.inherited_owners(old, id)) {
-            result.position = self.change_silence(now, event, message).position.or(result.position);
+        if let Some(input) = old.as_ref().and_then(|old| self.inherited_owners(old, id)) {
+            result.position = self.change_silence(now, input, message).position.or(result.position);
         }
 
         if let Some(old) = old.filter(|old| old.state_at(now) != SilenceState::Expired) {
@@ -54,19 +54,19 @@ impl EngineTask {
                     .delivery()
                     .plan()
                     .map_or(Duration::ZERO, |plan| plan.options().retention);
-            let event = Event::Delivery(DeliveryEvent::PeerSilence { silence, expires_at });
-            result.position = self.change_silence(now, event, message).position.or(result.position);
+            let input = Input::Delivery(DeliveryInput::PeerSilence { silence, expires_at });
+            result.position = self.change_silence(now, input, message).position.or(result.position);
         }
 
         result
     }
 
     /// An edit that keeps the matchers keeps the silence with its entries.
-    fn inherited_owners(&self, old: &Silence, new_id: &SmolStr) -> Option<Event> {
+    fn inherited_owners(&self, old: &Silence, new_id: &SmolStr) -> Option<Input> {
         let silences = self.deps.engine.delivery().silences().table();
         silences.get(new_id).filter(|new| new.matcher_sets == old.matcher_sets)?;
         let owners = vec![(new_id.clone(), silences.owners().of(&old.id)?)];
-        Some(Event::Delivery(DeliveryEvent::SilenceOwners(owners)))
+        Some(Input::Delivery(DeliveryInput::SilenceOwners(owners)))
     }
 
     /// Expires a silence, and the copies that the Alertmanagers have made of it.
@@ -97,7 +97,7 @@ impl EngineTask {
         if self.hands_over_silences() {
             self.deps.upstream.edits.record(self.silence(&id).as_deref(), None, now);
         }
-        self.change_silence(now, Event::SilenceExpired(id), "expire silence")
+        self.change_silence(now, Input::SilenceExpired(id), "expire silence")
     }
 
     fn hands_over_silences(&self) -> bool {
@@ -108,8 +108,8 @@ impl EngineTask {
         self.deps.engine.delivery().silences().get(id).cloned()
     }
 
-    fn change_silence(&mut self, now: Timestamp, event: Event, message: &str) -> SilenceResult {
-        let handled = self.deps.engine.handle(now, event);
+    fn change_silence(&mut self, now: Timestamp, input: Input, message: &str) -> SilenceResult {
+        let handled = self.deps.engine.handle(now, input);
         self.publish_changes();
         let position = handled.record.map(|record| self.deps.journal.append(record));
         let change = handled.silence.unwrap_or(Err(SilenceError::NotFound));

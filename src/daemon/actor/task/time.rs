@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::{EngineTask, record};
 use crate::daemon::actor::stepped_clock::STALE_TICK;
-use crate::engine::{DeliveryEvent, Event};
+use crate::engine::{DeliveryInput, Input};
 use crate::model::Timestamp;
 
 /// The task wakes at least this often, to notice clock steps.
@@ -22,9 +22,9 @@ impl EngineTask {
         let Self { deps, clock, .. } = &mut *self;
         let mut had_gap = false;
         let now = clock.now(&mut |now, step| {
-            had_gap = matches!(step, DeliveryEvent::Gap(_));
+            had_gap = matches!(step, DeliveryInput::Gap(_));
             match &step {
-                DeliveryEvent::Gap(length) => tracing::warn!(
+                DeliveryInput::Gap(length) => tracing::warn!(
                     component = "clock",
                     ?length,
                     "Clock gap: the process was paused or the clock jumped forward. Firing alerts \
@@ -37,7 +37,7 @@ impl EngineTask {
                 ),
             }
             deps.expected_alerts.resume(now);
-            record(&deps.journal, deps.engine.handle(now, Event::Delivery(step)));
+            record(&deps.journal, deps.engine.handle(now, Input::Delivery(step)));
         });
 
         // The clock may have been set back.

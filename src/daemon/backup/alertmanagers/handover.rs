@@ -10,7 +10,7 @@ use super::Upstream;
 use super::client::{Client, CreateError, Listing};
 use super::silence_owners::scope;
 use crate::daemon::clock;
-use crate::engine::{DeliveryView, EntryKey, Event};
+use crate::engine::{DeliveryView, EntryKey, Input};
 use crate::model::{Destination, GettableSilence, SilenceState, Timestamp};
 
 /// The longest that alerts wait for a handover.
@@ -184,7 +184,7 @@ impl Upstream {
                 "The Alertmanagers have taken over this silence; expiring it in tocsin"
             );
             self.edits.lock().finish(&id);
-            self.engine.send_event(Event::SilenceExpired(id.into())).await;
+            self.engine.send_input(Input::SilenceExpired(id.into())).await;
         }
         self.edits.prune(now - view.plan().options().retention);
         self.edits.save().await;

@@ -14,7 +14,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::silence_owners::is_copy;
 use super::{Client, Upstream};
 use crate::daemon::clock;
-use crate::engine::{DeliveryEvent, Event};
+use crate::engine::{DeliveryInput, Input};
 use crate::forward::Manager;
 use crate::model::{Destination, Silence, SilenceState, Timestamp};
 
@@ -84,7 +84,7 @@ impl Upstream {
                 silence = %id,
                 "No Alertmanager has this silence; deleting tocsin's copy"
             );
-            self.engine.send_event(Event::Delivery(DeliveryEvent::SilenceGone(id))).await;
+            self.engine.send_input(Input::Delivery(DeliveryInput::SilenceGone(id))).await;
         }
     }
 
@@ -177,9 +177,9 @@ impl Poller {
             self.versions.insert(silence.id.clone(), silence.updated_at);
             if gone.contains(&silence.id) || known.get(&silence.id) != Some(&silence.updated_at) {
                 let expires_at = silence.ends_at + self.retention;
-                let event =
-                    DeliveryEvent::PeerSilence { silence: Box::new(silence.clone()), expires_at };
-                self.upstream.engine.send_event(Event::Delivery(event)).await;
+                let input =
+                    DeliveryInput::PeerSilence { silence: Box::new(silence.clone()), expires_at };
+                self.upstream.engine.send_input(Input::Delivery(input)).await;
             }
         }
         self.rejected = self.find_uncopied(&listed).await;

@@ -8,7 +8,7 @@ use smol_str::SmolStr;
 use super::Upstream;
 use super::handover_plan::is_handover_id;
 use crate::daemon::clock;
-use crate::engine::{DeliveryEvent, DeliveryView, EntryKey, Event};
+use crate::engine::{DeliveryInput, DeliveryView, EntryKey, Input};
 use crate::model::{Silence, SilenceState};
 
 /// Acknowledgements and silences that were made in tocsin have no owner.
@@ -25,7 +25,7 @@ pub(super) fn scope(view: &DeliveryView, id: &str) -> BTreeSet<EntryKey> {
 impl Upstream {
     pub(super) async fn set_owners(&self, owners: Vec<(SmolStr, BTreeSet<EntryKey>)>) {
         if !owners.is_empty() {
-            self.engine.send_event(Event::Delivery(DeliveryEvent::SilenceOwners(owners))).await;
+            self.engine.send_input(Input::Delivery(DeliveryInput::SilenceOwners(owners))).await;
         }
     }
 

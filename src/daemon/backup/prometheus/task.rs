@@ -23,7 +23,7 @@ use crate::daemon::reload::delivery::DeliverySwitch;
 use crate::daemon::storage::json_file::JsonFile;
 use crate::daemon::{Handle, IntakeRules, Options, clock};
 use crate::discovery::{TargetGroup, TargetSets};
-use crate::engine::{DeliveryEvent, Event};
+use crate::engine::{DeliveryInput, Input};
 
 /// The shortest pause between polls, however often a user asks for one.
 const MIN_PAUSE: Duration = Duration::from_secs(1);
@@ -208,7 +208,7 @@ impl PrometheusTask {
             );
         }
         observed.locked_out = locked_out;
-        daemon.engine.send_event(Event::Delivery(DeliveryEvent::DirectPath(Box::new(path)))).await;
+        daemon.engine.send_input(Input::Delivery(DeliveryInput::DirectPath(Box::new(path)))).await;
     }
 
     async fn judge_forwarding(&mut self, daemon: &Handle) -> bool {
@@ -243,12 +243,12 @@ impl PrometheusTask {
         let is_watched = observed.state.ready_url == observed.url;
         // With a wrong URL, timeouts are the only evidence about Prometheus too.
         if is_watched && let Some(names) = self.switches.take() {
-            daemon.engine.send_event(Event::SwitchRequired(names)).await;
+            daemon.engine.send_input(Input::SwitchRequired(names)).await;
         }
         let sender = if is_watched { observed.sender().map(Box::from) } else { None };
         if sender != self.sent_sender {
             self.sent_sender.clone_from(&sender);
-            daemon.engine.send_event(Event::PolledSender { name: sender }).await;
+            daemon.engine.send_input(Input::PolledSender { name: sender }).await;
         }
     }
 
@@ -270,7 +270,7 @@ impl PrometheusTask {
         if !ended.is_empty() {
             daemon
                 .engine
-                .send_event(Event::Delivery(DeliveryEvent::TimeoutsConfirmed(ended)))
+                .send_input(Input::Delivery(DeliveryInput::TimeoutsConfirmed(ended)))
                 .await;
         }
     }

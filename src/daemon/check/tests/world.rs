@@ -20,8 +20,8 @@ use crate::daemon::check::settings::Hashes;
 use crate::daemon::check::verdict::Verdict;
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::engine::{
-    Cluster, ClusterState, ConfirmSettings, Confirmer, Counters, DeliveryEvent, Engine,
-    EntryDefinition, Event, ListedAlert, NoLog, Plan, PlanDefinition, Question, ReadConfig,
+    Cluster, ClusterState, ConfirmSettings, Confirmer, Counters, DeliveryInput, Engine,
+    EntryDefinition, Input, ListedAlert, NoLog, Plan, PlanDefinition, Question, ReadConfig,
     Reading, Scheduled, Series, SeriesCounts, StoreLimits, UnknownReason, VirtualRun, alert_hash,
 };
 use crate::model::{
@@ -147,12 +147,12 @@ impl World {
 
     fn start(&mut self) {
         let (cluster, stopped_at) = (Cluster::default(), self.engine.ran_until());
-        self.submit(Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
+        self.submit(Input::Delivery(DeliveryInput::Started { cluster, stopped_at }));
         self.engine.track_acceptances(&entries());
         if let Some(event) = self.engine.switch_outcomes(true) {
-            self.submit(Event::Delivery(event));
+            self.submit(Input::Delivery(event));
         }
-        self.submit(Event::Destinations([destination()].into_iter().collect()));
+        self.submit(Input::Destinations([destination()].into_iter().collect()));
     }
 
     pub(super) fn reload_backup(&mut self, routes: &Route) {
@@ -163,7 +163,7 @@ impl World {
             PlanDefinition::from_config(&file.unwrap(), self.options.backup("eu".into()));
         let plan =
             Arc::new(Plan::new(PlanDefinition { entries: entries(), ..definition }).unwrap());
-        self.submit(Event::PlanApplied(Arc::clone(&plan)));
+        self.submit(Input::PlanApplied(Arc::clone(&plan)));
         self.prepared =
             Arc::new(PreparedDelivery { plan: Some(plan), ..PreparedDelivery::default() });
     }
@@ -256,7 +256,7 @@ impl World {
             generator_url: "".into(),
             timeout: false,
         });
-        self.submit(Event::Alerts { alerts: alerts.collect(), path: None });
+        self.submit(Input::Alerts { alerts: alerts.collect(), path: None });
     }
 
     fn forward(&mut self) {
@@ -274,9 +274,9 @@ impl World {
                 outcome: ChangeOutcome::Delivered,
             });
             let (destination, outcomes) = (destination.clone(), outcomes.collect());
-            self.submit(Event::Outcomes { destination, outcomes, notifies: true });
+            self.submit(Input::Outcomes { destination, outcomes, notifies: true });
         }
-        self.submit(Event::Attempted { destination, accepted });
+        self.submit(Input::Attempted { destination, accepted });
     }
 
     /// Counts a request for each unmuted group, once per `group_interval`.
@@ -335,7 +335,7 @@ impl World {
         let decision = self.confirmer.decide();
         self.summary = Arc::new(Summary::new(self.now, &self.confirmer, &decision));
         for event in decision.events {
-            self.submit(Event::Delivery(event));
+            self.submit(Input::Delivery(event));
         }
     }
 

@@ -29,7 +29,7 @@ use crate::engine::backup::need::stored_evidence::{EvidenceChanges, StaleEntryGu
 use crate::engine::backup::pagers::copies::Copies;
 use crate::engine::backup::pagers::flags::PagingFlags;
 use crate::engine::backup::pagers::paging::Paging;
-use crate::engine::event::DeliveryEvent;
+use crate::engine::input::DeliveryInput;
 use crate::model::{
     AlertId, Confirmation, Destination, IntegrationId, LabelSet, Timestamp, Unreceived,
 };
@@ -320,10 +320,10 @@ impl Confirmer {
 
         // The facts come first, because the backup's page takes its reason from them.
         let facts = self.facts.end_round(&self.entries, &self.paging, self.clock);
-        decision.events.extend(facts.map(DeliveryEvent::Facts));
-        decision.events.extend(self.failing_changes().map(DeliveryEvent::FailingPagers));
-        decision.events.extend(self.evidence_changes().map(Box::new).map(DeliveryEvent::Evidence));
-        decision.events.extend(overdue.map(DeliveryEvent::Overdue));
+        decision.events.extend(facts.map(DeliveryInput::Facts));
+        decision.events.extend(self.failing_changes().map(DeliveryInput::FailingPagers));
+        decision.events.extend(self.evidence_changes().map(Box::new).map(DeliveryInput::Evidence));
+        decision.events.extend(overdue.map(DeliveryInput::Overdue));
 
         self.collect_states();
         Decision { counts: self.counts, ..decision }

@@ -9,7 +9,7 @@ use super::unknown::{NoLog, UnknownReason};
 use crate::engine::backup::failing::counters::Series;
 use crate::engine::backup::failing::summary::{FailingPager, FailingSeries};
 use crate::engine::backup::pagers::reports_missed_pages;
-use crate::engine::event::DeliveryEvent;
+use crate::engine::input::DeliveryInput;
 use crate::engine::report::Report;
 use crate::engine::routing::plan::Plan;
 use crate::model::{
@@ -19,7 +19,7 @@ use crate::model::{
 #[derive(Debug, Default)]
 pub struct Decision {
     /// The engine must handle these in order.
-    pub events: Vec<DeliveryEvent>,
+    pub events: Vec<DeliveryInput>,
     /// For the history.
     pub reports: Vec<Report>,
     /// From acceptance to notification, for each alert and integration that was confirmed.

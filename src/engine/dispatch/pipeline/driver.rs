@@ -1,4 +1,4 @@
-//! Runs a flush through the stages, one event at a time.
+//! Runs a flush through the stages, one input at a time.
 
 use super::context::FlushContext;
 use super::decisions::report_held;
@@ -34,7 +34,7 @@ const AFTER_WAIT: &[Stage] = &[needs, escalation];
 
 /// A number is an index into `Flush::runs`.
 #[derive(Debug)]
-pub(crate) enum FlushEvent {
+pub(crate) enum FlushInput {
     /// The flush begins, or the cluster has settled.
     Start,
     /// The wait for peers has ended.
@@ -53,15 +53,15 @@ pub(crate) enum FlushEvent {
     Outdated,
 }
 
-pub(crate) fn advance(flush: &mut Flush, event: FlushEvent, context: &mut FlushContext<'_>) {
-    let is_start = matches!(event, FlushEvent::Start | FlushEvent::WaitEnded);
-    match event {
-        FlushEvent::Start => start(flush, context),
-        FlushEvent::WaitEnded => notify(flush, context),
-        FlushEvent::Retry(index) => retry::queue(&mut flush.runs[usize::from(index)], context),
-        FlushEvent::Turn(index) => take_turn(flush, index, context),
-        FlushEvent::Hung(index) => retry::abandon(&mut flush.runs[usize::from(index)], context),
-        FlushEvent::Finished(index, outcome) => {
+pub(crate) fn advance(flush: &mut Flush, input: FlushInput, context: &mut FlushContext<'_>) {
+    let is_start = matches!(input, FlushInput::Start | FlushInput::WaitEnded);
+    match input {
+        FlushInput::Start => start(flush, context),
+        FlushInput::WaitEnded => notify(flush, context),
+        FlushInput::Retry(index) => retry::queue(&mut flush.runs[usize::from(index)], context),
+        FlushInput::Turn(index) => take_turn(flush, index, context),
+        FlushInput::Hung(index) => retry::abandon(&mut flush.runs[usize::from(index)], context),
+        FlushInput::Finished(index, outcome) => {
             let may_retry = flush.phase == Phase::Notifying
                 && context.now < flush.batch.deadline
                 && !flush.is_stale;
@@ -69,8 +69,8 @@ pub(crate) fn advance(flush: &mut Flush, event: FlushEvent, context: &mut FlushC
                 retry::attempt_ended(run, outcome, may_retry, &mut flush.batch, context);
             }
         }
-        FlushEvent::TimedOut => retry::time_out(flush, context),
-        FlushEvent::Outdated => invalidate(flush, context),
+        FlushInput::TimedOut => retry::time_out(flush, context),
+        FlushInput::Outdated => invalidate(flush, context),
     }
     if is_start {
         report_held(flush, context);

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Integrations succeed and fail independently. No stage blocks: it stores the time that it waits
-//! for in the flush, and the dispatcher's timer returns to `driver` with a `FlushEvent`.
+//! for in the flush, and the dispatcher's timer returns to `driver` with a `FlushInput`.
 //!
 //! To add a stage that drops alerts, write a `Stage` function in a file of its own and list it in
 //! `BEFORE_WAIT` or `AFTER_WAIT` in `driver`. `silence` is the smallest example.

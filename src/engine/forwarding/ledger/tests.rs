@@ -9,7 +9,7 @@ use proptest::prelude::*;
 
 use crate::engine::cluster::Cluster;
 use crate::engine::engine::Engine;
-use crate::engine::event::{DeliveryEvent, Event};
+use crate::engine::input::{DeliveryInput, Input};
 use crate::engine::store::limits::StoreLimits;
 use crate::model::{
     Accepted, Alert, AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome,
@@ -42,16 +42,16 @@ struct Fixture(Engine);
 impl Fixture {
     fn with(destinations: &[Destination]) -> Self {
         let mut engine = Engine::new(StoreLimits::default());
-        engine.handle(at(0), Event::Destinations(destinations.to_vec()));
+        engine.handle(at(0), Input::Destinations(destinations.to_vec()));
         Self(engine)
     }
 
     fn push(&mut self, now: i64, alert: Alert) -> AlertId {
-        self.0.handle(at(now), Event::Alerts { alerts: vec![alert], path: None }).accepted[0].id
+        self.0.handle(at(now), Input::Alerts { alerts: vec![alert], path: None }).accepted[0].id
     }
 
     fn destinations(&mut self, now: i64, destinations: &[Destination]) {
-        self.0.handle(at(now), Event::Destinations(destinations.to_vec()));
+        self.0.handle(at(now), Input::Destinations(destinations.to_vec()));
     }
 
     fn due(&mut self, now: i64, to: &Destination) -> Vec<Accepted> {
@@ -76,7 +76,7 @@ impl Fixture {
         });
         self.0.handle(
             at(now),
-            Event::Outcomes {
+            Input::Outcomes {
                 destination: to.clone(),
                 outcomes: outcomes.collect(),
                 notifies: true,
@@ -131,8 +131,8 @@ fn changes_during_a_request_are_pending_after_its_outcome_and_a_restart() {
             }
             fixture.report(5, &am, &in_flight, outcome);
 
-            let started = DeliveryEvent::Started { cluster: Cluster::default(), stopped_at: at(5) };
-            fixture.0.handle(at(60), Event::Delivery(started));
+            let started = DeliveryInput::Started { cluster: Cluster::default(), stopped_at: at(5) };
+            fixture.0.handle(at(60), Input::Delivery(started));
             let due = Vec::from_iter(fixture.due(60, &am).iter().map(|state| state.change));
             let last = if ends.ends_with(&[0]) { Change::Resolved } else { Change::Firing };
             assert_eq!(due, [Some(last)], "{ends:?}, {outcome:?}");
@@ -150,7 +150,7 @@ fn a_retry_resends_only_rejected_alerts_that_still_matter() {
     for id in ids {
         fixture.0.handle(
             at(1),
-            Event::Rejected { destination: am.clone(), id, reason: "no".to_owned() },
+            Input::Rejected { destination: am.clone(), id, reason: "no".to_owned() },
         );
     }
     fixture.push(2, alert("b", 0, 1));
@@ -240,7 +240,7 @@ fn a_restarted_alertmanager_gets_the_alerts_received_since_startup() {
     fixture.report(8, &am, &resolved, ChangeOutcome::Delivered);
     let cluster = Cluster::default();
     let stopped_at = at(60);
-    fixture.0.handle(at(60), Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
+    fixture.0.handle(at(60), Input::Delivery(DeliveryInput::Started { cluster, stopped_at }));
     assert!(fixture.0.backlog(at(61), &am, at(0), Refill::All, 10).ids.is_empty());
     fixture.push(62, alert("b", 0, 700));
     assert_eq!(fixture.names(63, &am), ["b"]);
@@ -265,12 +265,12 @@ fn resends_of_alerts_that_a_restarted_alertmanager_has_accepted_do_not_hold_reso
 fn accepted_changes_are_not_pending_after_a_restart() {
     let am = to(1, "am");
     let mut fixture = Fixture::with(&[]);
-    let mut records = vec![fixture.0.handle(at(0), Event::Destinations(vec![am.clone()])).record];
+    let mut records = vec![fixture.0.handle(at(0), Input::Destinations(vec![am.clone()])).record];
     for (now, name, ends) in
         [(0, "acknowledged", 600), (1, "repeated", 600), (2, "repeated", 700), (3, "pending", 600)]
     {
         let alerts = vec![alert(name, 0, ends)];
-        records.push(fixture.0.handle(at(now), Event::Alerts { alerts, path: None }).record);
+        records.push(fixture.0.handle(at(now), Input::Alerts { alerts, path: None }).record);
         let outcomes = fixture.due(now, &am).into_iter().map(|state| ForwardOutcome {
             id: state.id,
             sequence: state.sequence,
@@ -283,7 +283,7 @@ fn accepted_changes_are_not_pending_after_a_restart() {
                 .0
                 .handle(
                     at(now),
-                    Event::Outcomes { destination: am.clone(), outcomes, notifies: true },
+                    Input::Outcomes { destination: am.clone(), outcomes, notifies: true },
                 )
                 .record,
         );
@@ -292,8 +292,8 @@ fn accepted_changes_are_not_pending_after_a_restart() {
     for record in records.into_iter().flatten() {
         recovered.0.replay(&record).expect("the data is valid");
     }
-    let started = DeliveryEvent::Started { cluster: Cluster::default(), stopped_at: at(3) };
-    recovered.0.handle(at(60), Event::Delivery(started));
+    let started = DeliveryInput::Started { cluster: Cluster::default(), stopped_at: at(3) };
+    recovered.0.handle(at(60), Input::Delivery(started));
     assert_eq!(recovered.names(60, &am), ["pending"]);
 }
 
@@ -387,12 +387,12 @@ fn a_full_store_evicts_resolved_alerts_even_if_pending() {
     let dead = to(1, "dead");
     let limits = StoreLimits { max_alerts: 1000, ..StoreLimits::default() };
     let mut engine = Engine::new(limits.clone());
-    let mut records = vec![engine.handle(at(0), Event::Destinations(vec![dead])).record];
+    let mut records = vec![engine.handle(at(0), Input::Destinations(vec![dead])).record];
     let snapshot = engine.snapshot().into_bytes();
     for number in 0..5000 {
         for ends in [7000, number] {
             let alerts = vec![alert(&format!("alert{number}"), 0, ends)];
-            let handled = engine.handle(at(number), Event::Alerts { alerts, path: None });
+            let handled = engine.handle(at(number), Input::Alerts { alerts, path: None });
             assert_eq!(handled.rejected, 0, "{number}");
             records.push(handled.record);
         }
@@ -408,7 +408,7 @@ fn a_full_store_evicts_resolved_alerts_even_if_pending() {
     // A firing alert is rejected only when every stored alert is firing.
     let firing = (0..2000).map(|number| alert(&format!("firing{number}"), 0, 9000)).collect();
     assert_eq!(
-        engine.handle(at(5001), Event::Alerts { alerts: firing, path: None }).rejected,
+        engine.handle(at(5001), Input::Alerts { alerts: firing, path: None }).rejected,
         1000
     );
 }
@@ -466,7 +466,7 @@ struct Simulation {
 }
 
 impl Simulation {
-    fn handle(&mut self, event: Event) {
+    fn handle(&mut self, event: Input) {
         let handled = self.engine.handle(at(self.now), event);
         self.records.extend(handled.record);
         assert!(self.engine.ledger().balance().is_balanced());
@@ -475,19 +475,19 @@ impl Simulation {
     fn discover(&mut self) {
         let url =
             if self.is_discovered { Arc::clone(&self.destination.url) } else { Arc::from("") };
-        self.handle(Event::Destinations(vec![Destination { url, ..self.destination.clone() }]));
+        self.handle(Input::Destinations(vec![Destination { url, ..self.destination.clone() }]));
     }
 
     fn push(&mut self, number: u8, ends: i64) {
         let alerts = vec![alert(&format!("alert{number}"), 0, ends)];
-        self.handle(Event::Alerts { alerts, path: None });
+        self.handle(Input::Alerts { alerts, path: None });
     }
 
     fn report(&mut self, outcome: ChangeOutcome) {
         let outcomes = std::mem::take(&mut self.in_flight).into_iter().map(|state| {
             ForwardOutcome { id: state.id, sequence: state.sequence, change: state.change, outcome }
         });
-        self.handle(Event::Outcomes {
+        self.handle(Input::Outcomes {
             destination: self.destination.clone(),
             outcomes: outcomes.collect(),
             notifies: true,
@@ -546,7 +546,7 @@ impl Simulation {
                 self.engine = engine;
                 let cluster = Cluster::default();
                 let stopped_at = at(self.now);
-                self.handle(Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
+                self.handle(Input::Delivery(DeliveryInput::Started { cluster, stopped_at }));
             }
             Step::Vanish => {
                 self.is_discovered = !self.is_discovered;

@@ -14,7 +14,7 @@ use smol_str::SmolStr;
 
 use crate::engine::cluster;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
-use crate::engine::event::DeliveryEvent;
+use crate::engine::input::DeliveryInput;
 use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::routing::definition::Options;
 use crate::engine::routing::integration_set::IntegrationSet;
@@ -78,13 +78,14 @@ pub(in crate::engine) enum StoredRecord {
     Plan(Vec<u8>),
     Silences(Vec<(Silence, Timestamp)>),
     Delivered(DeliveryId, bool, LogKey, LogEntry),
-    Event(Event),
+    #[serde(rename = "Event")]
+    Input(Input),
     Polled,
     Waits(u64, Timestamp),
 }
 
 #[derive(Deserialize)]
-pub(in crate::engine) enum Event {
+pub(in crate::engine) enum Input {
     Finished { delivery: DeliveryId, outcome: DeliveryOutcome },
     PeerSilence { silence: Box<Silence>, expires_at: Timestamp },
     PeerEntry { key: LogKey, entry: LogEntry },
@@ -107,30 +108,30 @@ impl From<StoredRecord> for DeliveryRecord {
             StoredRecord::Delivered(delivery, changed, key, entry) => {
                 Self::Delivered(delivery, changed, key, entry)
             }
-            StoredRecord::Event(event) => event.upgrade().map_or(Self::Polled, Self::Event),
+            StoredRecord::Input(input) => input.upgrade().map_or(Self::Polled, Self::Input),
             StoredRecord::Polled => Self::Polled,
             StoredRecord::Waits(serial, until) => Self::Waits(serial, until),
         }
     }
 }
 
-impl Event {
-    /// Returns `None` for an event that only the gate used.
-    fn upgrade(self) -> Option<DeliveryEvent> {
+impl Input {
+    /// Returns `None` for an input that only the gate used.
+    fn upgrade(self) -> Option<DeliveryInput> {
         Some(match self {
-            Self::Finished { delivery, outcome } => DeliveryEvent::Finished { delivery, outcome },
+            Self::Finished { delivery, outcome } => DeliveryInput::Finished { delivery, outcome },
             Self::PeerSilence { silence, expires_at } => {
-                DeliveryEvent::PeerSilence { silence, expires_at }
+                DeliveryInput::PeerSilence { silence, expires_at }
             }
-            Self::PeerEntry { key, entry } => DeliveryEvent::PeerEntry { key, entry },
-            Self::ClusterChanged(cluster) => DeliveryEvent::ClusterChanged(cluster.into()),
-            Self::ClockSetBack(by) => DeliveryEvent::ClockSetBack(by),
-            Self::Gap(length) => DeliveryEvent::Gap(length),
+            Self::PeerEntry { key, entry } => DeliveryInput::PeerEntry { key, entry },
+            Self::ClusterChanged(cluster) => DeliveryInput::ClusterChanged(cluster.into()),
+            Self::ClockSetBack(by) => DeliveryInput::ClockSetBack(by),
+            Self::Gap(length) => DeliveryInput::Gap(length),
             Self::Started { cluster, stopped_at } => {
-                DeliveryEvent::Started { cluster: cluster.into(), stopped_at }
+                DeliveryInput::Started { cluster: cluster.into(), stopped_at }
             }
-            Self::Stopping => DeliveryEvent::Stopping,
-            Self::SilenceGone(id) => DeliveryEvent::SilenceGone(id),
+            Self::Stopping => DeliveryInput::Stopping,
+            Self::SilenceGone(id) => DeliveryInput::SilenceGone(id),
             Self::AlertmanagerAnswers
             | Self::AlertmanagerRestarted(_)
             | Self::AlertmanagerReceivers(_) => {

@@ -8,7 +8,7 @@
 use std::collections::HashSet;
 
 use crate::engine::dispatch::local_delivery::LocalDelivery;
-use crate::engine::event::DeliveryEvent;
+use crate::engine::input::DeliveryInput;
 use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::model::{DeliveryId, DeliveryOutcome, FailureReason, LogEntry, LogKey};
 
@@ -16,7 +16,7 @@ pub(in crate::engine) const VERSION: u8 = 5;
 
 /// Reads a failure's reason from its message, as the releases up to this version worded it.
 pub(in crate::engine::persist) fn upgrade(mut record: DeliveryRecord) -> DeliveryRecord {
-    if let DeliveryRecord::Event(DeliveryEvent::Finished { outcome, .. }) = &mut record
+    if let DeliveryRecord::Input(DeliveryInput::Finished { outcome, .. }) = &mut record
         && let DeliveryOutcome::Retry { error, reason, after, .. } = outcome
     {
         if error.starts_with("unrecognized response: ") {
@@ -82,11 +82,11 @@ mod tests {
             unconfirmed: false,
             after: Some(Duration::from_secs(1)),
         };
-        let event = DeliveryEvent::Finished { delivery: DeliveryId(1), outcome };
-        let mut bytes = record::delivery(Timestamp::UNIX_EPOCH, &DeliveryRecord::Event(event));
+        let input = DeliveryInput::Finished { delivery: DeliveryId(1), outcome };
+        let mut bytes = record::delivery(Timestamp::UNIX_EPOCH, &DeliveryRecord::Input(input));
         bytes[0] = version;
         match record::decode(&bytes).unwrap().1 {
-            Record::Delivery(DeliveryRecord::Event(DeliveryEvent::Finished {
+            Record::Delivery(DeliveryRecord::Input(DeliveryInput::Finished {
                 outcome, ..
             })) => outcome.reason().unwrap(),
             other => panic!("{other:?}"),

@@ -182,7 +182,7 @@ fn a_tocsin_with_nothing_behind_it_does_not_cover() {
         let (id, sequence, change) = (state.id, state.sequence, state.change);
         let outcomes =
             vec![ForwardOutcome { id, sequence, change, outcome: ChangeOutcome::Delivered }];
-        world.sidecar.handle(Event::Outcomes {
+        world.sidecar.handle(Input::Outcomes {
             destination: destination.clone(),
             outcomes,
             notifies: false,
@@ -190,7 +190,7 @@ fn a_tocsin_with_nothing_behind_it_does_not_cover() {
     }
     world.run(1);
     // It accepts probes from now on, but may have lost the alert.
-    world.sidecar.handle(Event::Attempted { destination, accepted: true });
+    world.sidecar.handle(Input::Attempted { destination, accepted: true });
     world.run(3);
     assert_eq!(world.pages(), ["2:00 a"]);
 }
@@ -220,7 +220,7 @@ fn pushes_from_before_a_timeout_do_not_strand_an_alert_that_fires_again() {
     // The old start makes the group flush before the Alertmanager can respond.
     let now = world.now();
     let alerts = vec![alert("a", "", (START, now + secs(240)), now)];
-    world.sidecar.handle(Event::Alerts { alerts, path: None });
+    world.sidecar.handle(Input::Alerts { alerts, path: None });
     world.run(12);
     assert_eq!(world.pages(), NOTHING);
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::*;
 use crate::engine::tests::sim::sent;
 use crate::engine::tests::world::{PROMETHEUS, alert};
-use crate::engine::{DeliveryEvent, DirectPath};
+use crate::engine::{DeliveryInput, DirectPath};
 use crate::model::Alert;
 
 const BOTH: &[&str] = &["rule", "script"];
@@ -15,7 +15,7 @@ const BOTH: &[&str] = &["rule", "script"];
 /// Prometheus lists this many Alertmanagers, and the backup has a group for each alert.
 fn beside_prometheus(replicas: u32) -> World {
     let mut world = World::with(&upstream(), replicas, |_| ());
-    world.sidecar.handle(Event::PolledSender { name: Some(PROMETHEUS.into()) });
+    world.sidecar.handle(Input::PolledSender { name: Some(PROMETHEUS.into()) });
     let listed = world.destinations().into_iter().map(|it| it.url).collect();
     let sender = Some(PROMETHEUS.into());
     poll(&mut world, |it| {
@@ -44,7 +44,7 @@ fn miss_a_firing(mut world: World) -> World {
 fn poll(world: &mut World, change: impl FnOnce(&mut DirectPath)) {
     let mut path = Box::new(world.sidecar.engine.delivery().direct.clone());
     change(&mut path);
-    world.sidecar.handle(Event::Delivery(DeliveryEvent::DirectPath(path)));
+    world.sidecar.handle(Input::Delivery(DeliveryInput::DirectPath(path)));
 }
 
 /// Prometheus lists a second Alertmanager, and tocsin finds those from the index `first` on.

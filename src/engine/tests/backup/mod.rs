@@ -14,7 +14,7 @@ use super::sim::{START, plan, root, secs};
 use super::world::{
     Alertmanager, Condition, MINUTE, NOTHING, World, relabel_rule, selectors, transcript, upstream,
 };
-use crate::engine::{Event, PlanDefinition};
+use crate::engine::{Input, PlanDefinition};
 use crate::model::{ChangeOutcome, RelabelAction, RelabelConfig};
 
 const ALERTMANAGER_KEY: &str = "{}:{}";

@@ -170,14 +170,14 @@ fn s10_a_site_resolves_only_its_own_incident() {
     let mut world = pair(["eu", "us"]);
     for (sidecar, name) in world.sidecars().zip(["a", "b"]) {
         let alerts = vec![alert(name, "", (START, START + secs(3600)), START)];
-        sidecar.handle(Event::Alerts { alerts, path: None });
+        sidecar.handle(Input::Alerts { alerts, path: None });
     }
     world.run_to_second(OUTAGE);
     world.kill_alertmanagers();
     world.run(13);
     assert_eq!(open_incidents(&world), [ALERTMANAGER_KEY, EU_KEY, US_KEY].into());
     let alerts = vec![alert("a", "", (START, world.now()), world.now())];
-    world.sidecar.handle(Event::Alerts { alerts, path: None });
+    world.sidecar.handle(Input::Alerts { alerts, path: None });
     world.run(20);
     assert_eq!(open_incidents(&world), [ALERTMANAGER_KEY, US_KEY].into());
 }
@@ -259,7 +259,7 @@ fn s15_a_silence_from_either_peer_stops_repeats_but_not_the_resolve() {
     world.kill_alertmanagers();
     world.run(13);
     let silence = Box::new(silence(&["name=a"], 24 * 3600));
-    let handled = world.sidecar_at(1).handle(Event::SilenceSet { silence, new_id: "id".into() });
+    let handled = world.sidecar_at(1).handle(Input::SilenceSet { silence, new_id: "id".into() });
     assert_eq!(handled.silence.unwrap().map(drop), Ok(()));
     world.run(6 * 60);
     world.resolve("a");

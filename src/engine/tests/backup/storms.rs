@@ -36,7 +36,7 @@ fn outage(is_storm_confirmed: bool, starts_at: Timestamp) -> World {
     let mut world = World::with(&upstream(), 1, |_| ());
     let until = START + secs(3600);
     let alerts = (0..500).map(|number| alert(&number.to_string(), "", (START, until), START));
-    let event = Event::Alerts { alerts: alerts.collect(), path: None };
+    let event = Input::Alerts { alerts: alerts.collect(), path: None };
     let storm = world.sidecar.handle(event).accepted;
     world.run_to_second(55);
     let now = world.now();

@@ -3,7 +3,7 @@
 use super::*;
 use crate::engine::tests::sim::{matcher, receiver};
 use crate::engine::tests::world::alert;
-use crate::engine::{DeliveryEvent, InhibitRuleDefinition, RouteDefinition};
+use crate::engine::{DeliveryInput, InhibitRuleDefinition, RouteDefinition};
 
 const PROMETHEUS: &str = "http://prometheus:9090/graph";
 const HOUR: u64 = 60 * MINUTE;
@@ -109,7 +109,7 @@ fn a_second_and_shorter_outage_of_the_rule_engine_restarts_the_count() {
 fn the_daemon_can_confirm_a_timeout_unless_the_alert_is_valid() {
     let confirm = |world: &mut World| {
         let ids = world.sidecar.engine.alerts().iter().map(|stored| stored.id).collect();
-        world.sidecar.handle(Event::Delivery(DeliveryEvent::TimeoutsConfirmed(ids)));
+        world.sidecar.handle(Input::Delivery(DeliveryInput::TimeoutsConfirmed(ids)));
     };
     let mut world = timed_out(PROMETHEUS);
     push_until(&mut world, PROMETHEUS, &["a"], 19);

@@ -5,7 +5,7 @@ use super::storms::push_storm;
 use crate::engine::tests::sim::{Answer, START, matcher, root, secs};
 use crate::engine::tests::world::{Link, MINUTE, NOTHING, World, labels_of};
 use crate::engine::{
-    DeliveryEvent, Event, NoLog, PlanDefinition, RouteDefinition, Series, SeriesCounts,
+    DeliveryInput, Input, NoLog, PlanDefinition, RouteDefinition, Series, SeriesCounts,
 };
 use crate::model::{IntegrationId, LogEntry, LogKey, NotifiedBy, Timestamp};
 
@@ -217,7 +217,7 @@ fn a_log_entry_without_alerts_does_not_repair_a_pager() {
             by: NotifiedBy::Peer,
             peer: None,
         };
-        world.alertmanagers[0].sim.handle(Event::Delivery(DeliveryEvent::PeerEntry { key, entry }));
+        world.alertmanagers[0].sim.handle(Input::Delivery(DeliveryInput::PeerEntry { key, entry }));
         world.run(4);
         assert_eq!(world.confirmer.health().failing.len(), still_failing);
     }

@@ -3,7 +3,7 @@
 use super::scenarios::{failing, firing, inhibiting};
 use crate::engine::tests::sim::{Answer, Sim, receiver, secs};
 use crate::engine::tests::world::{MINUTE, NOTHING, STEP, World, labels_of, upstream};
-use crate::engine::{Event, PlanDefinition};
+use crate::engine::{Input, PlanDefinition};
 use crate::model::Alert;
 
 /// `a` is paged, and resolves under a silence after 10m.
@@ -58,7 +58,7 @@ fn the_previous_page_confirms_after_a_short_pause_or_while_the_rule_engine_is_do
     // The timeout of an alert that names its rule engine counts only once that pushes again.
     let stored = &timed_out.sidecar.engine.alerts().get(&labels_of("a")).unwrap().alert;
     let named = Alert { generator_url: "http://prometheus/graph".into(), ..Alert::clone(stored) };
-    timed_out.sidecar.handle(Event::Alerts { alerts: vec![named], path: None });
+    timed_out.sidecar.handle(Input::Alerts { alerts: vec![named], path: None });
     timed_out.run(130);
     for mut world in [paused, timed_out] {
         world.fire("a");

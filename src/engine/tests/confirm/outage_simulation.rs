@@ -12,7 +12,7 @@ use super::outages::{unread, with_routes};
 use crate::engine::tests::sim::{Answer, START, secs};
 use crate::engine::tests::simulation::long_seeds;
 use crate::engine::tests::world::{Alertmanager, CUT, Link, MINUTE, STEP, World};
-use crate::engine::{DeliveryEvent, Event, RouteDefinition};
+use crate::engine::{DeliveryInput, Input, RouteDefinition};
 use crate::model::{Alert, Timestamp};
 use crate::seeds;
 
@@ -28,7 +28,7 @@ struct Run {
     /// While Prometheus restarts: what it will resend.
     paused: Option<BTreeMap<&'static str, Timestamp>>,
     /// What each Alertmanager last wrote to its disk.
-    saved: Vec<Vec<DeliveryEvent>>,
+    saved: Vec<Vec<DeliveryInput>>,
 }
 
 impl Run {
@@ -79,7 +79,7 @@ impl Run {
             if self.every(120) {
                 let until = self.world.elapsed() + self.random.u64(60..1200);
                 let silence = self.world.copy_silence(name, until);
-                self.model.sim.handle(Event::Delivery(silence));
+                self.model.sim.handle(Input::Delivery(silence));
             }
         }
     }
@@ -111,7 +111,7 @@ impl Run {
                 // It has crashed, so its log is up to 15m old. The operator restores the silences.
                 let mut state = self.saved[index].clone();
                 let silences = self.model.state().into_iter();
-                state.extend(silences.filter(|it| matches!(it, DeliveryEvent::PeerSilence { .. })));
+                state.extend(silences.filter(|it| matches!(it, DeliveryInput::PeerSilence { .. })));
                 self.world.alertmanagers[index].restart_with(state, now);
             }
         }
@@ -127,7 +127,7 @@ impl Run {
         let pushed = stored.filter(|alert| alert.updated_at == self.model.sim.now);
         let alerts: Vec<Alert> = pushed.map(|alert| Alert::clone(alert)).collect();
         if !alerts.is_empty() {
-            self.model.sim.handle(Event::Alerts { alerts, path: None });
+            self.model.sim.handle(Input::Alerts { alerts, path: None });
         }
     }
 

@@ -13,7 +13,7 @@ use super::simulation::every;
 use crate::engine::tests::sim::{Answer, START, Sent, receiver};
 use crate::engine::tests::simulation::selected_seeds_or;
 use crate::engine::tests::world::{Alertmanager, MINUTE, STEP, World};
-use crate::engine::{Event, PlanDefinition};
+use crate::engine::{Input, PlanDefinition};
 
 /// The letter is the alert's group.
 const ALERTS: &str = "a1 a2 a3 a4 b1 b2 b3 b4 c1 c2 c3 c4";
@@ -147,7 +147,7 @@ impl Run {
                 if second >= PERIOD && self.random.u8(..6) == 0 {
                     let until = second + pick(&mut self.random, MINUTE..6 * MINUTE);
                     let silence = self.world.copy_silence(name, until);
-                    self.reference.sim.handle(Event::Delivery(silence));
+                    self.reference.sim.handle(Input::Delivery(silence));
                 }
                 self.world.fire(name);
                 self.reference.sim.fire(&[("name", name)]);

@@ -3,7 +3,7 @@
 use super::scenarios::{failing, firing, inhibiting, muted_at_noon, to};
 use crate::engine::tests::sim::{Answer, START, root, secs};
 use crate::engine::tests::world::{Link, NOTHING, World, labels_of, upstream};
-use crate::engine::{DeliveryEvent, Event, ListedAlert, Question, Report, alert_hash};
+use crate::engine::{DeliveryInput, Input, ListedAlert, Question, Report, alert_hash};
 use crate::model::{ConfirmationState, RelabelConfig};
 
 #[test]
@@ -103,7 +103,7 @@ fn an_overdue_alert_stays_so_through_failed_reads_and_reloads() {
     assert_eq!(world.states("a"), ["overdue"]);
     // A startup without `--delivery.confirm`.
     let changes = world.sidecar.engine.forget_overdue().unwrap();
-    world.sidecar.handle(Event::Delivery(DeliveryEvent::Overdue(changes)));
+    world.sidecar.handle(Input::Delivery(DeliveryInput::Overdue(changes)));
     assert_eq!(world.sidecar.engine.delivery().stranded(), 0);
 }
 
@@ -161,7 +161,7 @@ fn an_alert_with_other_receivers_is_unknown_and_an_unlisted_one_is_overdue() {
         world.resolve("a");
         world.step();
         world.fire("a");
-        late.into_iter().for_each(|late| drop(world.sidecar.handle(Event::Delivery(late))));
+        late.into_iter().for_each(|late| drop(world.sidecar.handle(Input::Delivery(late))));
         assert_eq!(world.sidecar.engine.delivery().stranded(), 0);
     }
 }

@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::must_page::{route, routing, set_flags};
 use crate::engine::tests::sim::{Answer, labels, matcher, secs};
 use crate::engine::tests::world::{Link, NOTHING, World};
-use crate::engine::{Event, PlanDefinition, Question};
+use crate::engine::{Input, PlanDefinition, Question};
 use crate::model::{Alert, GroupBy, LabelSet, Timestamp};
 
 /// Each `name` has a group. `source` inhibits the alerts named `warning`, which go only to chat.
@@ -25,7 +25,7 @@ pub(super) fn broken_pager() -> World {
 }
 
 /// Alerts that fire for a day. `name` decides their group, and a `#` in it stands for their number.
-pub(super) fn storm(alertname: &str, name: &str, numbers: Range<usize>, now: Timestamp) -> Event {
+pub(super) fn storm(alertname: &str, name: &str, numbers: Range<usize>, now: Timestamp) -> Input {
     let alert = |number: usize| {
         let number = number.to_string();
         let name = name.replace('#', &number);
@@ -39,7 +39,7 @@ pub(super) fn storm(alertname: &str, name: &str, numbers: Range<usize>, now: Tim
             timeout: false,
         }
     };
-    Event::Alerts { alerts: numbers.map(alert).collect(), path: None }
+    Input::Alerts { alerts: numbers.map(alert).collect(), path: None }
 }
 
 /// The sidecar forwards them with its next request.

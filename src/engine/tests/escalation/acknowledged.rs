@@ -12,10 +12,10 @@ fn with_chat(send_resolved: bool) -> PlanDefinition {
 /// Acknowledges as the API does.
 fn post(world: &mut World, name: &str, author: &str, until: &str) {
     let event = mute_event(name, world.now(), time(until), true);
-    let DeliveryEvent::PeerSilence { mut silence, .. } = event else { unreachable!() };
+    let DeliveryInput::PeerSilence { mut silence, .. } = event else { unreachable!() };
     let new_id = std::mem::take(&mut silence.id);
     silence.created_by = author.to_owned();
-    world.peers[0].handle(Event::SilenceSet { silence, new_id });
+    world.peers[0].handle(Input::SilenceSet { silence, new_id });
 }
 
 /// The count, authors and end in each notification to `chat`.

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use super::sim::{Answer, START, Sent, Sim, matcher, receiver, root, secs};
 use super::stages::silence;
 use crate::engine::{
-    Action, DeliveryEvent, EscalationDefinition, Event, PlanDefinition, RouteDefinition,
+    Action, DeliveryInput, EscalationDefinition, Input, PlanDefinition, RouteDefinition,
 };
 use crate::model::{
     ACKNOWLEDGEMENT, EscalateWhen, NamedTimeInterval, NotifiedBy, TimeInterval, TimeRange,
@@ -80,7 +80,7 @@ pub(super) fn transcript<'a>(sent: impl IntoIterator<Item = &'a Sent>) -> Vec<St
 }
 
 /// A silence or an acknowledgement of the alert called `name`, as it arrives from a peer.
-fn mute_event(name: &str, from: Timestamp, until: u64, is_acknowledgement: bool) -> DeliveryEvent {
+fn mute_event(name: &str, from: Timestamp, until: u64, is_acknowledgement: bool) -> DeliveryInput {
     let mut silence = Box::new(silence(&[&format!("name={name}")], until));
     silence.id = format!("{name}-{}", from.unix_seconds()).into();
     silence.starts_at = from;
@@ -88,7 +88,7 @@ fn mute_event(name: &str, from: Timestamp, until: u64, is_acknowledgement: bool)
     if is_acknowledgement {
         silence.annotations.insert(ACKNOWLEDGEMENT.to_owned(), "true".to_owned());
     }
-    DeliveryEvent::PeerSilence { silence, expires_at: Timestamp::MAX }
+    DeliveryInput::PeerSilence { silence, expires_at: Timestamp::MAX }
 }
 
 /// Passes the log entries that peers have written to the other peers that are up.
@@ -97,9 +97,9 @@ fn gossip(peers: &mut [Sim], is_up: &[bool]) {
         for action in std::mem::take(&mut peers[from].gossip) {
             let Action::GossipEntry(key, mut entry) = action else { continue };
             entry.by = NotifiedBy::Peer;
-            let event = DeliveryEvent::PeerEntry { key, entry };
+            let event = DeliveryInput::PeerEntry { key, entry };
             for to in (0..peers.len()).filter(|to| *to != from && is_up[*to]) {
-                peers[to].handle(Event::Delivery(event.clone()));
+                peers[to].handle(Input::Delivery(event.clone()));
             }
         }
     }
@@ -134,7 +134,7 @@ impl World {
         let mut peers: Vec<Sim> = definitions.into_iter().map(Sim::new).collect();
         for (position, peer) in (0..).zip(&mut peers) {
             peer.cluster.position = position;
-            peer.handle(Event::Delivery(DeliveryEvent::ClusterChanged(peer.cluster)));
+            peer.handle(Input::Delivery(DeliveryInput::ClusterChanged(peer.cluster)));
         }
         Self { is_up: vec![true; peers.len()], peers, elapsed: 0, firing: BTreeMap::new() }
     }
@@ -168,8 +168,8 @@ impl World {
         self.send(&mute_event(name, self.now(), time(until), false));
     }
 
-    fn send(&mut self, event: &DeliveryEvent) {
-        self.running().for_each(|peer| drop(peer.handle(Event::Delivery(event.clone()))));
+    fn send(&mut self, event: &DeliveryInput) {
+        self.running().for_each(|peer| drop(peer.handle(Input::Delivery(event.clone()))));
     }
 
     fn respond(&mut self, receiver: &str, answer: Answer) {

@@ -14,7 +14,7 @@ impl World {
     /// Ends the acknowledgement that was made at `since`.
     fn unacknowledge(&mut self, name: &str, since: &str) {
         let mut event = mute_event(name, START + secs(time(since)), self.elapsed, true);
-        if let DeliveryEvent::PeerSilence { silence, .. } = &mut event {
+        if let DeliveryInput::PeerSilence { silence, .. } = &mut event {
             silence.updated_at = self.now();
         }
         self.send(&event);
@@ -227,7 +227,7 @@ fn a_new_peer_keeps_an_acknowledgement_only_if_it_can_tell_that_it_applies() {
         let now = world.at("20:30").now();
         let mut peer = Sim::starting(definition(), Cluster { position: 1, settled: true }, now);
         import(&world.peers[0], &mut peer);
-        peer.submit(Event::Delivery(mute_event("a", START + secs(180), time("999:00"), true)));
+        peer.submit(Input::Delivery(mute_event("a", START + secs(180), time("999:00"), true)));
         world.peers.push(peer);
         world.is_up.push(true);
         assert_eq!(world.sent_by("60:00")[1..], *expected);
@@ -274,7 +274,7 @@ fn a_silenced_alert_does_not_make_another_a_repeat() {
 fn import(from: &Sim, to: &mut Sim) {
     for (key, entry) in from.engine.delivery().nflog().sorted() {
         let entry = crate::model::LogEntry { by: NotifiedBy::Peer, ..entry.clone() };
-        to.submit(Event::Delivery(DeliveryEvent::PeerEntry { key, entry }));
+        to.submit(Input::Delivery(DeliveryInput::PeerEntry { key, entry }));
     }
 }
 

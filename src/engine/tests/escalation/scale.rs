@@ -18,7 +18,7 @@ fn engine(rules: u64) -> Engine {
     });
     let plan = Plan::new(PlanDefinition { escalations: escalations.collect(), ..definition() });
     let mut engine = Engine::new(StoreLimits::default());
-    engine.handle(START, Event::PlanApplied(Arc::new(plan.unwrap())));
+    engine.handle(START, Input::PlanApplied(Arc::new(plan.unwrap())));
     engine
 }
 
@@ -34,7 +34,7 @@ fn measure(groups: usize, rules: u64) -> (Duration, usize) {
         while let Some(action) = engine.next_action() {
             let Action::Deliver(notification) = action else { continue };
             let (delivery, outcome) = (notification.delivery, DeliveryOutcome::Delivered(None));
-            engine.handle(now, Event::Delivery(DeliveryEvent::Finished { delivery, outcome }));
+            engine.handle(now, Input::Delivery(DeliveryInput::Finished { delivery, outcome }));
             notifications += 1;
         }
         for batch in all.chunks(64).filter(|_| now.since(START).as_secs().is_multiple_of(60)) {
@@ -47,7 +47,7 @@ fn measure(groups: usize, rules: u64) -> (Duration, usize) {
                 generator_url: Arc::from(""),
                 timeout: false,
             });
-            engine.handle(now, Event::Alerts { alerts: alerts.collect(), path: None });
+            engine.handle(now, Input::Alerts { alerts: alerts.collect(), path: None });
         }
     }
     let elapsed = started.elapsed();

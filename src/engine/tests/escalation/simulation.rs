@@ -245,7 +245,7 @@ struct Simulation {
     restart_at: Vec<u64>,
     /// Whether the first peer dies permanently, while the others never crash.
     is_death_permanent: bool,
-    mutes: Vec<DeliveryEvent>,
+    mutes: Vec<DeliveryInput>,
     failing: BTreeMap<&'static str, Answer>,
     truth: Truth,
     checker: Checker,
@@ -275,7 +275,7 @@ impl Simulation {
     fn assign_positions(&mut self) {
         for (position, peer) in (0..).zip(self.running()) {
             peer.cluster = crate::engine::Cluster { position, settled: true };
-            peer.handle(Event::Delivery(DeliveryEvent::ClusterChanged(peer.cluster)));
+            peer.handle(Input::Delivery(DeliveryInput::ClusterChanged(peer.cluster)));
         }
     }
 
@@ -329,7 +329,7 @@ impl Simulation {
         let mut state = self.mutes.clone();
         for peer in self.running() {
             let entries = peer.engine.delivery().nflog().sorted().into_iter();
-            state.extend(entries.map(|(key, entry)| DeliveryEvent::PeerEntry {
+            state.extend(entries.map(|(key, entry)| DeliveryInput::PeerEntry {
                 key,
                 entry: crate::model::LogEntry { by: NotifiedBy::Peer, ..entry.clone() },
             }));
@@ -339,7 +339,7 @@ impl Simulation {
         peer.cluster.settled = false;
         peer.kill();
         peer.apply(variant(self.truth.variant));
-        state.into_iter().for_each(|event| drop(peer.handle(Event::Delivery(event))));
+        state.into_iter().for_each(|event| drop(peer.handle(Input::Delivery(event))));
         let entries = peer.engine.delivery().nflog().sorted().into_iter();
         let entries: Vec<Action> =
             entries.map(|(key, entry)| Action::GossipEntry(key, entry.clone())).collect();
@@ -408,7 +408,7 @@ impl Simulation {
                 alert.last_acknowledged_at = alert.acknowledged_at.or(alert.last_acknowledged_at);
                 let event =
                     mute_event(&id.to_string(), START + secs(now), until, is_acknowledgement);
-                self.running().for_each(|peer| drop(peer.handle(Event::Delivery(event.clone()))));
+                self.running().for_each(|peer| drop(peer.handle(Input::Delivery(event.clone()))));
                 self.mutes.push(event);
             }
             (20..22, _) => self.set_failing("oncall", failure),

@@ -9,7 +9,7 @@ use super::observed::{Message, Observed};
 use super::script::{Fault, Script};
 use super::sender::{DAY, Firing, Mute, Sender};
 use super::site::{posted, world};
-use crate::engine::Event;
+use crate::engine::Input;
 use crate::engine::tests::sim::{Answer, START, Sent, Sim, labels, secs};
 use crate::engine::tests::simulation::notifier::Downtime;
 use crate::engine::tests::world::{CUT, Condition, STEP, World, alert};
@@ -197,7 +197,7 @@ impl<'a> Run<'a> {
     fn push(&mut self, sidecar: usize, alerts: Vec<Alert>) {
         let link = self.world.alertmanagers[0].conditions[0];
         if self.setup == Setup::Tocsin {
-            self.world.sidecar_at(sidecar).handle(Event::Alerts { alerts, path: None });
+            self.world.sidecar_at(sidecar).handle(Input::Alerts { alerts, path: None });
             self.world.forward();
         } else if matches!(link, None | Some(Condition::LosesResponses)) {
             self.push_directly(&alerts);

@@ -2,7 +2,7 @@
 
 use super::sender::DAY;
 use super::site::{definition, ending, event, notified, with_link, world};
-use crate::engine::Event;
+use crate::engine::Input;
 use crate::engine::tests::sim::{Answer, START, Sim, labels, secs};
 use crate::engine::tests::world::{MINUTE, NOTHING, PROMETHEUS, alert, transcript, upstream};
 use crate::model::{Alert, Destination};
@@ -129,9 +129,9 @@ fn a_pending_event_survives_the_correction_of_a_clock_that_was_behind() {
 fn a_pending_event_survives_a_boot_with_the_clock_ahead() {
     let mut sim = Sim::new(definition());
     let to = Destination { set: [1; 16], url: "http://am/api/v2/alerts".into() };
-    sim.handle(Event::Destinations(vec![to]));
+    sim.handle(Input::Destinations(vec![to]));
     let event = Alert { timeout: true, ..alert("a", "", (START, START + secs(300)), START) };
-    sim.handle(Event::Alerts { alerts: vec![event], path: None });
+    sim.handle(Input::Alerts { alerts: vec![event], path: None });
 
     sim.freeze(secs(365 * DAY + MINUTE));
     sim.set_clock_back(secs(365 * DAY));

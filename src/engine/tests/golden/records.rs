@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::values::{self, Named, alert, at, cluster, destination, secs, silence};
-use crate::engine::DeliveryEvent;
+use crate::engine::DeliveryInput;
 use crate::engine::backup::missed::batch::Batch;
 use crate::engine::backup::missed::queue::{Queues, State};
 use crate::engine::backup::need::awaited::{EventPage, EventStep};
@@ -37,10 +37,10 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
         ("restarted".to_owned(), record::restarted(at(10), &destination())),
     ];
     samples.extend(outcomes());
-    let marks = DeliveryEvent::Evidence(Box::new(super::evidence::later_marks()));
+    let marks = DeliveryInput::Evidence(Box::new(super::evidence::later_marks()));
     samples.push((
         "deadline-marks".to_owned(),
-        record::delivery(at(10), &DeliveryRecord::Event(marks)),
+        record::delivery(at(10), &DeliveryRecord::Input(marks)),
     ));
     for (name, sample_record) in delivery_records() {
         samples.push((format!("delivery/{name}"), record::delivery(at(10), &sample_record)));
@@ -142,7 +142,7 @@ fn delivery_records() -> Vec<(String, DeliveryRecord)> {
             Plan(values::plan().encode()),
             Silences(vec![(silence(), at(9000))]),
             Delivered(DeliveryId(11), true, key, entry),
-            Event(DeliveryEvent::Stopping),
+            Input(DeliveryInput::Stopping),
             Polled,
             Waits(12, at(13)),
             Awaited(event_steps()),
@@ -159,16 +159,16 @@ fn delivery_records() -> Vec<(String, DeliveryRecord)> {
     all.push(("Plan/rotation".to_owned(), DeliveryRecord::Plan(values::rotation_plan().encode())));
     all.push(("Plan/fallback".to_owned(), DeliveryRecord::Plan(values::backup_plan().encode())));
     let mut add =
-        |name: String, event| all.push((format!("Event/{name}"), DeliveryRecord::Event(event)));
+        |name: String, event| all.push((format!("Event/{name}"), DeliveryRecord::Input(event)));
     for (name, event) in events() {
         add(name.to_owned(), event);
     }
     add(
         "Evidence/pagers".to_owned(),
-        DeliveryEvent::Evidence(Box::new(super::evidence::changes_at_pagers())),
+        DeliveryInput::Evidence(Box::new(super::evidence::changes_at_pagers())),
     );
     for (name, (key, entry)) in values::log_entries() {
-        add(format!("PeerEntry/{name}"), DeliveryEvent::PeerEntry { key, entry });
+        add(format!("PeerEntry/{name}"), DeliveryInput::PeerEntry { key, entry });
     }
     for (reason_name, reason) in values::failure_reasons() {
         let outcomes = variants!(DeliveryOutcome:
@@ -177,7 +177,7 @@ fn delivery_records() -> Vec<(String, DeliveryRecord)> {
             Failed { error: "400".into(), reason: reason, unconfirmed: false },
         );
         for (name, outcome) in outcomes.into_iter().skip(1) {
-            let event = DeliveryEvent::Finished { delivery: DeliveryId(11), outcome };
+            let event = DeliveryInput::Finished { delivery: DeliveryId(11), outcome };
             add(format!("Finished/{name}/{reason_name}"), event);
         }
     }
@@ -209,9 +209,9 @@ fn event_steps() -> Vec<(AlertId, EventStep)> {
     steps.into_iter().map(|(_, step)| (AlertId(7), step)).collect()
 }
 
-fn events() -> Named<DeliveryEvent> {
+fn events() -> Named<DeliveryInput> {
     let (key, entry) = values::log_entries().remove(0).1;
-    variants!(DeliveryEvent:
+    variants!(DeliveryInput:
         Finished { delivery: DeliveryId(11), outcome: DeliveryOutcome::Delivered(Some(values::receiver_data())) },
         PeerSilence { silence: Box::new(silence()), expires_at: at(9000) },
         PeerEntry { key: key, entry: entry },

@@ -25,7 +25,7 @@ use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::route::RouteOptions;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::engine::{
-    AlertState, Engine, EntryDefinition, EntryKey, Event, GroupMarker, Plan, StoreLimits,
+    AlertState, Engine, EntryDefinition, EntryKey, GroupMarker, Input, Plan, StoreLimits,
     StoredAlert, alert_hash, group_key,
 };
 use crate::model::{
@@ -141,12 +141,12 @@ pub(super) fn engine() -> Engine {
 /// them.
 fn forwarding() -> Engine {
     let mut engine = Engine::new(StoreLimits::default());
-    engine.handle(at(10), Event::Destinations(vec![destination()]));
+    engine.handle(at(10), Input::Destinations(vec![destination()]));
     let names = ["Accepted", "ResolvePending", "Pending", "Rejected"];
     let mut alerts = names.map(alert).to_vec();
     alerts[2].timeout = true;
     let accepted =
-        engine.handle(at(11), Event::Alerts { alerts, path: Some("tocsin-a".into()) }).accepted;
+        engine.handle(at(11), Input::Alerts { alerts, path: Some("tocsin-a".into()) }).accepted;
     let outcomes = accepted[..2].iter().map(|alert| ForwardOutcome {
         id: alert.id,
         sequence: alert.sequence,
@@ -154,11 +154,11 @@ fn forwarding() -> Engine {
         outcome: ChangeOutcome::Delivered,
     });
     let outcomes = outcomes.collect();
-    engine.handle(at(12), Event::Outcomes { destination: destination(), outcomes, notifies: true });
+    engine.handle(at(12), Input::Outcomes { destination: destination(), outcomes, notifies: true });
     let alerts = vec![Alert { ends_at: at(12), ..alert(names[1]) }, alert(names[0])];
-    engine.handle(at(13), Event::Alerts { alerts, path: None });
+    engine.handle(at(13), Input::Alerts { alerts, path: None });
     let (id, reason) = (accepted[3].id, "400 Bad Request".to_owned());
-    engine.handle(at(14), Event::Rejected { destination: destination(), id, reason });
+    engine.handle(at(14), Input::Rejected { destination: destination(), id, reason });
     engine
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::super::sim::{Answer, Sent, Sim};
-use crate::engine::{Action, Cluster, DeliveryEvent, Event, PlanDefinition};
+use crate::engine::{Action, Cluster, DeliveryInput, Input, PlanDefinition};
 use crate::model::{Alert, LogEntry, LogKey, NotificationReason, NotifiedBy, Timestamp};
 
 /// How a process is down.
@@ -79,7 +79,7 @@ impl Notifier for Sim {
             ..alert
         };
         let alerts = alerts.into_iter().map(by_our_clock).collect();
-        self.handle(Event::Alerts { alerts, path: None });
+        self.handle(Input::Alerts { alerts, path: None });
     }
 
     fn rewind_clock(&mut self, by: Duration) {
@@ -117,7 +117,7 @@ impl Notifier for Sim {
 
     fn settle(&mut self) {
         let cluster = Cluster { settled: true, ..self.cluster };
-        self.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
+        self.handle(Input::Delivery(DeliveryInput::ClusterChanged(cluster)));
     }
 
     fn log(&self) -> Vec<(LogKey, LogEntry)> {
@@ -126,7 +126,7 @@ impl Notifier for Sim {
     }
 
     fn merge_entry(&mut self, key: LogKey, entry: LogEntry) {
-        self.handle(Event::Delivery(DeliveryEvent::PeerEntry { key, entry }));
+        self.handle(Input::Delivery(DeliveryInput::PeerEntry { key, entry }));
     }
 
     fn gossip(&mut self) -> Vec<(LogKey, LogEntry)> {

@@ -13,7 +13,7 @@ use super::super::sim::{START, Sim, secs};
 use super::notifier::{Downtime, Notifier};
 use crate::config::ConfigHash;
 use crate::discovery::{TargetGroup, TargetSets};
-use crate::engine::{Event, probe_interval};
+use crate::engine::{Input, probe_interval};
 use crate::forward::{
     BoxFuture, KnownTargets, Manager, Metrics, Options, Post, Prepared, QueueView, SetConfig, Store,
 };
@@ -98,7 +98,7 @@ impl Process {
         })
     }
 
-    fn handle(&self, event: Event) -> BoxFuture<()> {
+    fn handle(&self, event: Input) -> BoxFuture<()> {
         self.call(|sim| drop(sim.handle(event)))
     }
 }
@@ -115,11 +115,11 @@ impl Store for Process {
     }
 
     fn destinations(&self, active: Vec<Destination>) -> BoxFuture<()> {
-        self.handle(Event::Destinations(active))
+        self.handle(Input::Destinations(active))
     }
 
     fn restarted(&self, destination: Destination, started_at: Timestamp) -> BoxFuture<()> {
-        self.handle(Event::Restarted { destination, started_at })
+        self.handle(Input::Restarted { destination, started_at })
     }
 
     fn backlog(
@@ -151,13 +151,13 @@ impl Store for Process {
         outcomes: Vec<ForwardOutcome>,
         notifies: bool,
     ) -> BoxFuture<()> {
-        self.handle(Event::Outcomes { destination, outcomes, notifies })
+        self.handle(Input::Outcomes { destination, outcomes, notifies })
     }
 
     fn unreachable(&self, to: Destination) -> BoxFuture<bool> {
         self.call(|sim| {
             sim.engine.is_losing_events(sim.now, &to)
-                && sim.handle(Event::Unreachable(to)).record.is_some()
+                && sim.handle(Input::Unreachable(to)).record.is_some()
         })
     }
 
@@ -166,11 +166,11 @@ impl Store for Process {
     }
 
     fn attempted(&self, destination: Destination, accepted: bool) -> BoxFuture<()> {
-        self.handle(Event::Attempted { destination, accepted })
+        self.handle(Input::Attempted { destination, accepted })
     }
 
     fn reject(&self, destination: Destination, id: AlertId, reason: String) -> BoxFuture<()> {
-        self.handle(Event::Rejected { destination, id, reason })
+        self.handle(Input::Rejected { destination, id, reason })
     }
 }
 
@@ -287,7 +287,7 @@ impl Daemon {
     }
 
     pub(super) fn push(&self, alerts: Vec<Alert>) {
-        let accepted = self.sim().handle(Event::Alerts { alerts, path: None }).accepted;
+        let accepted = self.sim().handle(Input::Alerts { alerts, path: None }).accepted;
         if let Some((manager, ..)) = &self.forwarder {
             manager.send(accepted.iter().map(|state| state.id).collect());
         }

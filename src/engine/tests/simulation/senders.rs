@@ -15,7 +15,7 @@ use super::rule_engine::RuleEngine;
 use super::sidecar::{Client, Upstream};
 use super::world::merge_entries;
 use super::{ALERTS, NAMES, definition, long_seeds};
-use crate::engine::Event;
+use crate::engine::Input;
 use crate::forward::{
     BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, PostResponse, StatusResponse,
 };
@@ -146,7 +146,7 @@ impl Run {
     fn new(load: Load, replicas: u32) -> Self {
         let time = Arc::new(Time::new());
         let mut sim = Sim::new(definition(1));
-        sim.handle(Event::PlanRemoved);
+        sim.handle(Input::PlanRemoved);
         let mut daemon = Daemon::new(&time, sim);
         if load == Load::Overflow {
             (daemon.queue_capacity, daemon.max_batch_size) = (2, 1);

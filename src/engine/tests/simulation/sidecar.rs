@@ -11,7 +11,7 @@ use super::alertmanager::Alertmanager;
 use super::definition;
 use super::notifier::{Downtime, Message, Notifier, name};
 use super::process::{Daemon, Process, Time, set_config};
-use crate::engine::{Cluster, Event, Options, PlanDefinition};
+use crate::engine::{Cluster, Input, Options, PlanDefinition};
 use crate::forward::{
     self, Api, BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, StatusResponse,
 };
@@ -214,7 +214,7 @@ impl Sidecar {
         sim.cluster = cluster;
         Notifier::settle(&mut sim);
         if !backup {
-            sim.handle(Event::PlanRemoved);
+            sim.handle(Input::PlanRemoved);
         }
         let (daemon, number) = (Daemon::new(time, sim), cluster.position as usize);
         let mut sidecar = Self { daemon, upstream: Arc::clone(upstream), number, fallback_after };

@@ -9,7 +9,7 @@ use super::Condition;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::engine::tests::sim::Sim;
 use crate::engine::{
-    Action, Cluster, ClusterState, Counters, DeliveryEvent, Event, ListedAlert, NoLog,
+    Action, Cluster, ClusterState, Counters, DeliveryInput, Input, ListedAlert, NoLog,
     PlanDefinition, Question, Reading, Series, SeriesCounts, UnknownReason, alert_hash,
 };
 use crate::model::{
@@ -133,13 +133,13 @@ impl Alertmanager {
     pub(crate) fn receive(&mut self, alerts: Vec<Alert>, now: Timestamp) {
         self.advance_to(now);
         if !self.flushes_at_once {
-            self.sim.handle(Event::Alerts { alerts, path: None });
+            self.sim.handle(Input::Alerts { alerts, path: None });
             return;
         }
 
         self.sim.engine.delivery.filled_at = Timestamp::ZERO;
         for alert in alerts {
-            self.sim.handle(Event::Alerts { alerts: vec![alert], path: None });
+            self.sim.handle(Input::Alerts { alerts: vec![alert], path: None });
             self.advance_to(now);
         }
     }
@@ -213,13 +213,13 @@ impl Alertmanager {
     }
 
     /// Starts with the log and silences of an earlier [`Self::state`].
-    pub(crate) fn restart_with(&mut self, state: Vec<DeliveryEvent>, now: Timestamp) {
+    pub(crate) fn restart_with(&mut self, state: Vec<DeliveryInput>, now: Timestamp) {
         let mut sim = Sim::starting(self.definition(), self.sim.cluster, now);
         sim.answers = std::mem::take(&mut self.sim.answers);
         sim.latencies = std::mem::take(&mut self.sim.latencies);
         sim.failed = std::mem::take(&mut self.sim.failed);
         sim.sent = std::mem::take(&mut self.sim.sent);
-        state.into_iter().for_each(|event| drop(sim.handle(Event::Delivery(event))));
+        state.into_iter().for_each(|event| drop(sim.handle(Input::Delivery(event))));
         let before = self.log();
         self.sim = sim;
         for (key, entry) in self.log() {
@@ -248,8 +248,8 @@ impl Alertmanager {
     }
 
     /// All that a push/pull gives a peer.
-    pub(crate) fn state(&self) -> Vec<DeliveryEvent> {
-        let silences = self.silences().into_iter().map(|silence| DeliveryEvent::PeerSilence {
+    pub(crate) fn state(&self) -> Vec<DeliveryInput> {
+        let silences = self.silences().into_iter().map(|silence| DeliveryInput::PeerSilence {
             silence: Box::new(Arc::unwrap_or_clone(silence)),
             expires_at: Timestamp::MAX,
         });
@@ -257,7 +257,7 @@ impl Alertmanager {
     }
 
     /// The log entries that it has broadcast since the last call.
-    pub(crate) fn broadcasts(&mut self) -> Vec<DeliveryEvent> {
+    pub(crate) fn broadcasts(&mut self) -> Vec<DeliveryInput> {
         self.sim.records.clear();
         let entries = self.sim.gossip.drain(..).filter_map(|action| match action {
             Action::GossipEntry(key, entry) => Some(from_peer(key, entry)),
@@ -377,6 +377,6 @@ impl Alertmanager {
     }
 }
 
-pub(super) fn from_peer(key: LogKey, entry: LogEntry) -> DeliveryEvent {
-    DeliveryEvent::PeerEntry { key, entry: LogEntry { by: NotifiedBy::Peer, ..entry } }
+pub(super) fn from_peer(key: LogKey, entry: LogEntry) -> DeliveryInput {
+    DeliveryInput::PeerEntry { key, entry: LogEntry { by: NotifiedBy::Peer, ..entry } }
 }

@@ -1,7 +1,7 @@
 //! A replica leaves the Alertmanagers' cluster, and joins it again.
 
 use super::{Link, World};
-use crate::engine::{Cluster, DeliveryEvent, Event};
+use crate::engine::{Cluster, DeliveryInput, Input};
 
 impl World {
     /// The replica takes the first position of a cluster of its own, and the others move up.
@@ -19,7 +19,7 @@ impl World {
         let events = Vec::from_iter(members.iter().flat_map(|it| it.state()));
         for member in &mut members {
             for event in &events {
-                member.sim.handle(Event::Delivery(event.clone()));
+                member.sim.handle(Input::Delivery(event.clone()));
             }
         }
 
@@ -34,7 +34,7 @@ impl World {
             members += u32::from(is_member);
 
             one.sim.cluster = cluster;
-            one.sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
+            one.sim.handle(Input::Delivery(DeliveryInput::ClusterChanged(cluster)));
         }
     }
 }

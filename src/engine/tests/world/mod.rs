@@ -39,7 +39,7 @@ use super::sim::{Answer, START, Sim, plan, root, secs};
 use super::simulation::process::Time;
 use super::stages::silence;
 use crate::daemon;
-use crate::engine::{Confirmer, DeliveryEvent, Event, PlanDefinition, Question, Report};
+use crate::engine::{Confirmer, DeliveryInput, Input, PlanDefinition, Question, Report};
 use crate::model::{Destination, RelabelConfig, Timestamp};
 
 pub(super) const STEP: u64 = 5;
@@ -197,22 +197,22 @@ impl World {
     }
 
     /// Silences an alert at every Alertmanager, from now until `second`.
-    pub(super) fn silence(&mut self, name: &str, second: u64) -> DeliveryEvent {
+    pub(super) fn silence(&mut self, name: &str, second: u64) -> DeliveryInput {
         let mut silence = Box::new(silence(&[&format!("name={name}")], second));
         silence.id = format!("{name}-{second}").into();
         silence.starts_at = self.now();
         silence.updated_at = self.now();
-        let event = DeliveryEvent::PeerSilence { silence, expires_at: Timestamp::MAX };
+        let event = DeliveryInput::PeerSilence { silence, expires_at: Timestamp::MAX };
         for alertmanager in &mut self.alertmanagers {
-            alertmanager.sim.handle(Event::Delivery(event.clone()));
+            alertmanager.sim.handle(Input::Delivery(event.clone()));
         }
         event
     }
 
     /// Likewise, and the sidecars that run copy the silence at once.
-    pub(super) fn copy_silence(&mut self, name: &str, second: u64) -> DeliveryEvent {
+    pub(super) fn copy_silence(&mut self, name: &str, second: u64) -> DeliveryInput {
         let event = self.silence(name, second);
-        self.running().for_each(|it| drop(it.handle(Event::Delivery(event.clone()))));
+        self.running().for_each(|it| drop(it.handle(Input::Delivery(event.clone()))));
         event
     }
 
@@ -249,7 +249,7 @@ impl World {
                 if to != from && peer.has(Link::Gossip) {
                     events
                         .iter()
-                        .for_each(|event| drop(peer.sim.handle(Event::Delivery(event.clone()))));
+                        .for_each(|event| drop(peer.sim.handle(Input::Delivery(event.clone()))));
                 }
             }
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{Link, MINUTE, STEP, World};
 use crate::daemon::{PushCounters, SimulatedPolls};
 use crate::engine::tests::sim::{RULE_LINK, labels, secs};
-use crate::engine::{DeliveryEvent, Event};
+use crate::engine::{DeliveryInput, Input};
 use crate::model::{Alert, LabelSet, Timestamp};
 
 /// The name under which it pushes once it is polled.
@@ -64,7 +64,7 @@ impl World {
     pub(super) fn restart_polls(&mut self) {
         let Some(old) = self.prometheus.polls.take() else { return };
         self.prometheus.polls = Some(old.restarted(&self.flags, self.now()));
-        self.sidecar.handle(Event::PolledSender { name: Some(PROMETHEUS.into()) });
+        self.sidecar.handle(Input::PolledSender { name: Some(PROMETHEUS.into()) });
         self.poll();
     }
 
@@ -84,7 +84,7 @@ impl World {
         let path = polls.poll(&self.prometheus.counters, &queues, self.now());
         self.prometheus.polls = Some(polls);
         if self.sidecar.engine.delivery().direct != path {
-            self.sidecar.handle(Event::Delivery(DeliveryEvent::DirectPath(Box::new(path))));
+            self.sidecar.handle(Input::Delivery(DeliveryInput::DirectPath(Box::new(path))));
         }
         if self.prometheus.is_proven() != was_proven {
             self.configure_sidecar(0);
@@ -163,7 +163,7 @@ impl World {
 
     /// Pushes only to the sidecars, which forward at once.
     pub(crate) fn push(&mut self, alerts: Vec<Alert>) {
-        let event = Event::Alerts { alerts, path: None };
+        let event = Input::Alerts { alerts, path: None };
         self.running().for_each(|it| drop(it.handle(event.clone())));
         self.forward();
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{ENTRY, Link, MINUTE, STEP, World, clock, labels_of};
 use crate::daemon;
 use crate::engine::tests::sim::{START, secs};
-use crate::engine::{ConfirmSettings, Confirmer, Event, Question, ReadConfig};
+use crate::engine::{ConfirmSettings, Confirmer, Input, Question, ReadConfig};
 use crate::model::{ConfirmationState, Destination, Timestamp};
 
 /// These reads happen at the next step.
@@ -77,7 +77,7 @@ impl World {
         let decision = self.confirmer.decide();
         self.reports.extend(decision.reports);
         for event in decision.events {
-            self.sidecar.handle(Event::Delivery(event));
+            self.sidecar.handle(Input::Delivery(event));
         }
         let questions = self.confirmer.view_questions();
         self.ask(questions);

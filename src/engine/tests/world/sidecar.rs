@@ -12,7 +12,7 @@ use crate::engine::tests::sim::{Sim, matcher, secs};
 use crate::engine::tests::simulation::notifier::{Downtime, Notifier};
 use crate::engine::tests::simulation::process::{Daemon, Entry, Process, Time, set_config};
 use crate::engine::{
-    Action, Cluster, DeliveryEvent, EntryDefinition, Event, Handled, Options, PlanDefinition,
+    Action, Cluster, DeliveryInput, EntryDefinition, Handled, Input, Options, PlanDefinition,
     ReportLevel, StoreLimits,
 };
 use crate::forward::{Post, QueueView, SetConfig};
@@ -68,7 +68,7 @@ impl Sidecar {
     /// It has no configuration until it is started.
     pub(super) fn new(time: &Arc<Time>, name: &str, now: Timestamp) -> Self {
         let [mut sim, spare] = [(); 2].map(|()| Sim::starting(upstream(), Cluster::default(), now));
-        sim.handle(Event::PlanRemoved);
+        sim.handle(Input::PlanRemoved);
         Self { sim, daemon: Daemon::new(time, spare), name: name.into(), down: None }
     }
 
@@ -77,7 +77,7 @@ impl Sidecar {
     }
 
     /// Pushed alerts are queued for the forwarder.
-    pub(crate) fn handle(&mut self, event: Event) -> Handled {
+    pub(crate) fn handle(&mut self, event: Input) -> Handled {
         let handled = self.sim.handle(event);
         if let Some(manager) = self.daemon.manager() {
             manager.send(handled.accepted.iter().map(|state| state.id).collect());
@@ -209,7 +209,7 @@ impl World {
             sim.engine.track_acceptances(&entries);
         }
         if let Some(event) = sim.engine.switch_outcomes(confirms) {
-            sim.handle(Event::Delivery(event));
+            sim.handle(Input::Delivery(event));
         }
     }
 
@@ -274,7 +274,7 @@ impl World {
         for (position, sidecar) in (0..).zip(self.running()) {
             let others = (0..).zip(&logs).filter(|(other, _)| *other != position);
             for (key, entry) in others.flat_map(|(_, log)| log.clone()) {
-                sidecar.handle(Event::Delivery(from_peer(key, entry)));
+                sidecar.handle(Input::Delivery(from_peer(key, entry)));
             }
             // After a restart, it waits until it has the other's log.
             sidecar.cluster = Cluster { position, settled: false };
@@ -291,13 +291,13 @@ impl World {
 
 fn broadcast(from: &mut Sidecar, to: &mut Sidecar) {
     for action in from.gossip.drain(..).filter(|_| to.down.is_none()).collect::<Vec<_>>() {
-        to.handle(Event::Delivery(match action {
+        to.handle(Input::Delivery(match action {
             Action::GossipEntry(key, entry) if entry.by != NotifiedBy::Peer => {
                 from_peer(key, entry)
             }
             Action::GossipSilence(silence, expires_at) => {
                 let silence = Box::new(Arc::unwrap_or_clone(silence));
-                DeliveryEvent::PeerSilence { silence, expires_at }
+                DeliveryInput::PeerSilence { silence, expires_at }
             }
             _ => continue,
         }));

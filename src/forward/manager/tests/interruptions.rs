@@ -36,7 +36,7 @@ async fn the_alerts_of_a_request_that_panics_are_sent_again() {
 #[tokio::test(start_paused = true)]
 async fn alerts_that_overflow_the_inbox_are_fetched_from_the_store() {
     let rig = idle().await;
-    let event = Event::Alerts { alerts: rig.firing(numbered(0..1)), path: None };
+    let event = Input::Alerts { alerts: rig.firing(numbered(0..1)), path: None };
     let id = rig.store.engine.lock().unwrap().handle((rig.clock)(), event).accepted[0].id;
     rig.manager.send(vec![id; MAX_INBOX_ALERTS + 1]);
     wait(1).await;

@@ -20,7 +20,7 @@ use serde_json::Value;
 use super::*;
 use crate::config::ConfigHash;
 use crate::discovery::TargetGroup;
-use crate::engine::{Engine, Event, StoreLimits};
+use crate::engine::{Engine, Input, StoreLimits};
 use crate::forward::chain::PeerInfo;
 use crate::forward::config::SetConfig;
 use crate::forward::known_targets::KnownTargets;
@@ -312,7 +312,7 @@ struct EngineStore {
 }
 
 impl EngineStore {
-    fn handle(&self, event: Event) -> BoxFuture<()> {
+    fn handle(&self, event: Input) -> BoxFuture<()> {
         self.engine.lock().expect("lock is not poisoned").handle((self.clock)(), event);
         Box::pin(std::future::ready(()))
     }
@@ -324,11 +324,11 @@ impl Store for EngineStore {
     }
 
     fn destinations(&self, active: Vec<Destination>) -> BoxFuture<()> {
-        self.handle(Event::Destinations(active))
+        self.handle(Input::Destinations(active))
     }
 
     fn restarted(&self, destination: Destination, started_at: Timestamp) -> BoxFuture<()> {
-        self.handle(Event::Restarted { destination, started_at })
+        self.handle(Input::Restarted { destination, started_at })
     }
 
     fn backlog(
@@ -369,12 +369,12 @@ impl Store for EngineStore {
         outcomes: Vec<ForwardOutcome>,
         notifies: bool,
     ) -> BoxFuture<()> {
-        self.handle(Event::Outcomes { destination, outcomes, notifies })
+        self.handle(Input::Outcomes { destination, outcomes, notifies })
     }
 
     fn unreachable(&self, destination: Destination) -> BoxFuture<bool> {
         let mut engine = self.engine.lock().expect("lock is not poisoned");
-        let handled = engine.handle((self.clock)(), Event::Unreachable(destination));
+        let handled = engine.handle((self.clock)(), Input::Unreachable(destination));
         Box::pin(std::future::ready(handled.record.is_some()))
     }
 
@@ -385,11 +385,11 @@ impl Store for EngineStore {
 
     fn attempted(&self, destination: Destination, accepted: bool) -> BoxFuture<()> {
         self.attempted.lock().expect("lock is not poisoned").push(accepted);
-        self.handle(Event::Attempted { destination, accepted })
+        self.handle(Input::Attempted { destination, accepted })
     }
 
     fn reject(&self, destination: Destination, id: AlertId, reason: String) -> BoxFuture<()> {
-        self.handle(Event::Rejected { destination, id, reason })
+        self.handle(Input::Rejected { destination, id, reason })
     }
 }
 
@@ -475,14 +475,14 @@ impl Rig {
 
     fn push(&self, alerts: Vec<Alert>) {
         let mut engine = self.store.engine.lock().expect("lock is not poisoned");
-        let handled = engine.handle((self.clock)(), Event::Alerts { alerts, path: None });
+        let handled = engine.handle((self.clock)(), Input::Alerts { alerts, path: None });
         self.manager.send(handled.accepted.iter().map(|state| state.id).collect());
     }
 
     fn push_through(&self, path: &str, alerts: Vec<Alert>) {
         let mut engine = self.store.engine.lock().expect("lock is not poisoned");
         let handled =
-            engine.handle((self.clock)(), Event::Alerts { alerts, path: Some(Arc::from(path)) });
+            engine.handle((self.clock)(), Input::Alerts { alerts, path: Some(Arc::from(path)) });
         self.manager.send(handled.accepted.iter().map(|state| state.id).collect());
     }
 

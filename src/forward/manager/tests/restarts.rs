@@ -1,7 +1,7 @@
 //! What is resent after an Alertmanager restarts or its config entry changes.
 
 use super::*;
-use crate::engine::{Cluster, DeliveryEvent};
+use crate::engine::{Cluster, DeliveryInput};
 
 /// A restarted Alertmanager has lost its alerts but not its notification log. A resolve that
 /// arrives before the firing alerts would close the incident.
@@ -108,7 +108,7 @@ async fn an_old_resolve_does_not_follow_a_newer_firing() {
         let alerts = alerts
             .into_iter()
             .map(|alert| Alert { ends_at: alert.ends_at - Duration::from_secs(50), ..alert });
-        let event = Event::Alerts { alerts: alerts.collect(), path: None };
+        let event = Input::Alerts { alerts: alerts.collect(), path: None };
         let at = now - Duration::from_secs(before);
         let handled = rig.store.engine.lock().expect("lock is not poisoned").handle(at, event);
         rig.manager.send(handled.accepted.iter().map(|state| state.id).collect());
@@ -135,8 +135,8 @@ async fn both_restart_with_a_pending_resolve() -> (Rig, usize) {
     rig.network.set("am", Behavior::Down);
     rig.push(rig.resolved(["b".to_owned()]));
     rig.settle().await;
-    let started = DeliveryEvent::Started { cluster: Cluster::default(), stopped_at: (rig.clock)() };
-    rig.store.handle(Event::Delivery(started)).await;
+    let started = DeliveryInput::Started { cluster: Cluster::default(), stopped_at: (rig.clock)() };
+    rig.store.handle(Input::Delivery(started)).await;
     rig.network.restart("am");
     rig.network.set("am", Behavior::Up);
     let received = rig.network.names("am").len();

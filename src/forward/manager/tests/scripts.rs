@@ -1,7 +1,7 @@
 //! Alerts that no sender will resend.
 
 use super::*;
-use crate::engine::{Cluster, DeliveryEvent};
+use crate::engine::{Cluster, DeliveryInput};
 
 const MINUTE: Duration = Duration::from_mins(1);
 
@@ -31,8 +31,8 @@ async fn restart_tocsin(rig: &Rig) {
         let snapshot = engine.snapshot().into_bytes();
         *engine = Engine::restore(StoreLimits::default(), &snapshot[..]).unwrap();
     }
-    let started = DeliveryEvent::Started { cluster: Cluster::default(), stopped_at: (rig.clock)() };
-    rig.store.handle(Event::Delivery(started)).await;
+    let started = DeliveryInput::Started { cluster: Cluster::default(), stopped_at: (rig.clock)() };
+    rig.store.handle(Input::Delivery(started)).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,7 +1,7 @@
 //! Which changes of an Alertmanager's `uptime` count as a restart, and how long resolves then wait.
 
 use super::*;
-use crate::engine::{Cluster, DeliveryEvent};
+use crate::engine::{Cluster, DeliveryInput};
 
 /// A load balancer alternates between two Alertmanagers at one address.
 #[tokio::test(start_paused = true)]
@@ -26,8 +26,8 @@ async fn an_earlier_uptime_is_not_a_restart() {
 
 async fn restart_tocsin(rig: &Rig) {
     tokio::time::sleep(Duration::from_secs(1)).await;
-    let started = DeliveryEvent::Started { cluster: Cluster::default(), stopped_at: (rig.clock)() };
-    rig.store.handle(Event::Delivery(started)).await;
+    let started = DeliveryInput::Started { cluster: Cluster::default(), stopped_at: (rig.clock)() };
+    rig.store.handle(Input::Delivery(started)).await;
 }
 
 #[tokio::test(start_paused = true)]

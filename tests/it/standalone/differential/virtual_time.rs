@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use http::Method;
 use http_body_util::BodyExt as _;
-use tocsin::engine::{Action, Cluster, DeliveryEvent, Event};
+use tocsin::engine::{Action, Cluster, DeliveryInput, Input};
 use tocsin::model::{DeliveryId, Notification, Timestamp};
 use tokio::task::yield_now;
 
@@ -91,25 +91,25 @@ impl Simulation {
             Action::Deliver(notification) => self.deliver(peer, *notification).await,
             Action::Cancel(delivery) => self.peers[peer].runner.cancel(delivery),
             Action::GossipEntry(key, entry) => {
-                self.gossip(peer, &DeliveryEvent::PeerEntry { key, entry })
+                self.gossip(peer, &DeliveryInput::PeerEntry { key, entry })
             }
             Action::GossipSilence(silence, expires_at) => {
                 let silence = Box::new((*silence).clone());
-                self.gossip(peer, &DeliveryEvent::PeerSilence { silence, expires_at });
+                self.gossip(peer, &DeliveryInput::PeerSilence { silence, expires_at });
             }
             Action::Raise(alert) => {
                 let engine = &mut self.peers[peer].engine;
                 if let Some(alert) = engine.raised(self.now, *alert) {
-                    engine.handle(self.now, Event::Alerts { alerts: vec![alert], path: None });
+                    engine.handle(self.now, Input::Alerts { alerts: vec![alert], path: None });
                 }
             }
             Action::Render(_) | Action::Notice(_) | Action::LogMissed(..) => {}
         }
     }
 
-    fn gossip(&mut self, sender: usize, event: &DeliveryEvent) {
+    fn gossip(&mut self, sender: usize, event: &DeliveryInput) {
         for (_, peer) in self.peers.iter_mut().enumerate().filter(|(peer, _)| *peer != sender) {
-            peer.engine.handle(self.now, Event::Delivery(event.clone()));
+            peer.engine.handle(self.now, Input::Delivery(event.clone()));
         }
     }
 
@@ -138,7 +138,7 @@ impl Simulation {
         runner.start(&mut Context::from_waker(Waker::noop()));
         let mut ended = Vec::new();
         while let Some((delivery, outcome, _receipt)) = runner.try_next() {
-            engine.handle(self.now, Event::Delivery(DeliveryEvent::Finished { delivery, outcome }));
+            engine.handle(self.now, Input::Delivery(DeliveryInput::Finished { delivery, outcome }));
             ended.push(delivery);
         }
         ended

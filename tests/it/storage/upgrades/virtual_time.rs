@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tocsin::daemon::{merge_set_aside, recover};
 use tocsin::engine::{
-    Cluster, DeliveryEvent, Engine, EntryDefinition, Event, Loader, Plan, Scheduled, StoreLimits,
+    Cluster, DeliveryInput, Engine, EntryDefinition, Input, Loader, Plan, Scheduled, StoreLimits,
     VirtualRun,
 };
 use tocsin::journal::{Disk, Epoch, Options, unreadable_files};
@@ -61,14 +61,14 @@ impl Running {
     pub(super) fn start(engine: Engine) -> Self {
         let stopped_at = engine.ran_until();
         let mut running = Self::new(engine, stopped_at + MINUTE);
-        running.handle(Event::Delivery(DeliveryEvent::Started {
+        running.handle(Input::Delivery(DeliveryInput::Started {
             cluster: Cluster::default(),
             stopped_at,
         }));
         running
     }
 
-    fn handle(&mut self, event: Event) {
+    fn handle(&mut self, event: Input) {
         let handled = self.submit(event);
         if let Some((destination, true)) = self.alertmanager.clone()
             && !handled.accepted.is_empty()
@@ -79,7 +79,7 @@ impl Running {
                 change: alert.change,
                 outcome: ChangeOutcome::Delivered,
             });
-            self.handle(Event::Outcomes {
+            self.handle(Input::Outcomes {
                 destination,
                 outcomes: outcomes.collect(),
                 notifies: true,
@@ -89,25 +89,25 @@ impl Running {
 
     fn resend(&mut self, names: &[&str]) {
         let alerts = names.iter().map(|name| self.stored(name)).collect();
-        self.handle(Event::Alerts { alerts, path: None });
+        self.handle(Input::Alerts { alerts, path: None });
     }
 
     fn resolve(&mut self, name: &str) {
         let alerts = vec![Alert { ends_at: self.now, ..self.stored(name) }];
-        self.handle(Event::Alerts { alerts, path: None });
+        self.handle(Input::Alerts { alerts, path: None });
     }
 
     pub(super) fn set_group_interval(&mut self, interval: Duration) {
         let mut definition = self.engine.delivery().plan().expect("a plan").definition().clone();
         definition.routes[0].group_interval = Some(interval);
-        self.handle(Event::PlanApplied(Plan::new(definition).expect("a plan").into()));
+        self.handle(Input::PlanApplied(Plan::new(definition).expect("a plan").into()));
     }
 
     /// Applies the stored plan with this release's rules, as the daemon does at startup.
     pub(super) fn apply_current_rules(&mut self) {
         let mut definition = self.engine.delivery().plan().expect("a plan").definition().clone();
         definition.options.paging_revision = Some(tocsin::engine::Options::PAGING_REVISION);
-        self.handle(Event::PlanApplied(Plan::new(definition).expect("a plan").into()));
+        self.handle(Input::PlanApplied(Plan::new(definition).expect("a plan").into()));
     }
 
     fn stored(&self, name: &str) -> Alert {
@@ -121,7 +121,7 @@ impl Running {
         while self.now < end {
             self.run_until(self.now + Duration::from_secs(1));
             if let Some((destination, accepted)) = self.alertmanager.clone() {
-                self.handle(Event::Attempted { destination, accepted });
+                self.handle(Input::Attempted { destination, accepted });
             }
         }
         assert!(
@@ -258,8 +258,8 @@ fn start_backup(fixture: Fixture, is_back: bool) -> Running {
     definition.options.fallback_name.get_or_insert_with(|| "new".into());
     definition.entries = vec![EntryDefinition::new(destination.set, &[], NameValidation::Utf8)];
     let mut running = Running::start(engine);
-    running.handle(Event::PlanApplied(Plan::new(definition).expect("a plan").into()));
-    running.handle(Event::Destinations(vec![destination.clone()]));
+    running.handle(Input::PlanApplied(Plan::new(definition).expect("a plan").into()));
+    running.handle(Input::Destinations(vec![destination.clone()]));
     running.alertmanager = Some((destination, is_back));
     running.resend(&["Forwarded", "Incident"]);
     running
@@ -410,7 +410,7 @@ fn merge(running: &mut Running, fixture: Fixture) {
 fn empty_after(fixture: Fixture, duration: Duration) -> Running {
     let old = recovered(fixture);
     let mut running = Running::new(Engine::new(StoreLimits::default()), old.ran_until());
-    running.handle(Event::PlanApplied(old.delivery().plan().expect("a plan").clone()));
+    running.handle(Input::PlanApplied(old.delivery().plan().expect("a plan").clone()));
     running.now = running.now + duration;
     running.engine.poll(running.now);
     running
@@ -436,7 +436,7 @@ fn a_set_aside_journal_does_not_override_newer_state() {
         running.resolve("Notified");
         let alerts =
             vec![Alert { ends_at: running.now + SETTLED * 9, ..running.stored("Resolving") }];
-        running.handle(Event::Alerts { alerts, path: None });
+        running.handle(Input::Alerts { alerts, path: None });
         running.run_for(MINUTE);
         let before = running.engine.snapshot().into_bytes();
         merge(&mut running, fixture);

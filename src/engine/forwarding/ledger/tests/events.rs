@@ -34,9 +34,9 @@ fn a_corrected_clock_moves_the_timeout_of_a_kept_event() {
         fixture.push(7200, Alert { timeout: true, ..event("a", 7200, 7500) });
         fixture.send(7200, &am, ChangeOutcome::Delivered);
 
-        let step = DeliveryEvent::ClockSetBack(Duration::from_hours(2));
-        fixture.0.handle(at(10), Event::Delivery(step));
-        let probe = Event::Attempted { destination: am.clone(), accepted: true };
+        let step = DeliveryInput::ClockSetBack(Duration::from_hours(2));
+        fixture.0.handle(at(10), Input::Delivery(step));
+        let probe = Input::Attempted { destination: am.clone(), accepted: true };
         fixture.0.handle(at(restarts_at - 1), probe);
 
         let backlog = fixture.0.backlog(at(restarts_at), &am, at(0), Refill::All, 10);
@@ -143,7 +143,7 @@ fn the_first_contact_holds_only_the_resolves_from_before_the_alertmanagers_start
     fixture.push(0, event("before", 0, 0));
     fixture.push(20, event("after", 20, 20));
 
-    fixture.0.handle(at(21), Event::Restarted { destination: am.clone(), started_at: at(10) });
+    fixture.0.handle(at(21), Input::Restarted { destination: am.clone(), started_at: at(10) });
     assert_eq!(fixture.names(159, &am), ["after"]);
     assert_eq!(fixture.names(160, &am), ["before", "after"]);
 }
@@ -175,7 +175,7 @@ fn an_event_that_one_replica_rejects_is_kept_for_the_other() {
     let mut fixture = Fixture::with(&[up.clone(), down.clone()]);
     fixture.push(0, open_ended(0));
     fixture.send(0, &up, ChangeOutcome::Rejected);
-    fixture.0.handle(at(310), Event::Attempted { destination: up, accepted: true });
+    fixture.0.handle(at(310), Input::Attempted { destination: up, accepted: true });
     assert_eq!(fixture.names(320, &down), ["a"]);
 }
 
@@ -185,7 +185,7 @@ fn a_failed_request_does_not_show_that_an_event_has_had_its_timeout() {
     let mut fixture = Fixture::with(std::slice::from_ref(&am));
     let id = fixture.push(0, open_ended(0));
     fixture.send(0, &am, ChangeOutcome::Delivered);
-    fixture.0.handle(at(310), Event::Attempted { destination: am.clone(), accepted: false });
+    fixture.0.handle(at(310), Input::Attempted { destination: am.clone(), accepted: false });
     assert_eq!(fixture.0.backlog(at(320), &am, at(320), Refill::All, 10).ids, [id]);
 }
 

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use self::groups::Notified;
 use self::record::Record;
 use crate::engine::engine::Engine;
-use crate::engine::event::DeliveryEvent;
+use crate::engine::input::DeliveryInput;
 use crate::engine::persist::codec::DecodeError;
 use crate::engine::persist::replay::Replayed;
 use crate::engine::routing::plan::Plan;
@@ -98,8 +98,8 @@ impl Migration {
             }
             Record::Notified(key, entry) => self.log(engine, key, entry),
             Record::ClockSetBack(by) => {
-                engine.apply_to_store(now, &DeliveryEvent::ClockSetBack(by));
-                engine.delivery.handle(now, DeliveryEvent::ClockSetBack(by));
+                engine.apply_to_store(now, &DeliveryInput::ClockSetBack(by));
+                engine.delivery.handle(now, DeliveryInput::ClockSetBack(by));
             }
             Record::Transient => {}
         }

@@ -6,7 +6,7 @@ use crate::engine::tests::confirm::must_page::{route, routing};
 use crate::engine::tests::sim::{Answer, START, Sent, matcher, receiver, secs};
 use crate::engine::tests::stages::silence;
 use crate::engine::tests::world::{MINUTE, NOTHING, World, alert, selectors};
-use crate::engine::{Action, DeliveryEvent, Event, RouteDefinition};
+use crate::engine::{Action, DeliveryInput, Input, RouteDefinition};
 use crate::model::{ACKNOWLEDGEMENT, LogEntry, NotifiedBy, Timestamp};
 
 /// The pager rejects every request. The backup has these routes, and `source` inhibits `a`.
@@ -31,7 +31,7 @@ fn acknowledge_and_silence(world: &mut World, names: [&str; 2], until: u64) {
     let mut silences = names.map(|name| silence(&[&format!("name={name}")], until));
     silences[0].annotations.insert(ACKNOWLEDGEMENT.to_owned(), "true".to_owned());
     for (id, silence) in names.into_iter().zip(silences) {
-        world.sidecar.handle(Event::SilenceSet { silence: Box::new(silence), new_id: id.into() });
+        world.sidecar.handle(Input::SilenceSet { silence: Box::new(silence), new_id: id.into() });
     }
 }
 
@@ -129,8 +129,8 @@ fn only_a_silence_that_names_it_applies() {
         let mut world = broken(Vec::new());
         let mut silence = Box::new(silence(matchers, 9 * MINUTE));
         silence.id = "off".into();
-        let event = DeliveryEvent::PeerSilence { silence, expires_at: Timestamp::MAX };
-        world.sidecar.handle(Event::Delivery(event));
+        let event = DeliveryInput::PeerSilence { silence, expires_at: Timestamp::MAX };
+        world.sidecar.handle(Input::Delivery(event));
 
         miss(&mut world, &["a"]);
         world.run(15);
@@ -236,8 +236,8 @@ fn peers_that_read_at_different_times_send_each_batch_once() {
             for action in std::mem::take(&mut world.sidecar.gossip) {
                 let Action::GossipEntry(key, entry) = action else { continue };
                 let entry = LogEntry { by: NotifiedBy::Peer, ..entry };
-                let event = DeliveryEvent::PeerEntry { key, entry };
-                peers[1 - index].sidecar.handle(Event::Delivery(event));
+                let event = DeliveryInput::PeerEntry { key, entry };
+                peers[1 - index].sidecar.handle(Input::Delivery(event));
             }
         }
     }

@@ -3,7 +3,7 @@
 use super::checker::{AnswerChecker, Totals};
 use super::told::{ToldChecker, told_names};
 use super::verdict::{Objection, Violation};
-use crate::engine::Event;
+use crate::engine::Input;
 use crate::engine::tests::sim::START;
 use crate::engine::tests::world::{Alertmanager, MINUTE, STEP, World};
 use crate::model::Alert;
@@ -27,7 +27,7 @@ impl Run {
     pub(super) fn silence(&mut self, name: &str, seconds: u64) {
         let silence = self.world.copy_silence(name, self.world.elapsed() + seconds);
         self.reference.advance_to(self.world.now());
-        self.reference.sim.handle(Event::Delivery(silence));
+        self.reference.sim.handle(Input::Delivery(silence));
     }
 
     pub(super) fn reload(&mut self) {

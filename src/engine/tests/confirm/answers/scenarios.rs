@@ -4,7 +4,7 @@ use crate::engine::tests::confirm::failing_pagers::{SETUPS, Setup, config, site}
 use crate::engine::tests::confirm::must_page::{route, routing};
 use crate::engine::tests::sim::{Answer, START, secs};
 use crate::engine::tests::world::{MINUTE, Views, World};
-use crate::engine::{DeliveryEvent, Event, PlanDefinition};
+use crate::engine::{DeliveryInput, Input, PlanDefinition};
 use crate::model::PageOutcome;
 
 struct Site {
@@ -295,7 +295,7 @@ fn an_alert_that_falls_to_an_empty_receiver_is_missed() {
 #[test]
 fn a_page_from_before_the_upgrade_counts_while_no_alertmanager_can_be_read() {
     for mut site in sites(config("slack"), Answer::Ok) {
-        site.world.sidecar.handle(Event::Delivery(DeliveryEvent::HasOutcomes(false)));
+        site.world.sidecar.handle(Input::Delivery(DeliveryInput::HasOutcomes(false)));
         site.world.fire("a");
         site.world.run(15);
         site.world.kill_alertmanagers();

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::engine::tests::sim::{Answer, matcher, plan, receiver, root, secs};
 use crate::engine::tests::world::{World, relabel_rule, selectors};
-use crate::engine::{DeliveryEvent, Event, PlanDefinition, RULE_ENGINE_SILENT, RouteDefinition};
+use crate::engine::{DeliveryInput, Input, PlanDefinition, RULE_ENGINE_SILENT, RouteDefinition};
 use crate::model::{RelabelAction, Timestamp};
 
 /// How often a group of rules is evaluated, in seconds.
@@ -34,7 +34,7 @@ pub(super) struct Run {
     fires: [bool; ALERTS],
     /// One for each group of rules. With two sites, each site has one.
     rule_engines: [RuleEngine; 2],
-    silences: Vec<DeliveryEvent>,
+    silences: Vec<DeliveryInput>,
     /// Each with its end.
     faults: BTreeMap<Fault, Timestamp>,
     observations: Vec<(Timestamp, Observation)>,
@@ -182,7 +182,7 @@ impl Run {
             {
                 let pushes = alerts.iter().map(Push::of).collect();
                 self.record(Observation::Pushed { sidecar, pushes });
-                let event = Event::Alerts { alerts: alerts.clone(), path: None };
+                let event = Input::Alerts { alerts: alerts.clone(), path: None };
                 self.world.sidecar_at(sidecar).handle(event);
             }
         }
@@ -208,7 +208,7 @@ impl Run {
                 self.world.sidecar_at(index).come_up(now);
                 self.world.start_sidecar(index);
                 for silence in &self.silences {
-                    self.world.sidecar_at(index).handle(Event::Delivery(silence.clone()));
+                    self.world.sidecar_at(index).handle(Input::Delivery(silence.clone()));
                 }
                 self.update_cluster();
             }
@@ -268,7 +268,7 @@ impl Run {
                 set_variant(&mut self.world, self.deployment, variant);
                 for index in self.running() {
                     self.world.configure_sidecar(index);
-                    let reloaded = Event::Delivery(DeliveryEvent::ReceiversReloaded);
+                    let reloaded = Input::Delivery(DeliveryInput::ReceiversReloaded);
                     self.world.sidecar_at(index).handle(reloaded);
                 }
             }

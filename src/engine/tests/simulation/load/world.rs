@@ -10,7 +10,7 @@ use super::service::{Load, Service};
 use crate::engine::tests::sim::{RULE_LINK, START, labels, matcher, plan, receiver, root, secs};
 use crate::engine::tests::stages::silence;
 use crate::engine::{
-    Action, Cluster, DeliveryEvent, Engine, Event, Plan, RouteDefinition, Scheduled, StoreLimits,
+    Action, Cluster, DeliveryInput, Engine, Input, Plan, RouteDefinition, Scheduled, StoreLimits,
     VirtualRun,
 };
 use crate::model::{
@@ -118,7 +118,7 @@ impl VirtualRun for Peer {
                 let group = requests.get_mut(&self.groups[&cancelled]).unwrap();
                 group.last_mut().unwrap().is_cancelled = true;
                 self.scheduled.0.retain(|(_, event)| {
-                    !matches!(event, DeliveryEvent::Finished { delivery, .. } if *delivery == cancelled)
+                    !matches!(event, DeliveryInput::Finished { delivery, .. } if *delivery == cancelled)
                 });
                 let (error, reason) = (String::new(), FailureReason::ContextDeadlineExceeded);
                 let outcome =
@@ -202,9 +202,9 @@ impl Scenario {
             snapshot: Vec::new(),
             records: Vec::new(),
         };
-        peer.submit(Event::PlanApplied(self.plan()));
+        peer.submit(Input::PlanApplied(self.plan()));
         let (cluster, stopped_at) = (Cluster { position, settled: true }, Timestamp::ZERO);
-        peer.submit(Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
+        peer.submit(Input::Delivery(DeliveryInput::Started { cluster, stopped_at }));
         peer
     }
 
@@ -225,8 +225,8 @@ impl Scenario {
         Arc::new(Plan::new(definition).unwrap())
     }
 
-    fn events(&self) -> Vec<(u64, Box<dyn Fn() -> Event>)> {
-        let mut events: Vec<(u64, Box<dyn Fn() -> Event>)> = Vec::new();
+    fn events(&self) -> Vec<(u64, Box<dyn Fn() -> Input>)> {
+        let mut events: Vec<(u64, Box<dyn Fn() -> Input>)> = Vec::new();
         let mut fire = |names: Vec<String>, to: &'static str, from: u64, until: u64| {
             for (at, ends) in [(from, 100_000), (until, until)] {
                 let alert = |name: &String| Alert {
@@ -241,7 +241,7 @@ impl Scenario {
                 let alerts: Vec<Alert> = names.iter().map(alert).collect();
                 events.push((
                     at,
-                    Box::new(move || Event::Alerts { alerts: alerts.clone(), path: None }),
+                    Box::new(move || Input::Alerts { alerts: alerts.clone(), path: None }),
                 ));
             }
         };
@@ -259,14 +259,14 @@ impl Scenario {
         }
         for at in &self.reloads {
             let plan = self.plan();
-            events.push((*at, Box::new(move || Event::PlanApplied(Arc::clone(&plan)))));
-            events.push((*at, Box::new(|| Event::Delivery(DeliveryEvent::ReceiversReloaded))));
+            events.push((*at, Box::new(move || Input::PlanApplied(Arc::clone(&plan)))));
+            events.push((*at, Box::new(|| Input::Delivery(DeliveryInput::ReceiversReloaded))));
         }
         if let Some(at) = self.silenced_at {
             let silence = || Box::new(silence(&["name=~s.*"], 100_000));
             events.push((
                 at,
-                Box::new(move || Event::SilenceSet { silence: silence(), new_id: "id".into() }),
+                Box::new(move || Input::SilenceSet { silence: silence(), new_id: "id".into() }),
             ));
         }
         events
@@ -282,7 +282,7 @@ fn advance(peers: &mut [Peer], end: Timestamp) {
             for (key, entry) in std::mem::take(&mut peers[from].gossip) {
                 for to in (0..peers.len()).filter(|to| *to != from) {
                     let entry = LogEntry { by: NotifiedBy::Peer, ..entry.clone() };
-                    let event = DeliveryEvent::PeerEntry { key: key.clone(), entry };
+                    let event = DeliveryInput::PeerEntry { key: key.clone(), entry };
                     peers[to].scheduled.add(next + GOSSIP_DELAY, event);
                 }
             }

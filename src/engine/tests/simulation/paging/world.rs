@@ -12,7 +12,7 @@ use super::setup::{
 };
 use crate::engine::tests::sim::{Answer, START, Sim, secs};
 use crate::engine::tests::stages::silence;
-use crate::engine::{Cluster, DeliveryEvent, Event, alert_hash};
+use crate::engine::{Cluster, DeliveryInput, Input, alert_hash};
 use crate::model::{ACKNOWLEDGEMENT, LogEntry, LogKey, NotifiedBy, Silence, Timestamp};
 
 const CHAOS_SECONDS: u64 = 55 * 60;
@@ -319,8 +319,8 @@ impl World {
                 node.stored_at = self.now;
                 if let Program::Tocsin(sim) = &mut node.program {
                     let silence = Box::new(as_silence(&mute));
-                    let event = DeliveryEvent::PeerSilence { silence, expires_at: Timestamp::MAX };
-                    sim.handle(Event::Delivery(event));
+                    let event = DeliveryInput::PeerSilence { silence, expires_at: Timestamp::MAX };
+                    sim.handle(Input::Delivery(event));
                 }
                 Observation::Muted { peer, mute }
             }

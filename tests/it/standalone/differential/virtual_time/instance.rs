@@ -13,7 +13,7 @@ use tocsin::api::v2::push_api::PushApi;
 use tocsin::api::v2::{alerts, groups, receivers, silences};
 use tocsin::config::AlertmanagerFile;
 use tocsin::daemon::{Options, PushOutcome, load_templates};
-use tocsin::engine::{Cluster, DeliveryEvent, Engine, Event, Plan, PlanDefinition};
+use tocsin::engine::{Cluster, DeliveryInput, Engine, Input, Plan, PlanDefinition};
 use tocsin::model::{Timestamp, decode_alerts, decode_silence};
 use tocsin::notify::{Metrics, NotifyContext, Runner, build_receiver_integrations};
 use tocsin::template::Zone;
@@ -58,8 +58,8 @@ impl Instance {
 
     fn start_engine(&mut self, now: Timestamp) {
         let started =
-            DeliveryEvent::Started { cluster: self.cluster, stopped_at: self.engine.ran_until() };
-        self.engine.handle(now, Event::Delivery(started));
+            DeliveryInput::Started { cluster: self.cluster, stopped_at: self.engine.ran_until() };
+        self.engine.handle(now, Input::Delivery(started));
         self.apply_config(now);
     }
 
@@ -69,7 +69,7 @@ impl Instance {
             self.runner.is_empty(),
             "restarting with a notification in flight is not supported"
         );
-        self.engine.handle(now, Event::Delivery(DeliveryEvent::Stopping));
+        self.engine.handle(now, Input::Delivery(DeliveryInput::Stopping));
         let snapshot = self.engine.snapshot().into_bytes();
         self.engine =
             Engine::restore(self.options.store(), snapshot.as_slice()).expect("a valid snapshot");
@@ -88,9 +88,9 @@ impl Instance {
             Plan::new(PlanDefinition::from_config(&self.file, options)).expect("a valid plan");
         let plan = Arc::new(plan);
         if self.engine.delivery().plan() != Some(&plan) || self.engine.delivery().has_failed() {
-            self.engine.handle(now, Event::PlanApplied(plan));
+            self.engine.handle(now, Input::PlanApplied(plan));
         }
-        self.engine.handle(now, Event::Delivery(DeliveryEvent::ReceiversReloaded));
+        self.engine.handle(now, Input::Delivery(DeliveryInput::ReceiversReloaded));
         let context = Arc::new(NotifyContext {
             templates: load_templates(&self.file.templates).expect("the templates"),
             external_url: EXTERNAL_URL.into(),
@@ -144,7 +144,7 @@ impl Instance {
             Ok(Route::PostSilences) => self.set_silence(now, body),
             Ok(Route::DeleteSilence) => {
                 let id = path.rsplit('/').next().unwrap_or_default();
-                let handled = self.engine.handle(now, Event::SilenceExpired(id.into()));
+                let handled = self.engine.handle(now, Input::SilenceExpired(id.into()));
                 handled.silence.expect("a result").expect("a known silence");
                 response::empty(StatusCode::OK)
             }
@@ -169,7 +169,7 @@ impl Instance {
                 Err(error) => invalid.push(error.to_string()),
             }
         }
-        let rejected = self.engine.handle(now, Event::Alerts { alerts, path: None }).rejected;
+        let rejected = self.engine.handle(now, Input::Alerts { alerts, path: None }).rejected;
         PushApi::V2.response(
             if rejected > 0 { PushOutcome::Full(rejected) } else { PushOutcome::Accepted },
             &invalid,
@@ -185,7 +185,7 @@ impl Instance {
         let new_id = uuid::Uuid::from_u128(self.silences_set).to_string().into();
         let result = self
             .engine
-            .handle(now, Event::SilenceSet { silence, new_id })
+            .handle(now, Input::SilenceSet { silence, new_id })
             .silence
             .expect("a result");
         silences::set_response(result.map(|change| change.id).map_err(Into::into))

@@ -1,46 +1,46 @@
-//! Applies a `DeliveryEvent`.
+//! Applies a `DeliveryInput`.
 
 use std::sync::Arc;
 
 use super::local_delivery::LocalDelivery;
 use crate::engine::action::Action;
 use crate::engine::cluster::Cluster;
-use crate::engine::event::DeliveryEvent;
+use crate::engine::input::DeliveryInput;
 use crate::model::{DeliveryId, LogEntry, LogKey, Timestamp};
 
 impl LocalDelivery {
-    /// Applies an event. Returns true if durable state changed.
-    pub fn handle(&mut self, now: Timestamp, event: DeliveryEvent) -> bool {
-        let changed = match event {
-            DeliveryEvent::Finished { delivery, outcome } => {
+    /// Applies an input. Returns true if durable state changed.
+    pub fn handle(&mut self, now: Timestamp, input: DeliveryInput) -> bool {
+        let changed = match input {
+            DeliveryInput::Finished { delivery, outcome } => {
                 return self.finished(now, delivery, outcome);
             }
-            DeliveryEvent::PeerSilence { silence, expires_at } => {
+            DeliveryInput::PeerSilence { silence, expires_at } => {
                 self.merge_silence(*silence, expires_at, now)
             }
-            DeliveryEvent::SilenceGone(id) => self.forget_silence(&id, now),
-            DeliveryEvent::SilenceOwners(owners) => self.silences.set_owners(owners),
+            DeliveryInput::SilenceGone(id) => self.forget_silence(&id, now),
+            DeliveryInput::SilenceOwners(owners) => self.silences.set_owners(owners),
             // The engine has applied it, because it needs the store.
-            DeliveryEvent::Overdue(_)
-            | DeliveryEvent::Evidence(_)
-            | DeliveryEvent::FailingPagers(_)
-            | DeliveryEvent::TimeoutsConfirmed(_) => self.needs.is_some(),
-            DeliveryEvent::DirectPath(_)
-            | DeliveryEvent::HasOutcomes(_)
-            | DeliveryEvent::Facts(_) => true,
-            DeliveryEvent::PeerEntry { key, entry } => self.merge_entry(key, entry, now),
-            DeliveryEvent::ClusterChanged(cluster) => self.set_cluster(now, cluster),
-            DeliveryEvent::ReceiversReloaded => self.restart_retries(now),
-            DeliveryEvent::Stopping => !std::mem::replace(&mut self.outbox.is_closed, true),
-            DeliveryEvent::ClockSetBack(by) => {
+            DeliveryInput::Overdue(_)
+            | DeliveryInput::Evidence(_)
+            | DeliveryInput::FailingPagers(_)
+            | DeliveryInput::TimeoutsConfirmed(_) => self.needs.is_some(),
+            DeliveryInput::DirectPath(_)
+            | DeliveryInput::HasOutcomes(_)
+            | DeliveryInput::Facts(_) => true,
+            DeliveryInput::PeerEntry { key, entry } => self.merge_entry(key, entry, now),
+            DeliveryInput::ClusterChanged(cluster) => self.set_cluster(now, cluster),
+            DeliveryInput::ReceiversReloaded => self.restart_retries(now),
+            DeliveryInput::Stopping => !std::mem::replace(&mut self.outbox.is_closed, true),
+            DeliveryInput::ClockSetBack(by) => {
                 self.set_clock_back(now, by);
                 true
             }
-            DeliveryEvent::Gap(length) => {
+            DeliveryInput::Gap(length) => {
                 self.gap(now, length);
                 true
             }
-            DeliveryEvent::Started { cluster, stopped_at } => {
+            DeliveryInput::Started { cluster, stopped_at } => {
                 self.start(now, stopped_at, cluster);
                 true
             }

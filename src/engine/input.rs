@@ -21,10 +21,10 @@ use crate::model::{
     LogKey, Silence, Timestamp,
 };
 
-/// Events and their times are the engine's only input.
+/// The engine decides from these and their times alone.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
-pub enum Event {
+pub enum Input {
     /// Alerts were pushed. They are validated, with external labels and global relabelling applied.
     /// The engine sets `updated_at`.
     Alerts {
@@ -96,10 +96,10 @@ pub enum Event {
     },
     /// A user expires a silence.
     SilenceExpired(SmolStr),
-    Delivery(DeliveryEvent),
+    Delivery(DeliveryInput),
 }
 
-/// The result of an event.
+/// The result of an input.
 #[derive(Debug, Default)]
 pub struct Handled {
     /// The record to append to the journal. `None` if nothing durable changed.
@@ -112,7 +112,7 @@ pub struct Handled {
     pub limited: usize,
     /// One of the pushed alerts that timed out before it was resent.
     pub late_resend: Option<LateResend>,
-    /// The result of [`Event::SilenceSet`] or [`Event::SilenceExpired`].
+    /// The result of [`Input::SilenceSet`] or [`Input::SilenceExpired`].
     pub silence: Option<Result<SilenceChange, SilenceError>>,
 }
 
@@ -124,10 +124,10 @@ pub struct LateResend {
     pub received_at: Timestamp,
 }
 
-/// An event for local delivery. Records store it, so the variant names are part of the journal
+/// An input for local delivery. Records store it, so the variant names are part of the journal
 /// format.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub enum DeliveryEvent {
+pub enum DeliveryInput {
     /// A delivery attempt ended.
     Finished { delivery: DeliveryId, outcome: DeliveryOutcome },
     /// A version of a silence arrived from a peer, a snapshot file or an import.
