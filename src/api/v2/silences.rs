@@ -1,6 +1,7 @@
 //! `/api/v2/silences` and `/api/v2/silence/{id}`.
 
 use http::{Request, StatusCode};
+use percent_encoding::percent_decode_str;
 use serde::Serialize;
 use serde_json::json;
 use smol_str::SmolStr;
@@ -152,7 +153,7 @@ pub(crate) fn check_matcher_sets(silence: &Silence) -> Option<Response> {
 
 /// Returns a silence in any state, until retention removes it.
 pub(crate) async fn get(daemon: &Handle, id: &str) -> Response {
-    let id = &percent_decode(id);
+    let id = &percent_decode_str(id).decode_utf8_lossy();
     if let Some(rejection) = check_id(id) {
         return rejection;
     }
@@ -171,7 +172,7 @@ pub(crate) async fn get(daemon: &Handle, id: &str) -> Response {
 
 /// Expires a silence, and responds once that is durable. An expired silence is left unchanged.
 pub(crate) async fn delete(daemon: &Handle, id: &str) -> Response {
-    let id = &percent_decode(id);
+    let id = &percent_decode_str(id).decode_utf8_lossy();
     if let Some(rejection) = check_id(id) {
         return rejection;
     }
@@ -188,11 +189,6 @@ pub(crate) async fn delete(daemon: &Handle, id: &str) -> Response {
             response::json_string(StatusCode::SERVICE_UNAVAILABLE, &error.to_string())
         }
     }
-}
-
-fn percent_decode(segment: &str) -> String {
-    let escaped = segment.replace('+', "%2B").replace('&', "%26").replace('=', "%3D");
-    url::form_urlencoded::parse(escaped.as_bytes()).map(|(text, _)| text).collect()
 }
 
 /// Returns go-openapi's 422 response if `id` is not a UUID.
