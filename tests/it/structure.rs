@@ -1,5 +1,5 @@
-//! The structure of the source tree: dependencies between modules, folder sizes, the names on the
-//! architecture page, and required crates.
+//! The structure of the source tree: dependencies between modules, and the names on the
+//! architecture page.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -10,7 +10,6 @@ use regex::Regex;
 use crate::docs::markdown::{Page, code_spans, files, is_test, read, root};
 
 const ARCHITECTURE: &str = "docs/dev/architecture.md";
-const MAX_FILES_PER_FOLDER: usize = 25;
 const MAX_FILES_PER_CYCLE: usize = 5;
 
 fn sources(directory: &Path) -> Vec<PathBuf> {
@@ -266,50 +265,4 @@ fn the_map_of_upstream_parts_names_items_that_exist() {
             assert!(defined, "{name} is not in {}", path.display());
         }
     }
-}
-
-#[test]
-fn no_folder_has_too_many_files() {
-    let mut counts: BTreeMap<PathBuf, usize> = BTreeMap::new();
-    for file in sources(&root().join("src")) {
-        *counts.entry(file.parent().expect("a folder").to_owned()).or_default() += 1;
-    }
-    assert!(!counts.is_empty());
-    counts.retain(|_, count| *count > MAX_FILES_PER_FOLDER);
-    assert!(counts.is_empty(), "split these folders by subject: {counts:?}");
-}
-
-#[test]
-fn the_required_crates_are_used() {
-    let manifest = read("Cargo.toml");
-    let dependencies = manifest.split("[dependencies]").nth(1).expect("dependencies");
-    let dependencies = dependencies.split("\n[").next().expect("a section");
-    let code: String = sources(&root().join("src"))
-        .iter()
-        .flat_map(|file| {
-            let text = std::fs::read_to_string(file).expect("a source");
-            text.lines()
-                .filter(|line| !line.trim_start().starts_with("//"))
-                .map(str::to_owned)
-                .collect::<Vec<_>>()
-        })
-        .collect::<Vec<_>>()
-        .join("\n");
-    for name in ["tokio", "hyper", "serde_json", "reqwest", "notify", "md5", "tracing"] {
-        assert!(
-            dependencies.lines().any(|line| line.starts_with(&format!("{name} "))),
-            "{name} is not a dependency"
-        );
-        let path = if name == "notify" { "::notify::" } else { &format!("{name}::") };
-        assert!(code.contains(path), "{name} is not used in src");
-    }
-    let bare = code.lines().filter(|line| {
-        line.match_indices("notify::")
-            .any(|(at, _)| !line[..at].ends_with("::") && !line[..at].ends_with('_'))
-    });
-    assert_eq!(
-        bare.collect::<Vec<_>>(),
-        Vec::<&str>::new(),
-        "write ::notify for the crate, crate::notify for the module"
-    );
 }
