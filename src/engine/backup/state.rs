@@ -48,13 +48,13 @@ impl Backup {
             copied_rules: _,
             awaited,
             missed,
-            // The open firings keep the times with which the history has recorded them.
-            outcomes: _,
+            outcomes,
         } = self;
 
         acceptances.set_clock_back(by);
         *last_accepted_at = last_accepted_at.map(|at| at - by);
         awaited.set_clock_back(by);
         missed.set_clock_back(by);
+        outcomes.iter_mut().for_each(|open| open.set_clock_back(by));
     }
 }

@@ -10,6 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -133,6 +134,17 @@ impl OpenFirings {
                 ([old, new].map(Arc::clone), old.judge().words() != new.judge().words());
         }
         self.compared.1
+    }
+
+    /// Moves the times back with the clock. Otherwise a firing could end before it began, and seem
+    /// too short to page. The keys stay, because the history knows the firings by them.
+    pub(in crate::engine::backup) fn set_clock_back(&mut self, by: Duration) {
+        for OpenFiring { span, .. } in self.all.values_mut() {
+            span.began_at = span.began_at - by;
+            span.accepted_at = span.accepted_at.map(|at| at - by);
+            span.ended_at = span.ended_at.map(|at| at - by);
+        }
+        self.locked_out_at.values_mut().for_each(|at| *at = *at - by);
     }
 
     pub(super) fn forget_unused_facts(&mut self) {

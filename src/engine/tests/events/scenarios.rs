@@ -140,6 +140,37 @@ fn a_pending_event_survives_a_boot_with_the_clock_ahead() {
 }
 
 #[test]
+fn an_event_waits_for_a_failing_backup_after_the_clock_is_set_back() {
+    let mut world = world(true, 1);
+    world.run(1);
+    world.kill_alertmanagers();
+    world.sidecar.answers.insert("team".to_owned(), Answer::Refuse);
+    world.push(vec![event(&world, "a")]);
+    world.wait(10);
+
+    world.sidecar.set_clock_back(secs(60 * MINUTE));
+    world.sidecar.advance(secs(8 * MINUTE));
+    world.sidecar.answers.clear();
+    world.sidecar.advance(secs(2 * MINUTE));
+    assert_eq!(Vec::from_iter(world.sidecar.sent.iter().flat_map(|it| it.names())), ["a"]);
+}
+
+#[test]
+fn a_clock_that_is_set_back_hides_no_missed_page() {
+    let mut world = world(true, 1);
+    world.answer("team", Answer::Refuse);
+    world.run_to_second(MINUTE + 5);
+    world.push(vec![with_link(&world, "a", DAY)]);
+    world.wait(35);
+
+    world.sidecar.set_clock_back(secs(2 * MINUTE));
+    world.push(vec![ending(&world, "a", world.sidecar.now)]);
+    world.run(12);
+    assert_eq!(world.pages(), NOTHING);
+    assert_eq!(world.sidecar.pages_missed.len(), 1);
+}
+
+#[test]
 fn a_script_on_the_host_of_prometheus_is_resent_after_a_restart() {
     for downtime in [0, 40] {
         let mut world = world(true, 1);
