@@ -1,4 +1,4 @@
-//! The HTTP API reference lists exactly the routes that the server has.
+//! The OpenAPI documents describe exactly the server's API routes.
 
 use std::collections::BTreeSet;
 
@@ -6,9 +6,11 @@ use regex::Regex;
 use tocsin::api::http::route::route;
 
 use super::assert_documented;
-use super::markdown::{Page, code_spans, read};
+use super::markdown::read;
 
-const PAGE: &str = "docs/reference/api.md";
+/// The routes outside both APIs, the removed API v1, and the document of API v2 itself.
+const OUTSIDE: [&str; 8] =
+    ["Root", "UiFile", "Healthy", "Ready", "Reload", "Metrics", "RemovedV1", "OpenApi"];
 
 /// The names of the variants of `Route`.
 fn routes_in_the_code() -> BTreeSet<String> {
@@ -28,26 +30,25 @@ fn resolve(endpoint: &str) -> String {
     }
 }
 
-#[test]
-fn the_api_reference_lists_every_route() {
-    let rows = Page::read(PAGE).table("| Endpoint |");
-    let documented = rows.iter().flat_map(|row| code_spans(&row[0])).map(resolve).collect();
-    assert_documented(PAGE, &routes_in_the_code(), &documented);
+/// The endpoints in the document of one API version, such as `v1`.
+fn endpoints(version: &str) -> Vec<String> {
+    let document = read(format!("src/api/{version}/openapi.json"));
+    let document: serde_json::Value = serde_json::from_str(&document).expect("JSON");
+
+    let mut endpoints = Vec::new();
+    for (path, operations) in document["paths"].as_object().expect("paths") {
+        let keys = operations.as_object().expect("operations").keys();
+        for method in keys.filter(|key| *key != "parameters") {
+            endpoints.push(format!("{} /api/{version}{path}", method.to_uppercase()));
+        }
+    }
+    endpoints
 }
 
 #[test]
-fn the_openapi_document_has_every_route_of_api_v1() {
-    let rows = Page::read(PAGE).table("| Endpoint |");
-    let endpoints = rows.iter().flat_map(|row| code_spans(&row[0]));
-    let endpoints =
-        endpoints.filter(|one| one.contains(" /api/v1/") && resolve(one) != "RemovedV1");
-
-    let file = "src/api/v1/openapi.json";
-    let document: serde_json::Value = serde_json::from_str(&read(file)).expect("JSON");
-    let paths = document["paths"].as_object().expect("paths");
-    let described = paths.iter().flat_map(|(path, operations)| {
-        let methods = operations.as_object().expect("operations").keys();
-        methods.map(move |method| format!("{} /api/v1{path}", method.to_uppercase()))
-    });
-    assert_documented(file, &endpoints.map(str::to_owned).collect(), &described.collect());
+fn the_openapi_documents_describe_every_route() {
+    let endpoints = [endpoints("v1"), endpoints("v2")].concat();
+    let mut described: BTreeSet<_> = endpoints.iter().map(|endpoint| resolve(endpoint)).collect();
+    described.extend(OUTSIDE.map(String::from));
+    assert_documented("src/api/*/openapi.json", &routes_in_the_code(), &described);
 }

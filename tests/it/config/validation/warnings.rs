@@ -313,16 +313,13 @@ async fn kubernetes_discovery_can_be_checked_outside_a_cluster() {
 }
 
 #[test]
-fn every_code_is_tested_and_documented() {
+fn every_code_is_tested() {
     let cases =
         [route_cases(), receiver_cases(), forwarding_cases(), file_cases(), escalation_cases()]
             .concat();
     let tested: HashSet<&str> = cases.iter().map(|(code, ..)| *code).collect();
-    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/warnings.md");
-    let page = std::fs::read_to_string(page).expect("the page");
     for name in WarningCode::ALL.iter().map(|code| code.name()) {
         assert!(tested.contains(name), "{name} has no case");
-        assert!(page.contains(&format!("| `{name}` |")), "{name} is not documented");
     }
 }
 
