@@ -1,4 +1,4 @@
-# Routes and receivers for tocsin's own notifications, in Alertmanager's format. docs/notifier/README.md uses this file.
+# Routes and receivers for tocsin's own notifications, in Alertmanager's format. The README uses this file.
 
 route:
   receiver: oncall

@@ -1,6 +1,6 @@
 # The Alertmanagers for prometheus.yml.example, in Prometheus's file_sd format.
 
-# `tocsin demo` and docs/notifier/README.md use this port. Alertmanager's default is 9093.
+# `tocsin demo` and the README use this port. Alertmanager's default is 9093.
 - targets: ["127.0.0.1:19093"]
   labels:
     zone: a

@@ -1,5 +1,5 @@
 # Alert rules that start tocsin's fallback when the Alertmanagers accept alerts but cannot deliver them.
-# docs/reference/fallback-on.md has the --delivery.fallback-on flags that go with them.
+# docs/backup/other-setups.md has the --delivery.fallback-on flags that go with them.
 #
 # The instances of the scrape job "alertmanager" count as one cluster. Replace that name if yours differs.
 

@@ -1,4 +1,4 @@
-# A forwarder that other pods push their alerts to. docs/notifier/kubernetes.md creates its Secret, and connects the senders.
+# A forwarder that other pods push their alerts to. docs/kubernetes.md creates its Secret, and connects the senders.
 
 apiVersion: v1
 kind: ConfigMap

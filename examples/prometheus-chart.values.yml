@@ -1,7 +1,7 @@
 # Additions to your values for the prometheus-community/prometheus chart: tocsin in Prometheus's pod. Append them to your own
 # values as docs/kubernetes.md shows, because Helm would replace your lists.
 #
-# Set the image and --delivery.pagers, and create the Secret first. It holds the three files of docs/deploying.md:
+# Set the image and --delivery.pagers, and create the Secret first. It holds the three files of docs/install.md:
 #
 #   kubectl create secret generic tocsin-fallback -n YOUR-NAMESPACE --from-file=fallback.yml --from-file=tocsin.yml --from-file=heartbeat.url
 

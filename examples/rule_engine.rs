@@ -7,7 +7,7 @@
 //! ```
 //!
 //! The simulated disk fills and empties in a cycle. With `--once`, it exits after the first alert
-//! has fired and resolved. `docs/notifier/README.md` runs it beside tocsin.
+//! has fired and resolved. `docs/notifier/README.md` explains what it sends.
 
 use std::error::Error;
 use std::path::PathBuf;

@@ -8,7 +8,7 @@ extra_receivers:
   - name: lead
     webhook_configs: [{preset: ntfy, url: "https://ntfy.example.org/lead"}]
 
-# See docs/replacing-alertmanager/escalation.md.
+# See docs/replacing-alertmanager/README.md.
 escalations:
   # The on-call receiver is down, or its token has expired.
   - from: [oncall]
@@ -22,14 +22,14 @@ escalations:
     after: 15m
     matchers: ['severity="critical"']
 
-# Raises ExpectedAlertMissing if no matching alert arrives in time. See docs/reference/expected-alerts.md.
+# Raises ExpectedAlertMissing if no matching alert arrives in time. See docs/scripts.md.
 expected_alerts:
   - name: prometheus-eu
     matchers: ['alertname="Watchdog"', 'cluster="eu1"']
     within: 5m
     labels: {team: sre}
 
-# Sends a real test notification on a schedule, which can page. See docs/heartbeats.md.
+# Sends a real test notification on a schedule, which can page. See docs/reference/receivers.md.
 # receiver_tests:
 #   - receiver: backup
 #     every: 1w

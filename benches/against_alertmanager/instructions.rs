@@ -5,7 +5,12 @@
 //!         cargo test --bench against_alertmanager -- instructions
 //!
 //! [`LIMITS`] apply to the binary of `.ci/run --release`. If `TOCSIN_BEFORE` names another binary,
-//! they are derived from that one's counts instead. `docs/dev/benchmarks.md` describes the method.
+//! they are derived from that one's counts instead. `docs/dev/testing.md` says how to reset them.
+//!
+//! To keep the counts independent of the machine, tocsin runs with one Tokio worker and keeps its
+//! data in `/dev/shm`. The history writer batches by time, so it is counted separately, one
+//! transaction at a time. Periodic tasks add to the round in which they run, so the lowest of
+//! several rounds counts.
 
 use std::ops::Range;
 use std::sync::Arc;

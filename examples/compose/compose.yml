@@ -1,4 +1,4 @@
-# Prometheus and Alertmanager, protected by tocsin. docs/deploying.md explains each step.
+# Prometheus and Alertmanager, protected by tocsin. docs/install.md explains each step.
 #
 # Put your own keys and URLs in alertmanager/ and tocsin/, and run these commands here. The first `up` compiles tocsin.
 #

@@ -9,7 +9,7 @@ use super::suggest::nearest;
 use super::variables::Variables;
 use crate::model::printable_line;
 
-/// Declares the codes with their names. Each has a section in `docs/reference/warnings.md`.
+/// Declares the codes with their names.
 macro_rules! codes {
     ($($code:ident $name:literal,)*) => {
         /// The kind of a warning. Users pass its name to `--lint-ignore`, so names never change.

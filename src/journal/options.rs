@@ -15,7 +15,8 @@ pub struct Options {
     /// How long a slow disk may complete no sync before it counts as failed.
     pub hang_timeout: Duration,
     /// How long a record from [`Journal::append_later`](super::Journal::append_later) may wait to
-    /// share a commit.
+    /// share a commit. A notification waits for its record only when its turn to be sent has come,
+    /// so in a storm the journal syncs at this interval instead of continuously.
     pub commit_delay: Duration,
     /// Size limit of the write queue. On overflow, records are discarded until a snapshot covers
     /// them.

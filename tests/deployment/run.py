@@ -16,7 +16,7 @@ import guide
 from guest import Guest, ScriptError
 
 HERE = Path(__file__).resolve().parent
-GUIDES = ["scripts.md", "backup/README.md", "deploying.md", "kubernetes.md", "notifier/README.md", "notifier/kubernetes.md"]
+GUIDES = ["scripts.md", "backup/README.md", "install.md", "kubernetes.md", "notifier/README.md"]
 
 
 def script_of(scenario: str) -> str:

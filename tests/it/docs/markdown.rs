@@ -13,6 +13,28 @@ pub(crate) fn read(path: impl AsRef<Path>) -> String {
     std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
+/// The anchor that GitHub generates for a heading.
+fn anchor(heading: &str) -> String {
+    let title = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+    title.chars().filter(|c| c.is_alphanumeric() || ['-', '_'].contains(c)).collect()
+}
+
+/// Reads what a link such as `docs/install.md#the-service` points to: that section with its
+/// subsections. Without an anchor, this is the whole file.
+pub(crate) fn section(link: &str) -> String {
+    let Some((path, wanted)) = link.split_once('#') else { return read(link) };
+    let level = |heading: &str| heading.bytes().take_while(|byte| *byte == b'#').count();
+
+    let text = read(path);
+    let page = Page::parse(&text);
+    let mut headings = page.headings().skip_while(|heading| anchor(heading) != wanted);
+    let first = headings.next().unwrap_or_else(|| panic!("{link} does not exist"));
+    let next = headings.find(|heading| level(heading) <= level(first));
+
+    let lines = text.lines().skip_while(|line| *line != first);
+    lines.take_while(|line| Some(*line) != next).flat_map(|line| [line, "\n"]).collect()
+}
+
 /// The files below `directory` with this extension, except hidden files and build output.
 pub(crate) fn files(directory: &Path, extension: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
@@ -59,7 +81,12 @@ impl Page {
         Self::parse(&read(path))
     }
 
-    pub(super) fn parse(text: &str) -> Self {
+    /// Reads a [`section`].
+    pub(crate) fn section(link: &str) -> Self {
+        Self::parse(&section(link))
+    }
+
+    fn parse(text: &str) -> Self {
         let mut page = Self { prose: Vec::new(), blocks: Vec::new() };
         let mut open: Option<Block> = None;
         for line in text.lines() {
@@ -90,15 +117,12 @@ impl Page {
             .collect()
     }
 
-    /// The anchors that GitHub generates for the headings.
+    fn headings(&self) -> impl Iterator<Item = &str> {
+        self.prose.iter().map(String::as_str).filter(|line| line.starts_with('#'))
+    }
+
     pub(super) fn anchors(&self) -> BTreeSet<String> {
-        let headings = self.prose.iter().filter(|line| line.starts_with('#'));
-        headings
-            .map(|line| {
-                let title = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
-                title.chars().filter(|c| c.is_alphanumeric() || ['-', '_'].contains(c)).collect()
-            })
-            .collect()
+        self.headings().map(anchor).collect()
     }
 }
 

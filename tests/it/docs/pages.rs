@@ -73,6 +73,25 @@ fn every_page_has_a_title_and_is_reachable_from_the_index() {
     assert_none(&problems);
 }
 
+/// A guide states an algorithm's effect, and does not send its reader to the algorithm.
+#[test]
+fn only_the_index_links_users_to_the_developer_pages() {
+    let docs = root().join("docs").canonicalize().expect("the manual");
+    let is_for_developers =
+        |file: &Path| file.canonicalize().is_ok_and(|file| file.starts_with(docs.join("dev")));
+    let mut pages = files(&docs, "md");
+    pages.retain(|page| !is_for_developers(page) && *page != docs.join("README.md"));
+    pages.push(root().join("README.md"));
+
+    let mut problems = Vec::new();
+    for page in pages {
+        for (file, _) in links(&page).iter().filter(|(file, _)| is_for_developers(file)) {
+            problems.push(format!("{} links to {}", page.display(), file.display()));
+        }
+    }
+    assert_none(&problems);
+}
+
 /// Reports each path that the first group of `pattern` finds in `files` and that does not exist.
 fn missing_paths(files: &[PathBuf], pattern: &str) -> Vec<String> {
     let pattern = Regex::new(pattern).expect("a regex");

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use regex::Regex;
 
-use super::markdown::{Page, read};
+use super::markdown::{Page, read, section};
 
 /// The flags of the first server command in `text`, as they are written.
 fn flags_in(text: &str) -> String {
@@ -59,9 +59,9 @@ fn every_example_has_the_flags_of_the_permanent_recipe() {
 fn every_recipe_has_a_short_timeout_and_no_grace() {
     let entry = Regex::new(r#"targets: \["[\w.]+:9095"\].*\n +timeout: 2s"#).expect("a regex");
     for file in [
-        "docs/notifier/prometheus.md",
+        "docs/notifier/README.md#forward-for-prometheus",
         "docs/backup/README.md",
-        "docs/deploying.md",
+        "docs/install.md",
         "examples/compose/prometheus/prometheus.yml",
         "examples/kube-prometheus-stack.values.yml",
         "examples/kubernetes-sidecar.yml",
@@ -69,7 +69,7 @@ fn every_recipe_has_a_short_timeout_and_no_grace() {
         "examples/prometheus-operator.yml",
         "examples/prometheus.yml",
     ] {
-        let text = read(file);
+        let text = section(file);
         assert!(entry.is_match(&text), "{file} lacks tocsin's own entry with a timeout");
         assert!(!text.contains("--alerts.timeout-grace="), "{file} sets a grace");
     }
@@ -99,7 +99,7 @@ fn the_flags_of_the_guides_work_in_the_environment_file() {
     let quoted = r#"--config.file=a --delivery.must-page='severity="critical"'"#;
     assert_ne!(parsed_by_systemd(quoted), format!("\"{quoted}\""));
 
-    for page in ["README.md", "docs/backup/pagers.md", "docs/high-availability.md"] {
+    for page in ["README.md", "docs/backup/how-it-works.md", "docs/backup/other-setups.md"] {
         let blocks = Page::read(page).blocks;
         let commands: Vec<_> =
             blocks.iter().filter(|block| block.text.starts_with("tocsin --")).collect();

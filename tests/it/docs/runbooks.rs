@@ -1,4 +1,4 @@
-//! Every shipped alert rule points to its runbook.
+//! Every shipped alert rule points to its runbook, and tocsin's own alerts have one too.
 
 use std::collections::BTreeSet;
 
@@ -6,10 +6,12 @@ use super::assert_documented;
 use super::markdown::{files, read, root};
 
 const PAGE: &str = "docs/runbooks.md";
+const OWN_ALERTS: [&str; 4] =
+    ["PagesMissed", "RuleEngineSilent", "ProtectionLost", "ExpectedAlertMissing"];
 
 #[test]
 fn every_alert_rule_has_a_runbook() {
-    let mut alerts = BTreeSet::new();
+    let mut alerts = BTreeSet::from(OWN_ALERTS.map(String::from));
     let examples = files(&root().join("examples"), "yml");
     for file in examples.iter().filter(|file| file.to_string_lossy().ends_with(".rules.yml")) {
         for rule in read(file).split("- alert: ").skip(1) {

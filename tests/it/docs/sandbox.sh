@@ -279,15 +279,27 @@ after_trial() {
   [[ $(<"$work/webhook.log") != *PagesMissed* ]]
 }
 
-# A checkout in which tocsin and the example are built.
-before_notifier() {
+before_rust_rule_engine() {
   [ -x "$RULE_ENGINE" ] || { echo "Run: cargo build --example rule_engine" >&2; return 1; }
-  mkdir -p /var/lib/checkout/target/debug/examples
+  save routes.yml '
+route: {receiver: local, group_wait: 0s, group_interval: 1s}
+receivers: [{name: local, webhook_configs: [{url: "http://hooks.example.org/local"}]}]
+'
+  tocsin --config.file=routes.yml --web.listen-address=unix:tocsin.sock --cluster.listen-address=
+}
+
+after_rust_rule_engine() {
+  grep -q '^{[^{]*"status":"firing".*DiskAlmostFull' "$work/webhook.log"
+  retry grep -q '^{[^{]*"status":"resolved".*DiskAlmostFull' "$work/webhook.log"
+}
+
+# A checkout in which tocsin is built.
+with_build() {
+  mkdir -p /var/lib/checkout/target/debug
   cd /var/lib/checkout || return
   cp -r "$ROOT"/{prometheus.yml.example,examples} .
   chmod -R a+rX .
   install_binary "$TOCSIN" target/debug/tocsin
-  install_binary "$RULE_ENGINE" target/debug/examples/rule_engine
   install_binary "$ALERTMANAGER" /usr/local/bin/alertmanager
   install -d -o $service_user /var/lib/home
   chmod 755 /run /var/lib
@@ -299,19 +311,17 @@ without_root() {
     bash -euxo pipefail -c "$(declare -f retry); $1" || { tail -n 15 /var/lib/home/*/*.log >&2; return 1; }
 }
 
-# The walkthrough leaves no files behind.
-after_notifier() { rmdir /var/lib/home; }
-
 # For the backup's command, the README leaves Prometheus's list and fallback.yml to the guide.
 before_readme() {
   with_tocsin_listed
-  before_notifier
+  with_build
   cp examples/compose/tocsin/fallback.yml .
   read -ra timers <<<"$SHORT_TIMERS"
 }
 
 after_readme() {
-  after_notifier
+  # The walkthrough leaves no files behind.
+  rmdir /var/lib/home
   tocsin check --drill --wait=2m
   [ "$(notifications_of TocsinTestNotification)" = 2 ]
 

@@ -23,7 +23,8 @@ fn receivers(config: &str, labels: &[&str]) -> String {
 #[test]
 #[ignore = "needs real peers"]
 fn a_critical_alert_reaches_both_its_pager_and_the_backup() {
-    let blocks = Page::read("docs/limitations.md").blocks;
+    let blocks =
+        Page::section("docs/backup/other-setups.md#page-the-backup-for-long-incidents").blocks;
     let config = &blocks.iter().find(|block| block.language == "yaml").expect("the routes").text;
 
     assert_eq!(receivers(config, &["severity=critical"]), "backup,on-call");

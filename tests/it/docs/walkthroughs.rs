@@ -1,4 +1,4 @@
-//! Follows the setup guides word for word, from top to bottom, in the private namespaces that
+//! Follows the setup guides word for word, in the private namespaces that
 //! `sandbox.sh` prepares. `docs/dev/testing.md` says how each kind of code block is treated.
 
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use tokio::process::Command;
 
-use super::markdown::{Block, Page, read, root};
+use super::markdown::{Block, Page, root};
 use crate::harness::{DEADLINE, Release, program};
 
 /// Quotes `text` for the shell.
@@ -48,9 +48,10 @@ fn script(page: &Page) -> String {
     steps.collect()
 }
 
-/// Follows `pages` one after another, between the sandbox's functions `before_NAME` and `after_NAME`.
-async fn follow(name: &str, pages: &[&str]) {
-    let steps: String = pages.iter().map(|page| script(&Page::read(page))).collect();
+/// Follows each linked section or page, between the sandbox's functions `before_NAME` and
+/// `after_NAME`.
+async fn follow(name: &str, links: &[&str]) {
+    let steps: String = links.iter().map(|link| script(&Page::section(link))).collect();
     run_in_sandbox(name, &steps).await;
 }
 
@@ -84,56 +85,57 @@ async fn run_in_sandbox(name: &str, steps: &str) {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn choosing_what_pages_works() {
-    follow("choosing", &["docs/backup/pagers.md"]).await;
+    let sections = [
+        "docs/backup/how-it-works.md#alerts-that-should-not-page-the-backup",
+        "docs/backup/how-it-works.md#alerts-that-must-page",
+    ];
+    follow("choosing", &sections).await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn the_trial_and_the_rehearsal_work() {
-    follow("trial", &["docs/backup/trial.md"]).await;
+    let sections = [
+        "docs/backup/README.md#a-trial-week",
+        "docs/backup/README.md#rehearse-a-failing-pager",
+        "docs/backup/README.md#end-the-trial",
+    ];
+    follow("trial", &sections).await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn every_deployment_works() {
-    let pages = [
-        "docs/notifier/prometheus.md",
-        "docs/backup/other-setups.md",
-        "docs/replacing-alertmanager/README.md",
+    let sections = [
+        "docs/notifier/README.md#forward-for-prometheus",
+        "docs/backup/other-setups.md#list-the-alertmanagers-yourself",
+        "docs/backup/other-setups.md#alertmanagers-with-a-password",
+        "docs/replacing-alertmanager/README.md#standalone-mode",
     ];
-    follow("deployment", &pages).await;
+    follow("deployment", &sections).await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn the_migration_and_its_rollback_work() {
-    follow("migration", &["docs/replacing-alertmanager/migration.md"]).await;
-}
-
-/// The scripts of the notifier's guide: its walkthrough, and its recipe for the service.
-fn notifier_scripts() -> (String, String) {
-    let text = read("docs/notifier/README.md");
-    let (walkthrough, service) = text.split_once("## Run it as a service").expect("the recipe");
-    (script(&Page::parse(walkthrough)), script(&Page::parse(service)))
+    follow("migration", &["docs/replacing-alertmanager/README.md#migrate-from-alertmanager"]).await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers, and `cargo build --example rule_engine`"]
-async fn the_notifier_works_without_root() {
-    let (steps, _) = notifier_scripts();
-    run_in_sandbox("notifier", &format!("without_root {}\n", quote(&steps))).await;
+async fn the_rust_rule_engine_fires_and_resolves_over_the_socket() {
+    run_in_sandbox("rust_rule_engine", "\"$RULE_ENGINE\" --socket=tocsin.sock --once\n").await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers and systemd"]
 async fn the_notifier_works_as_a_service_with_the_python_rule_engine() {
-    let (_, steps) = notifier_scripts();
-    run_in_sandbox("service", &steps).await;
+    follow("service", &["docs/notifier/README.md#run-it-as-a-service"]).await;
 }
 
 /// `.ci/run` runs the README's demo and test commands.
 #[tokio::test]
-#[ignore = "needs real peers, and `cargo build --example rule_engine`"]
+#[ignore = "needs real peers"]
 async fn the_readme_works() {
     let mut page = Page::read("README.md");
     let backup = page.blocks.pop().expect("the backup's command").text;
@@ -143,12 +145,19 @@ async fn the_readme_works() {
 #[tokio::test]
 #[ignore = "needs real peers, systemd and docker-compose"]
 async fn the_systemd_and_compose_recipes_work() {
-    follow("permanent", &["docs/scripts.md", "docs/backup/README.md", "docs/deploying.md"]).await;
+    let sections = [
+        "docs/scripts.md",
+        "docs/backup/README.md#name-your-pagers",
+        "docs/backup/README.md#page-a-backup-with-systemd",
+        "docs/backup/README.md#change-the-backup",
+        "docs/install.md#page-a-backup-with-docker-compose",
+    ];
+    follow("permanent", &sections).await;
 }
 
 #[tokio::test]
 async fn the_config_test_example_prints_what_the_docs_show() {
-    let page = Page::read("docs/replacing-alertmanager/testing.md");
+    let page = Page::section("docs/replacing-alertmanager/README.md#unit-tests-for-routes");
     let directory = tempfile::tempdir().expect("a directory");
     for file in page.blocks.iter().filter(|block| block.language == "yaml") {
         std::fs::write(directory.path().join(file_name(file)), &file.text).expect("a file");

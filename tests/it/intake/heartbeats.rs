@@ -5,6 +5,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
+use crate::docs::markdown::Page;
 use crate::harness::{Prometheus, Reply, Sink, TocsinBuilder, eventually};
 
 const EXPECTED: &str = "expected_alerts:
@@ -90,8 +91,9 @@ async fn the_gauge_shows_a_failing_receiver_until_it_recovers() {
 async fn the_outgoing_heartbeat_stops_while_a_receiver_fails() {
     let oncall = Sink::start().await;
     let switch = Sink::start().await;
-    let page = include_str!("../../../docs/heartbeats.md");
-    let recipe = page.split("```yaml\n").last().unwrap().split("```").next().unwrap();
+    let page =
+        Page::section("docs/replacing-alertmanager/README.md#route-watchdog-to-a-dead-mans-switch");
+    let recipe = &page.blocks.last().expect("the routes").text;
     let recipe = recipe
         .replace("https://pager.example.org", &format!("http://{}", oncall.address()))
         .replace("https://switch.example.org", &format!("http://{}", switch.address()))

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use crate::docs::markdown::Page;
 use crate::harness::{
     Alertmanager, Api, Release, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr,
 };
@@ -168,16 +169,17 @@ async fn a_broken_or_removed_rule_sends_its_resolve() {
 #[tokio::test]
 async fn the_example_and_the_manuals_test_pass() {
     let sink = Sink::start().await;
-    let page = include_str!("../../../docs/replacing-alertmanager/escalation.md");
-    let blocks: Vec<&str> =
-        page.split("```yaml\n").filter_map(|rest| rest.split("```").next()).collect();
+    let example = |section: &str| {
+        let page = Page::section(&format!("docs/replacing-alertmanager/README.md#{section}"));
+        page.blocks[0].text.clone()
+    };
     let default_timers =
         alertmanager_yml(&sink).replace(", group_wait: 0s, group_interval: 1s", "");
     let files = TocsinBuilder::forwarding_to(&[sink.address().to_string()])
         .file("alertmanager.yml", default_timers)
         .file("example.yml", include_str!("../../../examples/tocsin.yml"))
-        .file("tocsin.yml", blocks[1])
-        .file("tests.yml", blocks[2]);
+        .file("tocsin.yml", example("escalation"))
+        .file("tests.yml", example("test-escalations"));
     for (arguments, is_success, expected) in [
         (
             "check-config example.yml alertmanager.yml",
@@ -194,7 +196,7 @@ async fn the_example_and_the_manuals_test_pass() {
         (
             "test tests.yml --fail-under=100",
             false,
-            "tocsin.yml:6: no test covers the escalation to lead",
+            "tocsin.yml:7: no test covers the escalation to lead",
         ),
     ] {
         let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_tocsin"));

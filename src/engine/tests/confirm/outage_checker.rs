@@ -1,5 +1,5 @@
 //! Judges the backup from outside: by what a model Alertmanager that never fails does, and by
-//! what the receivers got. `docs/reference/rare-cases.md` lists the exemptions.
+//! what the receivers got.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

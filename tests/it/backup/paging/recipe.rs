@@ -10,12 +10,13 @@ use crate::harness::{
     Alertmanager, Prometheus, Release, Reply, Sink, Tocsin, ago, eventually_within,
 };
 
-const MANUAL: &str = include_str!("../../../../docs/reference/fallback-on.md");
+const MANUAL: &str = include_str!("../../../../docs/backup/other-setups.md");
 const RULES: &str = include_str!("../../../../examples/fallback.rules.yml");
 
 /// The manual's code block that contains `text`, without its language.
 fn block(text: &str) -> &'static str {
-    let block = MANUAL.split("```").skip(1).step_by(2).find(|block| block.contains(text));
+    let (_, section) = MANUAL.split_once("\n## Older flags").expect("the section");
+    let block = section.split("```").skip(1).step_by(2).find(|block| block.contains(text));
     block.and_then(|block| block.split_once('\n')).expect("a code block").1
 }
 

@@ -259,7 +259,7 @@ impl AnswerChecker {
         }
     }
 
-    /// Returns the exemption that a wrong outcome needs. docs/reference/rare-cases.md lists them.
+    /// Returns the exemption that a wrong outcome needs.
     fn check_truth(
         &self,
         world: &World,

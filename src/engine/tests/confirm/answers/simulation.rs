@@ -201,8 +201,6 @@ fn the_outcomes_are_true_across_outages_lockouts_and_restarts() {
     .assert_counts("broken_programs");
 }
 
-// docs/reference/rare-cases.md states each limit that has a rate below.
-
 #[test]
 #[ignore = "long"]
 fn long_calm_days() {
