@@ -103,6 +103,17 @@ impl Routing {
         Self { rules: rules.clone(), mode, routes: routes.collect() }
     }
 
+    /// Returns true if tocsin sends notifications. A shadow only records them.
+    pub(crate) fn notifies(&self) -> bool {
+        matches!(self.mode, Mode::Always | Mode::Backup)
+    }
+
+    /// Returns true if forwarding is a path of its own, with or without local routes. A backup and
+    /// a shadow are instead judged by what the Alertmanagers did.
+    pub(crate) fn is_forwarder(&self) -> bool {
+        self.rules.forwards() && !matches!(self.mode, Mode::Backup | Mode::Shadow)
+    }
+
     /// Returns the receivers of the routes, each once.
     pub(crate) fn receivers(&self) -> Vec<Arc<str>> {
         distinct(self.routes.iter().map(|route| Arc::clone(&route.options.receiver)))

@@ -244,6 +244,61 @@ fn a_local_decision_says_nothing_about_the_alertmanagers() {
     assert_verdict(&other, "forwarded", 3, "is routed to pager, not to both.");
 }
 
+/// Forwards to `am`, which is down, and routes each alert to this local receiver too.
+fn with_local_route(receiver: &str) -> Instance {
+    let mut tocsin =
+        Instance::with(Some(&format!("route: {{receiver: {receiver}}}")), Some(&["am"]));
+    tocsin.forwarding_errors.insert(destination("am").url.to_string(), "refused".into());
+    tocsin
+}
+
+#[test]
+fn a_local_route_that_discards_an_alert_does_not_hide_its_forwarding() {
+    let mut tocsin = with_local_route("void");
+    tocsin.fire("Disk");
+    let response = tocsin.explain("Disk");
+    let text = "am has not accepted the alert from tocsin: refused. tocsin itself has not \
+                notified. The receiver void has no integrations.";
+    assert_verdict(&response, "unknown", 3, text);
+    assert_eq!(response["verdict"]["label"], "WAITING");
+
+    tocsin.run_until(at(60));
+    tocsin.resolve("Disk", 0);
+    let response = tocsin.explain("Disk");
+    assert_verdict(&response, "unknown", 3, "ended before an Alertmanager accepted it from tocsin");
+    assert_eq!(response["verdict"]["label"], "NOT FORWARDED");
+}
+
+#[test]
+fn a_local_notification_is_followed_by_what_became_of_forwarding() {
+    let mut tocsin = with_local_route("pager");
+    let state = tocsin.fire("Disk");
+    let pending = "am has not accepted the alert from tocsin: refused.";
+    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, pending);
+
+    tocsin.run_until(at(40));
+    let response = tocsin.explain("Disk");
+    assert_verdict(&response, "notified", 0, &format!("pager was notified after 30s. {pending}"));
+    assert_eq!(response["verdict"]["text"].to_string().matches(pending).count(), 1);
+
+    report(&mut tocsin, "am", &state, ChangeOutcome::Delivered);
+    tocsin.acknowledge("Disk", Duration::from_hours(1));
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "after 30s. am accepted the alert");
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "The Alertmanagers ignore that");
+}
+
+#[test]
+fn an_alert_that_ends_early_has_missed_both_paths() {
+    let mut tocsin = with_local_route("pager");
+    tocsin.fire("Blip");
+    tocsin.run_until(at(9));
+    tocsin.resolve("Blip", 0);
+    let text = "before an Alertmanager accepted it or tocsin sent a notification";
+    assert_verdict(&tocsin.explain("Blip"), "unknown", 3, text);
+    let text = "from tocsin yet, and tocsin had not sent a notification";
+    assert_verdict(&tocsin.explain_at("Blip", 5), "unknown", 3, text);
+}
+
 #[test]
 fn a_silence_upstream_decides_only_if_it_held_everywhere_from_the_start() {
     let explain = |hosts: &[&str], silenced_at: Option<u64>| {

@@ -309,9 +309,38 @@ fn relabelled_away(evidence: &AlertEvidence) -> Option<Cause<'_>> {
     (!is_meant_for_another).then_some(Cause::RelabelledAway(dropped))
 }
 
-/// `None` unless tocsin only forwards, and no Alertmanager has accepted the alert.
+/// Returns what became of forwarding, if `cause` tells only of the local routes.
+///
+/// Suppose that those discard a warning while every Alertmanager is down. The cause alone would
+/// blame the receiver `discard`, although the alert is waiting for an Alertmanager.
+pub(super) fn forwarding<'a>(evidence: &'a AlertEvidence, cause: &Cause<'_>) -> Option<Cause<'a>> {
+    let is_local = matches!(
+        cause,
+        Cause::Delivered(_)
+            | Cause::Failed
+            | Cause::Sending(_)
+            | Cause::Muted(_)
+            | Cause::Waiting { .. }
+            | Cause::NoIntegrations(_)
+    );
+    // The Alertmanagers' logs say more than their acceptance does.
+    let is_logged = !evidence.confirmations.is_empty();
+    if !is_local
+        || is_logged
+        || !evidence.config.routing.is_forwarder()
+        || evidence.is_resolve_only()
+    {
+        return None;
+    }
+
+    let is_lost = evidence.ended().is_some() && evidence.missing.is_history_complete();
+    let lost = is_lost.then_some(Cause::ResolvedFirst { after: None, resolve: None });
+    forwarded(evidence).or_else(|| not_forwarded(evidence)).or(lost)
+}
+
+/// `None` unless tocsin is a forwarder, and no Alertmanager has accepted the alert.
 pub(super) fn unforwarded(evidence: &AlertEvidence, cause: &Cause<'_>) -> Option<Unforwarded> {
-    if evidence.config.routing.mode != Mode::Never {
+    if !evidence.config.routing.is_forwarder() {
         return None;
     }
 

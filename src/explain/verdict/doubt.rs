@@ -4,7 +4,7 @@
 use super::confirmation::{is_conclusive, is_miss_uncertain};
 use super::types::{Cause, Doubt, Kind};
 use crate::engine::DecisionReason;
-use crate::explain::evidence::{AlertEvidence, CurrentState, Mode};
+use crate::explain::evidence::{AlertEvidence, CurrentState};
 use crate::history::Gap;
 
 /// Returns why the result is uncertain, or `None` if it is certain.
@@ -17,7 +17,7 @@ pub(super) fn doubt<'a>(evidence: &'a AlertEvidence, cause: &Cause<'_>) -> Optio
     }
 
     let forwards = evidence.config.routing.rules.forwards();
-    let notifies = matches!(evidence.config.routing.mode, Mode::Always | Mode::Backup);
+    let notifies = evidence.config.routing.notifies();
     match cause {
         Cause::Delivered(_)
         | Cause::DeliveredBeforeHistory(_)

@@ -36,15 +36,26 @@ pub(super) fn decide(evidence: &AlertEvidence) -> Verdict<'_> {
         caveats.retain(|caveat| !matches!(caveat, Caveat::Muted(MuteEffect::Later, _)));
     }
 
+    let forwarding = cause::forwarding(evidence, &cause);
+    if matches!(forwarding, Some(Cause::NotAccepted { .. })) {
+        caveats.retain(|caveat| !matches!(caveat, Caveat::ForwardPending { .. }));
+    }
+    // A delivered notification stays the headline, whatever became of forwarding.
+    let unforwarded = match &cause {
+        Cause::Delivered(_) => None,
+        _ => cause::unforwarded(evidence, forwarding.as_ref().unwrap_or(&cause)),
+    };
+
     Verdict {
         missed_by_shadow: confirmation::missed_by_shadow(evidence, &cause, local.as_ref()),
         awaits_pager: confirmation::awaits_pager(evidence),
         progress: confirmation::progress(evidence),
         unconfirmed: confirmation::unconfirmed(evidence),
         is_resolve_only: caveats::is_resolve_only(evidence, &cause),
-        unforwarded: cause::unforwarded(evidence, &cause),
+        unforwarded,
         cause,
         local,
+        forwarding,
         doubt,
         failures,
         caveats,

@@ -18,6 +18,8 @@ pub(crate) struct Verdict<'a> {
     pub(crate) cause: Cause<'a>,
     /// tocsin's own side, if `cause` lies with the Alertmanagers or peers and tocsin decides too.
     pub(crate) local: Option<Cause<'a>>,
+    /// The Alertmanagers' side, if `cause` lies with the local routes and tocsin forwards too.
+    pub(crate) forwarding: Option<Cause<'a>>,
     /// Why the result is uncertain. `None` if it is certain.
     pub(crate) doubt: Option<Doubt<'a>>,
     pub(crate) failures: Vec<Failure<'a>>,
@@ -38,7 +40,7 @@ pub(crate) struct Verdict<'a> {
     pub(crate) unforwarded: Option<Unforwarded>,
 }
 
-/// What a plain forwarder does with an alert that no Alertmanager has accepted.
+/// What a forwarder does with an alert that no Alertmanager has accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Unforwarded {
     Waiting,

@@ -4,7 +4,7 @@ use super::period::outage;
 use super::reasons::{phrase, withheld};
 use super::sentences::{Sentences, failure, muted_now, name, not_accepted};
 use super::text::{capitalize, host, list, seconds, sentence, subject};
-use crate::explain::evidence::{Mode, Mute};
+use crate::explain::evidence::Mute;
 use crate::explain::verdict::{Cause, Caveat, MuteEffect, UnsentResolve};
 use crate::history::{Gap, NotificationRecord};
 use crate::model::{format_duration, truncate_for_display};
@@ -49,10 +49,12 @@ impl Sentences<'_> {
             }
             Caveat::Muted(effect, mute) => self.muted(effect, mute),
             Caveat::Acknowledged { by, until, stops_repeats } => {
-                let effect = match self.evidence.config.routing.mode {
-                    Mode::Backup => ". The Alertmanagers ignore that, and need a silence",
-                    _ if *stops_repeats => ", so it is not repeated",
-                    _ => "",
+                let effect = if self.evidence.config.routing.rules.forwards() {
+                    ". The Alertmanagers ignore that, and need a silence"
+                } else if *stops_repeats {
+                    ", so it is not repeated"
+                } else {
+                    ""
                 };
                 let until = self.zone.date_time(*until);
                 format!("{by} acknowledged the alert{effect}. The acknowledgement ends at {until}.")

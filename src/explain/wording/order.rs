@@ -9,6 +9,7 @@ use crate::model::{PageReason, truncate_for_display};
 
 const PAGED_AGAIN: &str =
     "The backup is paged too, because an Alertmanager that is cut off may close its incident.";
+const NOT_BY_TOCSIN: &str = "tocsin itself has not notified";
 
 /// Where tocsin's own side is read, if the verdict's cause lies elsewhere.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -27,10 +28,18 @@ impl Sentences<'_> {
         let place = self.local_place(&upstream);
 
         let mut parts = self.opening();
+        let mut forwarding = self.forwarding();
+        // If the local routes have decided against a notification, only forwarding can still page.
+        if matches!(self.verdict.cause, Cause::NoIntegrations(_) | Cause::Muted(_))
+            && let Some(forwarding) = forwarding.take()
+        {
+            parts.extend([forwarding, format!("{NOT_BY_TOCSIN}.")]);
+        }
         if place == LocalPlace::First {
             parts.extend(self.local(place));
         }
         parts.extend(self.result(upstream, place));
+        parts.extend(forwarding);
         if place == LocalPlace::Last {
             parts.extend(self.local(place));
         }
@@ -154,6 +163,16 @@ impl Sentences<'_> {
         }
     }
 
+    /// Returns what became of forwarding, if the verdict's cause lies with the local routes.
+    fn forwarding(&self) -> Option<String> {
+        Some(match self.verdict.forwarding.as_ref()? {
+            Cause::ResolvedFirst { .. } => {
+                "The alert ended before an Alertmanager accepted it from tocsin.".to_owned()
+            }
+            cause => self.cause(cause),
+        })
+    }
+
     /// Returns tocsin's own side, if the verdict has one beside its cause.
     fn local(&self, place: LocalPlace) -> Option<String> {
         let local = self.verdict.local.as_ref()?;
@@ -162,7 +181,7 @@ impl Sentences<'_> {
             (Mode::Backup, LocalPlace::AfterMissedPages) => "The backup's page failed too",
             (Mode::Backup, _) => "The backup has not been paged",
             (_, LocalPlace::AfterMissedPages) => "tocsin itself failed too",
-            _ => "tocsin itself has not notified",
+            _ => NOT_BY_TOCSIN,
         };
         Some(format!("{what}. {}", self.cause(local)))
     }

@@ -34,9 +34,13 @@ impl Sentences<'_> {
 
     pub(super) fn not_yet(&self) -> String {
         let not_accepted = "No Alertmanager had accepted the alert from tocsin yet";
-        let what = match self.evidence.config.routing.mode {
+        let routing = &self.evidence.config.routing;
+        let what = match routing.mode {
             Mode::Never => not_accepted.to_owned(),
             Mode::Backup => format!("{not_accepted}, and the backup had not been paged"),
+            _ if routing.is_forwarder() => {
+                format!("{not_accepted}, and tocsin had not sent a notification")
+            }
             Mode::Always | Mode::Shadow => "tocsin had not sent a notification yet".to_owned(),
         };
         what + &self.why_withheld()
@@ -44,9 +48,13 @@ impl Sentences<'_> {
 
     /// Returns what had not happened when the alert ended.
     pub(super) fn awaited(&self) -> &'static str {
-        match self.evidence.config.routing.mode {
+        let routing = &self.evidence.config.routing;
+        match routing.mode {
             Mode::Never => "an Alertmanager accepted it from tocsin",
             Mode::Backup => "an Alertmanager accepted it or the backup was paged",
+            _ if routing.is_forwarder() => {
+                "an Alertmanager accepted it or tocsin sent a notification"
+            }
             Mode::Always | Mode::Shadow => "tocsin sent a notification",
         }
     }
