@@ -20,6 +20,8 @@ const USE_A_SILENCE: &str = "the Alertmanagers send the notifications and do not
     acknowledgements: create a silence there instead (tocsin silence add --alertmanager.url=THEIR-URL)";
 const ONLY_THE_BACKUP: &str = "This stops only the backup. To stop Alertmanager's own pages \
     too, use tocsin silence add.";
+const ONLY_LOCAL_ROUTES: &str = "This stops only tocsin's local routes. Alertmanager still repeats \
+    until you add a silence there (tocsin silence add --alertmanager.url=THEIR-URL).";
 
 /// Acknowledge firing alerts: stop repeat notifications until they resolve.
 ///
@@ -53,6 +55,8 @@ struct Selected {
     /// How many are left to the Alertmanagers.
     #[serde(default)]
     covered: usize,
+    #[serde(default)]
+    also_forwarded: bool,
     to_acknowledge: Cover,
 }
 
@@ -79,7 +83,7 @@ impl Ack {
         let firing = self.connection.get_ok("/api/v1/groups", &[("filter", filter.clone())])?;
         let muted = Self::count_muted(&firing)?;
         let query = [("filter", filter), ("state", "firing,acknowledged".to_owned())];
-        let Selected { alerts, covered: upstream, to_acknowledge: cover } =
+        let Selected { alerts, covered: upstream, also_forwarded, to_acknowledge: cover } =
             serde_json::from_value(self.connection.get_ok("/api/v1/acknowledgements", &query)?)
                 .context("the server is older than this command: use the server's own binary")?;
         let ids = cover.matcher_sets.into_iter().map(|matchers| self.create(matchers, ends_at));
@@ -116,6 +120,8 @@ impl Ack {
         ));
         if upstream > 0 || firing["stranded"].as_u64() > Some(0) {
             lines.insert(1, ONLY_THE_BACKUP.to_owned());
+        } else if also_forwarded {
+            lines.insert(1, ONLY_LOCAL_ROUTES.to_owned());
         }
         println!("{}", printable(&lines.join("\n")));
         if cover.left > 0 {

@@ -47,6 +47,9 @@ fn render(QueuesData { queues, relabel_drops }: &QueuesData) -> String {
     for failure in &queues.discovery_errors {
         lines.push(format!("Discovery error: {}: {}", failure.source, failure.error));
     }
+    for receiver in &queues.receivers {
+        lines.extend(receiver.failure().map(|failure| format!("The receiver {failure}")));
+    }
 
     let confirmation = queues.confirmation.as_ref();
     for view in &queues.alertmanagers {

@@ -56,6 +56,8 @@ function describe(selections) {
   if (total('left')) return `Acknowledged ${what}. Acknowledge again for the other ${number(total('left'))}.`;
   const covered = selections.reduce((sum, selection) => sum + selection.covered, 0);
   if (covered) return `Acknowledged ${what}. That stops only the backup. To stop Alertmanager too, use a silence.`;
+  if (selections[0].alsoForwarded)
+    return `Acknowledged ${what}. That stops only tocsin's local routes. To stop Alertmanager too, add a silence there.`;
   return `Acknowledged ${what}. A group stops repeating once all its alerts are acknowledged.`;
 }
 

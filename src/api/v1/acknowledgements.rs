@@ -88,6 +88,7 @@ fn render(table: &AlertTable, found: &[usize], covers_all: bool) -> Value {
         "notifies": notifies,
         "count": found.len(),
         "covered": covered,
+        "alsoForwarded": table.live.has_both_paths(),
         "labels": table.common_labels(found),
         "alerts": listed.iter().map(|index| alert_json(table, *index)).collect::<Vec<_>>(),
         "notifications": notifications(table, found),

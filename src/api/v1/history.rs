@@ -101,8 +101,8 @@ fn parse_search(
 ) -> Result<Search, Box<Response>> {
     let text =
         |name| query.last(name).map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned);
-    // With outcomes or local delivery, other entries show what became of these firings.
-    let only_forwards = live.delivery.is_none() && !live.has_outcomes;
+    // With outcomes, other entries show what became of these firings.
+    let lists_unforwarded = live.forwards && !live.has_outcomes;
 
     Ok(Search {
         labels: filter(query, mode)?,
@@ -110,8 +110,8 @@ fn parse_search(
         receiver: text("receiver"),
         outcome: text("outcome"),
         only_failures: query.boolean("failures", false),
-        unforwarded_at: only_forwards.then(clock::now),
-        pending: if only_forwards { live.pending_hashes() } else { HashSet::new() },
+        unforwarded_at: lists_unforwarded.then(clock::now),
+        pending: if lists_unforwarded { live.pending_hashes() } else { HashSet::new() },
         since: time(query, "since")?,
         until: time(query, "at")?,
         limit: number(query, "limit")?,

@@ -114,13 +114,14 @@ fn count(summaries: &mut Summaries, state: LineState, name: impl Into<Arc<str>>)
 /// will be, and what mutes them.
 pub(super) fn notifications(table: &AlertTable, indexes: &[usize]) -> Vec<Notification> {
     let (mut own, mut upstream) = (Summaries::new(), Summaries::new());
+    let has_both_paths = table.live.has_both_paths();
     for index in indexes {
         let (alert, entry) = (&table.live.alerts[*index], &table.entries[*index]);
         let is_forwarded = add(&mut own, table, alert, entry);
-        if is_forwarded {
+        if is_forwarded || has_both_paths {
             add_alertmanagers(&mut upstream, table, alert);
         }
-        if entry.held.is_none() {
+        if entry.held.is_none() || has_both_paths {
             add_confirmations(&mut upstream, table.confirmations(alert), alert.facts.as_deref());
         }
     }

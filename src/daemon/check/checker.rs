@@ -79,6 +79,9 @@ impl Checker {
         let promise = match &lapse {
             Some(sentence) => sentence,
             None if facts.backup().is_some() => "If Alertmanager does not page, tocsin does.",
+            None if facts.prepared.config.forwards() => {
+                "tocsin forwards alerts and can notify its receivers."
+            }
             None => "tocsin receives alerts and can notify its receivers.",
         };
         let mut verdict = Verdict::new(links.collect(), promise, facts.now);

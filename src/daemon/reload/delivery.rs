@@ -199,7 +199,7 @@ pub(crate) const ESCALATION_IN_BACKUP: &str = "With --delivery.local=fallback, e
 /// The longest backoff between retries to a failing Alertmanager.
 const MIN_FALLBACK_AFTER: Duration = Duration::from_secs(5);
 
-/// Logs the delivery mode. Modes that send duplicates, or nothing at all, get a warning.
+/// Logs the delivery mode. A shadow, and a backup that may page needlessly, get a warning.
 fn log_delivery_mode(options: &engine::Options, forwards: bool) {
     match options.fallback_after {
         _ if options.shadow => tracing::warn!(
@@ -208,7 +208,7 @@ fn log_delivery_mode(options: &engine::Options, forwards: bool) {
              history` shows what it would have sent"
         ),
         None if !forwards => {}
-        None => tracing::warn!(
+        None => tracing::info!(
             component = "delivery",
             "tocsin forwards alerts and also notifies (--delivery.local=always). Receivers that \
              are configured both in this alertmanager.yml and in the Alertmanagers get duplicates"

@@ -108,7 +108,6 @@ pub(crate) struct Queues {
     pub(crate) started: String,
     #[serde(skip_deserializing, rename = "unheard")]
     pub(crate) missed: MissedAlerts,
-    #[serde(skip_deserializing)]
     pub(crate) receivers: Vec<ReceiverView>,
     #[serde(skip_deserializing)]
     pub(crate) journal: JournalView,
@@ -202,8 +201,8 @@ pub(crate) struct RejectedView {
 }
 
 /// The totals of a receiver's integrations since startup.
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
 pub(crate) struct ReceiverView {
     name: Arc<str>,
     integrations: Vec<Arc<str>>,
@@ -214,6 +213,7 @@ pub(crate) struct ReceiverView {
     /// The time of the last successful request, even before the startup.
     last_at: Option<String>,
     /// The same for each integration.
+    #[serde(skip_deserializing)]
     last_delivered: Vec<LastDeliveredView>,
     /// The start of the longest current failure streak among the integrations.
     failing_since: Option<String>,
@@ -221,6 +221,14 @@ pub(crate) struct ReceiverView {
     attempts: u64,
     /// Its latest error.
     error: String,
+}
+
+impl ReceiverView {
+    /// Says since when it has been failing, and why. `None` unless it is.
+    pub(crate) fn failure(&self) -> Option<String> {
+        let since = self.failing_since.as_ref()?;
+        Some(format!("{} has been failing since {since}: {}", self.name, self.error))
+    }
 }
 
 impl ForwardingView {
@@ -303,11 +311,7 @@ impl ForwardingView {
     /// One line about the failing receivers; `None` if there are no receivers.
     pub(crate) fn failing(&self) -> Option<String> {
         let receivers = self.receivers();
-        let failing = receivers.iter().filter_map(|receiver| {
-            let since = receiver.failing_since.as_ref()?;
-            Some(format!("{} has been failing since {since}: {}", receiver.name, receiver.error))
-        });
-        let failing: Vec<String> = failing.collect();
+        let failing = Vec::from_iter(receivers.iter().filter_map(ReceiverView::failure));
         let none = || "none is failing".to_owned();
         (!receivers.is_empty())
             .then(|| if failing.is_empty() { none() } else { failing.join("; ") })

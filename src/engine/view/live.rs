@@ -45,6 +45,8 @@ pub struct StatusView {
     /// The push URLs of up to 64 Alertmanagers. An Alertmanager's index is its bit in each alert's
     /// masks.
     pub alertmanagers: Vec<Arc<str>>,
+    /// Whether `alerting.alertmanagers` has an entry, even one that has discovered nothing.
+    pub forwards: bool,
     /// The reasons for permanent rejections, by alert id and Alertmanager index.
     rejections: HashMap<(AlertId, usize), Arc<str>>,
     /// Whether there is a backup and it has nothing to do: no alert needs it, and an Alertmanager
@@ -149,6 +151,7 @@ impl Engine {
             withheld: needs.map(|needs| needs.withheld.all().clone()).unwrap_or_default(),
             escalations: NextEscalations::new(&self.delivery, now),
             rejections: rejections.collect(),
+            forwards: !destinations.is_empty(),
             alertmanagers,
         }
     }
@@ -205,6 +208,14 @@ impl StatusView {
     #[must_use]
     pub fn index(&self, id: AlertId) -> Option<usize> {
         id.search_in(&self.alerts, |alert| alert.id).ok()
+    }
+
+    /// Returns true if each alert is both forwarded and routed locally. What mutes or stops one of
+    /// those paths then leaves the other alone.
+    #[must_use]
+    pub fn has_both_paths(&self) -> bool {
+        let options = self.delivery.as_ref().map(|delivery| delivery.plan().options());
+        self.forwards && options.is_some_and(|options| !options.shadow && !options.is_backup())
     }
 
     /// Why an alert that is not left to Alertmanager is kept from the backup.

@@ -6,6 +6,7 @@ mod compare;
 mod explain_senders;
 mod forwarder;
 mod history;
+mod local_routes;
 pub(crate) mod notify_test;
 mod replay;
 mod report;

@@ -37,7 +37,7 @@ impl PartFinding {
             _ => None,
         };
         // A script may have nothing to push for months.
-        let is_idle = verdict.forwarder
+        let is_idle = verdict.only_forwards()
             && link.id == LinkId::RuleEngine
             && finding.status == LinkStatus::Unknown;
 

@@ -89,7 +89,7 @@ fn headline(verdict: &Verdict, facts: &Facts, worst: Option<&Part>) -> (&'static
     if facts.prepared.is_shadow() {
         return ("Shadow mode", passing);
     }
-    if verdict.forwarder {
+    if verdict.only_forwards() {
         return match verdict.forwarding_links().map(|(status, _)| status).max() {
             Some(LinkStatus::Ok | LinkStatus::Warning) => ("Forwarding works", passing),
             Some(LinkStatus::Unknown) | None => ("Forwarding is untested", LinkStatus::Unknown),

@@ -1,0 +1,84 @@
+//! The commands and the web UI's data, on a tocsin that both forwards and has local routes.
+
+use serde_json::{Value, json};
+
+use crate::harness::{Reply, Sink, Tocsin, TocsinBuilder, eventually, wait_for_check};
+
+/// Forwards to `alertmanager`, and sends each alert to `pager` unless it matches `discarded`.
+fn with_routes(alertmanager: &Sink, pager: &Sink, discarded: &str) -> TocsinBuilder {
+    let routes = json!({
+        "route": {
+            "receiver": "pager", "group_by": ["alertname"], "group_wait": "0s",
+            "routes": [{ "matchers": [discarded], "receiver": "discard" }],
+        },
+        "receivers": [
+            { "name": "pager", "webhook_configs": [{ "url": format!("http://{}/", pager.address()) }] },
+            { "name": "discard" },
+        ],
+    });
+    TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()])
+        .file("routes.yml", routes.to_string())
+        .flag("--config.file=routes.yml")
+        .flag("--delivery.local=always")
+}
+
+async fn start() -> (Tocsin, Sink, Sink) {
+    let (alertmanager, pager) = (Sink::start().await, Sink::start().await);
+    let tocsin = with_routes(&alertmanager, &pager, "severity!=critical").start().await;
+    (tocsin, alertmanager, pager)
+}
+
+async fn fire(tocsin: &Tocsin, name: &str, severity: &str) {
+    let labels = json!({ "alertname": name, "severity": severity });
+    let alerts = json!([{ "labels": labels, "endsAt": "2100-01-01T00:00:00Z" }]);
+    assert_eq!(tocsin.push(&alerts).await, Ok(200));
+}
+
+async fn wait_for_output(tocsin: &Tocsin, arguments: &[&str], text: &str) -> String {
+    let printed = || async { Some(tocsin.printed(arguments).await).filter(|it| it.contains(text)) };
+    eventually(&format!("{text:?} from {arguments:?}"), printed).await
+}
+
+/// The state of each line in the web UI's first row.
+async fn row(tocsin: &Tocsin) -> Value {
+    let list = tocsin.json("/api/v1/groups?state=firing,silenced").await;
+    let lines = list["groups"][0]["notifications"].as_array().expect("a row").iter();
+    lines.map(|line| line["state"].clone()).collect()
+}
+
+#[tokio::test]
+async fn an_outage_shows_for_an_alert_that_the_local_routes_discard() {
+    let (tocsin, alertmanager, _pager) = start().await;
+    alertmanager.set_reply(Reply::Status(503));
+    fire(&tocsin, "CertExpiring", "warning").await;
+
+    let explanation = wait_for_output(&tocsin, &["explain", "CertExpiring"], "503").await;
+    assert!(explanation.starts_with("WAITING"), "{explanation}");
+    wait_for_output(&tocsin, &["history", "--failed"], "CertExpiring").await;
+    assert_eq!(row(&tocsin).await, json!(["pending", "nobody"]));
+
+    alertmanager.set_reply(Reply::Ok);
+    let is_sent = || async { (row(&tocsin).await == json!(["sent", "nobody"])).then_some(()) };
+    eventually("the acceptance in the row", is_sent).await;
+}
+
+#[tokio::test]
+async fn working_forwarding_does_not_hide_a_failing_receiver() {
+    let (tocsin, _alertmanager, pager) = start().await;
+    fire(&tocsin, "CertExpiring", "warning").await;
+    wait_for_check(&tocsin, 0, &["tocsin forwards alerts and can notify its receivers."]).await;
+
+    pager.set_reply(Reply::Status(500));
+    fire(&tocsin, "DiskFull", "critical").await;
+    wait_for_check(&tocsin, 1, &["NOT PROTECTED  Receivers"]).await;
+    assert_eq!(tocsin.json("/api/v1/check").await["path"]["verdict"], "Not protected");
+    wait_for_output(&tocsin, &["queues"], "The receiver pager has been failing since").await;
+}
+
+#[tokio::test]
+async fn an_acknowledgement_says_that_alertmanager_still_repeats() {
+    let (tocsin, _alertmanager, _pager) = start().await;
+    fire(&tocsin, "DiskFull", "critical").await;
+    let printed = tocsin.printed(&["ack", "DiskFull"]).await;
+    assert!(printed.contains("Alertmanager still repeats"), "{printed}");
+}
