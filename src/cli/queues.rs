@@ -45,7 +45,7 @@ fn render(QueuesData { queues, relabel_drops }: &QueuesData) -> String {
         lines.push(format!("Targets are dropped by {rule}."));
     }
     for failure in &queues.discovery_errors {
-        lines.push(format!("Discovery error: {}: {}", failure.source, failure.error));
+        lines.push(format!("Discovery error: {failure}"));
     }
     for receiver in &queues.receivers {
         lines.extend(receiver.failure().map(|failure| format!("The receiver {failure}")));

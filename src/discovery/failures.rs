@@ -1,6 +1,7 @@
 //! The current discovery errors, for `tocsin queues` and `/-/ready?verbose`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
@@ -18,6 +19,12 @@ pub struct Failure {
     /// What is queried, such as `kubernetes pod` or `file targets.json`.
     pub source: String,
     pub error: String,
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.source, self.error)
+    }
 }
 
 /// Keeps an error listed until it is dropped, so a provider that a reload stops leaves none behind.

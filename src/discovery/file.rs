@@ -20,6 +20,9 @@ use crate::config::{FileSdConfig, glob, text_file};
 const DEBOUNCE: Duration = Duration::from_millis(50);
 /// How often the files are read while a directory cannot be watched, as when it is missing.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+/// Follows the error of a file that has been valid.
+const KEPT_UNTIL_RESTART: &str =
+    "; tocsin keeps the file's last targets, but would lose them at a restart";
 
 /// Discovers targets from files (`file_sd_configs`). Rereads them when their directories change,
 /// and every `refresh_interval`.
@@ -32,8 +35,8 @@ pub(super) struct FileDiscovery {
     /// The last error of each file. An error is logged only once, because writing to a log in the
     /// watched directory triggers another read.
     errors: BTreeMap<PathBuf, (String, Listed)>,
-    /// Set while no pattern matches a file.
-    no_files: Option<Listed>,
+    /// Set while no pattern matches a file, or every file is valid but empty.
+    no_targets: Option<(&'static str, Listed)>,
     /// Whether a directory is not being watched. That is logged once.
     is_unwatched: bool,
 }
@@ -54,7 +57,7 @@ impl FileDiscovery {
             metrics,
             known: BTreeMap::new(),
             errors: BTreeMap::new(),
-            no_files: None,
+            no_targets: None,
             is_unwatched: false,
         }
     }
@@ -163,10 +166,7 @@ impl FileDiscovery {
     /// Turns a scan into updates. An unreadable file keeps its groups. A file that shrank or was
     /// deleted yields an empty group for each one it lost.
     fn apply_scan(&mut self, scan: Scan) -> Vec<TargetGroup> {
-        self.no_files = scan.is_empty().then(|| {
-            let patterns = Vec::from_iter(self.config.files.iter().map(|it| it.to_string_lossy()));
-            self.metrics.failures.list(&format!("file {}", patterns.join(", ")), "matches no file")
-        });
+        self.note_missing_targets(&scan);
 
         let mut updates = Vec::new();
         let mut before = std::mem::take(&mut self.known);
@@ -188,7 +188,10 @@ impl FileDiscovery {
                     self.metrics.file.mtime.with_label_values(&[&name]).set(modified);
                     self.known.insert(path, found);
                 }
-                Err(error) => {
+                Err(mut error) => {
+                    if known.is_some_and(|groups| groups > 0) {
+                        error.push_str(KEPT_UNTIL_RESTART);
+                    }
                     self.metrics.file.read_errors.inc();
                     if errors.get(&path).is_none_or(|(logged, _)| *logged != error) {
                         tracing::error!(
@@ -214,6 +217,30 @@ impl FileDiscovery {
             let _ = self.metrics.file.mtime.remove_label_values(&[&name]);
         }
         updates
+    }
+
+    /// Reports files that yield no target, although none of them has an error.
+    fn note_missing_targets(&mut self, scan: &Scan) {
+        let is_empty =
+            |file: &FileContent| file.groups.iter().all(|group| group.targets.is_empty());
+        if !scan.iter().all(|(_, content)| content.as_ref().is_ok_and(is_empty)) {
+            self.no_targets = None;
+            return;
+        }
+
+        let error = if scan.is_empty() { "matches no file" } else { "lists no targets" };
+        if self.no_targets.as_ref().is_some_and(|(known, _)| *known == error) {
+            return;
+        }
+        let patterns = Vec::from_iter(self.config.files.iter().map(|it| it.to_string_lossy()));
+        let file = patterns.join(", ");
+        tracing::warn!(
+            component = "discovery manager notify",
+            file,
+            err = error,
+            "File discovery has found no Alertmanager"
+        );
+        self.no_targets = Some((error, self.metrics.failures.list(&format!("file {file}"), error)));
     }
 }
 

@@ -75,6 +75,7 @@ async fn sources(daemon: &Handle) -> Option<Sources> {
         last_push_at: None,
         lacks_alertmanagers: false,
         targets_dropped_by: Vec::new(),
+        discovery_errors: Vec::new(),
         forwarding_errors: HashMap::new(),
         has_peers: false,
         has_failed_peers: false,

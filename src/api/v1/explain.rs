@@ -46,6 +46,7 @@ pub(crate) async fn get(
         last_push_at: daemon.last_push_at(),
         lacks_alertmanagers: daemon.lacks_alertmanagers(),
         targets_dropped_by: daemon.targets_dropped_by(),
+        discovery_errors: daemon.discovery_errors().iter().map(ToString::to_string).collect(),
         forwarding_errors,
         has_peers: has_peers(daemon),
         has_failed_peers: daemon.has_failed_peers(),

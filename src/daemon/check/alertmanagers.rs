@@ -1,8 +1,8 @@
 //! The link from tocsin to the Alertmanagers.
 
 use super::common;
-use super::verdict::{Finding, Subject};
-use crate::config::{AlertmanagerConfig, Config};
+use super::verdict::{Finding, Subject, list};
+use crate::config::{AlertmanagerConfig, Config, SdConfig};
 use crate::daemon::backup::prometheus::{
     List, Listed, Observation, ReadError, ReadErrorKind, is_implied, needs_credentials,
 };
@@ -214,8 +214,14 @@ impl Link<'_> {
         } else {
             "Check its targets or its discovery, and see tocsin's log."
         };
+        let files = entry.service_discovery.iter().flat_map(|section| match section {
+            SdConfig::File(config) => &config.files[..],
+            _ => &[],
+        });
+        let files = list(files.map(|file| file.display().to_string()));
+        let place = if files.is_empty() { files } else { format!(" in {files}") };
         Finding::failed(
-            format!("the entry at {} has discovered no Alertmanager", entry.position),
+            format!("the entry at {} has discovered no Alertmanager{place}", entry.position),
             fix,
         )
     }

@@ -122,8 +122,7 @@ pub(super) fn alertmanager_warnings(daemon: &Handle, queues: &[QueueView]) -> Ve
 fn discovery(daemon: &Handle) -> Vec<Finding> {
     let mut findings = Vec::new();
     for failure in daemon.discovery_errors() {
-        let message = format!("discovery fails: {}: {}", failure.source, failure.error);
-        findings.push(Finding::warning(message, ""));
+        findings.push(Finding::warning(format!("discovery fails: {failure}"), ""));
     }
     for rule in daemon.targets_dropped_by() {
         findings.push(Finding::warning(format!("targets are dropped by {rule}"), ""));

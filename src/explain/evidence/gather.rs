@@ -278,6 +278,7 @@ fn alertmanagers(sources: &Sources, question: &Question<'_>, labels: &LabelSet) 
         discovered: sources.live.alertmanagers.clone(),
         are_missing: sources.lacks_alertmanagers,
         dropped_by: sources.targets_dropped_by.clone(),
+        discovery_errors: sources.discovery_errors.clone(),
         errors: errors.unwrap_or_default(),
         holding_resolves: question
             .at

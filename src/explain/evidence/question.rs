@@ -47,6 +47,8 @@ pub(crate) struct Sources {
     pub(crate) lacks_alertmanagers: bool,
     /// The relabeling rules that leave an entry without Alertmanagers.
     pub(crate) targets_dropped_by: Vec<String>,
+    /// Why sources of discovery yield no targets, each with its source.
+    pub(crate) discovery_errors: Vec<String>,
     /// The last error of each Alertmanager whose last request failed, by push URL.
     pub(crate) forwarding_errors: HashMap<String, String>,
     pub(crate) has_peers: bool,

@@ -104,6 +104,8 @@ pub(crate) struct Alertmanagers {
     pub(crate) are_missing: bool,
     /// The relabeling rules that leave an entry without any.
     pub(crate) dropped_by: Vec<String>,
+    /// Why sources of discovery yield none.
+    pub(crate) discovery_errors: Vec<String>,
     /// The last errors of those that get the alert, by push URL. Empty if the question is about the past.
     pub(crate) errors: HashMap<String, String>,
     /// Those that have restarted, and whose resolves are held back.

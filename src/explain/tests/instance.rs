@@ -301,6 +301,7 @@ impl Instance {
             now: self.now,
             lacks_alertmanagers: self.rules.forwards() && live.alertmanagers.is_empty(),
             targets_dropped_by: Vec::new(),
+            discovery_errors: Vec::new(),
             live,
             history: self.history.clone(),
             rules: self.rules.clone(),

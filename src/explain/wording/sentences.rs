@@ -141,6 +141,9 @@ impl Sentences<'_> {
                 let rules = self.evidence.alertmanagers.dropped_by.iter();
                 let mut text = "No Alertmanager is discovered, so the alert is pending.".to_owned();
                 text.extend(rules.map(|rule| format!(" Targets are dropped by {rule}.")));
+                for error in &self.evidence.alertmanagers.discovery_errors {
+                    text += &sentence(&format!(" Discovery fails: {error}"));
+                }
                 text
             }
             Cause::RelabelledAway(record) => {

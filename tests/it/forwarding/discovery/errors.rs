@@ -35,9 +35,32 @@ async fn a_discovery_error_is_shown_until_it_is_fixed_or_its_section_removed() {
         TocsinBuilder::new(&alertmanagers(&both)).file("alertmanagers.json", "[{").start().await;
     wait_for_error(&tocsin, "alertmanagers.json: ").await;
     wait_for_error(&tocsin, "server returned HTTP status 503").await;
-    tocsin.set_targets(&[]);
+    let alertmanager = Sink::start().await;
+    tocsin.set_targets(&[alertmanager.address().to_string()]);
     tocsin.set_config(&alertmanagers(file));
     assert_eq!(tocsin.reload().await.0, 200);
+    wait_for_no_error(&tocsin).await;
+}
+
+#[tokio::test]
+async fn an_invalid_file_warns_of_a_restart_and_an_emptied_one_is_named() {
+    let sink = Sink::start().await;
+    let tocsin = TocsinBuilder::forwarding_to(&[sink.address().to_string()]).start().await;
+    wait_for_check(&tocsin, 1, &["1 of 1 accept alerts"]).await;
+    tocsin.set_file("alertmanagers.json", "[{");
+    wait_for_error(&tocsin, "would lose them at a restart").await;
+    tocsin.wait_for_log(&["alertmanagers.json", "would lose them at a restart"]).await;
+
+    tocsin.set_file("alertmanagers.json", "[]");
+    let error = "alertmanagers.json: lists no targets";
+    wait_for_error(&tocsin, error).await;
+    wait_for_check(&tocsin, 1, &["has discovered no Alertmanager in ", error]).await;
+    tocsin.wait_for_log(&["level=WARN", "alertmanagers.json", "lists no targets"]).await;
+    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+    let explanation = tocsin.printed(&["explain", "Alert0"]).await;
+    assert!(explanation.contains(error), "{explanation}");
+
+    tocsin.set_targets(&[sink.address().to_string()]);
     wait_for_no_error(&tocsin).await;
 }
 
