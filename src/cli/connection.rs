@@ -47,6 +47,10 @@ pub(super) struct Connection {
 }
 
 impl Connection {
+    pub(super) fn new(url: String, http_config: Option<OsString>, timeout: Duration) -> Self {
+        Self { url, http_config, timeout }
+    }
+
     /// For a request that is known to be slow.
     pub(super) fn with_min_timeout(&self, timeout: Duration) -> Self {
         Self { timeout: self.timeout.max(timeout), ..self.clone() }

@@ -1,4 +1,4 @@
-// A plain forwarder's views during an outage, and after it.
+// A forwarder's views: during an outage and after it, and with local routes.
 
 import assert from 'node:assert/strict';
 import { newPage } from './browser.mjs';
@@ -34,8 +34,38 @@ async function eventsWait(page, tocsin, alertmanager) {
   await pending.getByText('Export').waitFor({ state: 'detached' });
 }
 
-export function testForwarder(browser, { address }, report) {
-  return report('feature: a forwarder lists what waits', async () => {
+async function bothPathsShow(page, tocsin, alertmanager) {
+  const host = new URL(alertmanager.url).host;
+  await tocsin.push([critical('DiskFull', 'db', 'Full')]);
+  await page.goto(tocsin.url);
+  const row = page.locator('li.group', { hasText: 'DiskFull' });
+  await row.locator('li.sent', { hasText: `${host} accepted` }).waitFor();
+  await row.locator('li.notified', { hasText: 'db' }).waitFor();
+
+  const filter = encodeURIComponent('{alertname="DiskFull"}');
+  await page.goto(`${tocsin.url}#/silences/new?filter=${filter}`);
+  await page.getByText("This mutes only tocsin's local routes.").waitFor();
+  const link = await page.getByRole('link', { name: `Open ${host}` }).getAttribute('href');
+  assert.equal(link, `${alertmanager.url}#/silences/new?filter=${filter}`);
+  await page.getByRole('button', { name: 'Silence 1 alert' }).waitFor();
+  assert.deepEqual([...(await layoutFaults(page)), ...(await axeFaults(page))], []);
+}
+
+export async function testForwarder(browser, { address }, report) {
+  await report('feature: a forwarder with local routes shows both paths', async () => {
+    const routes = { 'alertmanager.yml': alertmanagerYml(address) };
+    const alertmanager = await startTocsin({ files: routes });
+    const config = `alerting: {alertmanagers: [{static_configs: [{targets: ['${new URL(alertmanager.url).host}']}]}]}`;
+    const tocsin = await startTocsin({ files: { 'prometheus.yml': config, ...routes }, flags: ['--delivery.local=always'] });
+    const { page, context, errors } = await newPage(browser, { viewport: SIZES.phone, reducedMotion: 'reduce' });
+
+    await bothPathsShow(page, tocsin, alertmanager);
+    assert.deepEqual(errors, []);
+    await context.close();
+    await Promise.all([tocsin.remove(), alertmanager.remove()]);
+  });
+
+  await report('feature: a forwarder lists what waits', async () => {
     const alertmanager = await startTocsin({ files: { 'alertmanager.yml': alertmanagerYml(address) } });
     await alertmanager.stop();
     const entry = `{static_configs: [{targets: ['${new URL(alertmanager.url).host}']}]}`;

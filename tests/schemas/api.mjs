@@ -183,6 +183,15 @@ test('every operation responds as described', async () => {
   assert.deepEqual([...succeeded].sort(), Object.keys(document.paths).sort());
 });
 
+test('a tocsin that forwards and has local routes responds as described', async () => {
+  const target = new URL(`${receivers.address}/200`);
+  const files = { 'alertmanager.yml': alertmanagerYml(receivers.address, 'team'), 'prometheus.yml': prometheusYml(target) };
+  const both = await start({ files, flags: ['--delivery.local=always'] });
+  await until(both, '/preview/silence', target.host);
+  assert.deepEqual((await call(both, '/preview/silence')).unmuted, [target.href]);
+  assert.equal((await call(both, '/acknowledgements')).alsoForwarded, true);
+});
+
 test('the status of API v2 has only the fields that its document describes', async () => {
   const get = async path => (await fetch(`${shadow.url}api/v2/${path}`)).text();
   const { definitions } = JSON.parse(await get('swagger.json'), close);

@@ -11,7 +11,7 @@ import { forwardsOnly } from './settings.js';
 import { previewOf, previewRequests } from './silence_preview.js';
 import { clock, duration, now, toMs } from './time.js';
 import { timeField } from './time_field.js';
-import { continueInAlertmanager } from './upstream.js';
+import { continueInAlertmanager, onlyLocalRoutes } from './upstream.js';
 
 const HOUR = 3_600_000;
 const DURATIONS = [HOUR / 2, HOUR, 2 * HOUR, 8 * HOUR, 24 * HOUR, 7 * 24 * HOUR];
@@ -127,6 +127,7 @@ function form(data, feed) {
           <button type="button" @click=${addMatchers}>Add</button>
         </div>
       </fieldset>
+      ${data?.unmuted && onlyLocalRoutes(data.unmuted, printMatchers(chosenMatchers()))}
       ${isUpstream ? data && continueInAlertmanager(elsewhere, printMatchers(chosenMatchers())) : details(data?.alerts)}
     </form>
   `;

@@ -12,16 +12,41 @@ import { safeLink } from './parts.js';
 export function continueInAlertmanager(alertmanagers, filter) {
   if (!alertmanagers.length)
     return html`<p class="caution">${icon('warning')}Silences are created in Alertmanager, but none is discovered.</p>`;
-  /** @param {string} url */
-  const link = url =>
-    safeLink(`${url}/#/silences/new?filter=${encodeURIComponent(filter)}`, `Continue in ${new URL(url).host}`);
   return html`
     <p class="caution">
       ${icon('info')}The Alertmanagers send the notifications, so the silence belongs there. Their form opens with these
       matchers.
     </p>
-    <div class="buttons">${alertmanagers.map(link)}</div>
+    ${formLinks(alertmanagers, filter, 'Continue in')}
   `;
+}
+
+/**
+ * Warns in the silence form if tocsin also forwards the alerts that it routes locally.
+ * @param {string[]} alertmanagers The URLs of their UIs.
+ * @param {string} filter The matchers that their form opens with.
+ */
+export function onlyLocalRoutes(alertmanagers, filter) {
+  return html`
+    <div class="unmuted">
+      <p class="caution">
+        ${icon('warning')}This mutes only tocsin's local routes. To mute Alertmanager too, add the silence there as well.
+      </p>
+      ${formLinks(alertmanagers, filter, 'Open')}
+    </div>
+  `;
+}
+
+/**
+ * @param {string[]} alertmanagers
+ * @param {string} filter
+ * @param {string} verb Precedes each link's host.
+ */
+function formLinks(alertmanagers, filter, verb) {
+  /** @param {string} url */
+  const link = url =>
+    safeLink(`${url}/#/silences/new?filter=${encodeURIComponent(filter)}`, `${verb} ${new URL(url).host}`);
+  return html`<div class="buttons">${alertmanagers.map(link)}</div>`;
 }
 
 /** @param {{ id: string, url: string }} silence */

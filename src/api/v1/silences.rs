@@ -82,6 +82,7 @@ pub(crate) async fn preview(
     mode: MatcherMode,
 ) -> Response {
     let Some(table) = tables.loader(daemon).await else { return *shutting_down() };
+    let entries = daemon.one_alertmanager_per_entry().await;
     let query = Query::new(query);
     let result = run_query(move || {
         let table = table();
@@ -104,7 +105,11 @@ pub(crate) async fn preview(
         let elsewhere = table.live.alertmanagers.iter().filter(|_| is_upstream);
         let elsewhere: Vec<&str> = elsewhere.map(|url| ui_url(url)).collect();
         let sample = sample.collect::<Vec<_>>();
-        Ok(json!({ "alerts": found.len(), "sample": sample, "elsewhere": elsewhere }).to_string())
+        let mut body = json!({ "alerts": found.len(), "sample": sample, "elsewhere": elsewhere });
+        if table.live.has_both_paths() {
+            body["unmuted"] = entries.iter().map(|url| ui_url(url)).collect();
+        }
+        Ok(body.to_string())
     });
     respond(headers, result.await)
 }

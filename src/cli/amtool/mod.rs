@@ -20,6 +20,7 @@ pub(super) use arguments::{
 pub(super) use labels::{annotations, equalities, pairs};
 pub(super) use print::{Table, json_line};
 
+use super::connection::Connection;
 use crate::client::{self, ApiError, ApiTime, ApiV2, Endpoint};
 use crate::config::{Authentication, BasicAuth, HttpClientConfig, Position, Secret, Source};
 use crate::daemon::{COMMAND_USER_AGENT, matcher_mode};
@@ -99,6 +100,11 @@ impl Amtool {
             self.check_version(&client).await;
             command(client).await.map_err(|error| self.name_socket(error))
         })
+    }
+
+    /// A client for tocsin's own API at the same server.
+    pub(super) fn connection(&self) -> Option<Connection> {
+        Some(Connection::new(self.url.clone()?, self.http_config.clone(), self.timeout))
     }
 
     /// A request over a Unix socket has the URL `http://localhost`, which misleads in an error.

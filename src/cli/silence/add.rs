@@ -5,13 +5,14 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::Args;
+use serde::Deserialize as _;
 
 use super::end_after;
 use crate::cli::amtool::{Amtool, annotations};
 use crate::cli::selector::selector_in;
 use crate::cli::time::parse_api_time;
 use crate::client::{ApiTime, PostableMatcher, PostableSilence};
-use crate::model::{Matcher, printable};
+use crate::model::{Matcher, printable, printable_line};
 use crate::net::now;
 
 #[derive(Debug, Args)]
@@ -69,18 +70,75 @@ impl Add {
         let annotations = annotations(&self.annotations, mode)?;
         let silence = PostableSilence {
             annotations: (!annotations.is_empty()).then_some(annotations),
-            comment: Some(self.comment),
-            created_by: Some(self.author.unwrap_or_else(user)),
+            comment: Some(self.comment.clone()),
+            created_by: Some(self.author.clone().unwrap_or_else(user)),
             ends_at: Some(end),
             matchers: Some(matchers),
             starts_at: Some(start),
             ..PostableSilence::default()
         };
 
-        self.amtool.run(async |client| {
+        let code = self.amtool.run(async |client| {
             println!("{}", printable(&client.post_silence(&silence).await?));
             Ok(ExitCode::SUCCESS)
-        })
+        })?;
+        self.warn_of_unmuted_alertmanagers();
+        Ok(code)
+    }
+
+    /// Beside local routes, the Alertmanagers page on their own and know nothing of the silence.
+    fn warn_of_unmuted_alertmanagers(&self) {
+        let Some(mut urls) = self.unmuted_alertmanagers() else { return };
+        if urls.is_empty() {
+            urls.push("THEIR-URL".to_owned());
+        }
+
+        eprintln!("This mutes only tocsin's local routes. To mute Alertmanager too, run:");
+        let arguments = self.arguments();
+        for url in urls {
+            let line =
+                format!("tocsin silence add {arguments} --alertmanager.url={}", shell_word(&url));
+            eprintln!("  {}", printable_line(&line));
+        }
+    }
+
+    /// `None` if the silence covers every path. An Alertmanager lacks this API, so an error is
+    /// nothing to report.
+    fn unmuted_alertmanagers(&self) -> Option<Vec<String>> {
+        let preview = self.amtool.connection()?.get_ok("/api/v1/preview/silence", &[]).ok()?;
+        Vec::deserialize(&preview["unmuted"]).ok()
+    }
+
+    /// The arguments that describe the silence. The others may hold tocsin's credentials.
+    fn arguments(&self) -> String {
+        let time = |time: ApiTime| time.at.to_rfc3339_millis();
+        let mut flags = vec![
+            ("start", self.start.map(time)),
+            ("end", self.end.map(time)),
+            ("duration", self.end.is_none().then(|| self.duration.clone())),
+            ("author", self.author.clone()),
+            ("comment", Some(self.comment.clone()).filter(|comment| !comment.is_empty())),
+            ("require-comment", self.comment.is_empty().then(|| "false".to_owned())),
+        ];
+        for annotation in &self.annotations {
+            flags.push(("annotation", Some(annotation.to_string_lossy().into_owned())));
+        }
+
+        let mut words = Vec::from_iter(self.matchers.iter().map(|matcher| shell_word(matcher)));
+        for (name, value) in flags {
+            words.extend(value.map(|value| format!("--{name}={}", shell_word(&value))));
+        }
+        words.join(" ")
+    }
+}
+
+/// Quotes `text` for a POSIX shell, unless it needs no quotes.
+fn shell_word(text: &str) -> String {
+    let is_plain = |it: char| it.is_ascii_alphanumeric() || "_-.:/=,@+".contains(it);
+    if !text.is_empty() && text.chars().all(is_plain) {
+        text.to_owned()
+    } else {
+        format!("'{}'", text.replace('\'', r"'\''"))
     }
 }
 

@@ -88,6 +88,16 @@ impl Handle {
         queues.filter(|queue| queue.failing).map(|queue| queue.alertmanager).collect()
     }
 
+    /// The push URL of one Alertmanager per entry, and of a working one if there is any. The
+    /// replicas of an entry share their silences.
+    pub(crate) async fn one_alertmanager_per_entry(&self) -> Vec<Arc<str>> {
+        let failing = self.failing_alertmanagers().await;
+        let mut all = self.engine.active().borrow().clone();
+        all.sort_by_key(|to| (to.set, failing.iter().any(|url| **url == *to.url)));
+        all.dedup_by_key(|to| to.set);
+        all.into_iter().map(|to| to.url).collect()
+    }
+
     /// The error of each Alertmanager whose last request failed, by push URL.
     pub async fn last_push_errors(&self) -> HashMap<String, String> {
         let errors = self.manager.queues().await.into_iter().filter_map(|queue| {

@@ -1,8 +1,9 @@
 //! The commands and the web UI's data, on a tocsin that both forwards and has local routes.
 
 use serde_json::{Value, json};
+use tokio::process::Command;
 
-use crate::harness::{Reply, Sink, Tocsin, TocsinBuilder, eventually, wait_for_check};
+use crate::harness::{Reply, Sink, Tocsin, TocsinBuilder, binary, eventually, wait_for_check};
 
 /// Forwards to `alertmanager`, and sends each alert to `pager` unless it matches `discarded`.
 fn with_routes(alertmanager: &Sink, pager: &Sink, discarded: &str) -> TocsinBuilder {
@@ -81,4 +82,30 @@ async fn an_acknowledgement_says_that_alertmanager_still_repeats() {
     fire(&tocsin, "DiskFull", "critical").await;
     let printed = tocsin.printed(&["ack", "DiskFull"]).await;
     assert!(printed.contains("Alertmanager still repeats"), "{printed}");
+}
+
+#[tokio::test]
+async fn a_silence_prints_the_command_that_mutes_alertmanager_too() {
+    // A standalone tocsin plays the Alertmanager, because it stores silences.
+    let alertmanager = TocsinBuilder::new("{route: {receiver: none}, receivers: [{name: none}]}");
+    let alertmanager = alertmanager.start().await;
+    let (tocsin, _replaced, _pager) = start().await;
+    // The replica that is down comes first.
+    tocsin.set_targets(&["127.0.0.1:1".to_owned(), alertmanager.address()]);
+    wait_for_check(&tocsin, 1, &["127.0.0.1:1 accepts no alerts"]).await;
+
+    let arguments = ["silence", "add", "DiskFull", "node=~\"db.*\"", "-c", "Ana's $disk", "-d2h"];
+    let output = tocsin.command(&arguments).await;
+    assert!(output.status.success() && output.stdout.len() == 37, "{output:?}");
+    let warning = String::from_utf8(output.stderr).expect("UTF-8");
+    let [reason, command] = Vec::from_iter(warning.lines())[..] else { panic!("{warning}") };
+    assert!(reason.starts_with("This mutes only tocsin's local routes."), "{warning}");
+
+    let script = command.replacen("tocsin", "\"$0\"", 1);
+    let pasted = Command::new("sh").args(["-c", &script, &binary()]).output().await.expect("sh");
+    assert!(pasted.status.success() && pasted.stderr.is_empty(), "{pasted:?}");
+    let (own, theirs) = (tocsin.json("/api/v2/silences"), alertmanager.json("/api/v2/silences"));
+    let (own, theirs) = (own.await, theirs.await);
+    assert_eq!(theirs[0]["comment"], "Ana's $disk");
+    assert_eq!(theirs[0]["matchers"], own[0]["matchers"]);
 }
