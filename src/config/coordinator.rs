@@ -553,6 +553,7 @@ mod tests {
         let two =
             Config::load(&paths, &|_| None, MatcherMode::default(), false).unwrap_err().to_string();
         assert!(two.contains("are both alertmanager.yml files"), "{two}");
+        assert!(two.contains("Local routes and a backup exclude each other"), "{two}");
     }
 
     #[test]

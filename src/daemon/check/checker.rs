@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use serde::{Deserialize, Serialize};
 
 use super::confirmation::Confirmation;
-use super::coverage::RuleCoverage;
+use super::coverage::{self, RuleCoverage};
 use super::facts::{Facts, Rules};
 use super::heartbeat::Condition;
 use super::pagers::{PagerRecords, untested};
@@ -153,7 +153,9 @@ impl Checker {
             was_protected: self.evidence.loss.was_protected,
         };
         if facts.backup().is_none() {
-            return receivers.findings(None);
+            let mut findings = receivers.findings(None);
+            findings.extend(coverage::discarded_own_alert(facts));
+            return findings;
         }
         receivers.update(&mut self.evidence.integrations);
         receivers.findings(Some(&self.evidence.integrations))

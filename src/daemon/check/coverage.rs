@@ -187,6 +187,23 @@ impl RuleCoverage {
     }
 }
 
+/// Warns if the local routes discard `RuleEngineSilent`. A slip such as `serverity!=critical` does
+/// that to every alert, and would otherwise show only when Alertmanager is down.
+pub(super) fn discarded_own_alert(facts: &Facts) -> Option<Finding> {
+    // Routes that lead to no integration at all already fail the check.
+    let routes = facts.prepared.plan.as_ref().filter(|_| !facts.integrations.is_empty())?;
+    let judge = Judge { paging: &facts.paging, backup: routes };
+    (judge.in_backup(&facts.silent) == Fate::Unprotected).then(|| {
+        Finding::warning(
+            format!("no route leads {} to an integration", format_label_set(&facts.silent)),
+            &format!(
+                "Check the routes' matchers. If they are right, add a route for \
+                 alertname=\"{RULE_ENGINE_SILENT}\"."
+            ),
+        )
+    })
+}
+
 fn unprotected_finding(names: &BTreeSet<&str>, paging: &Paging) -> Option<Finding> {
     if names.is_empty() {
         return None;

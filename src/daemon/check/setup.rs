@@ -29,6 +29,7 @@ pub(super) fn configuration(daemon: &Handle, options: &Options) -> Vec<Finding> 
     for mistake in flags::mistakes(options) {
         findings.push(Finding::failed(mistake, "Correct the flag, and restart tocsin."));
     }
+    findings.extend(flags::missing_backup(options));
     if let Some(error) = &daemon.reloader.status().last_error {
         let message = "the last reload failed, so tocsin would not start with the present files";
         let errors = error.to_string().replace('\n', "; ");

@@ -109,3 +109,22 @@ async fn a_silence_prints_the_command_that_mutes_alertmanager_too() {
     assert_eq!(theirs[0]["comment"], "Ana's $disk");
     assert_eq!(theirs[0]["matchers"], own[0]["matchers"]);
 }
+
+#[tokio::test]
+async fn the_check_warns_of_what_the_local_routes_do_not_cover() {
+    let (alertmanager, pager) = (Sink::start().await, Sink::start().await);
+    for (discarded, flag, warning) in [
+        (
+            "serverity!=critical",
+            None,
+            "! Receivers      no route leads {alertname=\"RuleEngineSilent",
+        ),
+        ("severity!=critical", Some("--delivery.pagers=webhook"), "pages no backup"),
+    ] {
+        let builder = with_routes(&alertmanager, &pager, discarded);
+        let tocsin = flag.into_iter().fold(builder, TocsinBuilder::flag).start().await;
+        fire(&tocsin, "CertExpiring", "warning").await;
+        let printed = wait_for_check(&tocsin, 0, &[warning]).await;
+        assert_eq!(printed.lines().filter(|line| line.starts_with('!')).count(), 1, "{printed}");
+    }
+}
