@@ -27,6 +27,8 @@ const DRILL_TIMEOUT: Duration = Duration::from_secs(35);
 const RULES_PER_REQUEST: usize = 50;
 const NO_BACKUP: &str =
     "tocsin has no backup, so this command exits 1. In a script, use `tocsin check --forwarding`.";
+const FULL_CHECK_FAILS: &str =
+    "tocsin also has receivers, and the full check fails. Run `tocsin check` to see why.";
 
 /// Check that a page would arrive, and show what to change if not.
 ///
@@ -40,11 +42,12 @@ pub(super) struct Check {
     /// The receiver for --drill. Default: each one that a route names.
     #[arg(long, value_name = "NAME", requires = "drill")]
     receiver: Option<String>,
-    /// Check only forwarding. Exits 0 if each entry of alerting.alertmanagers has an Alertmanager
+    /// Check only forwarding, for scripts. Exits 0 if each entry of alerting.alertmanagers has an Alertmanager
     /// that accepts alerts, and tocsin can write its journal.
     #[arg(long, conflicts_with = "drill")]
     forwarding: bool,
     /// Repeat the check for this long, until it passes and the first heartbeat has a result.
+    /// If tocsin only forwards, stop once forwarding works.
     #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = parse_flag_duration)]
     wait: Duration,
     /// Also list each rule with its receivers and its backup.
@@ -94,7 +97,7 @@ impl Check {
 
         // After a failed drill the exit code is 1 whatever the verdict, so stop waiting.
         let verdict = self.repeat(began, &mut progress, |verdict| {
-            !is_delivered || (self.passes(verdict) && !verdict.heartbeat_pending)
+            !is_delivered || (self.works(verdict) && !verdict.heartbeat_pending)
         })?;
 
         if self.json {
@@ -120,6 +123,15 @@ impl Check {
         if self.forwarding { verdict.is_forwarding() } else { verdict.protected }
     }
 
+    /// What `--wait` waits for. A plain forwarder is never protected, however long it takes.
+    fn works(&self, verdict: &Verdict) -> bool {
+        if self.is_about_forwarding(verdict) { verdict.is_forwarding() } else { verdict.protected }
+    }
+
+    fn is_about_forwarding(&self, verdict: &Verdict) -> bool {
+        self.forwarding || verdict.only_forwards()
+    }
+
     /// Checks until the verdict `is_final`, or `--wait` has passed.
     fn repeat(
         &self,
@@ -135,10 +147,10 @@ impl Check {
                 return verdict;
             }
             match verdict {
-                Ok(verdict) if self.passes(&verdict) => {
+                Ok(verdict) if self.works(&verdict) => {
                     progress.print_once("Waiting for the first heartbeat's result.".to_owned());
                 }
-                Ok(verdict) if self.forwarding => {
+                Ok(verdict) if self.is_about_forwarding(&verdict) => {
                     progress.print_once(format!("Waiting. {}", verdict.forwarding_headline()));
                 }
                 Ok(verdict) => progress.report(&verdict.links),
@@ -239,6 +251,10 @@ fn render(verdict: &Verdict, is_forwarding_only: bool) -> String {
     }
     if verdict.only_forwards() && !is_forwarding_only {
         lines.extend([String::new(), NO_BACKUP.to_owned()]);
+    }
+    let has_receivers = verdict.links.iter().any(|link| link.id == LinkId::Receivers);
+    if is_forwarding_only && has_receivers && !verdict.protected {
+        lines.extend([String::new(), FULL_CHECK_FAILS.to_owned()]);
     }
     lines.iter().map(|line| printable_line(line) + "\n").collect()
 }

@@ -68,12 +68,17 @@ async fn working_forwarding_does_not_hide_a_failing_receiver() {
     let (tocsin, _alertmanager, pager) = start().await;
     fire(&tocsin, "CertExpiring", "warning").await;
     wait_for_check(&tocsin, 0, &["tocsin forwards alerts and can notify its receivers."]).await;
+    let note = "the full check fails";
+    assert!(!tocsin.printed(&["check", "--forwarding"]).await.contains(note));
 
     pager.set_reply(Reply::Status(500));
     fire(&tocsin, "DiskFull", "critical").await;
     wait_for_check(&tocsin, 1, &["NOT PROTECTED  Receivers"]).await;
     assert_eq!(tocsin.json("/api/v1/check").await["path"]["verdict"], "Not protected");
     wait_for_output(&tocsin, &["queues"], "The receiver pager has been failing since").await;
+    let output = tocsin.command(&["check", "--forwarding"]).await;
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success() && printed.contains(note), "{printed}");
 }
 
 #[tokio::test]

@@ -6,11 +6,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::process::Command;
+use tokio::time::timeout;
 
 use super::paging;
 use crate::harness::{
-    MockServer, Reply, Sink, Tocsin, TocsinBuilder, binary, eventually, firing, free_addr,
-    notified, ok, wait_for_check, wait_for_finding,
+    DEADLINE, MockServer, Reply, Sink, Tocsin, TocsinBuilder, binary, eventually, firing,
+    free_addr, notified, ok, wait_for_check, wait_for_finding,
 };
 
 #[tokio::test]
@@ -77,6 +78,8 @@ async fn a_forwarder_looks_healthy_while_forwarding_works() {
         "Forwarding works\n\n✓ Alertmanagers  1 of 1 accept alerts\n".as_bytes()
     );
     assert!(checked.status.success());
+    let waited = timeout(DEADLINE, tocsin.command(&["check", "--wait=1h"])).await.expect("an end");
+    assert!(waited.status.code() == Some(1) && waited.stderr.is_empty(), "{waited:?}");
     let text = wait_for_check(&tocsin, 1, &["Forwarding works\n", "check --forwarding"]).await;
     assert!(!text.contains("PROTECTED") && !text.contains('✗'), "{text}");
     let verdict = tocsin.json("/api/v1/check").await;
