@@ -148,9 +148,10 @@ fn delivery_records() -> Vec<(String, DeliveryRecord)> {
             Awaited(event_steps()),
     Missed(missed_queues()),
         );
+    // An input is stored under the name `Event`.
     let mut all: Vec<_> = variants
         .into_iter()
-        .map(|(name, sample_record)| (name.to_owned(), sample_record))
+        .map(|(name, sample_record)| (name.replace("Input", "Event"), sample_record))
         .collect();
     all.push((
         "Plan/escalations".to_owned(),
