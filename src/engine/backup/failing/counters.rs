@@ -10,6 +10,9 @@
 //! Suppose that the read at 10:01 shows a failed request. If a retry has succeeded by 10:02, there
 //! is no failure. If the requests keep failing, the read at 10:03 finds one.
 //!
+//! A reload cancels the running notifications, and Alertmanager counts them as given up. It then
+//! sends them again, so they are no failure if the same read shows that all were delivered.
+//!
 //! A request that hangs is not counted until it ends. Alertmanager counts its notification first,
 //! though, so the hang shows as a notification that stays *unfinished*.
 //!
@@ -102,7 +105,29 @@ impl SeriesCounts {
     }
 
     fn timeouts(&self) -> u64 {
-        self.given_up.get(FailureReason::ContextDeadlineExceeded.as_str()).copied().unwrap_or(0)
+        self.given_up_for(FailureReason::ContextDeadlineExceeded)
+    }
+
+    fn given_up_for(&self, reason: FailureReason) -> u64 {
+        self.given_up.get(reason.as_str()).copied().unwrap_or(0)
+    }
+
+    /// Takes over the cancellations of a `new` read and their failed requests, so that they do not
+    /// show as a rise. With an unfinished notification at either read, the canceled request may be
+    /// one that hangs, and the success another receiver's.
+    fn excuse_cancellations(&mut self, new: &Self) {
+        let reason = FailureReason::ContextCanceled;
+        let canceled = new.given_up_for(reason).saturating_sub(self.given_up_for(reason));
+        if canceled == 0 || self.unfinished() > 0 || new.unfinished() > 0 {
+            return;
+        }
+
+        // A notification that is canceled before its first request has no failed one.
+        let requests = canceled.min(new.failed_requests.saturating_sub(self.failed_requests));
+        self.notifications = self.notifications.saturating_add(canceled);
+        self.requests = self.requests.saturating_add(requests);
+        self.failed_requests += requests;
+        self.given_up.insert(reason.as_str().into(), new.given_up_for(reason));
     }
 }
 
@@ -174,6 +199,7 @@ impl SeriesHistory {
             self.max_successes = new.successes();
             self.succeeded_at = when.seen_at;
             self.backlog = None;
+            self.counts.excuse_cancellations(&new);
         }
         self.update_backlog(new.unfinished(), when.seen_at);
         if std::mem::take(&mut self.is_discarding) {
@@ -350,5 +376,48 @@ impl CounterHistory {
         let named = Series { kind: (*id.kind).into(), receiver: Some(Arc::clone(&id.receiver)) };
         let found = self.series.get_key_value(&named);
         found.or_else(|| self.series.get_key_value(&Series { receiver: None, ..named }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each read has the totals of the notifications that have succeeded, were canceled, were
+    /// rejected and are unfinished. Returns the reason of the failure, and whether a request failed.
+    fn failure_after(reads: &[[u64; 4]]) -> (Option<SmolStr>, bool) {
+        let (mut history, mut after) = (SeriesHistory::default(), Timestamp::from_unix(1, 0));
+        for &[succeeded, canceled, rejected, unfinished] in reads {
+            let requests = succeeded + canceled + rejected;
+            let counts = SeriesCounts {
+                notifications: requests + unfinished,
+                requests,
+                failed_requests: canceled + rejected,
+                given_up: [("contextCanceled".into(), canceled), ("other".into(), rejected)].into(),
+            };
+            let seen_at = after + Duration::from_secs(30);
+            history.update(counts, Increase { after, seen_at });
+            after = seen_at;
+        }
+        let reason = history.failure(Timestamp::ZERO).and_then(|failure| failure.reason);
+        (reason, !history.request_failed_at.is_zero())
+    }
+
+    #[test]
+    fn canceled_notifications_that_are_then_delivered_are_no_failure() {
+        assert_eq!(failure_after(&[[20, 19, 0, 0], [20, 19, 0, 0], [21, 20, 0, 0]]), (None, false));
+    }
+
+    #[test]
+    fn a_rejection_beside_a_cancellation_is_a_failure() {
+        assert_eq!(failure_after(&[[20, 19, 1, 0]]), (Some("other".into()), true));
+    }
+
+    #[test]
+    fn a_canceled_request_that_may_have_hung_is_a_failure() {
+        let failure = (Some("contextCanceled".into()), true);
+        assert_eq!(failure_after(&[[0, 1, 0, 0]]), failure, "without a success");
+        assert_eq!(failure_after(&[[1, 1, 0, 1]]), failure, "it hangs again");
+        assert_eq!(failure_after(&[[0, 0, 0, 1], [1, 1, 0, 0]]), failure, "it was hanging");
     }
 }
