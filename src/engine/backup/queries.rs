@@ -11,7 +11,7 @@ use crate::engine::input::DeliveryInput;
 use crate::engine::report::Report;
 use crate::engine::store::alerts::StoredAlert;
 use crate::model::{
-    Alert, AlertId, ChangeOutcome, FiringFacts, ForwardOutcome, Notification, PageOutcome,
+    Alert, AlertId, Change, ChangeOutcome, FiringFacts, ForwardOutcome, Notification, PageOutcome,
     Timestamp,
 };
 
@@ -50,6 +50,22 @@ impl Engine {
                     && needs.unaccepted_push(stored.id).is_none()
                     && !is_direct(stored)
             })
+    }
+}
+
+/// For the task that polls the rule engine.
+impl Engine {
+    /// Its alerts with an unconfirmed timeout, which it has long left out of its pushes.
+    pub(crate) fn left_out_by_polled(&self, now: Timestamp) -> impl Iterator<Item = &StoredAlert> {
+        self.delivery.needs.iter().flat_map(move |needs| {
+            self.alerts.iter().filter(move |stored| {
+                stored.valid_until() <= now
+                    && stored.phase == Change::Firing
+                    && self.delivery.direct.resends(stored)
+                    && needs.timeouts.is_left_out(stored)
+                    && needs.timeouts.is_unconfirmed(stored.id, &stored.alert, now)
+            })
+        })
     }
 }
 

@@ -117,6 +117,16 @@ impl OldRules<OfScheduler> {
 }
 
 impl OldRules<OfPlan> {
+    /// Otherwise pushes alone confirm the timeout of the polled rule engine's alert.
+    pub(in crate::engine) fn allow_consulting_polled_rules(self) -> bool {
+        self.0.revision >= 3
+    }
+
+    /// After a lockout, forwarding gets time to send what Prometheus has delivered.
+    pub(in crate::engine) fn allow_catching_up_after_lockout(self) -> bool {
+        self.0.revision >= 3
+    }
+
     /// Otherwise every matching silence mutes `PagesMissed`, and no route leads it to another
     /// receiver.
     pub(in crate::engine) fn allow_naming_pages_missed(self) -> bool {

@@ -192,7 +192,7 @@ pub struct Options {
 
 impl Options {
     /// `OldRules` has the rules of the lower revisions.
-    pub const PAGING_REVISION: u8 = 2;
+    pub const PAGING_REVISION: u8 = 3;
 
     #[must_use]
     pub const fn is_backup(&self) -> bool {

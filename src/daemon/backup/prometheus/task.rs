@@ -17,13 +17,14 @@ use super::reader::Reader;
 use super::rule_engine_silent::Outage;
 use super::rules::PUSH_PERIOD;
 use super::targets::MAX_EMPTY_AT_STARTUP;
-use super::timeouts::{QuietTimeouts, TimedOut};
+use super::timeouts::{LeftOutTimeouts, QuietTimeouts, TimedOut};
 use crate::daemon::backup::timers::scaled;
 use crate::daemon::reload::delivery::DeliverySwitch;
 use crate::daemon::storage::json_file::JsonFile;
 use crate::daemon::{Handle, IntakeRules, Options, clock};
 use crate::discovery::{TargetGroup, TargetSets};
 use crate::engine::{DeliveryInput, Input};
+use crate::model::AlertId;
 
 /// The shortest pause between polls, however often a user asks for one.
 const MIN_PAUSE: Duration = Duration::from_secs(1);
@@ -67,6 +68,7 @@ pub(crate) struct PrometheusTask {
     outage: Outage,
     lacking: Lacking,
     timeouts: QuietTimeouts,
+    left_out: LeftOutTimeouts,
     interval: Duration,
     /// `--delivery.fallback-after`
     fallback_after: Duration,
@@ -104,6 +106,7 @@ impl PrometheusTask {
             outage: Outage::new(interval),
             lacking: Lacking::default(),
             timeouts: QuietTimeouts::default(),
+            left_out: LeftOutTimeouts::default(),
             interval,
             fallback_after: options.fallback_after,
             file,
@@ -253,26 +256,37 @@ impl PrometheusTask {
     }
 
     async fn confirm_timeouts(&mut self, daemon: &Handle, has_read_rules: bool) {
+        let left_out = TimedOut::left_out(&daemon.engine).await;
+        let observed = &self.reader.observed;
+        let rules = observed.rules.as_deref().ok().filter(|_| observed.ready.is_ok());
+        let mut ended = self.left_out.confirm(&left_out, rules, Instant::now());
+        ended.extend(self.quiet_timeouts(daemon, has_read_rules).await);
+
+        if !ended.is_empty() {
+            let confirmed = DeliveryInput::TimeoutsConfirmed(ended);
+            daemon.engine.send_input(Input::Delivery(confirmed)).await;
+        }
+    }
+
+    async fn quiet_timeouts(&mut self, daemon: &Handle, has_read_rules: bool) -> Vec<AlertId> {
         let observed = &self.reader.observed;
         // Without samples, every rule is inactive.
         let is_healthy = observed.ready.is_ok() && !observed.stores_no_samples();
         let rules = match &observed.rules {
             Ok(rules) if is_healthy => rules,
-            _ => return self.timeouts.interrupt(),
+            _ => {
+                self.timeouts.interrupt();
+                return Vec::new();
+            }
         };
         if !has_read_rules {
-            return;
+            return Vec::new();
         }
+
         let timed_out = TimedOut::of(&daemon.engine, observed).await;
         let may_be_renamed =
             observed.relabels_per_entry() || !daemon.rules.borrow().relabel.is_empty();
-        let ended = self.timeouts.confirm(&timed_out, rules, may_be_renamed, Instant::now());
-        if !ended.is_empty() {
-            daemon
-                .engine
-                .send_input(Input::Delivery(DeliveryInput::TimeoutsConfirmed(ended)))
-                .await;
-        }
+        self.timeouts.confirm(&timed_out, rules, may_be_renamed, Instant::now())
     }
 }
 

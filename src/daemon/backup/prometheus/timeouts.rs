@@ -1,8 +1,15 @@
 //! Confirms the timeouts of the polled Prometheus's alerts from its rules.
 //!
 //! The backup keeps the incident of a timed-out alert open until there is evidence that the alert
-//! has ended. The engine takes pushes without the alert as evidence, but an idle Prometheus sends
-//! none, and the engine does not know that a renamed Prometheus is the same rule engine.
+//! has ended. For other rule engines, pushes without the alert are that evidence. But suppose that
+//! the rule of `DiskFull` starts to fail at 03:00, while `Watchdog` is still pushed. The incident
+//! would close at 03:12, although the disk is still full.
+//!
+//! So no timeout is confirmed while its rule is pending, failing or not evaluated yet. Otherwise,
+//! one of these confirms it, after three of the alert's validities:
+//!
+//! - Prometheus pushes without the alert, under its present or a new name.
+//! - No rule could produce the alert. An idle Prometheus pushes nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,8 +32,8 @@ pub(super) struct TimedOut {
     pub(super) alert: Arc<Alert>,
     /// Its `endsAt` without `--alerts.timeout-grace`.
     pub(super) valid_until: Timestamp,
-    /// Whether Prometheus keeps pushing under a new name, without this alert.
-    is_left_out: bool,
+    /// Whether Prometheus keeps pushing without this alert, under a new name.
+    has_new_sender: bool,
 }
 
 impl TimedOut {
@@ -49,17 +56,58 @@ impl TimedOut {
 
                 let validity = valid_until.since(stored.alert.updated_at);
                 let is_pushing = pushed_at.is_some_and(|at| state.now.since(at) < validity);
-                let is_left_out = sender != present && is_pushing;
+                let has_new_sender = sender != present && is_pushing;
                 let alert = Arc::clone(&stored.alert);
-                all.push(Self { id: stored.id, alert, valid_until, is_left_out });
+                all.push(Self { id: stored.id, alert, valid_until, has_new_sender });
             }
             all
         });
         read.await.unwrap_or_default()
     }
 
+    /// The unconfirmed ones that Prometheus has left out of its pushes for three validities.
+    pub(super) async fn left_out(engine: &EngineHandle) -> Vec<Self> {
+        let read = engine.read(|state| {
+            Vec::from_iter(state.engine.left_out_by_polled(state.now).map(|stored| Self {
+                id: stored.id,
+                alert: Arc::clone(&stored.alert),
+                valid_until: stored.valid_until(),
+                has_new_sender: false,
+            }))
+        });
+        read.await.unwrap_or_default()
+    }
+
     fn validity(&self) -> Duration {
         self.valid_until.since(self.alert.updated_at)
+    }
+}
+
+/// Confirms the timeouts of the alerts that Prometheus has long left out of its pushes.
+#[derive(Debug, Default)]
+pub(super) struct LeftOutTimeouts {
+    /// The first of the consecutive polls without rules.
+    unreadable_since: Option<Instant>,
+}
+
+impl LeftOutTimeouts {
+    /// Returns those of `left_out` that have ended. `rules` is `None` if they are unknown. The
+    /// pushes then decide, but only once that has lasted, because the next read may show a failure.
+    pub(super) fn confirm(
+        &mut self,
+        left_out: &[TimedOut],
+        rules: Option<&[Rule]>,
+        now: Instant,
+    ) -> Vec<AlertId> {
+        let since = self.unreadable_since.take().unwrap_or(now);
+        self.unreadable_since = rules.is_none().then_some(since);
+
+        let stalled = rules.filter(|_| !left_out.is_empty()).map(stalled_names);
+        let has_ended = |alert: &&TimedOut| match &stalled {
+            Some(names) => !names.contains(alert.alert.name()),
+            None => now - since >= alert.validity().saturating_mul(QUIET_VALIDITIES),
+        };
+        left_out.iter().filter(has_ended).map(|alert| alert.id).collect()
     }
 }
 
@@ -91,8 +139,14 @@ impl QuietTimeouts {
         let before = std::mem::take(&mut self.0);
         let active = active_names(rules, may_be_renamed);
         let is_inactive = |name: &str| active.as_ref().is_some_and(|names| !names.contains(name));
+        let stalled = stalled_names(rules);
+        let is_quiet = |it: &&TimedOut| {
+            let name = it.alert.name();
+            is_inactive(name) || (it.has_new_sender && !stalled.contains(name))
+        };
+
         let mut ended = Vec::new();
-        for alert in timed_out.iter().filter(|it| it.is_left_out || is_inactive(it.alert.name())) {
+        for alert in timed_out.iter().filter(is_quiet) {
             let key = (alert.id, alert.alert.updated_at);
             let mut quiet = before.get(&key).copied().unwrap_or(Quiet::Since(now));
             if let Quiet::Since(since) = quiet
@@ -105,6 +159,14 @@ impl QuietTimeouts {
         }
         ended
     }
+}
+
+/// The alert names of the rules that may push nothing although their problem persists.
+fn stalled_names(rules: &[Rule]) -> BTreeSet<&str> {
+    let is_stalled = |rule: &&Rule| {
+        matches!(rule.state, RuleState::Pending { .. }) || rule.health != RuleHealth::Ok
+    };
+    rules.iter().filter(is_stalled).map(|rule| rule.sent_name().unwrap_or(&rule.name)).collect()
 }
 
 /// The alert names of the rules that are pending, firing, failing or not evaluated yet. `None` if
@@ -129,10 +191,8 @@ mod tests {
     use super::*;
     use crate::model::LabelSet;
 
-    /// The alert `A` is valid for 4m. `reads` has a character for each read, 5m apart: its rule is
-    /// inactive (`.`), pending, failing, unevaluated or removed (`-`), or Prometheus is down. Another
-    /// rule is pending throughout. Returns the reads at which the alert ends.
-    fn ends_at(reads: &str, may_be_renamed: bool) -> Vec<usize> {
+    /// The alert `A`, which was valid for 4m.
+    fn timed_out(has_new_sender: bool) -> [TimedOut; 1] {
         let pushed_at = Timestamp::from_unix(0, 0);
         let valid_until = pushed_at + Duration::from_mins(4);
         let alert = Arc::new(Alert {
@@ -144,9 +204,17 @@ mod tests {
             generator_url: "".into(),
             timeout: false,
         });
-        let timed_out = [TimedOut { id: AlertId(1), alert, valid_until, is_left_out: false }];
+        [TimedOut { id: AlertId(1), alert, valid_until, has_new_sender }]
+    }
+
+    /// `reads` has a character for each read, 5m apart: the rule of the alert `A` is inactive (`.`),
+    /// pending, failing, unevaluated, firing for others (`o`) or removed (`-`), or Prometheus is down.
+    /// Another rule is pending throughout. Returns the reads at which `confirm` ends the alert.
+    fn ends(
+        reads: &str,
+        mut confirm: impl FnMut(Option<&[Rule]>, Instant) -> Vec<AlertId>,
+    ) -> Vec<usize> {
         let pending = RuleState::Pending { since: None };
-        let mut timeouts = QuietTimeouts::default();
         let mut now = Instant::now();
         let mut ends = Vec::new();
         for (index, read) in reads.chars().enumerate() {
@@ -155,32 +223,56 @@ mod tests {
             rules[1].state = pending;
             match read {
                 'p' => rules[0].state = pending,
+                'o' => rules[0].state = RuleState::Firing,
                 'f' => {
                     rules[0].health =
                         RuleHealth::Failing { error: String::new(), is_repeated: false }
                 }
                 'u' => rules[0].health = RuleHealth::Unknown,
                 '-' => drop(rules.remove(0)),
-                'd' => {
-                    timeouts.interrupt();
-                    continue;
-                }
                 _ => {}
             }
-            if !timeouts.confirm(&timed_out, &rules, may_be_renamed, now).is_empty() {
+            if !confirm((read != 'd').then_some(&rules[..]), now).is_empty() {
                 ends.push(index);
             }
         }
         ends
     }
 
+    fn quiet_ends(reads: &str, may_be_renamed: bool, has_new_sender: bool) -> Vec<usize> {
+        let mut timeouts = QuietTimeouts::default();
+        ends(reads, |rules, now| {
+            let Some(rules) = rules else {
+                timeouts.interrupt();
+                return Vec::new();
+            };
+            timeouts.confirm(&timed_out(has_new_sender), rules, may_be_renamed, now)
+        })
+    }
+
+    fn left_out_ends(reads: &str) -> Vec<usize> {
+        let mut timeouts = LeftOutTimeouts::default();
+        ends(reads, |rules, now| timeouts.confirm(&timed_out(false), rules, now))
+    }
+
     #[test]
     fn an_alert_ends_once_no_rule_could_produce_it_for_three_validities() {
-        assert_eq!(ends_at("......", false), [3]);
-        assert_eq!(ends_at("------", false), [3]);
-        for interrupted in ["..p....", "..f....", "..u....", "..d...."] {
-            assert_eq!(ends_at(interrupted, false), [6], "{interrupted}");
+        assert_eq!(quiet_ends("......", false, false), [3]);
+        assert_eq!(quiet_ends("------", false, false), [3]);
+        for interrupted in ["..p....", "..f....", "..u....", "..o....", "..d...."] {
+            assert_eq!(quiet_ends(interrupted, false, false), [6], "{interrupted}");
         }
-        assert_eq!(ends_at("......", true), [0; 0]);
+        assert_eq!(quiet_ends("......", true, false), [0; 0]);
+    }
+
+    #[test]
+    fn pushes_without_an_alert_end_it_unless_its_rule_is_pending_or_failing() {
+        assert_eq!(left_out_ends("pfu.-o"), [3, 4, 5]);
+        assert_eq!(quiet_ends("ppffoooo", false, true), [7], "under a new name");
+    }
+
+    #[test]
+    fn pushes_alone_decide_once_the_rules_have_been_unknown_for_three_validities() {
+        assert_eq!(left_out_ends("dddfdddd"), [7]);
     }
 }

@@ -7,6 +7,8 @@
 //! - A network policy blocks only tocsin from 03:00, and an alert fires at 03:05. If Prometheus's
 //!   counters show a delivery by 03:07, Alertmanager has the alert, and the backup would page a
 //!   second time. If they do not, the alert needs the backup.
+//! - That lockout ends at 03:30, when Alertmanager accepts a probe. The alert has failed so often
+//!   that its own retry comes 20s later, so it gets another 2m to be accepted.
 //! - In an upgrade, Prometheus restarts and the Alertmanagers get new addresses. An alert that was
 //!   accepted before waits for Prometheus to resend it.
 
@@ -41,11 +43,12 @@ pub(super) fn reason_to_withhold(
     }
 
     let previous = needs.withheld.get(stored.id);
+    let is_any_up = direct.iter().any(|(_, is_up)| *is_up);
     if let Some(too_old_at) = needs.unaccepted_push(stored.id) {
+        // A restarted tocsin has yet to see the counters move.
+        let was_delivered = previous == Some(&Withheld::LockedOut { until: None });
         let unreached = direct.iter().filter_map(|(to, _)| path.unreached.get(&to.url));
         if let Some(delivered_at) = unreached.max() {
-            // A restarted tocsin has yet to see the counters move.
-            let was_delivered = previous == Some(&Withheld::LockedOut { until: None });
             // `too_old_at - policy.after` is when the unaccepted push arrived.
             if was_delivered || *delivered_at >= Some(too_old_at - policy.after) {
                 return Some(Withheld::LockedOut { until: None });
@@ -53,8 +56,11 @@ pub(super) fn reason_to_withhold(
             if now < too_old_at {
                 return Some(Withheld::LockedOut { until: Some(too_old_at) });
             }
+        } else if was_delivered && is_any_up && policy.old_rules().allow_catching_up_after_lockout()
+        {
+            return Some(Withheld::AwaitsResend { until: Some(now + policy.after) });
         }
-    } else if !path.is_ready || direct.iter().any(|(_, is_up)| *is_up) {
+    } else if !path.is_ready || is_any_up {
         return Some(Withheld::AwaitsResend { until: None });
     }
 

@@ -10,9 +10,11 @@
 //! the alert. The alert times out at 03:04, and its timeout is confirmed at about 03:22.
 //!
 //! A pause in the pushes that is longer than the validity restarts the count, and so does such a
-//! downtime of tocsin. Any timeout is confirmed after a day, and the daemon may confirm one from
-//! the polled Prometheus's rules. An *event*, which is an alert that is not from a rule engine,
-//! needs no confirmation unless its sender has shown that it resends.
+//! downtime of tocsin. Any timeout is confirmed after a day. An *event*, which is an alert that is
+//! not from a rule engine, needs no confirmation unless its sender has shown that it resends.
+//!
+//! A rule that fails, or has a long `for`, is also left out of the pushes. The polled rule engine's
+//! rules show that, so only the daemon confirms its timeouts.
 //!
 //! Snapshots store these types, so the order of their fields is part of the journal format.
 
@@ -22,6 +24,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::engine::store::alerts::{Alerts, StoredAlert};
+use crate::engine::store::direct_path::DirectPath;
 use crate::engine::store::rule_engines::{
     MAX_RULE_ENGINES, MAX_SILENT_DURATION, SILENT_AFTER_PERIODS, has_name, is_resent, name,
 };
@@ -87,13 +90,24 @@ impl Timeouts {
             && !self.confirmed.contains(&id)
     }
 
-    /// Records the push of an alert that is already in `alerts`.
+    /// Returns true if its rule engine has pushed without the alert for long enough.
+    pub(in crate::engine::backup) fn is_left_out(&self, stored: &StoredAlert) -> bool {
+        self.senders.iter().any(|sender| {
+            has_name(&stored.alert, &sender.name)
+                && sender.pushed_for(stored.alert.updated_at, validity(stored))
+                    >= absence_needed(stored)
+        })
+    }
+
+    /// Records the push of an alert that is already in `alerts`. It confirms no timeout of the
+    /// `polled` rule engine.
     pub(in crate::engine) fn record_push(
         &mut self,
         now: Timestamp,
         stored: &StoredAlert,
         change: Option<Change>,
         alerts: &Alerts,
+        polled: Option<&DirectPath>,
     ) {
         if self.confirmed.remove(&stored.id) || change == Some(Change::Firing) {
             self.scan_at = self.scan_at.min(now + absence_needed(stored));
@@ -108,7 +122,7 @@ impl Timeouts {
         let Some(name) = name(&stored.alert) else { return };
         self.record_sender(now, name);
         if self.scan_at <= now {
-            self.scan(now, alerts);
+            self.scan(now, alerts, polled);
         }
     }
 
@@ -155,21 +169,16 @@ impl Timeouts {
     }
 
     /// Confirms the alerts that have been absent for long enough, and schedules the next scan.
-    fn scan(&mut self, now: Timestamp, alerts: &Alerts) {
+    fn scan(&mut self, now: Timestamp, alerts: &Alerts, polled: Option<&DirectPath>) {
         self.confirmed.retain(|id| alerts.get_by_id(*id).is_some());
         let mut wait = MAX_SCAN_INTERVAL;
         let is_watched =
             |stored: &&StoredAlert| stored.phase == Change::Firing && is_resent(&stored.alert);
         for stored in alerts.iter().filter(is_watched) {
-            let (alert, needed) = (&stored.alert, absence_needed(stored));
-            let left = needed.saturating_sub(now.since(alert.updated_at));
-            let has_left_out = |sender: &Sender| {
-                has_name(alert, &sender.name)
-                    && sender.pushed_for(alert.updated_at, validity(stored)) >= needed
-            };
-            if left.is_zero()
-                && (self.confirmed.contains(&stored.id) || self.senders.iter().any(has_left_out))
-            {
+            let left = absence_needed(stored).saturating_sub(now.since(stored.alert.updated_at));
+            let has_ended =
+                || self.is_left_out(stored) && polled.is_none_or(|path| !path.resends(stored));
+            if left.is_zero() && (self.confirmed.contains(&stored.id) || has_ended()) {
                 self.confirmed.insert(stored.id);
             } else {
                 wait = wait.min(left.max(validity(stored) / 4));

@@ -54,7 +54,11 @@ impl Engine {
         let Some(needs) = &mut self.delivery.needs else { return };
         let Some(stored) = self.alerts.at(put.slot) else { return };
 
-        needs.timeouts.record_push(now, stored, put.change, &self.alerts);
+        let policy = self.delivery.plan.as_ref().and_then(|plan| plan.backup.as_ref());
+        let consults_rules =
+            policy.is_some_and(|it| it.old_rules().allow_consulting_polled_rules());
+        let polled = consults_rules.then_some(&self.delivery.direct);
+        needs.timeouts.record_push(now, stored, put.change, &self.alerts, polled);
         if stored.is_event() && old_rules.allow_trusting_event_timeouts() {
             needs.timeouts.record_event(stored);
         }

@@ -89,6 +89,13 @@ impl World {
         if self.prometheus.is_proven() != was_proven {
             self.configure_sidecar(0);
         }
+
+        // No rule is ever pending or failing.
+        let ended = self.sidecar.engine.left_out_by_polled(self.now()).map(|stored| stored.id);
+        let ended = Vec::from_iter(ended);
+        if !ended.is_empty() {
+            self.sidecar.handle(Input::Delivery(DeliveryInput::TimeoutsConfirmed(ended)));
+        }
     }
 
     pub(crate) fn fire(&mut self, name: &'static str) {
