@@ -37,7 +37,8 @@ pub(crate) enum Identity {
     Itself,
     /// A tocsin that does not itself notify of all alerts, such as the other one of a pair.
     Sidecar,
-    /// With the names of its cluster's peers, including its own.
+    /// With its cluster's peers, including itself, as `NAME@ADDRESS`. A name alone is not unique: the
+    /// operator uses the pod's, which can recur in another namespace.
     Alertmanager(BTreeSet<String>),
 }
 
@@ -46,7 +47,8 @@ impl Identity {
         if status.tocsin["notifies"].as_str().is_some_and(|notifies| notifies != "always") {
             return Self::Sidecar;
         }
-        Self::Alertmanager(status.peers.iter().map(|peer| peer.name.clone()).collect())
+        let peers = status.peers.iter().map(|peer| format!("{}@{}", peer.name, peer.address));
+        Self::Alertmanager(peers.collect())
     }
 }
 
@@ -228,6 +230,20 @@ mod tests {
         targets.identify("http://own".to_owned(), Some(Reply::Denied(Identity::Itself)), false);
         assert_eq!(Vec::from_iter(targets.alertmanagers()), ["http://standalone"]);
         assert!(targets.own().is_some_and(|own| own.address == "own" && !own.is_reachable));
+    }
+
+    #[test]
+    fn peers_with_one_name_and_different_addresses_are_in_separate_clusters() {
+        for (second, is_separate) in [("10.0.0.1:9094", false), ("10.0.0.2:9094", true)] {
+            let mut targets = Targets::default();
+            for (url, address) in [("http://a", "10.0.0.1:9094"), ("http://b", second)] {
+                let peers = [serde_json::json!({ "name": "main-0", "address": address })];
+                let body = serde_json::json!({ "cluster": { "peers": peers } }).to_string();
+                let identity = Identity::of(&ReportedStatus::decode(body.as_bytes()).unwrap());
+                targets.identify(url.to_owned(), Some(Reply::Status(identity)), false);
+            }
+            assert_eq!(targets.separate_pair().is_some(), is_separate);
+        }
     }
 
     #[test]
