@@ -51,7 +51,7 @@ pub(crate) struct AuditedSetup {
     pub(super) lists_none: bool,
     /// Why that list is unknown, unless the rule engine has none.
     pub(super) list_error: Option<ReadError>,
-    /// The targets for which Prometheus has counted push errors, except for known sidecars.
+    /// The listed targets for which Prometheus has counted push errors, except for known sidecars.
     pub(super) failed_targets: Vec<String>,
     /// Whether `--http.config.file` has any.
     pub(super) has_credentials: bool,
@@ -106,9 +106,13 @@ impl AuditedSetup {
 
         let (server, read_at) = (server.unwrap_or_default(), clock::now());
         let alerts = firing.as_deref().unwrap_or_default();
+        // Prometheus can keep a removed target's counters until it restarts.
+        let failed_targets = metrics.iter().flat_map(Metrics::failed_targets).map(base);
+        let failed_targets = failed_targets.filter(|url| listed.is_err() || targets.contains(url));
+        let failed_targets = failed_targets.collect();
         let mut setup = Self {
             samples: samples::pick(&rules, alerts, settings.as_deref(), &server, read_at).into(),
-            failed_targets: metrics.iter().flat_map(Metrics::failed_targets).map(base).collect(),
+            failed_targets,
             lists_none: listed.as_ref().is_ok_and(BTreeSet::is_empty),
             list_error: listed.err().filter(|error| error.kind != ReadErrorKind::NotFound),
             has_credentials: other.has_credentials,

@@ -42,7 +42,12 @@ pub(super) fn pick(
     for rule in pushing.take(MAX_CANDIDATES) {
         let Some(sent) = &rule.labels else { continue };
         let alerts = firing.iter().filter(|alert| {
-            sent.known.iter().all(|(name, value)| alert.labels.get(name) == Some(value))
+            sent.known.iter().all(|(name, value)| match alert.labels.get(name) {
+                Some(found) => found == value,
+                // Thanos Ruler adds its `--label` flags to the rules that it lists, and not to the
+                // alerts.
+                None => settings.is_none() && name != "alertname",
+            })
         });
         let Some(oldest) = alerts.clone().min_by_key(|alert| alert.active_at) else { continue };
 

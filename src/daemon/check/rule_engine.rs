@@ -85,6 +85,12 @@ fn polled(observed: &Observation, address: Option<SocketAddr>, now: Timestamp) -
         let message = format!("{} is not ready: {}", observed.url, error.message);
         return Finding::failed(message, error.prometheus_fix(observed.has_http_config));
     }
+    if observed.is_thanos_query {
+        return Finding::failed(
+            format!("{} is Thanos Query, which stays healthy when a ruler dies", observed.url),
+            "Set --prometheus.url to Thanos Ruler's own address.",
+        );
+    }
     if let Some(error) = observed.read_error() {
         let message = format!("cannot read {}", error.message);
         return Finding::unknown(message, error.prometheus_fix(observed.has_http_config));

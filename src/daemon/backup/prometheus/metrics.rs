@@ -15,12 +15,16 @@ pub(crate) struct Metrics {
     pub(super) config_loaded_at: Option<f64>,
     /// The name of the program, if its last reload failed. That may have applied in part.
     pub(crate) failed_reload: Option<&'static str>,
+    /// Whether the server is Thanos Query, which lists the rules of its rulers as if they were its own.
+    pub(super) is_thanos_query: bool,
     /// The major and the minor version.
     pub(super) version: Option<(u32, u32)>,
     pub(crate) queue_capacity: Option<u64>,
     /// Counts the alerts that overflowed the queue, but also those that no Alertmanager accepted,
     /// and in Prometheus 2 those from before it had discovered one.
     dropped: u64,
+    /// The same by push URL. From 3.10, each target has its own queue.
+    dropped_by_target: BTreeMap<String, u64>,
     pub(super) samples_appended: Option<u64>,
     pub(super) wal_writes_failed: Option<u64>,
     /// By push URL.
@@ -47,6 +51,8 @@ impl Metrics {
                 if let Some((_, program)) = engine.filter(|_| value.parse() == Ok(0.0)) {
                     metrics.failed_reload = Some(program);
                 }
+            } else if name == "thanos_status" {
+                metrics.is_thanos_query |= label(labels, "component") == "query";
             } else if let Some(name) = name.strip_prefix("prometheus_")
                 && let Ok(value) = value.parse()
             {
@@ -61,8 +67,13 @@ impl Metrics {
         match name {
             "config_last_reload_success_timestamp_seconds" => self.config_loaded_at = Some(value),
             "build_info" => self.version = parse_version(label(labels, "version")),
-            // Newer versions have one series for each Alertmanager.
-            "notifications_dropped_total" => self.dropped = self.dropped.max(count),
+            "notifications_dropped_total" => {
+                self.dropped = self.dropped.max(count);
+                let url = label(labels, "alertmanager");
+                if !url.is_empty() {
+                    self.dropped_by_target.insert(url.to_owned(), count);
+                }
+            }
             "tsdb_wal_writes_failed_total" => self.wal_writes_failed = Some(count),
             // It has one series for each type of sample.
             "tsdb_head_samples_appended_total" => {
@@ -92,9 +103,17 @@ impl Metrics {
         self.notifications.get_or_insert_default().entry(url).or_default()
     }
 
-    /// Returns true if one read shows that the queue has overflowed: only that explains so many
-    /// dropped alerts, or more alerts are `firing` than it holds.
+    /// Returns true if one read shows that a queue has overflowed. From 3.10, a target's errors count
+    /// all its other dropped alerts. Before, only an overflow explains so many dropped alerts, or
+    /// more alerts are `firing` than the queue holds.
     pub(crate) fn has_overflowed(&self, firing: usize) -> bool {
+        if !self.dropped_by_target.is_empty() {
+            return self.dropped_by_target.iter().any(|(url, dropped)| {
+                let counts = self.notifications.as_ref().and_then(|all| all.get(url));
+                *dropped > counts.map_or(0, |counts| counts.errors)
+            });
+        }
+
         let Some(capacity) = self.queue_capacity.filter(|_| self.dropped > 0) else { return false };
         firing as u64 > capacity
             || (self.dropped >= capacity && self.failed_targets().next().is_none())
@@ -232,6 +251,20 @@ mod tests {
         let mut watch = OverflowWatch::default();
         let found = Vec::from_iter(reads.windows(2).map(|it| watch.update(&it[0], &it[1])));
         assert_eq!(found, [false, false, false, false, true]);
+    }
+
+    #[test]
+    fn with_a_queue_for_each_target_only_drops_beyond_its_errors_are_an_overflow() {
+        for (dropped, firing, expected) in [(0, 11, false), (1, 0, true)] {
+            let metrics = Metrics::parse(&format!(
+                "prometheus_notifications_queue_capacity 10\n\
+                 prometheus_notifications_dropped_total{{alertmanager=\"dead\"}} 50\n\
+                 prometheus_notifications_errors_total{{alertmanager=\"dead\"}} 50\n\
+                 prometheus_notifications_dropped_total{{alertmanager=\"a\"}} {dropped}\n\
+                 prometheus_notifications_errors_total{{alertmanager=\"a\"}} 0\n"
+            ));
+            assert_eq!(metrics.has_overflowed(firing), expected, "{dropped}");
+        }
     }
 
     #[test]

@@ -99,6 +99,8 @@ pub(crate) struct Observation {
     pub(crate) listed: Listed,
     /// [`Metrics::failed_reload`](super::Metrics::failed_reload)
     pub(crate) failed_reload: Option<&'static str>,
+    /// Whether the server is Thanos Query, and so no rule engine.
+    pub(crate) is_thanos_query: bool,
     pub(super) version: Option<(u32, u32)>,
     /// The capacity of its queue, if that has overflowed lately.
     pub(crate) overflowed_capacity: Option<u64>,
@@ -160,6 +162,7 @@ impl Observation {
             list: List::Unreadable(ReadError::other(UNREAD)),
             listed: Listed::Some,
             failed_reload: None,
+            is_thanos_query: false,
             version: None,
             overflowed_capacity: None,
             failing_targets: Vec::new(),

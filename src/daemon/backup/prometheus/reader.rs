@@ -241,6 +241,11 @@ impl Reader {
 
     async fn read_metrics(&mut self) -> Reload {
         let read = self.client.metrics().await;
+        match &read {
+            Ok(metrics) => self.observed.is_thanos_query = metrics.is_thanos_query,
+            Err(error) => self.observed.is_thanos_query &= error.kind != ReadErrorKind::NotFound,
+        }
+
         // A server without a list evaluates its rules against another server's samples.
         if self.observed.list == List::Unsupported {
             self.observed.failed_reload = read.ok().and_then(|metrics| metrics.failed_reload);

@@ -30,7 +30,7 @@ async fn a_missing_alert_is_an_error_only_with_push_errors_and_no_recent_startup
         (900, false, true, [900, 900], 0, "✓ No problems found. Receiver"),
         (0, true, false, [900, 900], 0, UNKNOWN),
         (121, true, false, [900, 900], 0, LACKS),
-        (0, true, true, [900, 900], 0, "A0. Prometheus's pushes to http://am have failed."),
+        (0, true, true, [900, 900], 0, "A0. Prometheus's pushes to http://127.0.0.1:"),
         (900, true, true, [0, 900], 0, LACKS),
         (900, true, true, [900, 0], 0, LACKS),
         (900, true, true, [900, 900], 1, LACKS),
@@ -38,6 +38,16 @@ async fn a_missing_alert_is_an_error_only_with_push_errors_and_no_recent_startup
         let setup = Setup { lacks_alerts, has_push_errors, uptimes, ..firing(1, seconds) };
         setup.audit(&[]).await.assert(code, &[part]);
     }
+}
+
+#[tokio::test]
+async fn the_errors_of_a_removed_target_count_for_nothing() {
+    let engine_metrics =
+        "prometheus_notifications_errors_total{alertmanager=\"http://old/api/v2/alerts\"} 1";
+    let setup = Setup { engine_metrics, lacks_alerts: true, uptimes: [900; 2], ..firing(1, 900) };
+    let printed = setup.audit(&[]).await;
+    printed.assert(0, &[LACKS]);
+    assert!(!printed.text.contains("http://old"), "{}", printed.text);
 }
 
 #[tokio::test]

@@ -15,12 +15,14 @@ struct Ruler {
     alerts_key: &'static str,
     tenant: Option<&'static str>,
     generator_url: &'static str,
+    /// `Lost` as the ruler lists it.
+    lost: &'static str,
 }
 
 impl Ruler {
     /// `Lost` has no route, and never reaches tocsin.
     async fn start(self) -> MockServer {
-        let mut lost = rule("Lost");
+        let mut lost = rule(self.lost);
         lost["state"] = "firing".into();
         let rules = [rule("DiskFull severity=critical"), rule("Watchdog"), lost];
         let alert =
@@ -84,9 +86,18 @@ impl Ruler {
 #[ignore = "long"]
 async fn long_thanos_ruler_is_audited_and_protected() {
     let generator_url = "http://query:10902/graph?g0.expr=up";
-    Ruler { prefix: "", has_readiness: true, alerts_key: "Alerts", tenant: None, generator_url }
-        .assert_protected()
-        .await;
+    // Thanos adds its `--label` flags to the rules, and not to the alerts.
+    let lost = "Lost replica=a";
+    Ruler {
+        prefix: "",
+        has_readiness: true,
+        alerts_key: "Alerts",
+        tenant: None,
+        generator_url,
+        lost,
+    }
+    .assert_protected()
+    .await;
 }
 
 #[tokio::test]
@@ -98,6 +109,7 @@ async fn the_rulers_of_loki_and_mimir_are_audited_and_protected() {
         alerts_key: "alerts",
         tenant: Some("a"),
         generator_url: "/explore?left=up",
+        lost: "Lost",
     }
     .assert_protected()
     .await;

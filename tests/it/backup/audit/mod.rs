@@ -85,7 +85,8 @@ impl Setup {
             rules, alerting, alerts, has_push_errors, uptimes, engine_metrics, flags, ..
         } = self.clone();
         let errors = format!(
-            "prometheus_notifications_errors_total{{alertmanager=\"http://am/api/v2/alerts\"}} {}\n{engine_metrics}",
+            "prometheus_notifications_errors_total{{alertmanager=\"http://{}/api/v2/alerts\"}} {}\n{engine_metrics}",
+            targets.first().map_or("am", String::as_str),
             u8::from(has_push_errors)
         );
         let target = |address| json!({ "url": format!("http://{address}/api/v2/alerts") });

@@ -318,6 +318,19 @@ async fn an_entry_that_changes_labels_is_a_warning_before_prometheus_3_7() {
 }
 
 #[tokio::test]
+async fn polling_thanos_query_fails_the_check() {
+    let (mock, sink) = (Mock::start().await, Sink::start().await);
+    mock.change(|facts| {
+        facts.has_no_list = true;
+        facts.metrics = "thanos_status{check=\"ready\",component=\"query\"} 1";
+    });
+    let tocsin = start_tocsin(&mock.server, &sink).await;
+    wait_for_check(&tocsin, 1, &["✗ Prometheus", "is Thanos Query", "Thanos Ruler's"]).await;
+    mock.change(|facts| facts.metrics = "thanos_status{check=\"ready\",component=\"rule\"} 1");
+    wait_for_check(&tocsin, 1, &["? Prometheus", "has had no alert to push"]).await;
+}
+
+#[tokio::test]
 async fn blocked_metrics_are_a_warning() {
     let (mock, sink) = (Mock::start().await, Sink::start().await);
     mock.change(|facts| facts.denies_metrics = true);
