@@ -7,13 +7,13 @@
 # Prometheus sends to the chart's Alertmanagers and to tocsin. Alertmanager deduplicates the two copies. If no Alertmanager
 # delivers a page, tocsin pages the backup.
 #
-# Set the image and --delivery.pagers, and create the Secret first. It holds the three files of docs/deploying.md, and its
+# Set the image and --delivery.pagers, and create the Secret first. It holds the three files of docs/install.md, and its
 # backup needs another key or service than your Alertmanager uses:
 #
 #   kubectl create secret generic tocsin-fallback -n YOUR-NAMESPACE --from-file=fallback.yml --from-file=tocsin.yml --from-file=heartbeat.url
 #
 # These values do not change Alertmanager. If you applied those of tocsin 0.5.0 or earlier, first read
-# docs/development-versions.md#upgrading-from-050.
+# CHANGELOG.md#upgrading-from-050.
 #
 # Your own values need prometheus.prometheusSpec.storageSpec, or the data volume is an emptyDir.
 #
@@ -42,6 +42,8 @@ prometheus:
               namespace: '{{ include "kube-prometheus-stack.namespace" . }}'
               # Otherwise the operator lets only one shard scrape this address.
               __tmp_disable_sharding: "true"
+              # Sharding by zone honors that label only for a target with a zone.
+              __tmp_topology: any
               # Keep this check. An older chart leaves the templates in `containers` as they are. The API server then
               # rejects the StatefulSet, and the operator deletes it with every replica of Prometheus.
               __tmp_chart_check: |-

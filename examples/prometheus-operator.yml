@@ -32,6 +32,8 @@ stringData:
             namespace: monitoring
             # Otherwise the operator lets only one shard scrape this address.
             __tmp_disable_sharding: "true"
+            # Sharding by zone honors that label only for a target with a zone.
+            __tmp_topology: any
   # The backup that tocsin pages when Alertmanager does not. Use another key or service than Alertmanager does.
   fallback.yml: |
     route:

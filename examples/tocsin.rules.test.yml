@@ -281,6 +281,29 @@ tests:
           - { labels: '{severity="warning"}', value: 1 }
           - { labels: '{severity="critical"}', value: 1 }
 
+  - name: the rules that aggregate keep the namespace, which the routes of an AlertmanagerConfig require
+    interval: 1m
+    input_series:
+      - series: 'tocsin_alertmanager_failing{job="tocsin", instance="a", namespace="monitoring"}'
+        values: 1x10
+      - series: 'tocsin_page_outcomes_total{job="tocsin", instance="a", namespace="monitoring", outcome="missed"}'
+        values: 0+1x10
+      - series: 'tocsin_changes_total{job="tocsin", instance="a", namespace="monitoring", outcome="unnoticed"}'
+        values: 0+1x10
+      - series: 'tocsin_changes_total{job="tocsin", instance="a", namespace="monitoring", outcome="rejected"}'
+        values: 0+1x10
+      - series: 'tocsin_changes_total{job="tocsin", instance="a", namespace="monitoring", outcome="expired"}'
+        values: 0+1x10
+      - series: 'tocsin_changes_accepted_total{job="tocsin", instance="a", namespace="monitoring"}'
+        values: 1000x10
+      - series: 'tocsin_changes_pending{job="tocsin", instance="a", namespace="monitoring"}'
+        values: 0x10
+    promql_expr_test:
+      - expr: count by (namespace) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{namespace="monitoring"}', value: 8 }
+
   - name: pages are missed at minutes 5 and 70, and both instances count the first warning as missed at minute 25
     interval: 1m
     input_series:

@@ -71,7 +71,7 @@ groups:
 
       # The warning comes first. If Prometheus can deliver it, only tocsin is locked out, and the critical alert stays quiet.
       - alert: TocsinAlertmanagersUnreachable
-        expr: min by (job, instance) (tocsin_alertmanager_failing{job="tocsin"}) == 1
+        expr: min by (job, instance, namespace) (tocsin_alertmanager_failing{job="tocsin"}) == 1
         for: 2m
         labels:
           severity: warning
@@ -82,7 +82,7 @@ groups:
 
       - alert: TocsinAlertmanagersUnreachable
         expr: |
-          min by (job, instance) (tocsin_alertmanager_failing{job="tocsin"}) == 1
+          min by (job, instance, namespace) (tocsin_alertmanager_failing{job="tocsin"}) == 1
             unless on (job, instance) tocsin_locked_out{job="tocsin"} == 1
         for: 5m
         labels:
@@ -153,7 +153,7 @@ groups:
       # It stays quiet for 30m after resolving, so that it does not report itself.
       - alert: TocsinPagesMissed
         expr: |
-          sum by (job, instance) (increase(tocsin_page_outcomes_total{job="tocsin", outcome="missed"}[15m])) > 0
+          sum by (job, instance, namespace) (increase(tocsin_page_outcomes_total{job="tocsin", outcome="missed"}[15m])) > 0
             unless on (job) (
               max_over_time(ALERTS{alertname="TocsinPagesMissed"}[30m]) unless ALERTS{alertname="TocsinPagesMissed"}
             )
@@ -179,7 +179,7 @@ groups:
           runbook: docs/runbooks.md#tocsinnotificationlogunreadable
 
       - alert: TocsinAlertsUnnoticed
-        expr: sum by (job, instance) (increase(tocsin_changes_total{job="tocsin", outcome="unnoticed"}[15m])) > 0
+        expr: sum by (job, instance, namespace) (increase(tocsin_changes_total{job="tocsin", outcome="unnoticed"}[15m])) > 0
         labels:
           severity: warning
         annotations:
@@ -226,7 +226,7 @@ groups:
           runbook: docs/runbooks.md#tocsinpushesrejected
 
       - alert: TocsinAlertsRejected
-        expr: sum by (job, instance) (increase(tocsin_changes_total{job="tocsin", outcome="rejected"}[15m])) > 0
+        expr: sum by (job, instance, namespace) (increase(tocsin_changes_total{job="tocsin", outcome="rejected"}[15m])) > 0
         labels:
           severity: warning
         annotations:
@@ -235,7 +235,7 @@ groups:
           runbook: docs/runbooks.md#tocsinalertsrejected
 
       - alert: TocsinChangesExpired
-        expr: sum by (job, instance) (increase(tocsin_changes_total{job="tocsin", outcome="expired"}[15m])) > 0
+        expr: sum by (job, instance, namespace) (increase(tocsin_changes_total{job="tocsin", outcome="expired"}[15m])) > 0
         labels:
           severity: warning
         annotations:
@@ -245,9 +245,9 @@ groups:
 
       - alert: TocsinChangesUnaccounted
         expr: |
-          sum by (job, instance) (tocsin_changes_accepted_total{job="tocsin"})
-            - sum by (job, instance) (tocsin_changes_total{job="tocsin"})
-            - sum by (job, instance) (tocsin_changes_pending{job="tocsin"}) != 0
+          sum by (job, instance, namespace) (tocsin_changes_accepted_total{job="tocsin"})
+            - sum by (job, instance, namespace) (tocsin_changes_total{job="tocsin"})
+            - sum by (job, instance, namespace) (tocsin_changes_pending{job="tocsin"}) != 0
         for: 5m
         labels:
           severity: warning
