@@ -96,7 +96,7 @@ class Site(Deployment):
         await self.launch(
             "alertmanager",
             self.apis[0],
-            *peer("prometheus-alertmanager", "0.33"),
+            *peer("prometheus-alertmanager"),
             "--config.file=alertmanager.yml",
             "--storage.path=alertmanager",
             "--cluster.listen-address=",
@@ -109,7 +109,7 @@ class Site(Deployment):
         await self.launch(
             "prometheus",
             self.prometheus_api,
-            *peer("prometheus", "3."),
+            *peer("prometheus"),
             "--storage.tsdb.path=tsdb",
             "--config.file=prometheus.yml",
             f"--rules.alert.resend-delay={self.timers.resend_delay}s",

@@ -8,12 +8,14 @@ import asyncio
 import json
 import math
 import os
+import re
 import subprocess
 import sys
 import time
 from contextlib import ExitStack
 from dataclasses import asdict, dataclass
 from datetime import datetime
+from functools import cache
 from pathlib import Path
 
 from counter_proxy import CounterProxy
@@ -62,14 +64,23 @@ class Message:
     firing: list[str]
 
 
-def peer(package: str, version: str) -> list[str]:
-    """The command that runs an unpacked Debian package's server."""
+def version_of(program: Path) -> list[int]:
+    """From PACKAGE_VERSION/usr/bin/PROGRAM. As text, 3.5 would be newer than 3.14."""
+    return [int(number) for number in re.findall(r"\d+", program.parents[2].name)]
+
+
+@cache
+def peer(package: str) -> tuple[str, ...]:
+    """The command that runs a package's newest server. The first call names it."""
     directory = Path(os.environ.get("TOCSIN_PEERS", "")).resolve()
-    found = sorted(directory.glob(f"{package}_{version}*/usr/bin/{package}"))
-    if not found:
+    found = directory.glob(f"{package}_*/usr/bin/{package}")
+    program = max(found, key=version_of, default=None)
+    if program is None:
         sys.exit(f"{package} is missing. Run: export TOCSIN_PEERS=$(tests/peers.sh)")
-    share = found[-1].parents[1] / "share/prometheus"
-    return ["unshare", "--mount", "sh", "-c", WITH_SHARE, str(share), str(found[-1])]
+
+    print(program.parents[2].name.replace("_", " "), flush=True)
+    share = program.parents[1] / "share/prometheus"
+    return "unshare", "--mount", "sh", "-c", WITH_SHARE, str(share), str(program)
 
 
 def next_start() -> int:
@@ -182,7 +193,7 @@ class Deployment:
         await self.launch(
             name,
             self.apis[number],
-            *peer("prometheus-alertmanager", "0.33"),
+            *peer("prometheus-alertmanager"),
             "--config.file=alertmanager.yml",
             f"--storage.path=alertmanager-{self.apis[number]}",
             f"--cluster.listen-address={self.peers[number]}",
@@ -197,7 +208,7 @@ class Deployment:
 
     async def start_prometheus(self) -> None:
         flags = ["--config.file=prometheus.yml", "--storage.tsdb.path=tsdb"]
-        program = peer("prometheus", "3.")
+        program = peer("prometheus")
         await self.launch("prometheus", self.prometheus_api, *program, *flags)
 
     async def start_tocsin(self) -> None:

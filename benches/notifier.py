@@ -17,6 +17,7 @@ import sys
 from collections.abc import Awaitable, Callable
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from signal import SIGCONT, SIGHUP, SIGSTOP
 
@@ -34,6 +35,8 @@ from processes import (
 )
 
 FAULT_AT, RESTART_AT, END = 60, 210, 990
+# Of a push to Alertmanager.
+TIMEOUT = 10
 STANDING = "".join(f'standing{{n="{n}"}} 1\n' for n in range(1000))
 ALERTMANAGER = """
 route:
@@ -91,14 +94,16 @@ class Site(Deployment):
         super().__init__(stack, directory, began, program, has_log=True)
         self.apis = {number: free_address() for number in range(3)}
         self.peers = {number: free_address() for number in range(3)}
-        # The first Alertmanager is behind a proxy, which delays each request.
-        self.proxy, self.delay = free_address(), 0.0
-        self.targets = [self.proxy, self.apis[1], self.apis[2]]
+        # These Alertmanagers are behind a proxy, which delays each push.
+        self.relays, self.delay = {0: free_address()}, 0.0
         self.notifier = "tocsin" if program else "prometheus"
         self.firings = usual_firings()
         self.alertmanager_flags: list[str] = []
         # With socket activation, tocsin's socket outlives the process.
         self.socket: socket.socket | None = None
+
+    def targets(self) -> list[str]:
+        return list((self.apis | self.relays).values())
 
     async def respond(self, path: str, content: bytes) -> Response:
         if path == "/metrics":
@@ -106,23 +111,25 @@ class Site(Deployment):
         return await super().respond(path, content)
 
     async def relay(
-        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+        self, number: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
+        """A request arrives even if its sender has stopped waiting."""
         with suppress(OSError, EOFError, asyncio.CancelledError):
             responses, upstream = await asyncio.open_connection(
-                *self.apis[0].split(":")
+                *self.apis[number].split(":")
             )
             copying = asyncio.create_task(copy(responses, writer))
             self.stack.callback(copying.cancel)
             while True:
                 head, body = await read_request(reader)
-                if head.startswith(b"POST") or self.delay > END:
+                if head.startswith(b"POST") or self.delay > TIMEOUT:
                     await asyncio.sleep(self.delay)
                 upstream.write(head + body)
         writer.close()
 
-    def write_configs(self, timeout: str = "10s") -> None:
-        found = {"file_sd_configs": [{"files": ["targets.json"]}], "timeout": timeout}
+    def write_configs(self, timeout: int = TIMEOUT) -> None:
+        files = [{"files": ["targets.json"]}]
+        found = {"file_sd_configs": files, "timeout": f"{timeout}s"}
         tocsin = {"static_configs": [{"targets": [self.tocsin_api]}]}
         job = {"job_name": "a", "static_configs": [{"targets": [self.receivers]}]}
         prometheus = {
@@ -135,7 +142,7 @@ class Site(Deployment):
         self.write("forward.yml", {"alerting": {"alertmanagers": [found]}})
 
     async def start_alertmanager(self, number: int) -> None:
-        *wrapper, program = peer("prometheus-alertmanager", "0.33")
+        *wrapper, program = peer("prometheus-alertmanager")
         await self.launch(
             f"alertmanager{number}",
             self.apis[number],
@@ -170,13 +177,15 @@ class Site(Deployment):
         ]
         rules.append({"alert": "Standing", "expr": "standing"})
         self.write("rules.yml", {"groups": [{"name": "benchmark", "rules": rules}]})
-        self.write("targets.json", [{"targets": self.targets}])
+        self.write("targets.json", [{"targets": self.targets()}])
         self.write_configs()
         config = ALERTMANAGER.replace("URL", self.receivers)
         (self.directory / "alertmanager.yml").write_text(config)
         self.stack.callback((await listen_at(self.receivers, self.respond)).close)
-        host, port = self.proxy.split(":")
-        self.stack.callback((await asyncio.start_server(self.relay, host, port)).close)
+        for number, address in self.relays.items():
+            host, port = address.split(":")
+            server = await asyncio.start_server(partial(self.relay, number), host, port)
+            self.stack.callback(server.close)
         await asyncio.gather(*map(self.start_alertmanager, range(3)))
         if self.program:
             await self.start_tocsin()
@@ -240,6 +249,12 @@ async def one_is_frozen(site: Site) -> None:
     await outages(site, lambda: send_signal(SIGSTOP), lambda: send_signal(SIGCONT))
 
 
+async def all_respond_after_the_timeout(site: Site) -> None:
+    site.delay = TIMEOUT + 2
+    await asyncio.sleep(300)
+    site.delay = 0
+
+
 async def all_restart(site: Site) -> None:
     await site.sleep_until(RESTART_AT)
     await asyncio.gather(*(stop(site.processes[f"alertmanager{n}"]) for n in range(3)))
@@ -247,7 +262,9 @@ async def all_restart(site: Site) -> None:
 
 
 async def all_restart_with_start_delay(site: Site) -> None:
-    site.alertmanager_flags = ["--dispatch.start-delay=20s"]
+    """The delay covers tocsin's refill, or else Prometheus's next resend."""
+    delay = "20s" if site.program else "90s"
+    site.alertmanager_flags = [f"--dispatch.start-delay={delay}"]
     await all_restart(site)
 
 
@@ -262,27 +279,37 @@ async def discovery_flaps(site: Site) -> None:
     for _ in range(8):
         site.write("targets.json", [])
         await asyncio.sleep(10)
-        site.write("targets.json", [{"targets": site.targets}])
+        site.write("targets.json", [{"targets": site.targets()}])
         await asyncio.sleep(17)
 
 
 async def entry_changes(site: Site) -> None:
     for number in range(24):
-        site.write_configs(f"{11 + number}s")
+        site.write_configs(TIMEOUT + 1 + number)
         site.processes[site.notifier].send_signal(SIGHUP)
         await asyncio.sleep(9)
 
 
-async def notifier_is_killed(site: Site) -> None:
+async def kills(site: Site, name: str, start: Callable[[], Awaitable[None]]) -> None:
     for _ in range(3):
-        site.processes[site.notifier].kill()
+        site.processes[name].kill()
         await asyncio.sleep(20)
-        await (site.start_tocsin() if site.program else site.start_prometheus())
+        await start()
         await asyncio.sleep(50)
 
 
-async def notifier_is_killed_with_socket_activation(site: Site) -> None:
-    await notifier_is_killed(site)
+async def prometheus_is_killed(site: Site) -> None:
+    await kills(site, "prometheus", site.start_prometheus)
+
+
+async def tocsin_is_killed(site: Site) -> None:
+    """The direct site has no such process, so it stays healthy."""
+    if site.program:
+        await kills(site, "tocsin", site.start_tocsin)
+
+
+async def tocsin_is_killed_with_socket_activation(site: Site) -> None:
+    await tocsin_is_killed(site)
 
 
 FAULTS: list[Callable[[Site], Awaitable[None]]] = [
@@ -293,13 +320,15 @@ FAULTS: list[Callable[[Site], Awaitable[None]]] = [
     one_is_cut_off_from_senders,
     one_is_cut_off_from_senders_and_peers,
     one_is_frozen,
+    all_respond_after_the_timeout,
     all_restart,
     all_restart_with_start_delay,
     all_are_killed,
     discovery_flaps,
     entry_changes,
-    notifier_is_killed,
-    notifier_is_killed_with_socket_activation,
+    prometheus_is_killed,
+    tocsin_is_killed,
+    tocsin_is_killed_with_socket_activation,
 ]
 CASES = {fault.__name__: fault for fault in FAULTS}
 
@@ -308,7 +337,9 @@ async def run(site: Site, case: str) -> None:
     fault = CASES[case]
     if fault in (all_restart, all_restart_with_start_delay):
         site.firings |= joining_firings()
-    if fault is notifier_is_killed_with_socket_activation:
+    if fault is all_respond_after_the_timeout:
+        site.relays = {number: free_address() for number in site.apis}
+    if fault is tocsin_is_killed_with_socket_activation:
         host, port = site.tocsin_api.split(":")
         site.socket = site.stack.enter_context(socket.create_server((host, int(port))))
 

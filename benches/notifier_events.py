@@ -43,7 +43,7 @@ class EventSite(Deployment):
         await self.launch(
             "alertmanager",
             self.apis[0],
-            *peer("prometheus-alertmanager", "0.33"),
+            *peer("prometheus-alertmanager"),
             "--config.file=alertmanager.yml",
             "--storage.path=alertmanager",
             f"--cluster.listen-address={self.peers[0]}",

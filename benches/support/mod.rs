@@ -237,13 +237,17 @@ fn command(program: &Path) -> Command {
 /// The newest Alertmanager in `$TOCSIN_PEERS`.
 pub(crate) fn real_alertmanager() -> Option<PathBuf> {
     let peers = std::env::var_os("TOCSIN_PEERS")?;
-    let mut found: Vec<PathBuf> = std::fs::read_dir(peers)
-        .ok()?
-        .filter_map(|entry| Some(entry.ok()?.path().join("usr/bin/prometheus-alertmanager")))
-        .filter(|program| program.exists())
-        .collect();
-    found.sort();
-    found.pop()
+    let packages = std::fs::read_dir(peers).ok()?.filter_map(Result::ok);
+    let found = packages.filter_map(|package| {
+        let program = package.path().join("usr/bin/prometheus-alertmanager");
+        let name = package.file_name().into_string().ok()?;
+        let numbers = name.split(|it: char| !it.is_ascii_digit()).filter_map(|it| it.parse().ok());
+        program.exists().then(|| (numbers.collect::<Vec<u64>>(), program))
+    });
+
+    let (_, program) = found.max()?;
+    eprintln!("Using {}", program.display());
+    Some(program)
 }
 
 /// A keep-alive connection.
