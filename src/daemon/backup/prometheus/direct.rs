@@ -1,4 +1,7 @@
 //! Finds what Prometheus delivers to the Alertmanagers itself, and where only tocsin is locked out.
+//!
+//! A lockout that is not recognized counts as an outage, so the backup repeats Alertmanager's
+//! pages. That happens behind a login page, and once one of Prometheus's own pushes has failed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

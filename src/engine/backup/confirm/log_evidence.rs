@@ -12,6 +12,9 @@
 //!
 //! Of all log entries of the integration that have listed the alert, the newest one decides.
 //! [`MentionKind`] has the exact conditions.
+//!
+//! An entry can be overwritten or lost before tocsin reads it, as when two replicas hold different
+//! alerts of one group. The delivered firing then stays unconfirmed, and pages the backup too.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -7,6 +7,9 @@
 //!
 //! Prometheus's own counters tell the two apart. While they show no error for that Alertmanager,
 //! the outcome is Unknown instead. Once they show an error, the outage is real.
+//!
+//! Without those counters, as without `--prometheus.url`, a lockout counts as an outage, and a
+//! delivered page can be Missed.
 
 use super::open::Span;
 use crate::engine::engine::Engine;

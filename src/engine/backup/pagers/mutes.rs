@@ -7,6 +7,10 @@
 //! A source that times out keeps inhibiting for half of the time from its last push to its
 //! `endsAt`. If it was last pushed at 10:00 with `endsAt` 10:04, it inhibits until 10:06. When
 //! Prometheus has died, its targets time out meanwhile, and do not page in the gap.
+//!
+//! The copy can miss a mute, which costs a needless page. Silences are copied every 10s, and
+//! inhibitions are seen about once a minute. In an outage, tocsin sees neither a new silence at an
+//! Alertmanager nor a source that was not pushed to tocsin.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -23,6 +23,9 @@
 //!
 //! Whenever it is `Unsent` for every remaining Alertmanager of the entry, it is *renewed*: its firing
 //! is pending again, and so is sent again.
+//!
+//! Alertmanager starts such an event when it receives it. So after an outage, an old event looks
+//! new and pages, even if its sender has long stopped repeating it.
 
 use std::sync::Arc;
 use std::time::Duration;

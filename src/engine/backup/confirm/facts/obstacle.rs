@@ -15,6 +15,10 @@
 //! | none | A request failed while tocsin was down, or was hanging when it ended | `FailedRequests` |
 //! | any | It is muted within `group_wait` | none |
 //! | `FailedRequests`, `Outage` | The log places it between two flushes | none |
+//!
+//! An obstacle can cause a needless `PagesMissed`. A fault may hide the page's delivery. And after
+//! a reload or a retry, the log cannot place a short firing between two flushes, so another
+//! receiver's failure on the same counters counts against it.
 
 use super::read::PagerRead;
 use crate::engine::backup::failing::health::IntegrationHealth;

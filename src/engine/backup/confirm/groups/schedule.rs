@@ -8,6 +8,10 @@
 //! A wrong prediction can page the backup needlessly. So the schedule is known only if the group
 //! has lasted, the logged request was not retried, and Alertmanager has neither reloaded nor
 //! restarted.
+//!
+//! The price is a later page. An alert that joins a group waits for its full deadline if a chat
+//! shares its pager's counters. If only pagers share them, it does so after a reload or a restart,
+//! until the group has been notified again.
 
 use std::time::Duration;
 
