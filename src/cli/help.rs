@@ -10,7 +10,7 @@ use crate::daemon::Options;
 
 const INTRODUCTION: &str = "\
 tocsin forwards and routes alerts, and pages you when Alertmanager does not.
-Start with `tocsin audit`. It only reads, and needs no configuration.";
+Start with `tocsin demo`. It needs no configuration, and pages no one.";
 
 pub(super) const RECIPES: &str = "\
 Protect a Prometheus. fallback.yml names a backup, in Alertmanager's format:
@@ -30,7 +30,7 @@ const USAGE: &str = "Usage: tocsin [OPTIONS]\n       tocsin <COMMAND>";
 
 const MAIN_COMMANDS: &str = "\
 Commands:
-  demo          Watch a pager break and tocsin page instead
+  demo          Watch tocsin bridge an outage, and page a backup
   audit         Show whom each rule would notify, and which reach no one
   check         Check that a page would arrive, and show what to change
   explain       Find out why an alert did or did not page
@@ -58,7 +58,7 @@ const GROUPS: [(&str, &[&str]); 4] = [
 ];
 
 pub(super) const NO_CONFIGURATION: &str =
-    "prometheus.yml: No such file or directory. Pass --config.file, or try `tocsin audit`.";
+    "prometheus.yml: No such file or directory. Pass --config.file, or try `tocsin demo`.";
 
 pub(super) fn short() -> String {
     format!("{INTRODUCTION}\n\n{RECIPES}\n\n{MAIN_COMMANDS}")

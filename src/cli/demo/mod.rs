@@ -100,6 +100,8 @@ async fn run_all(stop: CancellationToken) -> anyhow::Result<ExitCode> {
     if stop.is_cancelled() {
         return Ok(interrupted());
     }
+    // The simulated day's warnings would interrupt the story.
+    stand_ins.show_chat(false);
     files::write(directory.path(), address)?;
     let (bound, alertmanager_address) = oneshot::channel();
     // The Alertmanager stops last, or the sidecar would log that it is unreachable.

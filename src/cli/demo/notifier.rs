@@ -58,9 +58,6 @@ async fn tell(tocsin: &Endpoint, stand_ins: &StandIns) -> anyhow::Result<()> {
     for view in &found.alertmanagers {
         print_line(&format!("   active   {}", view.queue.alertmanager));
     }
-    for url in &found.dropped_targets {
-        print_line(&format!("   dropped  {url}, by relabel_configs"));
-    }
 
     print_line(
         "\n2. The Alertmanager goes down, and a script pushes ExportFailed over the Unix socket.",

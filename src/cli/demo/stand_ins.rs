@@ -45,6 +45,7 @@ struct State {
     failed: HashSet<(&'static str, String)>,
     /// The notifications that tocsin has rendered for a person, by title.
     pages: BTreeMap<String, String>,
+    hides_chat: bool,
 }
 
 /// An alert in a received request.
@@ -160,6 +161,11 @@ impl StandIns {
         }
     }
 
+    /// Sets whether the chat prints its notifications.
+    pub(super) fn show_chat(&self, is_shown: bool) {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).hides_chat = !is_shown;
+    }
+
     async fn receive(&self, name: &'static str, body: Incoming) -> (StatusCode, String) {
         let body = Limited::new(body, MAX_BODY_BYTES).collect().await.map(|body| body.to_bytes());
         let body: Value = serde_json::from_slice(&body.unwrap_or_default()).unwrap_or_default();
@@ -186,7 +192,9 @@ impl StandIns {
                 continue;
             }
 
-            print_line(&received.line(name, fails));
+            if !(name == CHAT && state.hides_chat) {
+                print_line(&received.line(name, fails));
+            }
             if !fails {
                 state.failed.remove(&key);
                 state.known.insert(key, received.fires);

@@ -27,15 +27,23 @@ pub(super) async fn tell(
     print_line(&format!(
         "\ntocsin also pages a backup when Alertmanager does not.\n\n\
          Here it is the sidecar of a simulated Prometheus, whose Alertmanager notifies pager and chat.\n\
-         tocsin runs with --delivery.pagers={PAGERS}, and its fallback.yml has one receiver, backup.\n\
-         Ctrl-C stops the demo and deletes its files.\n\n\
-         Open http://{tocsin}/ and watch.\n\n4. A drill tests backup."
+         tocsin runs with --delivery.pagers={PAGERS}, and its fallback.yml has one receiver, backup."
     ));
+    if is_interactive() {
+        print_line(&format!(
+            "Ctrl-C stops the demo and deletes its files.\n\nOpen http://{tocsin}/ and watch."
+        ));
+    }
+
+    print_line("\n4. tocsin sends a test notification to the backup.");
     let api = endpoint(tocsin)?;
     request(&api, Method::POST, "/api/v1/check/drill").await?;
     let check =
         until(&api, "/api/v1/check?refresh=true", |check: &Verdict| check.protected).await?;
-    print_line(&format!("\n5. {}", check.headline()));
+    print_line(&format!(
+        "\n5. `tocsin check` confirms that the whole path works.\n   {}",
+        check.headline()
+    ));
 
     print_line("\n6. Alertmanager's pager breaks, and ShopDown fires.");
     stand_ins.set_failing(PAGER, true);
@@ -53,8 +61,11 @@ pub(super) async fn tell(
     if let Some(page) = stand_ins.page("ShopDown") {
         print_line(&format!("\n   │ {}", page.replace('\n', "\n   │ ")));
     }
+    print_line("\n   The demo has short timers. With the defaults, this page takes 1m to 9m.");
+
     if is_interactive() {
         suggest_commands(tocsin, mocks);
+        stand_ins.show_chat(true);
     }
     Ok(())
 }

@@ -94,13 +94,14 @@ async fn the_demo_exits_after_notifying_and_leaves_no_files() {
         (String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
     assert!(status.success() && errors.is_empty(), "{stdout_text}{errors}");
     for arrived in [
-        "dropped  http://127.0.0.1:19193/api/v2/alerts",
+        "active   http://127.0.0.1:",
         "alertmanager  failed    ExportFailed",
         "queued   1 of",
         "chat          firing    ExportFailed",
         "alertmanager  firing    ExportFailed",
         "queued   0 of",
-        "5. PROTECTED  If Alertmanager does not page, tocsin does.",
+        "backup        [FIRING:1] TocsinTestNotification",
+        "`tocsin check` confirms that the whole path works.\n   PROTECTED  If Alertmanager does not page, tocsin does.",
         "pager         failed    ShopDown",
         "7. Alertmanager accepted ShopDown",
         "backup        [FIRING:1] ShopDown: The shop does not respond",
@@ -109,7 +110,11 @@ async fn the_demo_exits_after_notifying_and_leaves_no_files() {
     ] {
         assert!(stdout_text.contains(arrived), "{arrived:?} is not in {stdout_text}");
     }
-    assert!(!stdout_text.contains(" explain ShopDown"), "its server is gone: {stdout_text}");
+    for invitation in [" explain ShopDown", "Open http://"] {
+        assert!(!stdout_text.contains(invitation), "its server is gone: {stdout_text}");
+    }
+    let (_, story) = stdout_text.split_once("\n4. ").expect("the second part");
+    assert!(!story.contains("  chat  "), "other alerts interrupt the story: {story}");
     assert_eq!(std::fs::read_dir(temporary.path()).expect("a directory").count(), 0);
 
     // `--write` saves the demo's config files, and does not overwrite them.

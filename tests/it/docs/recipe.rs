@@ -26,6 +26,12 @@ fn the_short_help_and_the_service_have_the_flags_of_the_readme() {
 }
 
 #[test]
+fn the_help_and_the_readme_start_with_the_demo() {
+    assert_eq!(Page::read("README.md").blocks[1].text, "cargo demo\n");
+    assert!(read("src/cli/help.rs").contains("Start with `tocsin demo`."));
+}
+
+#[test]
 fn every_example_has_the_flags_of_the_permanent_recipe() {
     let page = Page::read("docs/backup/README.md");
     let default = page.blocks.iter().find(|block| block.text.starts_with("# /etc/default/tocsin"));
