@@ -70,6 +70,7 @@ enum Behavior {
 /// All mock Alertmanagers, and what they received.
 #[derive(Default)]
 struct Network {
+    clock: Option<Clock>,
     behaviors: Mutex<BTreeMap<String, Behavior>>,
     accepted: Mutex<Vec<(String, Vec<Value>)>>,
     attempts: Mutex<Vec<(String, usize, String)>>,
@@ -90,8 +91,10 @@ impl Network {
     /// Restarts the Alertmanager, which closes its connection.
     fn restart(&self, host: &str) {
         self.open.lock().expect("lock is not poisoned").retain(|url| !url.contains(host));
-        *self.started.lock().expect("lock is not poisoned").entry(host.to_owned()).or_default() +=
-            1;
+        let now = self.clock.as_ref().expect("the rig's clock")();
+        let mut started = self.started.lock().expect("lock is not poisoned");
+        let started_at = started.entry(host.to_owned()).or_default();
+        *started_at = now.unix_seconds().max(*started_at) + 1;
     }
 
     /// The server closes the connection.
@@ -435,7 +438,7 @@ impl Rig {
         let task = tokio::spawn(async move { running.run(receiver).await });
         Self {
             manager,
-            network: Arc::default(),
+            network: Arc::new(Network { clock: Some(Arc::clone(&clock)), ..Network::default() }),
             store,
             targets: Some(sender),
             task,

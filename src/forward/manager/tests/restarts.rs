@@ -201,7 +201,7 @@ async fn checking_the_hold_on_resolves_keeps_the_order_of_a_full_queue() {
 #[tokio::test(start_paused = true)]
 async fn a_refill_is_stored_as_interrupted_until_the_resolves_are_released() {
     let (rig, _) = both_restart_with_a_pending_resolve().await;
-    let started_at = Timestamp::from_unix(1, 0);
+    let started_at = Timestamp::from_unix(rig.network.started.lock().unwrap()["am"], 0);
     let stored = || rig.store.known.borrow().refill("http://am:9093/api/v2/alerts", started_at);
     tokio::time::sleep(Duration::from_secs(10)).await;
     assert_eq!(stored(), Refill::Interrupted);

@@ -51,13 +51,14 @@ async fn a_probe_that_finds_a_restart_resends_only_the_alerts_of_scripts() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn resolves_follow_a_restored_alert_of_a_script_at_once() {
+async fn resolves_wait_for_no_resend_of_a_restored_alert_of_a_script() {
     let rig = Rig::with(&["am"], |_| {}).await;
     rig.push(vec![valid_for(&rig, "day", 1440), valid_for(&rig, "ends", 1440)]);
     restart_tocsin(&rig).await;
     rig.network.restart("am");
     rig.push(vec![valid_for(&rig, "ends", 0)]);
-    tokio::time::sleep(Duration::from_secs(2)).await;
+    // Other senders get 2m30s.
+    tokio::time::sleep(Duration::from_secs(152)).await;
     assert_eq!(rig.network.names("am").split_off(2), ["day", "ends"]);
 }
 
@@ -127,7 +128,7 @@ async fn a_recent_resolve_is_repeated_unless_the_alert_has_fired_again_elsewhere
 
     rig.network.restart("am");
     rig.network.firing.lock().unwrap().insert("again".to_owned(), (rig.clock)());
-    wait(1).await;
+    wait(3).await;
     assert_eq!(rig.network.names("am").split_off(7), ["recent"]);
 }
 
@@ -143,7 +144,7 @@ async fn only_the_resolves_of_events_from_before_a_restart_wait_for_other_sender
         rig.network.set("am", Behavior::Down);
         let rule = Alert { ends_at: (rig.clock)(), ..from_rule(&rig, "rule") };
         rig.push(vec![valid_for(&rig, "pending", 0), rule]);
-        wait(1).await;
+        wait(2).await;
 
         let started_at = (rig.clock)().unix_seconds() + ahead;
         rig.network.started.lock().unwrap().insert("am".to_owned(), started_at);
@@ -180,7 +181,8 @@ async fn an_event_is_resent_after_a_restart_that_another_task_saw_first() {
 
     rig.network.restart("am");
     let to = Destination { set: [1; 16], url: "http://am:9093/api/v2/alerts".into() };
-    let api = Api::V2 { started_at: Timestamp::from_unix(1, 0) };
+    let started_at = Timestamp::from_unix(rig.network.started.lock().unwrap()["am"], 0);
+    let api = Api::V2 { started_at };
     rig.manager.note_status(to, StatusResponse { api, ..StatusResponse::default() });
     wait(1).await;
     assert_eq!(rig.network.names("am"), ["once", "once"]);

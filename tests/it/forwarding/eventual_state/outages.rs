@@ -3,12 +3,23 @@
 
 use std::time::Duration;
 
+use serde_json::Value;
+
 use super::{
     LONG_AGO, alert, fires, from_now, mock_alertmanager, mock_alertmanager_at, push, resolved, sent,
 };
 use crate::harness::{
-    DEADLINE, Reply, Sink, TocsinBuilder, eventually, eventually_within, free_addr,
+    DEADLINE, Reply, Sink, Tocsin, TocsinBuilder, eventually, eventually_within, free_addr,
 };
+
+/// Unlike an event's, a rule engine's resolve does not wait 2m30s for other senders after a restart.
+async fn push_from_rules(tocsin: &Tocsin, alerts: &[Value]) {
+    let mut alerts = alerts.to_vec();
+    for alert in &mut alerts {
+        alert["generatorURL"] = "http://prometheus:9090/graph?g0.expr=up".into();
+    }
+    push(tocsin, &alerts).await;
+}
 
 /// The timeout is long, because a request that times out is sent again.
 fn sidecar(alertmanager: &str) -> TocsinBuilder {
@@ -82,11 +93,12 @@ async fn a_restarted_alertmanager_receives_firing_alerts_first() {
     let address = free_addr().to_string();
     let alertmanager = mock_alertmanager_at(&address, -3600.0).await;
     let tocsin = sidecar(&address).start().await;
-    push(&tocsin, &[fires("shop", "Fires", 3600.0), fires("shop", "Over", 3600.0)]).await;
+    push_from_rules(&tocsin, &[fires("shop", "Fires", 3600.0), fires("shop", "Over", 3600.0)])
+        .await;
     wait_for_alert(&alertmanager, "Over firing").await;
     tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
     drop(alertmanager);
-    push(&tocsin, &[resolved("shop", "Over")]).await;
+    push_from_rules(&tocsin, &[resolved("shop", "Over")]).await;
     let alertmanager = mock_alertmanager_at(&address, -3600.0).await;
     wait_for_alert(&alertmanager, "Over resolved").await;
     let requests = alertmanager.messages("/api/v2/alerts");
@@ -99,15 +111,15 @@ async fn the_log_has_a_restart_and_the_firing_that_it_hid() {
     let address = free_addr().to_string();
     let alertmanager = mock_alertmanager_at(&address, LONG_AGO).await;
     let tocsin = sidecar(&address).start().await;
-    push(&tocsin, &[fires("shop", "Long", 3600.0)]).await;
+    push_from_rules(&tocsin, &[fires("shop", "Long", 3600.0)]).await;
     wait_for_alert(&alertmanager, "Long firing").await;
     tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
     assert!(!tocsin.log().contains("has restarted"));
     alertmanager.set_handler(|_| Reply::Close);
-    push(&tocsin, &[fires("shop", "Short", 3600.0)]).await;
-    push(&tocsin, &[resolved("shop", "Short")]).await;
+    push_from_rules(&tocsin, &[fires("shop", "Short", 3600.0)]).await;
+    push_from_rules(&tocsin, &[resolved("shop", "Short")]).await;
     drop(alertmanager);
-    push(&tocsin, &[resolved("shop", "Long")]).await;
+    push_from_rules(&tocsin, &[resolved("shop", "Long")]).await;
     let _alertmanager = mock_alertmanager_at(&address, LONG_AGO).await;
     tocsin.wait_for_log(&["Alertmanager has restarted"]).await;
     tocsin.wait_for_log(&["ended before", "alerts=Short", "num_alerts=1"]).await;
