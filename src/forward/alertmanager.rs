@@ -42,11 +42,10 @@ pub(super) struct Batch {
 }
 
 impl Batch {
-    /// `states` are in the order received.
     pub(super) fn of(states: &[Accepted]) -> Self {
         Self {
             ids: states.iter().map(|state| state.id).collect(),
-            newest: states.last().map(|state| state.sequence).unwrap_or_default(),
+            newest: states.iter().map(|state| state.sequence).max().unwrap_or_default(),
             ..Self::default()
         }
     }

@@ -143,7 +143,9 @@ impl Ledger {
         }
     }
 
-    /// The latest states of those of `ids` that are still due, in the order received.
+    /// The latest states of those of `ids` that are still due. Firing alerts come before resolved
+    /// ones, and each kind is ordered by its last change. Alertmanager may flush a group before it has
+    /// read the whole request, so a resend must not move an inhibitor behind its target.
     pub(in crate::engine) fn batch(
         &self,
         now: Timestamp,
@@ -153,29 +155,29 @@ impl Ledger {
         alerts: &Alerts,
     ) -> Vec<Accepted> {
         let Some(index) = self.index_of(destination) else { return Vec::new() };
-        let mut batch = Vec::with_capacity(ids.len());
-        for id in ids {
-            let Some(slot) = alerts.slot_of_id(*id) else { continue };
+        let mut due = Vec::with_capacity(ids.len());
+        for slot in ids.iter().filter_map(|id| alerts.slot_of_id(*id)) {
             let Some(stored) = alerts.at(slot) else { continue };
-            if !self.is_due(index, works_since, slot, stored, now) {
-                continue;
+            if self.is_due(index, works_since, slot, stored, now) {
+                due.push((slot, stored));
             }
+        }
+        due.sort_unstable_by_key(|(slot, it)| (it.phase == Change::Resolved, it.changed, *slot));
+        due.dedup_by_key(|(slot, _)| *slot);
 
+        let state = |(slot, stored): (AlertSlot, &StoredAlert)| {
             let is_late_event =
                 stored.is_event() && self.is_late(index, works_since, slot, stored, now);
-            batch.push(Accepted {
+            Accepted {
                 id: stored.id,
                 sequence: stored.newest,
                 alert: forwarded(stored, is_late_event),
                 is_late_event,
                 change: self.destinations[index].is_pending(slot).then_some(stored.phase),
                 path: stored.path.clone(),
-            });
-        }
-
-        batch.sort_unstable_by_key(|state| state.sequence);
-        batch.dedup_by_key(|state| state.sequence);
-        batch
+            }
+        };
+        due.into_iter().map(state).collect()
     }
 }
 

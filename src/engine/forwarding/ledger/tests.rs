@@ -298,14 +298,14 @@ fn accepted_changes_are_not_pending_after_a_restart() {
 }
 
 #[test]
-fn states_are_sent_in_the_order_received() {
+fn a_resend_does_not_move_an_alert_within_its_request() {
     let am = to(1, "am");
     let mut fixture = Fixture::with(std::slice::from_ref(&am));
     let ids: Vec<AlertId> =
         ["a", "b", "c"].map(|name| fixture.push(0, alert(name, 0, 600))).to_vec();
     fixture.push(1, alert("a", 0, 700));
     let batch = fixture.0.batch(at(2), &am, &[ids[0], ids[2], ids[1], ids[2]], at(0));
-    assert_eq!(batch.iter().map(|state| state.id).collect::<Vec<_>>(), [ids[1], ids[2], ids[0]]);
+    assert_eq!(batch.iter().map(|state| state.id).collect::<Vec<_>>(), ids);
 }
 
 #[test]

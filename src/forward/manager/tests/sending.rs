@@ -162,3 +162,14 @@ async fn a_response_with_our_own_id_drops_the_target() {
     rig.settle().await;
     assert_eq!(rig.network.attempts("alias"), 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_request_lists_firing_alerts_first_and_each_kind_by_its_last_change() {
+    let rig = Rig::with(&["am"], |_| {}).await;
+    rig.push(rig.firing(["ends", "inhibitor", "inhibited"].map(String::from)));
+    rig.settle().await;
+    rig.push(rig.resolved(["ends".to_owned()]));
+    rig.push(rig.firing(["inhibited", "inhibitor"].map(String::from)));
+    rig.settle().await;
+    assert_eq!(rig.network.names("am").split_off(3), ["inhibitor", "inhibited", "ends"]);
+}
