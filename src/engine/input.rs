@@ -55,7 +55,7 @@ pub enum Input {
     /// The forwarder has found a new process, and is about to refill it.
     Restarted {
         destination: Destination,
-        /// By the Alertmanager's clock.
+        /// By the Alertmanager's clock. After a failover, it is the time of the discovery.
         started_at: Timestamp,
     },
     /// An Alertmanager is failing while events time out there: see `Engine::is_losing_events`.

@@ -8,13 +8,18 @@ use tokio::time::Instant;
 
 use super::bisect::Bisector;
 use super::chain::PeerInfo;
+use super::deferred::Deferred;
 use super::health::Health;
+use super::identity::{self, Predecessor};
 use super::observed::Observed;
-use super::post::{Api, PostVerdict, StatusResponse};
+use super::post::{Api, ForwardError, PostVerdict, StatusResponse};
 use super::queue::Queue;
 use super::recovery::Recovery;
 use super::restart::{Handshake, Restart, Traffic};
-use crate::model::{Accepted, AlertId, Destination, PendingAlerts, Refill, Sequence, Timestamp};
+use super::unanswered::{self, Unanswered};
+use crate::model::{
+    Accepted, AlertId, Change, Destination, PendingAlerts, Refill, Sequence, Timestamp,
+};
 
 /// After this many consecutive failures, including those of empty requests, bisecting stops and the
 /// suspects return to the queue. The Alertmanager is down, so no alert is to blame.
@@ -39,6 +44,8 @@ pub(super) struct Batch {
     pub(super) is_unverified: bool,
     /// Whether an empty list was posted in its place.
     pub(super) is_held: bool,
+    /// The resolves that were left out, because the process is unidentified.
+    pub(super) deferred: Vec<AlertId>,
 }
 
 impl Batch {
@@ -67,8 +74,9 @@ pub(super) struct RejectedAlert {
 pub(super) enum Step {
     /// Read its start time, to detect a restart.
     Handshake,
-    /// Fetch up to `limit` of its pending alerts from the store.
-    FetchBacklog { refill: Refill, limit: usize },
+    /// Fetch up to `limit` of its pending alerts from the store, including the events that have changed
+    /// since a failed request carried them as in `repeat`.
+    FetchBacklog { refill: Refill, limit: usize, repeat: Vec<(AlertId, Change)> },
     /// Post an empty list.
     Probe,
     /// Post these alerts.
@@ -79,10 +87,12 @@ pub(super) enum Step {
 pub(super) struct Alertmanager {
     pub(super) destination: Destination,
     pub(super) queue: Queue,
+    deferred: Deferred,
     pub(super) in_flight: Option<InFlight>,
     restart: Restart,
     recovery: Recovery,
     pub(super) observed: Observed,
+    pub(super) unanswered: Unanswered,
     pub(super) health: Health,
     /// Whether its pending alerts have yet to be fetched from the store.
     needs_backlog: bool,
@@ -92,6 +102,8 @@ pub(super) struct Alertmanager {
     suspects_since: Option<Timestamp>,
     /// Whether the last request came from `bisector` rather than from the queue.
     carries_suspects: bool,
+    /// When the last request began.
+    requested_at: Option<Instant>,
     /// When it last accepted a request.
     accepted_at: Option<Instant>,
     /// Whether the last request was a probe.
@@ -112,14 +124,17 @@ impl Alertmanager {
             health: Health::new(Arc::clone(&destination.url), now),
             destination,
             queue: Queue::new(capacity),
+            deferred: Deferred::new(capacity),
             in_flight: None,
             restart: Restart::new(started_at),
             recovery: Recovery::Away,
             observed,
+            unanswered: Unanswered::default(),
             needs_backlog: true,
             bisector: Bisector::default(),
             suspects_since: None,
             carries_suspects: false,
+            requested_at: None,
             accepted_at: None,
             was_probed: false,
             tocsin: None,
@@ -132,6 +147,11 @@ impl Alertmanager {
 
     pub(super) fn is_away(&self) -> bool {
         self.recovery == Recovery::Away
+    }
+
+    pub(super) fn holds_resolves(&self) -> bool {
+        let is_deferring = !self.deferred.queue.is_empty() && self.observed.holds_resolves();
+        self.restart.holds_resolves() || (is_deferring && !self.is_failing())
     }
 
     /// The store may have pending alerts for it that no push has announced.
@@ -147,13 +167,14 @@ impl Alertmanager {
 
     /// The number of waiting alerts, excluding those in flight.
     pub(super) fn len(&self) -> usize {
-        self.queue.len() + self.bisector.waiting().filter(|id| !self.queue.contains(*id)).count()
+        let suspects = self.bisector.waiting().filter(|id| !self.queue.contains(*id));
+        self.queue.len() + suspects.count() + self.deferred.queue.count_not_in(&self.queue)
     }
 
     /// When the oldest of the waiting alerts was queued.
     pub(super) fn oldest(&self) -> Option<Timestamp> {
         let suspects = self.bisector.waiting().next().and(self.suspects_since);
-        self.queue.oldest().into_iter().chain(suspects).min()
+        [self.queue.oldest(), self.deferred.queue.oldest(), suspects].into_iter().flatten().min()
     }
 
     pub(super) fn is_failing(&self) -> bool {
@@ -166,7 +187,7 @@ impl Alertmanager {
         self.carries_suspects && !self.bisector.is_isolated(ids) && !self.is_failing()
     }
 
-    /// When the next timer expires: backoff, suspect retry, hold check or probe.
+    /// When the next timer expires: backoff, suspect retry, hold check, repeat or probe.
     pub(super) fn next_timeout(&self, now: Instant, probe_interval: Duration) -> Option<Instant> {
         if let Some(until) = self.health.backoff(now) {
             return Some(until);
@@ -176,12 +197,29 @@ impl Alertmanager {
         }
 
         let probe_at = self.probe_at(probe_interval, now);
-        let timers = [self.bisector.next_due(), self.restart.hold_check_at(), Some(probe_at)];
+        let timers = [
+            self.bisector.next_due(),
+            self.restart.hold_check_at(),
+            self.repeat_at(),
+            Some(probe_at),
+        ];
         timers.into_iter().flatten().min()
     }
 
     fn probe_at(&self, interval: Duration, now: Instant) -> Instant {
-        self.accepted_at.map_or(now, |at| at + interval)
+        match self.accepted_at {
+            Some(_) if self.unanswered.is_timing_out() => now,
+            Some(at) if self.observed.holds_resolves() => {
+                at + interval.min(identity::PROBE_INTERVAL)
+            }
+            Some(at) => at + interval,
+            None => now,
+        }
+    }
+
+    /// A repeat waits for the end of an outage, because its backlog would go ahead of new pushes.
+    fn repeat_at(&self) -> Option<Instant> {
+        self.unanswered.repeat_at().filter(|_| !self.is_failing())
     }
 
     /// Returns the next action, or `None` if it is busy, backing off or idle. During shutdown,
@@ -196,9 +234,15 @@ impl Alertmanager {
             return None;
         }
 
-        let needs_backlog = self.needs_backlog || self.recovery == Recovery::Returned;
+        if !self.unanswered.is_timing_out() && !self.observed.holds_resolves() {
+            self.needs_backlog |= self.deferred.release(&mut self.queue);
+        }
+
+        let needs_backlog = self.needs_backlog
+            || self.recovery == Recovery::Returned
+            || self.repeat_at().is_some_and(|at| at <= now);
         if needs_backlog && !self.restart.is_resend_due() {
-            return Some(self.fetch_backlog());
+            return Some(self.fetch_backlog(now));
         }
 
         match self.restart.take_handshake() {
@@ -212,18 +256,23 @@ impl Alertmanager {
         if self.restart.is_resend_due() {
             // A queued resolve must not overtake the firing alerts. Nothing is lost, because the
             // store returns the queued alerts too.
+            self.deferred.release(&mut self.queue);
             self.queue.clear();
             self.bisector.reset();
-            return Some(self.fetch_backlog());
+            return Some(self.fetch_backlog(now));
         }
 
         let is_hold_check_due = self.restart.hold_check_at().is_some_and(|at| at <= now);
         if self.queue.is_empty() && (is_hold_check_due || self.queue.is_behind()) {
-            return Some(self.fetch_backlog());
+            return Some(self.fetch_backlog(now));
         }
         if is_hold_check_due {
             // The queue keeps its order, so this only asks whether resolves are still held.
-            return Some(Step::FetchBacklog { refill: Refill::Nothing, limit: 0 });
+            return Some(Step::FetchBacklog {
+                refill: Refill::Nothing,
+                limit: 0,
+                repeat: Vec::new(),
+            });
         }
 
         let is_probe_due =
@@ -232,9 +281,18 @@ impl Alertmanager {
     }
 
     fn next_request(&mut self, max: usize, is_probe_due: bool, now: Instant) -> Option<Step> {
-        // Probes alternate with alerts: an Alertmanager that fails on every queued alert may still
-        // be up.
-        let is_in_doubt = self.is_failing() || self.carries_suspects;
+        self.requested_at = Some(now);
+
+        // While requests time out, new pushes go first. Retries and probes share the remaining turns,
+        // one batch at a time, so that no push waits behind more.
+        let is_timing_out = self.unanswered.is_timing_out();
+        if is_timing_out && is_probe_due && self.was_probed && self.queue.is_empty() {
+            self.queue.take_from(&mut self.deferred.queue, max);
+        }
+
+        // Otherwise probes alternate with alerts: an Alertmanager that fails on every queued alert may
+        // still be up.
+        let is_in_doubt = !is_timing_out && (self.is_failing() || self.carries_suspects);
         let probe_goes_first = is_probe_due && is_in_doubt && !self.was_probed;
         if !probe_goes_first && let Some(batch) = self.next_batch(max, now) {
             self.was_probed = false;
@@ -246,7 +304,7 @@ impl Alertmanager {
     }
 
     /// Alerts that are pushed during the fetch are queued, because the store's response may lack them.
-    fn fetch_backlog(&mut self) -> Step {
+    fn fetch_backlog(&mut self, now: Instant) -> Step {
         self.needs_backlog = false;
         self.queue.set_behind(false);
 
@@ -254,7 +312,8 @@ impl Alertmanager {
             (Refill::Nothing, true) => Refill::Missed,
             (refill, _) => refill,
         };
-        Step::FetchBacklog { refill, limit: self.queue.capacity() }
+        let repeat = self.unanswered.take_settled(now);
+        Step::FetchBacklog { refill, limit: self.queue.capacity(), repeat }
     }
 
     /// Suspects alternate with the other alerts and never share a request with them, so a bad alert
@@ -295,6 +354,12 @@ impl Alertmanager {
         }
     }
 
+    /// Sets aside alerts of the last batch, until it responds in time and is identified.
+    pub(super) fn defer(&mut self, ids: &[AlertId], now: Timestamp) {
+        self.bisector.forget(ids);
+        self.deferred.add(ids, self.queue.taken_since().unwrap_or(now));
+    }
+
     /// Queues the pending alerts that the store returned.
     pub(super) fn fill_backlog(
         &mut self,
@@ -321,7 +386,9 @@ impl Alertmanager {
             if self.restart.started_at() == Some(started_at) {
                 return;
             }
-            self.restart.on_status(started_at);
+            if self.observed.is_new_process(started_at, self.restart.started_at()) {
+                self.restart.on_reported_process();
+            }
         }
         self.observed.expire();
     }
@@ -332,10 +399,16 @@ impl Alertmanager {
         started_at: Timestamp,
         needs: Refill,
         has_backup: bool,
-        now: Timestamp,
+        (now, instant): (Timestamp, Instant),
     ) {
         self.health.mark_healthy(now);
-        self.restart.on_process(started_at, needs, has_backup);
+        self.end_timeouts();
+
+        let seen_at = self.accepted_at.map(|at| now - (instant - at));
+        let predecessor =
+            self.restart.started_at().map(|started_at| Predecessor { started_at, seen_at });
+        let since = predecessor.map_or(started_at, |it| it.replaced_at(started_at, now));
+        self.restart.on_process(started_at, since, needs, has_backup);
         if needs.resends() {
             self.recovery = Recovery::Steady;
         }
@@ -346,8 +419,12 @@ impl Alertmanager {
     }
 
     /// Forgets alerts that no longer need to be sent.
-    pub(super) fn skip(&mut self, ids: &[AlertId]) {
-        self.bisector.forget(ids);
+    pub(super) fn skip(&mut self, batch: &Batch) {
+        self.bisector.forget(&batch.ids);
+        if !batch.deferred.is_empty() && self.deferred.is_full() {
+            // The store would return the same held resolves at once. Their release fetches the rest.
+            self.queue.set_behind(false);
+        }
         if self.len() == 0 {
             self.health.mark_unblocked();
         }
@@ -370,6 +447,11 @@ impl Alertmanager {
         let has_suspects = self.carries_suspects || self.bisector.waiting().next().is_some();
         if verdict != PostVerdict::Delivered && !has_suspects {
             self.suspects_since = self.queue.taken_since();
+        }
+
+        let is_timeout = verdict.is_timeout();
+        if !is_timeout {
+            self.end_timeouts();
         }
 
         match verdict {
@@ -397,6 +479,10 @@ impl Alertmanager {
                 let (id, is_repeat) = rejected?;
                 Some(RejectedAlert { id, sequence: batch.newest, reason: error.message, is_repeat })
             }
+            PostVerdict::Failed { error, .. } if is_timeout => {
+                self.move_on(&batch.ids, &error, jitter, (now, instant));
+                None
+            }
             PostVerdict::Failed { error, blames_server, retry_after } => {
                 self.recovery = Recovery::Away;
                 // The store puts the firing alerts first. Held resolves would otherwise block
@@ -423,6 +509,36 @@ impl Alertmanager {
         }
     }
 
+    /// Goes on with the next alerts after a timeout, without bisecting. `unanswered.rs` says
+    /// why.
+    fn move_on(
+        &mut self,
+        ids: &[AlertId],
+        error: &ForwardError,
+        jitter: f64,
+        (now, instant): (Timestamp, Instant),
+    ) {
+        self.recovery = Recovery::Away;
+        self.unanswered.begin_timeouts();
+
+        self.defer(ids, now);
+        self.bisector.distrust(instant);
+        let suspects = self.bisector.reset();
+        self.defer(&suspects, now);
+
+        // The wait for the response counts as backoff, so only a proxy's quick 504 adds more.
+        let backoff = self.health.next_backoff(None, jitter);
+        let until = self.requested_at.unwrap_or(instant) + backoff;
+        self.health.mark_failed(now, until.max(instant + unanswered::PAUSE));
+        self.health.log_outage(&error.message, self.len(), instant);
+    }
+
+    fn end_timeouts(&mut self) {
+        if self.unanswered.end_timeouts() {
+            self.needs_backlog |= self.deferred.release(&mut self.queue);
+        }
+    }
+
     fn mark_accepted(&mut self, ids: &[AlertId], now: Timestamp, instant: Instant) {
         self.health.mark_healthy(now);
         self.accepted_at = Some(instant);
@@ -430,6 +546,7 @@ impl Alertmanager {
         let has_more = self.has_more();
         self.recovery.on_accepted(has_more);
         self.restart.on_accepted(if has_more { Traffic::Busy } else { Traffic::Idle });
+        self.unanswered.on_accepted(!has_more && !self.restart.holds_resolves(), instant);
 
         // An accepted probe does not show that alerts get through.
         if !ids.is_empty() {

@@ -1,11 +1,10 @@
 //! The HTTP implementation of [`Post`].
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use ::http::{HeaderValue, Method, header};
-use tokio::time::Instant;
 
 use super::chain::{PeerInfo, TOCSIN_PATH};
 use super::post::{
@@ -23,30 +22,12 @@ use crate::net::{ClientOptions, HttpClient, NetError, Redirect, Request, Respons
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 /// The status response includes the whole Alertmanager config, so it can be large.
 const MAX_STATUS_BYTES: usize = 16 << 20;
-/// How long to skip status requests after one got no response. A failed POST ends the period early.
-const STATUS_SKIP_PERIOD: Duration = Duration::from_mins(5);
 
 /// The HTTP client of one `alerting.alertmanagers` entry.
 #[derive(Debug)]
 pub struct HttpPost {
     client: HttpClient,
     clock: fn() -> Timestamp,
-    skip_status: StatusSkipList,
-}
-
-/// Push URLs whose status endpoint did not respond, and until when to skip it.
-#[derive(Debug, Clone, Default)]
-struct StatusSkipList(Arc<Mutex<HashMap<Arc<str>, Instant>>>);
-
-impl StatusSkipList {
-    fn has(&self, url: &str) -> bool {
-        let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        known.get(url).is_some_and(|until| *until > Instant::now())
-    }
-
-    fn set(&self, url: Arc<str>, until: Instant) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(url, until);
-    }
 }
 
 impl HttpPost {
@@ -61,18 +42,13 @@ impl HttpPost {
             guards_connections: true,
             ..ClientOptions::default()
         };
-        Ok(Self {
-            client: HttpClient::new(&config.http_client, options)?,
-            clock,
-            skip_status: StatusSkipList::default(),
-        })
+        Ok(Self { client: HttpClient::new(&config.http_client, options)?, clock })
     }
 }
 
 impl Post for HttpPost {
     fn post(&self, request: PostRequest) -> BoxFuture<Result<PostResponse, PostError>> {
-        let (client, clock, skip_status) =
-            (self.client.clone(), self.clock, self.skip_status.clone());
+        let (client, clock) = (self.client.clone(), self.clock);
         Box::pin(async move {
             let failed = |error: &dyn std::fmt::Display| {
                 PostError::Failed(ForwardError::new(FailureReason::Other, error.to_string()))
@@ -89,10 +65,7 @@ impl Post for HttpPost {
 
             let response = client.send(post).await.map_err(|error| match error {
                 SendError::NoConnection => PostError::NoConnection,
-                error => {
-                    skip_status.set(request.url, Instant::now());
-                    PostError::Failed(error.into())
-                }
+                error => PostError::Failed(error.into()),
             })?;
 
             Ok(PostResponse {
@@ -113,12 +86,10 @@ impl Post for HttpPost {
         url: Arc<str>,
         timeout: Duration,
     ) -> BoxFuture<Result<StatusResponse, ForwardError>> {
-        let (client, clock, skip_status) =
-            (self.client.clone(), self.clock, self.skip_status.clone());
+        let (client, clock) = (self.client.clone(), self.clock);
         Box::pin(async move {
             // If relabeling replaced the path, the status URL cannot be derived from it.
-            let status = status_url(&url).filter(|_| !skip_status.has(&url));
-            let Some(status) = status.and_then(|status| parse_url(&status).ok()) else {
+            let Some(status) = status_url(&url).and_then(|status| parse_url(&status).ok()) else {
                 return Ok(StatusResponse::default());
             };
 
@@ -137,10 +108,7 @@ impl Post for HttpPost {
             match sent {
                 Ok(response) => Ok(StatusResponse::of(&response, clock())),
                 Err(error) if error.is_unreachable() => Err(error.into()),
-                Err(_no_response) => {
-                    skip_status.set(url, Instant::now() + STATUS_SKIP_PERIOD);
-                    Ok(StatusResponse::default())
-                }
+                Err(_no_response) => Ok(StatusResponse::default()),
             }
         })
     }
@@ -159,6 +127,7 @@ impl Post for HttpPost {
             };
             let listed = |alert: &GettableAlert| Listed {
                 starts_at: alert.starts_at.at,
+                ends_at: alert.ends_at.at,
                 updated_at: alert.updated_at.at,
             };
             run_sized(response.len(), || {
@@ -205,9 +174,11 @@ fn api_without_status(response: &Response) -> Api {
 #[cfg(test)]
 mod tests {
     use std::path::Path;
+    use std::sync::Mutex;
     use std::time::Duration;
 
     use bytes::Bytes;
+    use tokio::time::Instant;
 
     use super::*;
     use crate::config::PrometheusConfig;
@@ -334,7 +305,7 @@ mod tests {
 
     /// The listener acts like a proxy that accepts connections and never responds.
     #[tokio::test(start_paused = true)]
-    async fn an_unresponsive_status_endpoint_is_skipped_for_a_while() {
+    async fn an_unresponsive_status_endpoint_is_asked_every_time() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url: Arc<str> =
             format!("http://{}/api/v2/alerts", listener.local_addr().unwrap()).into();
@@ -345,19 +316,7 @@ mod tests {
             assert_eq!(status, Ok(StatusResponse::default()));
             began.elapsed().as_secs()
         };
-        assert_eq!((status().await, status().await), (3, 0));
-        tokio::time::sleep(STATUS_SKIP_PERIOD).await;
-        assert_eq!((status().await, status().await), (3, 0));
-        let (body, timeout) = (Bytes::new(), Duration::from_secs(1));
-        let request = PostRequest {
-            url: Arc::clone(&url),
-            body,
-            timeout,
-            path: "us".into(),
-            may_connect: true,
-        };
-        assert!(client.post(request).await.is_err());
-        assert_eq!(status().await, 3);
+        assert_eq!((status().await, status().await), (3, 3));
     }
 
     /// Every push to a replaced target counts as failed, which would page the backup.

@@ -2,6 +2,7 @@
 
 mod drain;
 mod hold;
+mod outdated;
 mod probe;
 mod publish;
 mod responses;
@@ -268,7 +269,9 @@ impl Manager {
                     destination: alertmanager.destination.clone(),
                     entry: Arc::clone(&entry),
                     started_at: alertmanager.restart().started_at(),
+                    serving_since: alertmanager.restart().serving_since(),
                     observed: alertmanager.observed.clone(),
+                    unanswered: alertmanager.unanswered.clone(),
                     healthy_since: alertmanager.health.healthy_since,
                     is_failing: alertmanager.is_failing(),
                     is_away: alertmanager.is_away(),
@@ -283,8 +286,8 @@ impl Manager {
                         tasks.spawn(this.with_attempt_report(to.handshake_task(store)))
                     }
                     Step::Probe => tasks.spawn(this.with_attempt_report(self.clone().probe(to))),
-                    Step::FetchBacklog { refill, limit } => {
-                        tasks.spawn(to.fetch_backlog(store, refill, limit))
+                    Step::FetchBacklog { refill, limit, repeat } => {
+                        tasks.spawn(to.fetch_backlog(store, refill, limit, repeat))
                     }
                     Step::Post(ids) => {
                         tasks.spawn(this.with_attempt_report(self.clone().send_one(to, ids)))

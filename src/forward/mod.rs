@@ -9,13 +9,18 @@
 //!
 //! A restarted Alertmanager gets the firing alerts again before any resolve. `restart.rs` describes
 //! that sequence, and why it is needed. `recovery.rs` does so for one that returns without a restart.
+//!
+//! An unknown outcome is a state of its own. `unanswered.rs` handles a request that may still be
+//! applied, and `identity.rs` a process that may have been replaced.
 
 mod alertmanager;
 mod bisect;
 mod chain;
 mod config;
+mod deferred;
 mod health;
 mod http;
+mod identity;
 mod json;
 mod known_targets;
 mod manager;
@@ -28,6 +33,7 @@ mod restart;
 mod set;
 mod store;
 mod target;
+mod unanswered;
 mod view;
 
 pub use chain::{PeerInfo, TOCSIN_ID, TOCSIN_PATH, leads_through, tocsin_path};

@@ -7,15 +7,12 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::warn;
 
+use super::identity::Identity;
 use super::post::{Api, StatusResponse, Trust};
 use crate::model::{Timestamp, format_duration};
 
 /// Alerts are valid for minutes, so a larger difference can end them on arrival.
 const MAX_CLOCK_OFFSET_SECONDS: u64 = 60;
-/// How many of a target's processes are remembered.
-const MAX_PROCESSES: usize = 8;
-/// A rolling update overlaps two processes only briefly, so the warning about that expires.
-const BALANCING_PERIOD: Duration = Duration::from_hours(1);
 const BALANCING_WARNING: &str = "The address balances over several Alertmanagers, so each gets only \
     some of the pushes and can send false resolves. List each replica as a target, \
     unless they replicate alerts as Mimir's do";
@@ -34,24 +31,13 @@ struct State {
     /// How many seconds its clock is ahead, if the difference is too large.
     clock_offset: Option<i64>,
     resolve_timeout: Option<Duration>,
-    /// The start times of the processes that have responded, the latest response last.
-    processes: Vec<Timestamp>,
-    /// When an earlier process last responded again, which no restart explains.
-    alternated_at: Option<Instant>,
+    identity: Identity,
 }
 
 impl State {
-    fn record_process(&mut self, started_at: Timestamp) {
-        if self.processes.last() != Some(&started_at) && self.processes.contains(&started_at) {
-            self.alternated_at = Some(Instant::now());
-        }
-        self.processes.retain(|known| *known != started_at);
-        self.processes.push(started_at);
-        self.processes.drain(..self.processes.len().saturating_sub(MAX_PROCESSES));
-    }
-
-    fn is_balanced(&self) -> bool {
-        self.alternated_at.is_some_and(|at| at.elapsed() < BALANCING_PERIOD)
+    /// A target that has never served the API is no Alertmanager, so its restarts are never seen.
+    fn holds_resolves(&self) -> bool {
+        self.expects_api && self.identity.holds_resolves(Instant::now())
     }
 }
 
@@ -67,13 +53,18 @@ impl Observed {
     /// Records a status request to `url`.
     pub(super) fn record(&self, url: &str, status: StatusResponse) {
         let mut state = self.state();
-        state.requested_at = Some(Instant::now());
+        let now = Instant::now();
+        state.requested_at = Some(now);
 
-        let was_balanced = state.is_balanced();
-        if let Api::V2 { started_at } = status.api {
-            state.expects_api = true;
-            state.resolve_timeout = status.resolve_timeout;
-            state.record_process(started_at);
+        let was_balanced = state.identity.is_balanced(now);
+        match status.api {
+            Api::V2 { started_at } => {
+                state.expects_api = true;
+                state.resolve_timeout = status.resolve_timeout;
+                state.identity.on_status(Some(started_at), now);
+            }
+            Api::Other | Api::Missing => state.identity.on_status(None, now),
+            Api::Unknown => state.identity.on_failed_status(now),
         }
         (state.lacks_api, state.is_replaced) = match status.api {
             Api::V2 { .. } => (false, false),
@@ -85,7 +76,7 @@ impl Observed {
         let offset =
             status.clock_offset.filter(|offset| offset.unsigned_abs() > MAX_CLOCK_OFFSET_SECONDS);
         let previous = std::mem::replace(&mut state.clock_offset, offset);
-        let is_balanced = state.is_balanced();
+        let is_balanced = state.identity.is_balanced(now);
         drop(state);
 
         if is_balanced && !was_balanced {
@@ -99,7 +90,24 @@ impl Observed {
     /// Whether the status must be read before the next request.
     pub(super) fn is_due(&self, interval: Duration) -> bool {
         let state = self.state();
-        state.is_replaced || state.requested_at.is_none_or(|at| at.elapsed() >= interval)
+        state.is_replaced
+            || state.holds_resolves()
+            || state.requested_at.is_none_or(|at| at.elapsed() >= interval)
+    }
+
+    /// Returns true while an Alertmanager's status is missing, so that it may have restarted.
+    pub(super) fn holds_resolves(&self) -> bool {
+        self.state().holds_resolves()
+    }
+
+    /// Reads or updates what is known about its process, at the current time.
+    pub(super) fn identity<T>(&self, access: impl FnOnce(&mut Identity, Instant) -> T) -> T {
+        access(&mut self.state().identity, Instant::now())
+    }
+
+    /// Returns true if the process with this start time is the first, or has replaced the `known` one.
+    pub(super) fn is_new_process(&self, started_at: Timestamp, known: Option<Timestamp>) -> bool {
+        known.is_none_or(|known| self.identity(|it, now| it.replaces(started_at, known, now)))
     }
 
     /// Makes the next request wait for a new status.
@@ -133,7 +141,7 @@ impl Observed {
             warnings.push(warning.to_owned());
         }
         warnings.extend(state.clock_offset.map(clock_warning));
-        if state.is_balanced() {
+        if state.identity.is_balanced(Instant::now()) {
             warnings.push(BALANCING_WARNING.to_owned());
         }
         warnings
@@ -169,7 +177,7 @@ mod tests {
             [5, 5, 9, 7, 7, 5, 5].map(warns),
             [false, false, false, false, false, true, true]
         );
-        tokio::time::advance(BALANCING_PERIOD).await;
+        tokio::time::advance(Duration::from_hours(1)).await;
         assert!(!warns(5));
     }
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::chain::PeerInfo;
+use super::unanswered::Effect;
 use crate::model::{FailureReason, LabelSet, Timestamp};
 use crate::net::{Redirect, SendError};
 
@@ -64,6 +65,7 @@ pub struct StatusResponse {
 #[derive(Debug, Clone, Copy)]
 pub struct Listed {
     pub starts_at: Timestamp,
+    pub ends_at: Timestamp,
     pub updated_at: Timestamp,
 }
 
@@ -76,7 +78,7 @@ pub enum Api {
     Other,
     /// Nothing: the response is a redirect or a client error.
     Missing,
-    /// The request was skipped or failed.
+    /// The request has failed, or the push URL has no status URL.
     #[default]
     Unknown,
 }
@@ -97,11 +99,12 @@ pub struct ForwardError {
     pub reason: FailureReason,
     pub message: String,
     pub redirect: Option<Box<Redirect>>,
+    pub(super) effect: Effect,
 }
 
 impl ForwardError {
     pub fn new(reason: FailureReason, message: impl Into<String>) -> Self {
-        Self { reason, message: message.into(), redirect: None }
+        Self { reason, message: message.into(), redirect: None, effect: Effect::of_reason(reason) }
     }
 
     fn of_status(response: &PostResponse) -> Self {
@@ -118,7 +121,8 @@ impl ForwardError {
         }
 
         let reason = FailureReason::of_status(response.status, response.retry_after.is_some());
-        Self { reason, message, redirect: response.redirect.clone().map(Box::new) }
+        let redirect = response.redirect.clone().map(Box::new);
+        Self { reason, message, redirect, effect: Effect::of_status(response.status) }
     }
 }
 
@@ -174,6 +178,11 @@ pub(super) enum PostVerdict {
 }
 
 impl PostVerdict {
+    /// Returns true if tocsin or a proxy has stopped waiting, and no one has asked for a pause.
+    pub(super) fn is_timeout(&self) -> bool {
+        matches!(self, Self::Failed { error, retry_after: None, .. } if error.effect == Effect::TimedOut)
+    }
+
     /// Classifies a response. The client does not follow redirects 301 to 303, which would turn the
     /// POST into a GET without the alerts, so those are failures. So is a 2xx from something
     /// that is not an Alertmanager.

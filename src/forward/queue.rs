@@ -137,6 +137,21 @@ impl Queue {
         }
     }
 
+    /// Moves up to `max` alerts from the front of `other` to the back, with their times. Those that do
+    /// not fit stay pending in the store.
+    pub fn take_from(&mut self, other: &mut Self, max: usize) {
+        for (id, since) in other.ids.drain(..max.min(other.ids.len())) {
+            other.queued.remove(&id.0);
+            self.behind |= !self.append(id, since) && !self.contains(id);
+        }
+    }
+
+    /// The number of its alerts that `other` lacks.
+    #[must_use]
+    pub fn count_not_in(&self, other: &Self) -> usize {
+        self.ids.iter().filter(|(id, _)| !other.contains(*id)).count()
+    }
+
     pub fn clear(&mut self) {
         self.ids.clear();
         self.queued.clear();

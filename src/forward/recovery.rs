@@ -17,8 +17,7 @@
 //! | `Away` | It accepts a POST, and more alerts wait | `Returned` |
 //! | `Returned` | The store is asked for the alerts, and to hold the resolves | `Steady` |
 //!
-//! Only a POST ends `Away`, because a handshake with a frozen process times out and counts as a
-//! success.
+//! Only a POST ends `Away`, because a target may serve its status and still fail every push.
 
 /// The recovery state of one Alertmanager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -4,7 +4,8 @@
 //! paged for `a` and `b` in one group, and first receives the resolve of `b`. It then reports the
 //! whole group as resolved, although `a` still fires. Three steps prevent that false resolve:
 //!
-//! 1. A [`Handshake`] reads the start time from `/api/v2/status`. A later one means a restart.
+//! 1. A [`Handshake`] reads the start time from `/api/v2/status`. Another one means a restart, or
+//!    a failover (`identity.rs`).
 //! 2. The [`Resend`] sends the firing alerts again. The store selects them, and calls that a
 //!    *refill*.
 //! 3. The store holds the [`Resolves`] back until the Alertmanager has those alerts, for at most
@@ -20,7 +21,7 @@
 //! |---|---|---|---|
 //! | Handshake | | The target is discovered | `Due` |
 //! | | `Done` | It is unreachable, or is failing and nothing is left of a batch | `Due` |
-//! | | any | Another task reads a first or later start time | `Urgent` |
+//! | | any | Another task finds a new process | `Urgent` |
 //! | | `Due`, `Urgent` | The next request starts | `Done` |
 //! | | `Urgent` | A running handshake finds that process | `Done` |
 //! | Resend | any | A handshake finds a new process | `Due(All)` |
@@ -85,6 +86,8 @@ pub(super) enum Traffic {
 #[derive(Debug)]
 pub(super) struct Restart {
     started_at: Option<Timestamp>,
+    /// Since when other senders can reach that process.
+    serving_since: Option<Timestamp>,
     traffic: Traffic,
     handshake: Handshake,
     resend: Resend,
@@ -95,6 +98,7 @@ impl Restart {
     pub(super) fn new(started_at: Option<Timestamp>) -> Self {
         Self {
             started_at,
+            serving_since: started_at,
             traffic: Traffic::Busy,
             handshake: Handshake::Due,
             resend: Resend::Done,
@@ -102,9 +106,13 @@ impl Restart {
         }
     }
 
-    /// The latest known start time of the process.
+    /// The start time of the known process.
     pub(super) fn started_at(&self) -> Option<Timestamp> {
         self.started_at
+    }
+
+    pub(super) fn serving_since(&self) -> Option<Timestamp> {
+        self.serving_since
     }
 
     pub(super) fn is_resend_due(&self) -> bool {
@@ -144,13 +152,10 @@ impl Restart {
         }
     }
 
-    /// Another task has read a start time. It used another connection, so a handshake verifies a
-    /// restart.
-    pub(super) fn on_status(&mut self, started_at: Timestamp) {
-        if self.started_at.is_none_or(|known| started_at > known) {
-            self.handshake = Handshake::Urgent;
-            self.traffic = Traffic::Busy;
-        }
+    /// Another task has found a new process. It used another connection, so a handshake verifies that.
+    pub(super) fn on_reported_process(&mut self) {
+        self.handshake = Handshake::Urgent;
+        self.traffic = Traffic::Busy;
     }
 
     /// The next request starts. Returns the handshake that it must do.
@@ -158,9 +163,15 @@ impl Restart {
         std::mem::replace(&mut self.handshake, Handshake::Done)
     }
 
-    /// A handshake has found a first or later start time. That process `needs` all firing alerts,
-    /// unless it got them before tocsin's own restart.
-    pub(super) fn on_process(&mut self, started_at: Timestamp, needs: Refill, has_backup: bool) {
+    /// A handshake has found a new process, which serves the address `since` then. It `needs` all firing
+    /// alerts, unless it got them before tocsin's own restart.
+    pub(super) fn on_process(
+        &mut self,
+        started_at: Timestamp,
+        since: Timestamp,
+        needs: Refill,
+        has_backup: bool,
+    ) {
         // If nothing has been pushed meanwhile, the rule engines may have restarted too, and their
         // stale alerts would page. But with a backup, an alert that is not accepted pages it.
         let may_be_stale = self.traffic == Traffic::Idle && self.started_at.is_some();
@@ -173,6 +184,7 @@ impl Restart {
         }
 
         self.started_at = Some(started_at);
+        self.serving_since = Some(since);
         if self.handshake == Handshake::Urgent {
             self.handshake = Handshake::Done;
         }
@@ -217,7 +229,8 @@ mod tests {
                     restart.on_push();
                 }
                 if step == 0 {
-                    restart.on_process(Timestamp::from_unix(2, 0), Refill::All, false);
+                    let at = Timestamp::from_unix(2, 0);
+                    restart.on_process(at, at, Refill::All, false);
                 } else {
                     refills.push(restart.take_refill());
                 }

@@ -10,7 +10,7 @@ use super::config::SetConfig;
 use super::known_targets::KnownTargets;
 use super::post::{BoxFuture, Post};
 use crate::model::{
-    Accepted, AlertId, Destination, ForwardOutcome, PendingAlerts, Refill, Timestamp,
+    Accepted, AlertId, Change, Destination, ForwardOutcome, PendingAlerts, Refill, Timestamp,
 };
 
 /// The wall clock.
@@ -31,7 +31,7 @@ pub trait Store: Send + Sync {
     }
     /// Reports the current Alertmanagers. An entry without targets is listed with an empty URL.
     fn destinations(&self, active: Vec<Destination>) -> BoxFuture<()>;
-    /// Reports the start time of a process whose refill begins or resumes.
+    /// Reports since when a process serves the address, as its refill begins or resumes.
     fn restarted(&self, destination: Destination, started_at: Timestamp) -> BoxFuture<()>;
     /// Returns up to `limit` alerts that are pending for `destination`, whose last outage ended at
     /// `healthy_since`.
@@ -49,6 +49,8 @@ pub trait Store: Send + Sync {
         ids: Vec<AlertId>,
         healthy_since: Timestamp,
     ) -> BoxFuture<Vec<Accepted>>;
+    /// Makes the events due again whose latest change differs from one that a failed request `sent`.
+    fn repeat(&self, destination: Destination, sent: Vec<(AlertId, Change)>) -> BoxFuture<()>;
     /// Returns true if any firing alert is due for `destination`.
     fn has_due_firing(&self, destination: Destination, healthy_since: Timestamp)
     -> BoxFuture<bool>;

@@ -84,7 +84,8 @@ pub struct QueueView {
     pub oldest: Option<String>,
     /// Whether more alerts wait in the store because the queue was full.
     pub behind: bool,
-    /// Whether resolves wait until it has the firing alerts, after a restart or an outage.
+    /// Whether resolves wait until it has the firing alerts, after a restart or an outage, or until
+    /// its status shows whether it has restarted.
     pub holds_resolves: bool,
     /// Whether requests are failing. Rejecting individual alerts does not count.
     pub failing: bool,
@@ -110,7 +111,7 @@ impl QueueView {
             in_flight: alertmanager.in_flight.map_or(0, |in_flight| in_flight.count),
             oldest: alertmanager.oldest().map(Timestamp::to_rfc3339_millis),
             behind: alertmanager.queue.is_behind(),
-            holds_resolves: alertmanager.restart().holds_resolves(),
+            holds_resolves: alertmanager.holds_resolves(),
             failing: alertmanager.is_failing() || alertmanager.health.blocked.is_some(),
             // An accepted probe must not hide that alerts are blocked.
             last_response: match (&alertmanager.health.last_response, &alertmanager.health.blocked)

@@ -14,7 +14,7 @@ use crate::daemon::storage::known_targets;
 use crate::engine::Input;
 use crate::forward::{BoxFuture, KnownTargets, Store};
 use crate::model::{
-    Accepted, AlertId, Destination, ForwardOutcome, PendingAlerts, Refill, Timestamp,
+    Accepted, AlertId, Change, Destination, ForwardOutcome, PendingAlerts, Refill, Timestamp,
 };
 
 pub(crate) struct ForwardStore {
@@ -84,6 +84,11 @@ impl Store for ForwardStore {
                 .read(move |state| state.engine.batch(state.now, &destination, &ids, works_since));
             batch.await.unwrap_or_default()
         })
+    }
+
+    fn repeat(&self, destination: Destination, sent: Vec<(AlertId, Change)>) -> BoxFuture<()> {
+        let engine = self.engine.clone();
+        Box::pin(async move { engine.repeat(destination, sent).await })
     }
 
     fn has_due_firing(&self, destination: Destination, works_since: Timestamp) -> BoxFuture<bool> {

@@ -18,7 +18,9 @@ use crate::engine::{
 };
 use crate::history::PushOrigin;
 use crate::journal::{Durability, Position};
-use crate::model::{Alert, Destination, LabelSet, PendingAlerts, Refill, Silence, Timestamp};
+use crate::model::{
+    Alert, AlertId, Change, Destination, LabelSet, PendingAlerts, Refill, Silence, Timestamp,
+};
 
 /// Senders wait when this many commands are queued.
 const MAILBOX_CAPACITY: usize = 1024;
@@ -75,6 +77,10 @@ pub(crate) enum Command {
         refill: Refill,
         limit: usize,
         reply: oneshot::Sender<PendingAlerts>,
+    },
+    Repeat {
+        destination: Destination,
+        sent: Vec<(AlertId, Change)>,
     },
     Read(Box<dyn FnOnce(&ReadState<'_>) + Send>),
     Confirmed {
@@ -194,6 +200,12 @@ impl EngineHandle {
     ) -> Option<PendingAlerts> {
         self.request(|reply| Command::Backlog { destination, works_since, refill, limit, reply })
             .await
+    }
+
+    /// See [`Engine::repeat`].
+    pub(crate) async fn repeat(&self, destination: Destination, sent: Vec<(AlertId, Change)>) {
+        // Fails only during shutdown.
+        drop(self.mailbox.send(Command::Repeat { destination, sent }).await);
     }
 
     /// Runs `read` on the engine task, which does nothing else meanwhile: copy the state there and

@@ -11,7 +11,8 @@ use crate::engine::persist::record;
 use crate::engine::report::Report;
 use crate::engine::store::alerts::{AlertSlot, StoredAlert};
 use crate::model::{
-    Accepted, AlertId, Destination, LabelSet, PendingAlerts, Refill, RejectedAlert, Timestamp,
+    Accepted, AlertId, Change, Destination, LabelSet, PendingAlerts, Refill, RejectedAlert,
+    Timestamp,
 };
 
 impl Engine {
@@ -70,6 +71,11 @@ impl Engine {
     /// Makes rejected alerts due again, if they are still worth sending, and returns their ids.
     pub fn retry_rejected(&mut self, now: Timestamp, wanted: &[LabelSet]) -> Vec<AlertId> {
         self.ledger.retry(now, wanted, &self.alerts)
+    }
+
+    /// Makes the events due again whose latest change differs from one that a failed request `sent`.
+    pub fn repeat(&mut self, destination: &Destination, sent: &[(AlertId, Change)]) {
+        self.ledger.repeat(destination, sent, &self.alerts);
     }
 
     /// The latest states of those of `ids` that are still due for a destination.

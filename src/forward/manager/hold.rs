@@ -1,4 +1,5 @@
-//! Leaves the resolves out of a request that may end an outage. `recovery.rs` says why.
+//! Leaves the resolves out of a request that may end an outage (`recovery.rs`), or that goes to an
+//! unidentified process (`identity.rs`).
 
 use super::Manager;
 use super::state::{Recipient, SendResult};
@@ -6,6 +7,19 @@ use crate::forward::post::PostVerdict;
 use crate::model::{Accepted, FailureReason};
 
 impl Manager {
+    /// Splits a batch into the states to send, and those that wait for the process to be identified.
+    pub(super) fn defer_resolves(
+        &self,
+        to: &Recipient,
+        states: Vec<Accepted>,
+    ) -> (Vec<Accepted>, Vec<Accepted>) {
+        if !to.observed.holds_resolves() {
+            return (states, Vec::new());
+        }
+        let now = (self.0.options.clock)();
+        states.into_iter().partition(|state| !state.alert.is_resolved_at(now))
+    }
+
     /// Splits a batch into the states to send, and those that return to the queue.
     pub(super) async fn hold_resolves(
         &self,

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use super::Manager;
 use super::state::{Recipient, SendResult, TaskResult};
+use crate::forward::identity::MAX_AGE_FOR_RESOLVES;
 use crate::forward::post::PostVerdict;
-use crate::model::{Accepted, Destination};
+use crate::model::Destination;
 
 /// Without a backup: the probe interval, and how old a target's status may be when a request is sent.
 const PROBE_INTERVAL: Duration = Duration::from_secs(30);
@@ -33,15 +34,8 @@ impl Manager {
         self.0.probe_interval.borrow().map_or(MAX_STATUS_AGE, |interval| interval * 7)
     }
 
-    /// A resolve can close a whole incident at an Alertmanager that has restarted behind a proxy. So
-    /// it needs a status no older than one probe interval.
-    pub(super) fn require_recent_status(&self, to: &Recipient, states: &[Accepted]) {
-        let now = (self.0.options.clock)();
-        if to.observed.is_due(self.probe_interval())
-            && states.iter().any(|state| state.alert.is_resolved_at(now))
-        {
-            to.observed.expire();
-        }
+    pub(super) fn max_status_age_for_resolves(&self) -> Duration {
+        self.probe_interval().min(MAX_AGE_FOR_RESOLVES)
     }
 
     pub(super) async fn probe(self, to: Recipient) -> TaskResult {

@@ -66,14 +66,18 @@ impl Manager {
         let Some(alertmanager) = state.find(&destination) else { return };
         let sent_at = alertmanager.in_flight.take().map_or(now, |it| now - (instant - it.since));
         alertmanager.put_back(later, now, instant);
+        alertmanager.defer(&batch.deferred, now);
 
         let mut rejected = None;
         match sent {
-            SendResult::Nothing => return alertmanager.skip(&batch.ids),
+            SendResult::Nothing => return alertmanager.skip(&batch),
             SendResult::Outdated => return alertmanager.put_back(batch.ids, now, instant),
+            // A frozen process accepts connections too.
+            SendResult::Connected
+                if !alertmanager.observed.identity(|it, _| it.is_identified()) => {}
             SendResult::Connected => alertmanager.health.mark_healthy(now),
             SendResult::Restarted(at) => {
-                alertmanager.found_process(at, refill, self.has_backup(), now);
+                alertmanager.found_process(at, refill, self.has_backup(), (now, instant));
                 // After a restart, the store returns the batch with the refill.
                 if !refill.is_restart() {
                     alertmanager.put_back(batch.ids, now, instant);

@@ -9,16 +9,31 @@ use tokio::time::Instant;
 use super::Manager;
 use super::state::{Recipient, SendResult, TaskResult};
 use crate::forward::alertmanager::Batch;
-use crate::forward::post::{ForwardError, PostError, PostRequest, PostResponse, PostVerdict};
-use crate::model::{
-    Accepted, AlertId, ChangeOutcome, FailureReason, ForwardOutcome, Suppression, Timestamp,
-};
+use crate::forward::post::{PostError, PostRequest, PostVerdict};
+use crate::forward::unanswered::Effect;
+use crate::model::{Accepted, AlertId, ChangeOutcome, ForwardOutcome, Suppression, Timestamp};
 
 /// Timeout of the empty request that diagnoses a failure.
 const EMPTY_POST_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often a rejected alert is retried after an accepted empty list. A load balancer that
 /// alternates between a broken and a working proxy sends the first retry to the broken one.
 const REJECTION_RETRIES: usize = 2;
+
+/// The body of a request.
+struct Payload {
+    body: Bytes,
+    content: Content,
+    /// From this time on, a firing alert in the body would read as resolved.
+    valid_until: Timestamp,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Content {
+    Empty,
+    Firing,
+    /// At least one resolve, which can close a whole incident at a process that has restarted.
+    Resolves,
+}
 
 impl Manager {
     /// Sends the latest states of these alerts to one Alertmanager, and reports the outcomes to the
@@ -32,6 +47,24 @@ impl Manager {
             store.report(destination.clone(), outcomes, true).await;
         }
 
+        let (states, deferred) = self.defer_resolves(&to, states);
+        let deferred = Batch::of(&deferred).ids;
+        ids.retain(|id| !deferred.contains(id));
+
+        let mut result = self.send_or_hold(to, ids, states).await;
+        if let TaskResult::Posted { batch, .. } = &mut result {
+            batch.deferred = deferred;
+        }
+        result
+    }
+
+    /// Sends `states`, except for the resolves that must follow other firing alerts.
+    async fn send_or_hold(
+        &self,
+        to: Recipient,
+        mut ids: Vec<AlertId>,
+        states: Vec<Accepted>,
+    ) -> TaskResult {
         let (mut states, mut held) = self.hold_resolves(&to, states).await;
         if states.is_empty() && !held.is_empty() {
             match self.probe_instead(&to).await {
@@ -71,7 +104,6 @@ impl Manager {
             None => Arc::clone(own),
         };
 
-        self.require_recent_status(&to, &states);
         let sent = self.post_alerts(&to, &states, &path).await;
         let is_unverified = sent.is_rejected() && to.defers_verification;
         let sent = if is_unverified {
@@ -98,49 +130,6 @@ impl Manager {
         TaskResult::Posted { destination: to.destination, batch, later, sent }
     }
 
-    /// Removes late resolves of alerts that are firing again. While the Alertmanager or tocsin was
-    /// down, another sender may have delivered a newer state, and the last write wins in
-    /// Alertmanager.
-    async fn without_outdated(
-        &self,
-        to: &Recipient,
-        states: Vec<Accepted>,
-    ) -> Result<Vec<Accepted>, SendResult> {
-        let now = (self.0.options.clock)();
-        let is_repeat = |state: &Accepted| state.is_late_event && state.change.is_none();
-        let is_late = |state: &Accepted| {
-            (to.is_failing || state.alert.updated_at < to.healthy_since || is_repeat(state))
-                && state.alert.is_resolved_at(now)
-        };
-        if !states.iter().any(is_late) {
-            return Ok(states);
-        }
-
-        match to.handshake(&*self.0.store).await {
-            SendResult::Connected => {}
-            interrupted => return Err(interrupted),
-        }
-        let firing =
-            to.entry.client.firing(Arc::clone(&to.destination.url), to.entry.config.timeout).await;
-
-        let fires_again = |state: &Accepted| {
-            let Some(listed) = firing.get(&state.alert.labels) else { return false };
-            // After a restart, another tocsin may have resent the very firing that this resolve ends.
-            let is_newer = if is_repeat(state) {
-                listed.starts_at > state.alert.starts_at
-            } else {
-                listed.updated_at > state.alert.updated_at
-            };
-            is_late(state) && is_newer
-        };
-        let (outdated, states): (Vec<_>, Vec<_>) = states.into_iter().partition(fires_again);
-        if !outdated.is_empty() {
-            let outcomes = outcomes(&outdated, ChangeOutcome::Superseded);
-            self.0.store.report(to.destination.clone(), outcomes, true).await;
-        }
-        Ok(states)
-    }
-
     fn body(&self, to: &Recipient, states: &[Accepted]) -> Bytes {
         let mut json_cache = self.0.json_cache.lock().unwrap_or_else(PoisonError::into_inner);
         json_cache.body(states, to.entry.relabels())
@@ -152,8 +141,21 @@ impl Manager {
         states: &[Accepted],
         path: &Arc<str>,
     ) -> SendResult {
-        let (body, timeout) = (self.body(to, states), to.entry.config.timeout);
-        self.post(to, body, Arc::clone(path), timeout, first_timeout(states)).await
+        let now = (self.0.options.clock)();
+        let has_resolve = states.iter().any(|state| state.alert.is_resolved_at(now));
+        let payload = Payload {
+            body: self.body(to, states),
+            content: if has_resolve { Content::Resolves } else { Content::Firing },
+            valid_until: first_timeout(states),
+        };
+
+        let sent = self.post(to, payload, Arc::clone(path), to.entry.config.timeout).await;
+        if let SendResult::Responded { verdict: PostVerdict::Failed { error, .. }, .. } = &sent
+            && error.effect != Effect::NotApplied
+        {
+            to.unanswered.record(states, now);
+        }
+        sent
     }
 
     pub(super) async fn post_empty(
@@ -162,24 +164,29 @@ impl Manager {
         path: &Arc<str>,
         timeout: Duration,
     ) -> SendResult {
-        self.post(to, Bytes::from_static(b"[]"), Arc::clone(path), timeout, Timestamp::MAX).await
+        let body = Bytes::from_static(b"[]");
+        let payload = Payload { body, content: Content::Empty, valid_until: Timestamp::MAX };
+        self.post(to, payload, Arc::clone(path), timeout).await
     }
 
-    /// Posts `body`. A handshake precedes each new connection and follows each failure, because a
+    /// Posts `payload`. A handshake precedes each new connection and follows each failure, because a
     /// restarted Alertmanager must get the firing alerts first. It is also repeated periodically,
     /// because a connection to a proxy outlives the Alertmanager behind it.
     ///
-    /// The handshake can take seconds, or hours if the machine sleeps. Nothing is sent from `until`
-    /// on, when a firing alert in the body would read as resolved.
+    /// The handshake can take seconds, or hours if the machine sleeps. So the payload is checked again
+    /// after it.
     async fn post(
         &self,
         to: &Recipient,
-        body: Bytes,
+        payload: Payload,
         path: Arc<str>,
         timeout: Duration,
-        until: Timestamp,
     ) -> SendResult {
-        let is_outdated = || (self.0.options.clock)() >= until;
+        let Payload { body, content, valid_until } = payload;
+        let is_outdated = || {
+            (self.0.options.clock)() >= valid_until
+                || (content == Content::Resolves && to.observed.holds_resolves())
+        };
         if is_outdated() {
             return SendResult::Outdated;
         }
@@ -194,14 +201,24 @@ impl Manager {
             may_connect: false,
         };
 
-        let may_have_restarted = to.is_failing || to.observed.is_due(self.max_status_age());
+        let max_status_age = match content {
+            Content::Resolves => self.max_status_age_for_resolves(),
+            Content::Empty | Content::Firing => self.max_status_age(),
+        };
+        let may_have_restarted = to.is_failing || to.observed.is_due(max_status_age);
         let mut response = if may_have_restarted {
             Err(PostError::NoConnection)
         } else {
             client.post(request.clone()).await
         };
         if matches!(response, Err(PostError::NoConnection)) {
-            response = match to.handshake(&*self.0.store).await {
+            let handshake = match content {
+                Content::Empty => to.handshake(&*self.0.store).await,
+                Content::Firing | Content::Resolves => {
+                    to.handshake_before_alerts(&*self.0.store).await
+                }
+            };
+            response = match handshake {
                 SendResult::Connected if is_outdated() => return SendResult::Outdated,
                 SendResult::Connected => {
                     request.may_connect = true;
@@ -211,18 +228,7 @@ impl Manager {
             };
         }
 
-        let response: Result<PostResponse, ForwardError> = response.map_err(|error| match error {
-            PostError::NoConnection => {
-                ForwardError::new(FailureReason::Unreachable, "no connection is open")
-            }
-            PostError::Failed(error) => error,
-        });
-        let verdict = PostVerdict::of(&response, to.observed.trust());
-        SendResult::Responded {
-            verdict,
-            tocsin: response.ok().and_then(|response| response.tocsin),
-            took: started.elapsed(),
-        }
+        to.responded(response, started.elapsed())
     }
 
     /// Checks a status that blames the alerts, because a proxy may respond with it to everything, as
@@ -273,6 +279,11 @@ impl Manager {
         sent: SendResult,
         path: &Arc<str>,
     ) -> SendResult {
+        if to.unanswered.is_timing_out()
+            && matches!(&sent, SendResult::Responded { verdict, .. } if verdict.is_timeout())
+        {
+            return sent;
+        }
         let SendResult::Responded {
             verdict: PostVerdict::Failed { error, blames_server: false, .. },
             tocsin,
@@ -323,7 +334,7 @@ fn first_timeout(states: &[Accepted]) -> Timestamp {
     firing.map(|alert| alert.ends_at).min().unwrap_or(Timestamp::MAX)
 }
 
-fn outcomes(states: &[Accepted], outcome: ChangeOutcome) -> Vec<ForwardOutcome> {
+pub(super) fn outcomes(states: &[Accepted], outcome: ChangeOutcome) -> Vec<ForwardOutcome> {
     let report = |state: &Accepted| {
         let Accepted { id, sequence, change, .. } = *state;
         ForwardOutcome { id, sequence, change, outcome }

@@ -14,11 +14,12 @@ use crate::forward::alertmanager::{Alertmanager, Batch};
 use crate::forward::chain::PeerInfo;
 use crate::forward::known_targets::KnownTargets;
 use crate::forward::observed::Observed;
-use crate::forward::post::{Api, ForwardError, PostVerdict};
+use crate::forward::post::{Api, ForwardError, PostError, PostResponse, PostVerdict};
 use crate::forward::set::{AlertmanagerSet, Entry};
 use crate::forward::store::Store;
+use crate::forward::unanswered::Unanswered;
 use crate::forward::view::QueueView;
-use crate::model::{AlertId, Destination, PendingAlerts, Refill, Timestamp};
+use crate::model::{AlertId, Change, Destination, FailureReason, PendingAlerts, Refill, Timestamp};
 
 #[derive(Debug)]
 pub(super) struct State {
@@ -40,9 +41,12 @@ pub(super) struct State {
 pub(super) struct Recipient {
     pub(super) destination: Destination,
     pub(super) entry: Arc<Entry>,
-    /// The latest known start time of its process.
+    /// The start time of its known process.
     pub(super) started_at: Option<Timestamp>,
+    /// Since when other senders can reach that process.
+    pub(super) serving_since: Option<Timestamp>,
     pub(super) observed: Observed,
+    pub(super) unanswered: Unanswered,
     /// When its last outage ended.
     pub(super) healthy_since: Timestamp,
     /// Whether the last request failed.
@@ -65,19 +69,33 @@ impl Recipient {
             };
         self.observed.record(url, status);
 
-        let result = match (status.api, self.started_at) {
-            (Api::V2 { started_at }, None) => SendResult::Restarted(started_at),
-            (Api::V2 { started_at }, Some(known)) if started_at > known => {
-                let alertmanager = &**url;
-                tracing::info!(component = "notifier", alertmanager, "Alertmanager has restarted");
+        let result = match status.api {
+            Api::V2 { started_at } if self.observed.is_new_process(started_at, self.started_at) => {
+                self.log_new_process(started_at);
                 SendResult::Restarted(started_at)
             }
-            // An earlier start is another process behind a load balancer.
-            _ => SendResult::Connected,
+            Api::V2 { .. } | Api::Other | Api::Missing | Api::Unknown => SendResult::Connected,
         };
 
         store.before_first_send(self.destination.clone()).await;
         result
+    }
+
+    fn log_new_process(&self, started_at: Timestamp) {
+        let message = match self.started_at {
+            None => return,
+            Some(known) if started_at > known => "Alertmanager has restarted",
+            Some(_) => "Another Alertmanager has taken over the address",
+        };
+        tracing::info!(component = "notifier", alertmanager = &*self.destination.url, "{message}");
+    }
+
+    /// Like [`Self::handshake`], unless one has just gone without a status and pushes still work.
+    pub(super) async fn handshake_before_alerts(&self, store: &dyn Store) -> SendResult {
+        if !self.is_failing && self.observed.identity(|it, now| it.has_just_failed(now)) {
+            return SendResult::Connected;
+        }
+        self.handshake(store).await
     }
 
     /// Fetches the Alertmanager's pending alerts from the store.
@@ -86,11 +104,15 @@ impl Recipient {
         store: Arc<dyn Store>,
         refill: Refill,
         limit: usize,
+        repeat: Vec<(AlertId, Change)>,
     ) -> TaskResult {
-        if let Some(started_at) = self.started_at
+        if !repeat.is_empty() {
+            store.repeat(self.destination.clone(), repeat).await;
+        }
+        if let Some(since) = self.serving_since
             && (refill.is_restart() || refill == Refill::Interrupted)
         {
-            store.restarted(self.destination.clone(), started_at).await;
+            store.restarted(self.destination.clone(), since).await;
         }
 
         let backlog =
@@ -102,6 +124,28 @@ impl Recipient {
     pub(super) async fn handshake_task(self, store: Arc<dyn Store>) -> TaskResult {
         let sent = self.handshake(&*store).await;
         self.without_alerts(sent)
+    }
+
+    /// The result of a POST that has ended.
+    pub(super) fn responded(
+        &self,
+        response: Result<PostResponse, PostError>,
+        took: Duration,
+    ) -> SendResult {
+        let response = response.map_err(|error| match error {
+            PostError::NoConnection => {
+                ForwardError::new(FailureReason::Unreachable, "no connection is open")
+            }
+            PostError::Failed(error) => error,
+        });
+        // A 5xx may come from a proxy whose Alertmanager is down.
+        if response.as_ref().is_ok_and(|response| response.status < 500) {
+            self.observed.identity(|it, now| it.on_push_response(now));
+        }
+
+        let verdict = PostVerdict::of(&response, self.observed.trust());
+        let tocsin = response.ok().and_then(|response| response.tocsin);
+        SendResult::Responded { verdict, tocsin, took }
     }
 
     /// The result of a request that carried no alerts.
@@ -154,11 +198,11 @@ pub(super) enum TaskResult {
 pub(super) enum SendResult {
     /// No alert of the batch needed sending any more.
     Nothing,
-    /// Not sent: the Alertmanager restarted at this time, or this is its first known start.
+    /// Not sent: a new process responds, which started at this time.
     Restarted(Timestamp),
-    /// Not sent: an alert timed out after the batch was read.
+    /// Not sent: since the batch was read, an alert has timed out or a hold on resolves has begun.
     Outdated,
-    /// The handshake succeeded and found no restart.
+    /// The handshake has connected, and found no new process.
     Connected,
     /// Not sent: the connection failed.
     Unreachable(ForwardError),

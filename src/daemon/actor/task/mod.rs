@@ -289,6 +289,7 @@ impl EngineTask {
                 self.confirmed(now, reports, inputs);
                 let _gone = reply.send(());
             }
+            Command::Repeat { destination, sent } => self.deps.engine.repeat(&destination, &sent),
             Command::RetryRejected { wanted, reply } => {
                 let retried = self.deps.engine.retry_rejected(now, &wanted);
                 let _gone = reply.send(retried.len());

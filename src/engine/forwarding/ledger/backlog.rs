@@ -69,6 +69,23 @@ impl Ledger {
         })
     }
 
+    /// Makes the events due again that a failed request would undo, if it were applied late. `sent` has
+    /// the changes that such requests carried. A rule engine resends its alerts itself.
+    pub(in crate::engine) fn repeat(
+        &mut self,
+        destination: &Destination,
+        sent: &[(AlertId, Change)],
+        alerts: &Alerts,
+    ) {
+        let Some(index) = self.index_of(destination) else { return };
+        for (id, change) in sent {
+            let Some(slot) = alerts.slot_of_id(*id) else { continue };
+            if alerts.at(slot).is_some_and(|stored| stored.is_event() && stored.phase != *change) {
+                self.destinations[index].progress_mut(slot).mark_unsent();
+            }
+        }
+    }
+
     /// Returns true if the latest state is retried or resent, and not passed on as it came.
     fn is_late(
         &self,

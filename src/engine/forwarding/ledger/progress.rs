@@ -9,7 +9,7 @@
 //! | Resolve pending | It resolves | The resolve gets its outcome |
 //! | Firing accepted | The firing is delivered | It fires again |
 //! | Change accepted | Its latest change is delivered | It changes, is rejected or is renewed |
-//! | Unsent | It is pushed, refilled or retried by a user | The forwarder reports its latest state, a refill skips it, or tocsin restarts |
+//! | Unsent | It is pushed, refilled, repeated or retried by a user | The forwarder reports its latest state, a refill skips it, or tocsin restarts |
 //! | Awaited | A refill finds it firing, and lost or missed | The forwarder reports any of its states, or it resolves |
 //! | Skipped | A refill leaves its pending firing to the rule engine | It changes |
 //! | Push unaccepted | It is pushed to a backup | Something that notifies accepts that push, or it is excused |

@@ -18,7 +18,7 @@ use crate::forward::{
     BoxFuture, KnownTargets, Manager, Metrics, Options, Post, Prepared, QueueView, SetConfig, Store,
 };
 use crate::model::{
-    Accepted, Alert, AlertId, Destination, ForwardOutcome, LabelSet, PendingAlerts, Refill,
+    Accepted, Alert, AlertId, Change, Destination, ForwardOutcome, LabelSet, PendingAlerts, Refill,
     Timestamp,
 };
 
@@ -139,6 +139,10 @@ impl Store for Process {
         since: Timestamp,
     ) -> BoxFuture<Vec<Accepted>> {
         self.call(move |sim| sim.engine.batch(sim.now, &to, &ids, since))
+    }
+
+    fn repeat(&self, to: Destination, sent: Vec<(AlertId, Change)>) -> BoxFuture<()> {
+        self.call(move |sim| sim.engine.repeat(&to, &sent))
     }
 
     fn has_due_firing(&self, to: Destination, since: Timestamp) -> BoxFuture<bool> {

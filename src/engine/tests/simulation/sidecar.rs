@@ -182,7 +182,11 @@ impl Post for Client {
             .map(|alert| {
                 (
                     alert.labels.clone(),
-                    Listed { starts_at: alert.starts_at, updated_at: alert.updated_at },
+                    Listed {
+                        starts_at: alert.starts_at,
+                        ends_at: alert.ends_at,
+                        updated_at: alert.updated_at,
+                    },
                 )
             })
             .collect();

@@ -186,7 +186,11 @@ impl Post for Client {
                 .map(|it| {
                     (
                         it.alert.labels.clone(),
-                        Listed { starts_at: it.alert.starts_at, updated_at: it.alert.updated_at },
+                        Listed {
+                            starts_at: it.alert.starts_at,
+                            ends_at: it.alert.ends_at,
+                            updated_at: it.alert.updated_at,
+                        },
                     )
                 })
                 .collect()

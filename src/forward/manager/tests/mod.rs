@@ -1,6 +1,7 @@
 //! Tests of the manager in virtual time, with mock Alertmanagers and the engine as the store.
 
 mod aftermath;
+mod identity;
 mod interruptions;
 mod outages;
 mod probes;
@@ -9,6 +10,7 @@ mod restarts;
 mod scripts;
 mod sending;
 mod sets;
+mod unanswered;
 mod uptime;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -30,7 +32,7 @@ use crate::forward::post::{
 };
 use crate::forward::store::Clock;
 use crate::model::{
-    Accepted, Alert, ChangeOutcome, Destination, FailureReason, ForwardOutcome, LabelSet,
+    Accepted, Alert, Change, ChangeOutcome, Destination, FailureReason, ForwardOutcome, LabelSet,
     NameValidation, PendingAlerts, Refill, RelabelAction, RelabelConfig, RelabelRule, Suppression,
     Timestamp,
 };
@@ -47,6 +49,10 @@ enum Behavior {
     LoginPage,
     Hangs,
     Slow(Duration),
+    /// Applies each post, but too late for the client. With `Some`, a proxy responds with 504 after that time.
+    Late(Option<Duration>),
+    /// Status requests time out.
+    NoStatus,
     /// Only status requests take this long.
     SlowStatus(Duration),
     /// The request's task panics after this time.
@@ -83,6 +89,8 @@ struct Network {
     firing: Mutex<BTreeMap<String, Timestamp>>,
     /// Overrides their `startsAt`.
     firing_since: Mutex<Option<Timestamp>>,
+    /// Their `endsAt`, if it matters.
+    firing_until: Mutex<Option<Timestamp>>,
     /// The URL of each status request.
     status_requests: Mutex<Vec<String>>,
 }
@@ -168,6 +176,10 @@ fn failed(message: &str) -> PostError {
     PostError::Failed(ForwardError::new(FailureReason::Other, message))
 }
 
+fn timed_out() -> PostError {
+    PostError::Failed(ForwardError::new(FailureReason::ContextDeadlineExceeded, "timed out"))
+}
+
 async fn respond_by_content(
     behavior: &Behavior,
     alerts: &[Value],
@@ -183,14 +195,14 @@ async fn respond_by_content(
         }
         Behavior::RejectsSlowly(name) => {
             let pause = tokio::time::sleep(Duration::from_secs(5));
-            tokio::time::timeout(timeout, pause).await.map_err(|_elapsed| failed("timed out"))?;
+            tokio::time::timeout(timeout, pause).await.map_err(|_elapsed| timed_out())?;
             Ok(status(if has(name) { 400 } else { 200 }))
         }
         Behavior::FailsOn(name, 0) if has(name) => Err(failed("connection lost")),
         Behavior::FailsOn(name, code) if has(name) => Ok(status(code)),
         Behavior::HangsOn(name) if has(name) => {
             tokio::time::sleep(timeout).await;
-            Err(failed("timed out"))
+            Err(timed_out())
         }
         Behavior::Defers(name) if has(name) => {
             Ok(PostResponse { retry_after: Some(Duration::from_secs(1)), ..status(503) })
@@ -218,10 +230,18 @@ impl Post for Client {
             }
             let mut response = status(200);
             match network.behavior(&request.url) {
-                Behavior::Up | Behavior::SlowStatus(_) => {}
+                Behavior::Up | Behavior::SlowStatus(_) | Behavior::NoStatus => {}
+                Behavior::Late(proxy_timeout) => {
+                    let proxy_timeout = proxy_timeout.filter(|it| *it < request.timeout);
+                    tokio::time::sleep(proxy_timeout.unwrap_or(request.timeout)).await;
+                    network.accepted.lock().unwrap().push((request.url.to_string(), alerts));
+                    return proxy_timeout.map(|_| status(504)).ok_or_else(timed_out);
+                }
                 Behavior::Down => {
                     network.open.lock().expect("lock is not poisoned").remove(&*request.url);
-                    return Err(failed("connection refused"));
+                    let refused =
+                        ForwardError::new(FailureReason::Unreachable, "connection refused");
+                    return Err(PostError::Failed(refused));
                 }
                 Behavior::Status(code) => return Ok(status(code)),
                 Behavior::Statuses(_) => match network.take_status(&request.url) {
@@ -238,7 +258,7 @@ impl Post for Client {
                         }
                     };
                     if tokio::time::timeout(request.timeout, wait).await.is_err() {
-                        return Err(failed("timed out"));
+                        return Err(timed_out());
                     }
                 }
                 Behavior::Slow(pause) => tokio::time::sleep(pause).await,
@@ -287,8 +307,13 @@ impl Post for Client {
         let api = Api::V2 { started_at: Timestamp::from_unix(at, 0) };
         let behavior = network.behavior(&url);
         Box::pin(async move {
-            if let Behavior::SlowStatus(pause) = behavior {
-                tokio::time::sleep(pause).await;
+            match behavior {
+                Behavior::SlowStatus(pause) => tokio::time::sleep(pause).await,
+                Behavior::NoStatus | Behavior::Late(_) => {
+                    tokio::time::sleep(Duration::from_secs(3)).await;
+                    return Ok(StatusResponse::default());
+                }
+                _ => {}
             }
             Ok(StatusResponse { api, ..StatusResponse::default() })
         })
@@ -298,7 +323,9 @@ impl Post for Client {
         let firing = self.0.firing.lock().expect("lock is not poisoned");
         let labels = |name: &str| LabelSet::from_iter([("alertname", name)]);
         let since = *self.0.firing_since.lock().expect("lock is not poisoned");
-        let listed = |at: Timestamp| Listed { starts_at: since.unwrap_or(at), updated_at: at };
+        let ends_at = self.0.firing_until.lock().unwrap().unwrap_or(Timestamp::MAX);
+        let listed =
+            |at: Timestamp| Listed { starts_at: since.unwrap_or(at), ends_at, updated_at: at };
         let firing = firing.iter().map(|(name, at)| (labels(name), listed(*at))).collect();
         Box::pin(std::future::ready(firing))
     }
@@ -359,6 +386,11 @@ impl Store for EngineStore {
     ) -> BoxFuture<Vec<Accepted>> {
         let engine = self.engine.lock().expect("lock is not poisoned");
         Box::pin(std::future::ready(engine.batch((self.clock)(), &to, &ids, healthy_since)))
+    }
+
+    fn repeat(&self, to: Destination, sent: Vec<(AlertId, Change)>) -> BoxFuture<()> {
+        self.engine.lock().expect("lock is not poisoned").repeat(&to, &sent);
+        Box::pin(async {})
     }
 
     fn has_due_firing(&self, to: Destination, healthy_since: Timestamp) -> BoxFuture<bool> {

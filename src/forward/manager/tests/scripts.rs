@@ -159,20 +159,6 @@ async fn only_the_resolves_of_events_from_before_a_restart_wait_for_other_sender
     }
 }
 
-/// That replica has run too long for a hold, so the resolve could close another sender's incident.
-#[tokio::test(start_paused = true)]
-async fn a_resolve_is_not_repeated_to_an_older_replica_behind_the_same_address() {
-    let rig = Rig::with(&["am"], |_| {}).await;
-    for minutes in [60, 0] {
-        rig.push(vec![valid_for(&rig, "job", minutes)]);
-        wait(1).await;
-    }
-
-    rig.network.started.lock().unwrap().insert("am".to_owned(), -3600);
-    wait(5).await;
-    assert_eq!(rig.network.names("am"), ["job", "job"]);
-}
-
 #[tokio::test(start_paused = true)]
 async fn an_event_is_resent_after_a_restart_that_another_task_saw_first() {
     let rig = Rig::with(&["am"], |_| {}).await;

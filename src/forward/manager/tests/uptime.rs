@@ -5,7 +5,7 @@ use crate::engine::{Cluster, DeliveryInput};
 
 /// A load balancer alternates between two Alertmanagers at one address.
 #[tokio::test(start_paused = true)]
-async fn an_earlier_uptime_is_not_a_restart() {
+async fn an_earlier_uptime_is_not_a_restart_behind_a_load_balancer() {
     let rig = Rig::with(&["am"], |_| {}).await;
     rig.push(rig.firing(numbered(0..2)));
     rig.settle().await;

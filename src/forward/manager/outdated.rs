@@ -1,0 +1,57 @@
+//! Leaves out the late resolves of alerts that are firing again.
+//!
+//! While the Alertmanager or tocsin was down, another sender may have delivered a newer state, and the
+//! last write wins in Alertmanager.
+
+use std::sync::Arc;
+
+use super::Manager;
+use super::send::outcomes;
+use super::state::{Recipient, SendResult};
+use crate::model::{Accepted, ChangeOutcome};
+
+impl Manager {
+    /// Returns the states to send, or why none can be sent.
+    pub(super) async fn without_outdated(
+        &self,
+        to: &Recipient,
+        states: Vec<Accepted>,
+    ) -> Result<Vec<Accepted>, SendResult> {
+        let now = (self.0.options.clock)();
+        let is_repeat = |state: &Accepted| state.is_late_event && state.change.is_none();
+        let is_late = |state: &Accepted| {
+            (to.is_failing || state.alert.updated_at < to.healthy_since || is_repeat(state))
+                && state.alert.is_resolved_at(now)
+        };
+        if !states.iter().any(is_late) {
+            return Ok(states);
+        }
+
+        match to.handshake_before_alerts(&*self.0.store).await {
+            SendResult::Connected if to.observed.holds_resolves() => {
+                return Err(SendResult::Outdated);
+            }
+            SendResult::Connected => {}
+            interrupted => return Err(interrupted),
+        }
+        let firing =
+            to.entry.client.firing(Arc::clone(&to.destination.url), to.entry.config.timeout).await;
+
+        let fires_again = |state: &Accepted| {
+            let Some(listed) = firing.get(&state.alert.labels) else { return false };
+            // After a restart, another tocsin may have resent the very firing that this resolve ends.
+            let is_newer = if is_repeat(state) {
+                listed.starts_at > state.alert.starts_at
+            } else {
+                listed.updated_at > state.alert.updated_at
+            };
+            is_late(state) && is_newer && !to.unanswered.is_own_copy(state.id, listed.ends_at)
+        };
+        let (outdated, states): (Vec<_>, Vec<_>) = states.into_iter().partition(fires_again);
+        if !outdated.is_empty() {
+            let outcomes = outcomes(&outdated, ChangeOutcome::Superseded);
+            self.0.store.report(to.destination.clone(), outcomes, true).await;
+        }
+        Ok(states)
+    }
+}

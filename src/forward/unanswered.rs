@@ -1,0 +1,165 @@
+//! Requests that have failed for tocsin, and that the Alertmanager may apply all the same.
+//!
+//! A slow or frozen Alertmanager processes requests that tocsin has given up on, late and in any order.
+//! [`Effect`] says which failures leave that open. Counting them as not applied does harm in three ways:
+//!
+//! - Every request takes 12s, and the timeout is 10s. Retries, bisecting and backoff would use all of
+//!   tocsin's turns, and a new alert would never be sent. So tocsin moves on to the next alerts.
+//! - A job fails and recovers during a freeze. Alertmanager then lists the late firing, which looks like
+//!   another sender's newer alert. So tocsin recognizes its own copy by `endsAt`, and sends the resolve.
+//! - A job recovers and fails again, and the late resolve arrives last. No one resends an event, so
+//!   tocsin repeats it once, when the late request can no longer be under way.
+//!
+//! | Subject | From | When | To |
+//! |---|---|---|---|
+//! | The target | `Responding` | A request times out, and so does an empty list | `TimingOut` |
+//! | | `TimingOut` | A request ends in any other way | `Responding` |
+//! | A sent change | | Its request fails, and may be applied | Recent |
+//! | | Recent | The target accepts any request | Settling |
+//! | | Settling | [`REPEAT_DELAY`] passes | Gone; repeated if the event has changed since |
+//! | A sent `endsAt` | | Its request fails, and may be applied | Remembered |
+//! | | Remembered | Nothing is recent, settling or pending | Gone |
+//!
+//! None of this is stored, so a restart of tocsin forgets it.
+
+use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::ops::RangeInclusive;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::model::{Accepted, AlertId, Change, FailureReason, Timestamp};
+
+/// The shortest pause after a timeout.
+pub(super) const PAUSE: Duration = Duration::from_millis(500);
+/// The kernel retransmits an abandoned request for this long: reqwest's `TCP_USER_TIMEOUT`.
+const REPEAT_DELAY: Duration = Duration::from_secs(30);
+/// Limits the memory of a long outage in which alerts keep changing their labels.
+const MAX_ALERTS: usize = 100_000;
+
+/// What a failed request has done at the Alertmanager.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Effect {
+    /// It never arrived, or the response says that it was not applied.
+    NotApplied,
+    /// tocsin or a proxy has stopped waiting, and the Alertmanager may still be working on it.
+    TimedOut,
+    /// tocsin's or a proxy's connection has closed, perhaps after the request had arrived.
+    Unknown,
+}
+
+impl Effect {
+    /// The effect of a request without a response.
+    pub(super) fn of_reason(reason: FailureReason) -> Self {
+        match reason {
+            FailureReason::ContextDeadlineExceeded => Self::TimedOut,
+            FailureReason::Other => Self::Unknown,
+            _ => Self::NotApplied,
+        }
+    }
+
+    pub(super) fn of_status(status: u16) -> Self {
+        match status {
+            504 => Self::TimedOut,
+            502 => Self::Unknown,
+            _ => Self::NotApplied,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Target {
+    #[default]
+    Responding,
+    TimingOut,
+}
+
+/// Alerts, each with the change that a failed request carried.
+type SentChanges = BTreeSet<(AlertId, Change)>;
+
+/// Shared between the manager and the one task that runs for the target.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Unanswered(Arc<Mutex<State>>);
+
+#[derive(Debug, Default)]
+struct State {
+    target: Target,
+    recent: SentChanges,
+    /// Each with the time of its repeat, the earliest first.
+    settling: VecDeque<(Instant, SentChanges)>,
+    /// The first and the last `endsAt` that failed requests gave each firing alert.
+    ends: HashMap<AlertId, RangeInclusive<Timestamp>>,
+}
+
+impl Unanswered {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn is_timing_out(&self) -> bool {
+        self.state().target == Target::TimingOut
+    }
+
+    pub(super) fn begin_timeouts(&self) {
+        self.state().target = Target::TimingOut;
+    }
+
+    /// Returns true if the target was timing out.
+    pub(super) fn end_timeouts(&self) -> bool {
+        std::mem::take(&mut self.state().target) == Target::TimingOut
+    }
+
+    /// Remembers the states of a failed request that was `sent_at`, and may be applied.
+    pub(super) fn record(&self, states: &[Accepted], sent_at: Timestamp) {
+        let mut state = self.state();
+        if state.recent.len().max(state.ends.len()) >= MAX_ALERTS {
+            return;
+        }
+
+        for Accepted { id, alert, .. } in states {
+            if alert.is_resolved_at(sent_at) {
+                state.recent.insert((*id, Change::Resolved));
+                continue;
+            }
+
+            state.recent.insert((*id, Change::Firing));
+            // Without `endsAt`, the Alertmanager chooses the end, and the copy is not recognized.
+            if !alert.timeout {
+                let end = alert.ends_at;
+                let ends = state.ends.entry(*id).or_insert(end..=end);
+                *ends = end.min(*ends.start())..=end.max(*ends.end());
+            }
+        }
+    }
+
+    /// Returns true if a failed request explains why the Alertmanager lists an alert with this end.
+    pub(super) fn is_own_copy(&self, id: AlertId, listed_end: Timestamp) -> bool {
+        self.state().ends.get(&id).is_some_and(|ends| {
+            // The API truncates times to milliseconds.
+            *ends.start() < listed_end + Duration::from_millis(1) && listed_end <= *ends.end()
+        })
+    }
+
+    /// The Alertmanager has accepted a request. It `is_idle` if nothing else is pending for it.
+    pub(super) fn on_accepted(&self, is_idle: bool, now: Instant) {
+        let mut state = self.state();
+        if !state.recent.is_empty() {
+            let recent = std::mem::take(&mut state.recent);
+            state.settling.push_back((now + REPEAT_DELAY, recent));
+        } else if is_idle && state.settling.is_empty() {
+            state.ends = HashMap::new();
+        }
+    }
+
+    pub(super) fn repeat_at(&self) -> Option<Instant> {
+        self.state().settling.front().map(|(at, _)| *at)
+    }
+
+    /// The sent changes whose repeat is due.
+    pub(super) fn take_settled(&self, now: Instant) -> Vec<(AlertId, Change)> {
+        let mut state = self.state();
+        let settled = std::iter::from_fn(|| state.settling.pop_front_if(|(at, _)| *at <= now));
+        settled.flat_map(|(_, changes)| changes).collect()
+    }
+}
