@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::error::Error;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use http::header::{ACCEPT, ALLOW, AUTHORIZATION, CONNECTION, ORIGIN, USER_AGENT};
@@ -17,6 +17,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::http::backlog::{Backlog, WAKEUP_INTERVAL, Waited};
 use super::http::body::IncomingBody;
 use super::http::cache::ListCache;
 use super::http::client_stream::ClientStream;
@@ -378,17 +379,27 @@ pub async fn serve(
     stop: CancellationToken,
 ) {
     let mut connections = JoinSet::new();
+    let mut backlog = Backlog::at_startup();
     loop {
-        tokio::select! {
+        backlog.before_accept(&listener);
+        let accepted = tokio::select! {
             () = stop.cancelled() => break,
-            connection = listener.accept() => {
-                let (api, web) = (Arc::clone(&api), Arc::clone(&web));
-                connections.spawn(serve_connection(connection, api, web, stop.clone()));
-            }
+            connection = listener.accept() => Some(connection),
             // Reap finished tasks.
-            Some(_ended) = connections.join_next() => {}
+            Some(_ended) = connections.join_next() => None,
+            () = tokio::time::sleep(WAKEUP_INTERVAL) => None,
+        };
+        backlog.on_wakeup();
+
+        let Some(connection) = accepted else { continue };
+        let (waited, turn) = backlog.begin_turn(&connection).unzip();
+        let (api, web) = (Arc::clone(&api), Arc::clone(&web));
+        connections.spawn(serve_connection(connection, waited, api, web, stop.clone()));
+        if let Some(turn) = turn {
+            turn.ended().await;
         }
     }
+
     // This deletes a Unix socket's file, and the disk may hang.
     run_blocking(|| drop(listener));
     while connections.join_next().await.is_some() {}
@@ -397,6 +408,7 @@ pub async fn serve(
 /// Serves one connection until either side closes it or the client is too slow.
 async fn serve_connection(
     connection: Connection,
+    waited: Option<Arc<Waited>>,
     api: Arc<Api>,
     web: Arc<WebConfig>,
     stop: CancellationToken,
@@ -417,7 +429,7 @@ async fn serve_connection(
     // Poll requests first, so that one that has just arrived is seen before any timeout.
     let ended = tokio::select! {
         biased;
-        ended = serve_requests(connection, &activity, &monitor, api, web, stop) => ended,
+        ended = serve_requests(connection, waited, &activity, &monitor, api, web, stop) => ended,
         () = activity.evicted() => {
             metrics.displaced.inc();
             Err("closed to admit a new connection (--web.max-connections)".into())
@@ -440,6 +452,7 @@ async fn serve_connection(
 /// Performs the TLS handshake, if TLS is configured, and then serves requests.
 async fn serve_requests(
     connection: Connection,
+    waited: Option<Arc<Waited>>,
     activity: &Activity,
     monitor: &SendMonitor,
     api: Arc<Api>,
@@ -450,7 +463,10 @@ async fn serve_requests(
     connection.first_bytes().await?;
     let connection = web.handshake(connection).await?;
 
+    let has_waited = waited.is_some();
+    let waited = Mutex::new(waited);
     let service = service_fn(|mut request: Request<Incoming>| {
+        let waited = waited.lock().ok().and_then(|mut waited| waited.take());
         let api = Arc::clone(&api);
         let web = Arc::clone(&web);
         let activity = activity.clone();
@@ -463,6 +479,11 @@ async fn serve_requests(
             request.extensions_mut().insert(Arc::clone(&exchange));
             request.extensions_mut().insert(peer);
             uppercase_method(request.method_mut());
+            // Only pushes need their order. This one's turn lasts until the response.
+            let waited = waited.filter(|_| is_push(request.method(), request.uri().path()));
+            if let Some(waited) = &waited {
+                request.extensions_mut().insert(Arc::clone(waited));
+            }
 
             let is_http1 = request.version() <= Version::HTTP_11;
             let mut response = handle_guarded(&api, &web, request, peer).await;
@@ -478,7 +499,12 @@ async fn serve_requests(
     });
 
     let mut builder = auto::Builder::new(TokioExecutor::new());
-    builder.http1().timer(TokioTimer::new()).header_read_timeout(IDLE_TIMEOUT);
+    // Without `half_close`, a client that has gone cancels its request.
+    builder
+        .http1()
+        .timer(TokioTimer::new())
+        .header_read_timeout(IDLE_TIMEOUT)
+        .half_close(has_waited);
     let http2 = &mut builder.http2();
     http2
         .timer(TokioTimer::new())

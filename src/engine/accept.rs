@@ -41,6 +41,14 @@ impl Engine {
         Some((Accepted { id, sequence, alert, change, path, is_late_event: false }, previous))
     }
 
+    /// Returns true if a push comes from a sender that resends its alerts. If it may be old, it is better
+    /// dropped: a firing alert whose `endsAt` has passed reads as a resolve.
+    #[must_use]
+    pub fn will_be_resent(&self, now: Timestamp, alerts: &[Alert]) -> bool {
+        let origins = Origins { polled: &self.delivery.direct, switches: &self.limits.switches };
+        alerts.iter().any(|it| origins.will_be_resent(now, it, self.alerts.get(&it.labels)))
+    }
+
     fn classify(&mut self, put: &PutResult) {
         let polled = &self.delivery.direct;
         Origins { polled, switches: &self.limits.switches }.classify(&mut self.alerts, put);

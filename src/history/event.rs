@@ -74,6 +74,8 @@ impl HistoryEvent {
 pub struct PushOrigin {
     /// The client's address and `User-Agent`.
     pub(crate) sender: Arc<str>,
+    /// Whether the request waited in a socket, and the client has given up on it.
+    pub(crate) is_abandoned: bool,
     /// The original labels, by the hash of the relabelled ones.
     before: HashedMap<LabelSet>,
 }
@@ -99,7 +101,7 @@ impl PushOrigin {
             alerts.take_while(|_| !self.before.is_empty()).map(|alert| hash_labels(&alert.labels));
         let before =
             hashes.filter_map(|hash| Some((hash, self.before.get(&hash)?.clone()))).collect();
-        Self { sender: Arc::clone(&self.sender), before }
+        Self { sender: Arc::clone(&self.sender), before, ..*self }
     }
 
     /// Returns the alert's original labels, packed, or an empty string if they were not changed.

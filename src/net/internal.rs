@@ -10,8 +10,8 @@ pub(crate) use super::clock::now;
 pub use super::error::NetError;
 pub use super::host::host_name;
 pub use super::listen::{
-    ActiveRequest, Activity, Connection, ConnectionLimit, ListenAddress, Listener, Peer,
-    SocketOptions, systemd_listeners,
+    ActiveRequest, Activity, ClientSocket, Connection, ConnectionLimit, ListenAddress, Listener,
+    Peer, SocketOptions, systemd_listeners,
 };
 pub use super::peer_tls::PeerTls;
 pub use super::redact::Redactor;

@@ -13,6 +13,7 @@ use tokio::sync::watch;
 
 use super::push_api::PushApi;
 use super::rejections::{Rejection, RejectionLog};
+use crate::api::http::backlog::Waited;
 use crate::api::http::body::IncomingBody;
 use crate::api::http::request_body::BodyLimits;
 use crate::api::http::response::{self, Response};
@@ -80,6 +81,7 @@ impl Intake {
         let push = Push { api, daemon, metrics, client: &client };
         let path = tocsin_path(request.headers());
         let not_acceptable = response::check_accept(request.headers());
+        let waited = request.extensions().get::<Arc<Waited>>().cloned();
 
         let body = match limits.read(request).await {
             Ok(body) => body,
@@ -101,7 +103,7 @@ impl Intake {
             return reject_loop(api, metrics, &path);
         }
 
-        let batch = match self.decode(push, body.as_ref()) {
+        let mut batch = match self.decode(push, body.as_ref()) {
             Ok(batch) => batch,
             Err(error) => {
                 let response = api.undecodable(&error);
@@ -110,6 +112,8 @@ impl Intake {
                 return response;
             }
         };
+
+        batch.push.is_abandoned = waited.is_some_and(|it| it.is_abandoned());
 
         // Dropping the body releases its share of the memory budget before the wait for the
         // journal.

@@ -41,8 +41,8 @@ impl PushApi {
                 retry_later("tocsin is shutting down: no alerts were accepted", "1")
             }
             PushOutcome::Stale => retry_later(
-                "tocsin was suspended, so these alerts may be stale and were not accepted; resend \
-                 their current state",
+                "tocsin was suspended or down, so these alerts may be stale and were not accepted; \
+                 resend their current state",
                 "1",
             ),
             PushOutcome::Accepted => match (self, invalid) {

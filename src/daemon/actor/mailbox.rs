@@ -34,7 +34,7 @@ pub(crate) struct PushResult {
     pub(crate) position: Option<Position>,
     /// New alerts rejected because the store was full.
     pub(crate) rejected: usize,
-    /// Nothing was accepted, because the request may have waited in a socket during a clock gap.
+    /// Nothing was accepted, because this is a rule engine's push, and may be old.
     pub(crate) is_stale: bool,
 }
 

@@ -25,7 +25,8 @@ pub enum PushOutcome {
     Full(usize),
     /// Nothing was accepted, because the daemon is shutting down.
     Stopping,
-    /// Nothing was accepted, because the request may have waited in the socket during a clock gap.
+    /// Nothing was accepted, because a rule engine has given up on the request, or it may have waited
+    /// in the socket during a clock gap.
     Stale,
 }
 
@@ -59,7 +60,7 @@ impl Handle {
     /// list of tocsins that they came through, and is empty for a rule engine.
     pub async fn push(&self, alerts: Vec<Alert>, path: Arc<str>, push: PushOrigin) -> PushOutcome {
         let path = (!path.is_empty()).then_some(path);
-        if let Some(alert) = alerts.first() {
+        if let Some(alert) = alerts.first().filter(|_| !push.is_abandoned) {
             // A cron job is a real sender, but does not show that the polled Prometheus pushes.
             let is_job = push.sender.starts_with(JOB_USER_AGENT);
             let is_command = push.sender.starts_with(COMMAND_USER_AGENT);

@@ -38,16 +38,13 @@ impl Origins<'_> {
             return of_firing;
         }
 
-        // Prometheus always links to a rule. Another polled rule engine may have a custom link.
-        let is_polled = !self.polled.has_list
-            && self.polled.sender.as_deref().is_some_and(|name| has_name(alert, name));
-        if is_resent(alert) && (is_polled || links_to_rule(&alert.generator_url)) {
+        if self.is_from_rule_engine(alert) {
             return Origin::RuleEngine;
         }
         if PagesMissed::of(&alert.labels).is_some() {
             return Origin::Backup;
         }
-        if self.switches.iter().any(|name| name == alert.name()) {
+        if self.is_switch(alert) {
             return Origin::Switch;
         }
 
@@ -56,6 +53,35 @@ impl Origins<'_> {
             _ => alert.updated_at,
         };
         Origin::Event { fired_at, has_start: !lacks_start(alert) }
+    }
+
+    fn is_from_rule_engine(self, alert: &Alert) -> bool {
+        // Prometheus always links to a rule. Another polled rule engine may have a custom link.
+        let is_polled = !self.polled.has_list
+            && self.polled.sender.as_deref().is_some_and(|name| has_name(alert, name));
+        is_resent(alert) && (is_polled || links_to_rule(&alert.generator_url))
+    }
+
+    fn is_switch(self, alert: &Alert) -> bool {
+        self.switches.iter().any(|name| name == alert.name())
+    }
+
+    /// Returns true if the sender of a push that may be old resends this alert. `stored` is its last state.
+    pub(in crate::engine) fn will_be_resent(
+        self,
+        now: Timestamp,
+        alert: &Alert,
+        stored: Option<&StoredAlert>,
+    ) -> bool {
+        // A sender without a link shows only by this: it has extended the alert, to an end that has
+        // passed meanwhile. A script's resolve does that only to an alert that has timed out anyway.
+        let is_expired_resend = stored.is_some_and(|stored| {
+            stored.phase == Change::Firing
+                && is_resent(&stored.alert)
+                && stored.alert.ends_at < alert.ends_at
+                && alert.ends_at <= now
+        });
+        self.is_from_rule_engine(alert) || self.is_switch(alert) || is_expired_resend
     }
 }
 

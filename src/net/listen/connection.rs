@@ -1,9 +1,12 @@
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
+use std::os::fd::{AsFd, OwnedFd};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
+use rustix::io::Errno;
+use rustix::net::RecvFlags;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpStream, UnixStream};
 use tokio_rustls::server::TlsStream;
@@ -43,6 +46,29 @@ pub struct Connection {
     pub(in crate::net) stream: Stream,
     pub(in crate::net) peer: Peer,
     pub(in crate::net) slot: Slot,
+}
+
+/// A second handle to a [`Connection`]'s socket, to see what the client has sent without consuming it.
+#[derive(Debug)]
+pub struct ClientSocket(OwnedFd);
+
+impl ClientSocket {
+    /// Returns true if unread bytes wait.
+    #[must_use]
+    pub fn has_data(&self) -> bool {
+        self.peek().is_ok_and(|count| count > 0)
+    }
+
+    /// Returns true if everything has been read, and the client has closed its side.
+    #[must_use]
+    pub fn is_closed(&self) -> bool {
+        matches!(self.peek(), Ok(0) | Err(Errno::CONNRESET))
+    }
+
+    fn peek(&self) -> Result<usize, Errno> {
+        let flags = RecvFlags::PEEK | RecvFlags::DONTWAIT;
+        rustix::net::recv(&self.0, &mut [0_u8; 1], flags).map(|(count, _)| count)
+    }
 }
 
 /// The transports below HTTP.
@@ -89,6 +115,17 @@ impl Connection {
     #[must_use]
     pub fn activity(&self) -> Activity {
         self.slot.activity()
+    }
+
+    /// Returns `None` after a TLS handshake, or if the process has run out of file descriptors.
+    #[must_use]
+    pub fn client_socket(&self) -> Option<ClientSocket> {
+        let descriptor = match &self.stream {
+            Stream::Tcp(stream) => stream.as_fd(),
+            Stream::Unix(stream) => stream.as_fd(),
+            Stream::Tls(_) => return None,
+        };
+        descriptor.try_clone_to_owned().ok().map(ClientSocket)
     }
 
     /// Waits until the client sends data. Until then, the connection has the shortest grace period.

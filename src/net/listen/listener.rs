@@ -1,8 +1,10 @@
 use std::io;
 use std::net::SocketAddr;
+use std::os::fd::AsFd;
 use std::time::Duration;
 
 use listenfd::ListenFd;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tokio::net::{TcpListener, TcpSocket, UnixListener};
 
 use super::connection::{Connection, Peer, Stream};
@@ -93,6 +95,17 @@ impl Listener {
 
     fn new(socket: Socket, address: String, limit: &ConnectionLimit) -> Self {
         Self { socket, address, share: limit.share(), accepted: None, failures: 0 }
+    }
+
+    /// Returns true if a connection waits for [`Self::accept`].
+    #[must_use]
+    pub fn has_backlog(&self) -> bool {
+        let descriptor = match &self.socket {
+            Socket::Tcp(listener) => listener.as_fd(),
+            Socket::Unix { listener, .. } => listener.as_fd(),
+        };
+        let mut wanted = [PollFd::new(&descriptor, PollFlags::IN)];
+        self.accepted.is_some() || poll(&mut wanted, Some(&Timespec::default())) != Ok(0)
     }
 
     /// Accepts a connection and waits for its slot. Cancel-safe.

@@ -13,7 +13,7 @@ mod unix;
 
 pub use address::ListenAddress;
 pub(super) use connection::Stream;
-pub use connection::{Connection, Peer};
+pub use connection::{ClientSocket, Connection, Peer};
 pub use limit::{ActiveRequest, Activity, ConnectionLimit};
 pub use listener::{Listener, systemd_listeners};
 pub use unix::SocketOptions;

@@ -1,5 +1,6 @@
 //! Pushes and other input: what is accepted, what is rejected, and the limits.
 
+mod abandoned;
 mod attacks;
 mod heartbeats;
 mod jobs;

@@ -251,7 +251,8 @@ impl EngineTask {
         // Sending a reply fails only if the client has gone.
         match command {
             Command::Push { alerts, path, push, reply } => {
-                let result = if self.clock.is_stale() {
+                let may_be_old = push.is_abandoned || self.clock.is_stale();
+                let result = if may_be_old && self.deps.engine.will_be_resent(now, &alerts) {
                     PushResult { position: None, rejected: 0, is_stale: true }
                 } else {
                     let resolved = self.deps.expected_alerts.receive(now, &alerts);

@@ -104,7 +104,8 @@ async fn push(tocsin: &Api, alerts: &[Value]) {
 
 /// For 1s after a suspension, tocsin rejects pushes, because they may have waited in its sockets.
 async fn wait_until_accepting(tocsin: &Api) {
-    let alerts = json!([{ "labels": { "alertname": "Awake", "job": "clock" } }]);
+    let mut alerts = json!([fires("clock", "Awake", 3600.0)]);
+    alerts[0]["generatorURL"] = "http://clock/graph?g0.expr=1".into();
     eventually("pushes are accepted", || async {
         (tocsin.push(&alerts).await == Ok(200)).then_some(())
     })
