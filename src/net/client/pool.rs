@@ -31,9 +31,11 @@ impl PooledClient {
     }
 
     pub(super) fn record_keep_alive(&self, response: &reqwest::Response) {
-        let connection = response.headers().get(header::CONNECTION);
+        // The header is a list, and may be repeated.
         let says = |option: &[u8]| {
-            connection.is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(option))
+            let values = response.headers().get_all(header::CONNECTION).iter();
+            let mut options = values.flat_map(|value| value.as_bytes().split(|byte| *byte == b','));
+            options.any(|it| it.trim_ascii().eq_ignore_ascii_case(option))
         };
 
         let is_closing = match response.version() {

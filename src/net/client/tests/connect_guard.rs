@@ -75,12 +75,15 @@ async fn over_a_unix_socket() {
 
 #[tokio::test]
 async fn fails_after_the_server_closes_the_connection() {
-    let closes = |_: &_| (200, vec![("connection", "close".to_owned())], String::new());
-    let server = Server::start(closes).await;
-    let client = client(&HttpClientConfig::default());
-    client.send(Request::new(Method::GET, server.url("/"), TIMEOUT)).await.unwrap();
-    assert_fails_at_once(&client, &server.url("/")).await;
-    assert_eq!(server.requests().len(), 1);
+    for options in ["close", "Upgrade, Close"] {
+        let closes = move |_: &_| (200, vec![("connection", options.to_owned())], String::new());
+        let server = Server::start(closes).await;
+        let client = client(&HttpClientConfig::default());
+        client.send(Request::new(Method::GET, server.url("/"), TIMEOUT)).await.unwrap();
+        assert_fails_at_once(&client, &server.url("/")).await;
+        assert_eq!(server.requests().len(), 1);
+        tokio::time::resume();
+    }
 }
 
 #[tokio::test]
