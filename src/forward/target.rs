@@ -18,9 +18,10 @@ const ALERTS_PATH: &str = "__alerts_path__";
 /// A target that no alert can be sent to. The address has no credentials.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AddressError {
-    /// As in Prometheus, the target's whole group is skipped.
+    /// The target is skipped. Prometheus skips its whole group, which would end the firing alerts at
+    /// its neighbors.
     #[error(
-        "{0:?} is not a valid hostname, so its group is skipped; write host:port, and set scheme \
+        "{0:?} is not a valid hostname, so it is skipped; write host:port, and set scheme \
          and path_prefix in the entry"
     )]
     Url(String),
@@ -59,18 +60,17 @@ pub fn alertmanagers_from_group(group: &TargetGroup, config: &SetConfig) -> Grou
             None => {
                 let target = builder.build();
                 let url = push_url(&target);
-                urls.errors.extend(address_error(target.get(ADDRESS).unwrap_or_default(), &url));
-                urls.active.push(url);
+                let error = address_error(target.get(ADDRESS).unwrap_or_default(), &url);
+                if !matches!(error, Some(AddressError::Url(_))) {
+                    urls.active.push(url);
+                }
+                urls.errors.extend(error);
             }
             Some(index) => {
                 urls.dropped_by.insert(TargetRule { entry: config.position.clone(), index });
                 urls.dropped.push(original_url);
             }
         }
-    }
-
-    if urls.errors.iter().any(|error| matches!(error, AddressError::Url(_))) {
-        urls.active.clear();
     }
     urls
 }
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_kept_target_with_a_path_fails_its_group() {
+    fn a_kept_target_with_a_path_is_skipped_alone() {
         let add_path = "{source_labels: [__address__], regex: '(.*:710[35])', \
                         target_label: __address__, replacement: '$1/am'}";
         let drop = "{action: drop, source_labels: [__address__], regex: '.*:7103/am'}";
@@ -251,7 +251,7 @@ mod tests {
         let error = AddressError::Url("localhost:7105/am".to_owned());
         for (addresses, expected) in [
             (["localhost:7102", "localhost:7103"], (vec![url(7102)], vec![url(7103)], vec![])),
-            (["localhost:7104", "localhost:7105"], (vec![], vec![], vec![error])),
+            (["localhost:7104", "localhost:7105"], (vec![url(7104)], vec![], vec![error])),
         ] {
             let found = alertmanagers_from_group(&group(&addresses, &[]), &config);
             assert_eq!((found.active, found.dropped, found.errors), expected);
