@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::ALERTS;
 use super::observation::{Message, Observation, Recording};
-use super::peer::{Peer, STARTUP, Since};
+use super::peer::{Peer, STARTUP, SentResolve, Since};
 use super::setup::{
     GROUP_WAIT, INTEGRATIONS, PEER_TIMEOUT, RECEIVERS, ROUTES, RULES, Rule, STEP, integrations_of,
 };
@@ -114,7 +114,7 @@ impl Checker {
                 self.is_cluster |= peer > 0;
                 self.first_pushes[alert].get_or_insert(now);
                 if let Some(peer) = self.peers.get_mut(&peer) {
-                    peer.push(alert, (starts_at, ends_at), now);
+                    peer.push(alert, starts_at, ends_at, now);
                 }
             }
             Observation::Muted { peer, ref mute } => {
@@ -140,7 +140,8 @@ impl Checker {
         if entry.at > known_at {
             *known = Some(entry.clone());
             for &alert in &entry.resolved {
-                peer.told_resolved[entry.integration][alert] = (entry.at, now);
+                peer.told_resolved[entry.integration][alert] =
+                    SentResolve { sent_at: entry.at, learned_at: now };
             }
         }
         for &alert in &entry.resolved {
@@ -175,12 +176,13 @@ impl Checker {
         message.resolved.iter().for_each(|alert| inbox.is_resolved[*alert] = true);
         let Some(sender) = sender else { return };
         for &alert in &message.resolved {
-            sender.told_resolved[message.integration][alert] = (message.at, message.at);
+            sender.told_resolved[message.integration][alert] =
+                SentResolve { sent_at: message.at, learned_at: message.at };
         }
         // A startup disturbs every alert, but is no reason for a repeat.
         let has_reason = |last: &Message, alert: &usize| {
             let members = sender.members.iter().map(|members| &members[*alert]);
-            let mut times = members.flat_map(|member| [member.ended.1, member.cleared.1]);
+            let mut times = members.flat_map(|member| [member.ended.until, member.cleared.until]);
             times.any(|at| at >= last.at)
                 || sender.acknowledgements(*alert).any(|mute| mute.ends_at >= last.at)
         };
@@ -253,7 +255,8 @@ impl Checker {
             return Some(Violation::EscalatedWhileAcknowledged);
         }
         let starts = peer.acknowledgements(alert).map(|mute| mute.starts_at);
-        let since = starts.fold(peer.members[rule.from][alert].ended.0.max(START), Timestamp::max);
+        let since =
+            starts.fold(peer.members[rule.from][alert].ended.from.max(START), Timestamp::max);
         let from = ROUTES[rule.from].receiver;
         let has_failed = self.working[from].0.is_none_or(|works_since| works_since > since);
         let was_sent =
@@ -293,13 +296,13 @@ impl Checker {
             for integration in integrations_of(receiver).filter(|_| due_at <= now) {
                 let mut due = |kind, since| add(Due { kind, integration, alert, since });
                 due(Violation::MissedPage, START);
-                let (told_at, learned_at) = peer.told_resolved[integration][alert];
+                let SentResolve { sent_at, learned_at } = peer.told_resolved[integration][alert];
                 if learned_at + deadline <= now {
-                    due(Violation::MissedPage, told_at);
+                    due(Violation::MissedPage, sent_at);
                 }
                 let send_resolved = INTEGRATIONS[integration].1;
                 let ended_at =
-                    if send_resolved { member.ended.0 } else { member.ended_without_resolve };
+                    if send_resolved { member.ended.from } else { member.ended_without_resolve };
                 if !ended_at.is_zero() {
                     due(Violation::MissedNewFiring, ended_at);
                 }
@@ -322,7 +325,7 @@ impl Checker {
         let delay = deadline + secs(rule.after) + deadline;
         for &alert in rule.alerts {
             let member = &peer.members[rule.from][alert];
-            let since = member.ended.0.max(member.handed_back_at).max(START);
+            let since = member.ended.from.max(member.handed_back_at).max(START);
             let is_undelivered = integrations_of(ROUTES[rule.from].receiver)
                 .any(|from| self.inboxes[from].confirmed_at[alert] < since);
             if member.escalating.lasted(delay, now).is_none()
@@ -331,8 +334,9 @@ impl Checker {
                 continue;
             }
             for integration in integrations_of(rule.to) {
-                let since =
-                    since.max(member.cleared.0).max(peer.told_resolved[integration][alert].0);
+                let since = since
+                    .max(member.cleared.from)
+                    .max(peer.told_resolved[integration][alert].sent_at);
                 add(Due { kind: Violation::MissedEscalation, integration, alert, since });
             }
         }

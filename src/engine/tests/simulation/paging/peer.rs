@@ -1,7 +1,14 @@
-//! What one tocsin must know, judging by what has reached it.
+//! What one tocsin must know, judging by what has reached it. The checker derives from this which
+//! pages are due.
 //!
-//! Flushes cannot be observed. A state therefore counts only once it has lasted so long that a flush
-//! must have found it, and every time here is the earliest that the peer can assume.
+//! The checker cannot see flushes, so it must not demand a page that depends on their timing.
+//! Suppose that an alert resolves at 10:00, and fires again at 10:01. If a flush fell in between,
+//! the second firing needs a page of its own. Otherwise the two are one firing, and no page is due.
+//! So a state counts only once it has lasted for a whole `Peer::deadline`, within which a flush
+//! must have found it.
+//!
+//! The checker advances in steps of `STEP` seconds. Routes, alerts and integrations are indexes
+//! into the tables of `setup`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,7 +29,7 @@ enum Known {
     Unknown,
 }
 
-/// Since when a condition has held without interruption.
+/// Since when a condition has held without interruption. `None` while it does not hold.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Since(pub(super) Option<Timestamp>);
 
@@ -37,15 +44,35 @@ impl Since {
     }
 }
 
+/// The first and the last step of a state that has lasted so long that a flush found it.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Period {
+    pub(super) from: Timestamp,
+    pub(super) until: Timestamp,
+}
+
+#[derive(Clone, Copy)]
+struct Push {
+    at: Timestamp,
+    ends_at: Timestamp,
+}
+
+/// The last resolve of an alert that an integration was sent, by any peer.
+#[derive(Clone, Copy, Default)]
+pub(super) struct SentResolve {
+    pub(super) sent_at: Timestamp,
+    /// When this peer sent it, or received its log entry.
+    pub(super) learned_at: Timestamp,
+}
+
 #[derive(Clone, Copy, Default)]
 pub(super) struct PeerAlert {
-    /// The time and the `endsAt` of the last push.
-    pub(super) pushed: Option<(Timestamp, Timestamp)>,
-    /// Whether the peer has received it, or a log entry with its resolve.
+    last_push: Option<Push>,
+    /// Whether the peer has received the alert, or a log entry with its resolve.
     pub(super) is_known: bool,
-    /// Nothing suggests that the firing has ended since.
+    /// Since when nothing has suggested that the firing has ended.
     pub(super) firing: Since,
-    /// The last event that could be a reason to notify it again.
+    /// The last time that something happened that could be a reason to notify the alert again.
     pub(super) disturbed_at: Timestamp,
 }
 
@@ -53,25 +80,28 @@ pub(super) struct PeerAlert {
 #[derive(Clone, Copy, Default)]
 pub(super) struct Member {
     resolved: Since,
+    /// Firing and muted.
     muted: Since,
     /// Firing and not muted.
     pub(super) pageable: Since,
+    /// Pageable, and certainly not acknowledged.
     pub(super) unacknowledged: Since,
-    /// Its escalation clock has had no reason to restart.
+    /// Unacknowledged, and its escalation clock has had no reason to restart.
     pub(super) escalating: Since,
-    /// The first and the last moment of the latest gap that ended a firing.
-    pub(super) ended: (Timestamp, Timestamp),
-    /// Like `ended.0`, but without gaps after which the alert may count as a repeat for
-    /// integrations without `send_resolved`.
+    /// The last time that it was resolved. The next firing needs a page of its own.
+    pub(super) ended: Period,
+    /// As `ended.from`, for integrations without `send_resolved`. Their incident stays open while
+    /// another alert of the group fires, so only an end without such an alert counts.
     pub(super) ended_without_resolve: Timestamp,
-    /// The same for the latest mute that a flush found.
-    pub(super) cleared: (Timestamp, Timestamp),
+    /// The last time that it was muted, which clears its escalation clock.
+    pub(super) cleared: Period,
     /// The end of its last acknowledgement.
     pub(super) handed_back_at: Timestamp,
 }
 
 #[derive(Default)]
 pub(super) struct Peer {
+    /// Its position in the cluster. It waits for each peer before it.
     pub(super) position: u64,
     /// `None` while it is down.
     pub(super) started_at: Option<Timestamp>,
@@ -82,12 +112,14 @@ pub(super) struct Peer {
     pub(super) members: [[Member; ALERTS]; ROUTES.len()],
     /// When each route first got an alert.
     pub(super) grouped_at: [Option<Timestamp>; ROUTES.len()],
+    /// The silences and acknowledgements that have reached it, by ID.
     pub(super) mutes: BTreeMap<usize, Mute>,
     /// By integration: the newest entry that it received, if it has not notified since.
     pub(super) entries: [Option<Message>; INTEGRATIONS.len()],
+    /// By integration: when it last notified.
     pub(super) notified_at: [Timestamp; INTEGRATIONS.len()],
-    /// By integration and alert: when a resolve was last sent, and when the peer learned of it.
-    pub(super) told_resolved: [[(Timestamp, Timestamp); ALERTS]; INTEGRATIONS.len()],
+    /// By integration and alert.
+    pub(super) told_resolved: [[SentResolve; ALERTS]; INTEGRATIONS.len()],
 }
 
 impl Peer {
@@ -99,40 +131,63 @@ impl Peer {
 
     pub(super) fn stop(&mut self, now: Timestamp) {
         self.started_at = None;
+
         // A crash may lose the gossip of its last moment.
         self.entries = Default::default();
-        let told_resolved = self.told_resolved.iter_mut().flatten();
-        told_resolved
-            .filter(|(_, learned_at)| *learned_at == now)
-            .for_each(|told| *told = Default::default());
+        for resolve in self.told_resolved.iter_mut().flatten() {
+            if resolve.learned_at == now {
+                *resolve = SentResolve::default();
+            }
+        }
+
+        // No flush finds anything while it is down.
         for member in self.members.iter_mut().flatten() {
-            [member.resolved, member.muted, member.pageable] = Default::default();
-            [member.unacknowledged, member.escalating] = Default::default();
+            let Member { ended, ended_without_resolve, cleared, handed_back_at, .. } = *member;
+            *member = Member {
+                ended,
+                ended_without_resolve,
+                cleared,
+                handed_back_at,
+                ..Member::default()
+            };
         }
     }
 
-    pub(super) fn push(&mut self, alert: usize, times: (Timestamp, Timestamp), now: Timestamp) {
-        let (starts_at, ends_at) = times;
+    pub(super) fn push(
+        &mut self,
+        alert: usize,
+        starts_at: Timestamp,
+        ends_at: Timestamp,
+        now: Timestamp,
+    ) {
         self.alerts[alert].is_known = true;
-        let before = self.alerts[alert].pushed.replace((now, ends_at));
-        if before.is_none_or(|(_, last_end)| last_end <= now) && ends_at > now {
-            // A flush at this very moment may have found it timed out.
+        let previous = self.alerts[alert].last_push.replace(Push { at: now, ends_at });
+        let is_firing = ends_at > now;
+
+        // The alert had ended, if only at this very moment, at which a flush may have found that.
+        if is_firing && previous.is_none_or(|previous| previous.ends_at <= now) {
             self.alerts[alert].firing = Since::default();
-            self.members.iter_mut().for_each(|members| members[alert].pageable = Since::default());
+            for members in &mut self.members {
+                members[alert].pageable = Since::default();
+            }
             self.disturb(alert, now);
         }
-        let is_new_firing = before.is_some_and(|(at, last_end)| {
-            Some(at) < self.started_at && starts_at > last_end + STARTUP && ends_at > now
+
+        // The peer has missed the end of a firing from before its startup. A much later `startsAt`
+        // shows that there was one.
+        let has_ended_unseen = previous.is_some_and(|previous| {
+            Some(previous.at) < self.started_at && starts_at > previous.ends_at + STARTUP
         });
         for route in (0..ROUTES.len()).filter(|route| ROUTES[*route].alerts.contains(&alert)) {
             self.grouped_at[route].get_or_insert(now);
-            if is_new_firing {
-                self.members[route][alert].ended = (starts_at - secs(STEP), starts_at - secs(STEP));
+            if is_firing && has_ended_unseen {
+                let just_before = starts_at - secs(STEP);
+                self.members[route][alert].ended = Period { from: just_before, until: just_before };
             }
         }
     }
 
-    /// Notes an event after which the peer may restart the alert's clocks.
+    /// Notes a change after which the peer may restart the alert's clocks.
     pub(super) fn disturb(&mut self, alert: usize, now: Timestamp) {
         self.alerts[alert].disturbed_at = now;
         self.members.iter_mut().for_each(|members| members[alert].escalating = Since::default());
@@ -149,10 +204,10 @@ impl Peer {
     }
 
     fn fires(&self, alert: usize, started_at: Timestamp, now: Timestamp) -> Known {
-        match self.alerts[alert].pushed {
-            Some((at, ends_at)) if at >= started_at && ends_at > now => Known::Yes,
-            Some((at, _)) if at >= started_at => Known::No,
-            _ if now < started_at + STARTUP => Known::Unknown,
+        match self.alerts[alert].last_push.filter(|push| push.at >= started_at) {
+            Some(push) if push.ends_at > now => Known::Yes,
+            // Its rule engine may have yet to resend it.
+            None if now < started_at + STARTUP => Known::Unknown,
             _ => Known::No,
         }
     }
@@ -168,9 +223,11 @@ impl Peer {
         if now == silenced_until {
             return Known::Unknown;
         }
-        let source = INHIBITIONS.iter().find(|(_, target)| *target == alert);
-        let source = source.filter(|(source, _)| self.alerts[*source].pushed.is_some());
-        source.map_or(Known::No, |(source, _)| fires[*source])
+
+        match INHIBITIONS.iter().find(|(_, target)| *target == alert) {
+            Some(&(source, _)) if self.alerts[source].last_push.is_some() => fires[source],
+            _ => Known::No,
+        }
     }
 
     /// Accounts for the step that begins at `now`. `first_pushes` has the time at which any peer
@@ -185,43 +242,56 @@ impl Peer {
         for (route, definition) in ROUTES.iter().enumerate() {
             for &alert in definition.alerts {
                 let muted = self.is_muted(route, alert, &fires, now);
-                self.step_member(route, alert, (fires[alert], muted), now);
+                self.step_member(route, alert, fires[alert], muted, now);
                 self.step_acknowledgements(route, alert, first_pushes[alert], now);
             }
         }
     }
 
-    fn step_member(&mut self, route: usize, alert: usize, state: (Known, Known), now: Timestamp) {
+    fn step_member(
+        &mut self,
+        route: usize,
+        alert: usize,
+        fires: Known,
+        muted: Known,
+        now: Timestamp,
+    ) {
         let deadline = self.deadline(route);
         let may_repeat = self.may_repeat(route, alert, now);
         let member = &mut self.members[route][alert];
-        member.resolved.update(state.0 == Known::No, now);
-        member.muted.update(state == (Known::Yes, Known::Yes), now);
-        member.pageable.update(state == (Known::Yes, Known::No), now);
-        if let Some(since) = member.resolved.lasted(deadline, now) {
-            member.ended = (since, now);
-        } else if member.ended.1 + secs(STEP) == now && !may_repeat {
-            member.ended_without_resolve = member.ended.0;
+        member.resolved.update(fires == Known::No, now);
+        member.muted.update(fires == Known::Yes && muted == Known::Yes, now);
+        member.pageable.update(fires == Known::Yes && muted == Known::No, now);
+
+        let has_just_refired = member.ended.until + secs(STEP) == now;
+        if let Some(from) = member.resolved.lasted(deadline, now) {
+            member.ended = Period { from, until: now };
+        } else if has_just_refired && !may_repeat {
+            member.ended_without_resolve = member.ended.from;
         }
-        if let Some(since) = member.muted.lasted(deadline, now) {
-            member.cleared = (since, now);
+        if let Some(from) = member.muted.lasted(deadline, now) {
+            member.cleared = Period { from, until: now };
         }
+
+        // The alert may become pageable at any moment of this step.
         if member.pageable.0.is_none() {
             self.alerts[alert].disturbed_at = now + secs(STEP);
         }
     }
 
-    /// Returns true if no rule escalates the alert, and another may have kept firing unmuted since
-    /// this one ended.
+    /// Returns true if an integration without `send_resolved` may take the alert's new firing for a
+    /// repeat: no rule escalates it, and another alert may have kept the incident open meanwhile.
     fn may_repeat(&self, route: usize, alert: usize, now: Timestamp) -> bool {
+        if RULES.iter().any(|rule| rule.from == route && rule.alerts.contains(&alert)) {
+            return false;
+        }
+
         let members = &self.members[route];
-        let is_before = |(from, until): (Timestamp, Timestamp)| {
-            from < members[alert].ended.0 && until + secs(STEP) < now
+        let is_earlier = |period: Period| {
+            period.from < members[alert].ended.from && period.until + secs(STEP) < now
         };
         let mut others = ROUTES[route].alerts.iter().filter(|other| **other != alert);
-        !RULES.iter().any(|rule| rule.from == route && rule.alerts.contains(&alert))
-            && others
-                .any(|&other| is_before(members[other].ended) && is_before(members[other].cleared))
+        others.any(|&other| is_earlier(members[other].ended) && is_earlier(members[other].cleared))
     }
 
     fn step_acknowledgements(
@@ -231,23 +301,28 @@ impl Peer {
         first_push: Option<Timestamp>,
         now: Timestamp,
     ) {
-        let ends = self.members.iter().map(|members| members[alert].ended.0);
-        let ended_at = ends.fold(self.members[route][alert].ended.1, Timestamp::max);
-        let (mut may_hold, mut handed_back_at) = (false, Timestamp::ZERO);
-        for mute in self.acknowledgements(alert) {
-            may_hold |= now <= mute.ends_at
-                && ended_at < mute.starts_at
-                && first_push.is_some_and(|at| at <= mute.starts_at);
-            let has_run_out = mute.ends_at < now && self.is_covered_by(alert, mute);
-            handed_back_at =
-                handed_back_at.max(if has_run_out { mute.ends_at } else { mute.starts_at });
-        }
-        if may_hold {
+        // An acknowledgement applies only to the firing during which it started. Any of the alert's
+        // groups can have found that firing's end.
+        let ends = self.members.iter().map(|members| members[alert].ended.from);
+        let ended_at = ends.fold(self.members[route][alert].ended.until, Timestamp::max);
+        let may_be_acknowledged = self.acknowledgements(alert).any(|mute| {
+            let had_fired = first_push.is_some_and(|at| at <= mute.starts_at);
+            had_fired && ended_at < mute.starts_at && now <= mute.ends_at
+        });
+        if may_be_acknowledged {
             self.alerts[alert].disturbed_at = now;
         }
+
+        // Unless it is certain to have run out, it may have ceased to apply right at its start.
+        let handed_back = self.acknowledgements(alert).map(|mute| {
+            let has_run_out = mute.ends_at < now && self.is_covered_by(alert, mute);
+            if has_run_out { mute.ends_at } else { mute.starts_at }
+        });
+        let handed_back_at = handed_back.max().unwrap_or_default();
+
         let member = &mut self.members[route][alert];
         member.handed_back_at = handed_back_at;
-        member.unacknowledged.update(member.pageable.0.is_some() && !may_hold, now);
+        member.unacknowledged.update(member.pageable.0.is_some() && !may_be_acknowledged, now);
         member.escalating.update(member.unacknowledged.0.is_some(), now);
     }
 }
