@@ -1,11 +1,12 @@
 //! Delta encoding of the labels in a block.
 //!
-//! Each alert stores only how it differs from the previous alert with the same name. A search by
-//! name can therefore skip all other alerts, and nothing needs decompressing.
+//! The alerts of a storm differ in little more than their `instance`. A general compressor would
+//! have to unpack a whole block for each search. So each alert stores only how it differs from the
+//! previous alert with the same name, its *base*, and a search by name skips all other alerts.
 //!
-//! An entry starts with three `u16`s: the distance back to that alert (0 for the first of a name),
-//! and the lengths of the prefix and the suffix that their packed labels share. A `u32` length and
-//! the bytes between prefix and suffix follow.
+//! An entry is a `Header`, followed by the bytes between the prefix and the suffix that the alert's
+//! packed labels share with those of its base. After `…instance=db1…`, the entry for
+//! `…instance=db2…` has the single byte `2`.
 
 use std::ops::Range;
 
@@ -15,7 +16,43 @@ use crate::model::{HashedMap, LabelSet};
 
 /// The label that selects the alert to encode against.
 pub(crate) const NAME_LABEL: &str = "alertname";
-const HEADER_BYTES: usize = 10;
+/// Comparing this many bytes at once is much faster than comparing each.
+const CHUNK_BYTES: usize = 8;
+
+/// Stored in this order, in little-endian.
+#[derive(Clone, Copy)]
+struct Header {
+    /// How many alerts back the base is. 0 for the first alert of a name, which has none.
+    base_distance: u16,
+    prefix_len: u16,
+    suffix_len: u16,
+    /// How many bytes follow the header.
+    middle_len: u32,
+}
+
+impl Header {
+    fn write(self, out: &mut Vec<u8>) {
+        out.extend_from_slice(&self.base_distance.to_le_bytes());
+        out.extend_from_slice(&self.prefix_len.to_le_bytes());
+        out.extend_from_slice(&self.suffix_len.to_le_bytes());
+        out.extend_from_slice(&self.middle_len.to_le_bytes());
+    }
+
+    /// Returns the header and what follows it, or `None` if `packed` is too short.
+    fn read(packed: &[u8]) -> Option<(Self, &[u8])> {
+        let (base_distance, rest) = packed.split_first_chunk()?;
+        let (prefix_len, rest) = rest.split_first_chunk()?;
+        let (suffix_len, rest) = rest.split_first_chunk()?;
+        let (middle_len, rest) = rest.split_first_chunk()?;
+        let header = Self {
+            base_distance: u16::from_le_bytes(*base_distance),
+            prefix_len: u16::from_le_bytes(*prefix_len),
+            suffix_len: u16::from_le_bytes(*suffix_len),
+            middle_len: u32::from_le_bytes(*middle_len),
+        };
+        Some((header, rest))
+    }
+}
 
 #[derive(Default)]
 pub(crate) struct LabelsWriter {
@@ -29,36 +66,24 @@ pub(crate) struct LabelsWriter {
 impl LabelsWriter {
     pub(crate) fn push(&mut self, labels: &LabelSet) {
         let name = xxh64(labels.get(NAME_LABEL).unwrap_or_default().as_bytes(), 0);
-        let last = self.last.insert(name, (self.count, labels.clone()));
-        let (back, last) =
-            last.as_ref().map_or((0, ""), |(index, last)| (self.count - index, last.as_packed()));
+        let previous = self.last.insert(name, (self.count, labels.clone()));
+        let (base_distance, base) = match &previous {
+            Some((index, base)) => (self.count - index, base.as_packed().as_bytes()),
+            None => (0, &[][..]),
+        };
 
+        // The suffix is sought after the prefix, so that the two cannot overlap.
         let text = labels.as_packed().as_bytes();
-        let last = last.as_bytes();
-        // Each search compares whole 8-byte chunks first, and then single bytes.
-        let start =
-            common_prefix(text.as_chunks::<8>().0.iter(), last.as_chunks::<8>().0.iter()) * 8;
-        let start = start + common_prefix(text[start..].iter(), last[start..].iter());
+        let prefix = common_prefix(text, base);
+        let suffix = common_suffix(&text[prefix..], &base[prefix..]);
 
-        let rest = &text[start..];
-        let last = &last[start..];
-        let end = common_prefix(
-            rest.as_rchunks::<8>().1.iter().rev(),
-            last.as_rchunks::<8>().1.iter().rev(),
-        ) * 8;
-        let end = end + common_prefix(rest.iter().rev().skip(end), last.iter().rev().skip(end));
+        let prefix_len = u16::try_from(prefix).unwrap_or(u16::MAX);
+        let suffix_len = u16::try_from(suffix).unwrap_or(u16::MAX);
+        let middle = &text[usize::from(prefix_len)..text.len() - usize::from(suffix_len)];
+        let middle_len = u32::try_from(middle.len()).unwrap_or(u32::MAX);
 
-        let [start, end] = [start, end].map(|length| u16::try_from(length).unwrap_or(u16::MAX));
-        let between = &text[start.into()..text.len() - usize::from(end)];
-
-        let mut header = [0; HEADER_BYTES];
-        header[..2].copy_from_slice(&back.to_le_bytes());
-        header[2..4].copy_from_slice(&start.to_le_bytes());
-        header[4..6].copy_from_slice(&end.to_le_bytes());
-        header[6..]
-            .copy_from_slice(&u32::try_from(between.len()).unwrap_or(u32::MAX).to_le_bytes());
-        self.packed.extend_from_slice(&header);
-        self.packed.extend_from_slice(between);
+        Header { base_distance, prefix_len, suffix_len, middle_len }.write(&mut self.packed);
+        self.packed.extend_from_slice(middle);
         self.count += 1;
     }
 
@@ -73,8 +98,22 @@ impl LabelsWriter {
     }
 }
 
-/// Returns the length of the common prefix.
-fn common_prefix<T: PartialEq>(
+fn common_prefix(one: &[u8], other: &[u8]) -> usize {
+    let (chunks, _) = one.as_chunks::<CHUNK_BYTES>();
+    let (other_chunks, _) = other.as_chunks::<CHUNK_BYTES>();
+    let whole = count_equal(chunks.iter(), other_chunks.iter()) * CHUNK_BYTES;
+    whole + count_equal(one[whole..].iter(), other[whole..].iter())
+}
+
+fn common_suffix(one: &[u8], other: &[u8]) -> usize {
+    let (_, chunks) = one.as_rchunks::<CHUNK_BYTES>();
+    let (_, other_chunks) = other.as_rchunks::<CHUNK_BYTES>();
+    let whole = count_equal(chunks.iter().rev(), other_chunks.iter().rev()) * CHUNK_BYTES;
+    whole + count_equal(one.iter().rev().skip(whole), other.iter().rev().skip(whole))
+}
+
+/// Counts the items before the first difference.
+fn count_equal<T: PartialEq>(
     one: impl Iterator<Item = T>,
     other: impl Iterator<Item = T>,
 ) -> usize {
@@ -93,39 +132,43 @@ impl Labels {
     /// Decodes a block up to the first damage. Skips the alerts whose labels cannot contain `name`.
     pub(crate) fn read(&mut self, mut packed: &[u8], name: &str) {
         self.clear();
-        while let Some((header, rest)) = packed.split_first_chunk::<HEADER_BYTES>() {
-            let number =
-                |index| usize::from(u16::from_le_bytes([header[index], header[index + 1]]));
-            let length = u32::from_le_bytes([header[6], header[7], header[8], header[9]]) as usize;
-            let Some((between, rest)) = rest.split_at_checked(length) else { break };
+        while let Some((header, rest)) = Header::read(packed)
+            && let Some((middle, rest)) = rest.split_at_checked(header.middle_len as usize)
+        {
             packed = rest;
-            let base = match number(0) {
-                0 if name.is_empty() || contains(between, name) => Some(0..0),
-                0 => None,
-                back => {
-                    self.alerts.len().checked_sub(back).and_then(|index| self.alerts[index].clone())
-                }
+
+            // The first alert of a name is stored whole. If it is skipped, so are those after it.
+            let base = match usize::from(header.base_distance) {
+                0 => (name.is_empty() || contains(middle, name)).then_some(0..0),
+                distance => self.earlier(distance),
             };
-            let alert = base.and_then(|base| self.put(&base, [number(2), number(4)], between));
+            let alert = base.and_then(|base| self.append(&base, header, middle));
             self.alerts.push(alert);
         }
     }
 
-    /// Appends labels that share a prefix and a suffix with those at `base`.
-    fn put(
+    fn earlier(&self, distance: usize) -> Option<Range<usize>> {
+        self.alerts[self.alerts.len().checked_sub(distance)?].clone()
+    }
+
+    /// Decodes one alert's labels. `None` if the header is damaged, and does not fit the `base`.
+    fn append(
         &mut self,
         base: &Range<usize>,
-        [start, end]: [usize; 2],
-        between: &[u8],
+        header: Header,
+        middle: &[u8],
     ) -> Option<Range<usize>> {
-        let last = base.end.checked_sub(end)?;
-        let first =
-            Some(base.start + start).filter(|first| *first <= base.end && last >= base.start)?;
-        let begin = self.decoded.len();
-        self.decoded.extend_from_within(base.start..first);
-        self.decoded.extend_from_slice(between);
-        self.decoded.extend_from_within(last..base.end);
-        Some(begin..self.decoded.len())
+        let (prefix_len, suffix_len) =
+            (usize::from(header.prefix_len), usize::from(header.suffix_len));
+        if prefix_len.max(suffix_len) > base.len() {
+            return None;
+        }
+
+        let start = self.decoded.len();
+        self.decoded.extend_from_within(base.start..base.start + prefix_len);
+        self.decoded.extend_from_slice(middle);
+        self.decoded.extend_from_within(base.end - suffix_len..base.end);
+        Some(start..self.decoded.len())
     }
 
     /// Returns the packed labels of all decoded alerts.
@@ -139,8 +182,8 @@ impl Labels {
     }
 
     /// Returns the packed labels of the alert at `index` in the block.
-    pub(crate) fn get(&self, number: u32) -> Option<&str> {
-        let alert = self.alerts.get(number as usize)?.clone()?;
+    pub(crate) fn get(&self, index: u32) -> Option<&str> {
+        let alert = self.alerts.get(index as usize)?.clone()?;
         std::str::from_utf8(self.decoded.get(alert)?).ok()
     }
 }
