@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::engine::Engine;
 use super::report::Report;
-use super::store::alerts::{Capacity, HashedAlert, Origin, PutResult};
+use super::store::alerts::{AlertSlot, Capacity, HashedAlert, Origin, PutResult};
 use super::store::origin::Origins;
 use crate::model::{Accepted, Alert, AlertId, Change, Sequence, Timestamp};
 
@@ -49,6 +49,19 @@ impl Engine {
         alerts.iter().any(|it| origins.will_be_resent(now, it, self.alerts.get(&it.labels)))
     }
 
+    /// Changes an event's end in the store and in its groups, for the backup. As an inhibition
+    /// source, it keeps the end with which it was pushed.
+    pub(super) fn set_event_end(&mut self, now: Timestamp, slot: AlertSlot, ends_at: Timestamp) {
+        self.revision += 1;
+        self.alerts.set_end(slot, ends_at);
+
+        let (Some(stored), Some(plan)) = (self.alerts.at(slot), self.delivery.plan.clone()) else {
+            return;
+        };
+        self.delivery.put(now, slot, stored.id, &stored.alert, None);
+        self.delivery.inhibitor.update(&plan, stored.id, &stored.as_pushed());
+    }
+
     fn classify(&mut self, put: &PutResult) {
         let polled = &self.delivery.direct;
         Origins { polled, switches: &self.limits.switches }.classify(&mut self.alerts, put);
@@ -59,7 +72,7 @@ impl Engine {
         if stored.origin != Origin::Backup {
             self.ledger.accept(put.slot, put.change, &self.alerts);
         }
-        if put.change.is_none() && !self.old_rules().allow_keeping_repeated_events() {
+        if put.change.is_none() && !self.behavior().keeps_repeated_events {
             self.ledger.stop_keeping(put.slot);
         }
     }

@@ -11,7 +11,7 @@ use crate::model::{
     Timestamp,
 };
 
-/// A side effect for the caller to perform. Actions from replayed events are discarded, because
+/// A side effect for the caller to perform. Actions from replayed inputs are discarded, because
 /// startup decides again what is still needed.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Action {
@@ -34,7 +34,7 @@ pub enum Action {
     Notice(Notice),
 }
 
-/// An event that an operator should know about.
+/// Something that an operator should know about.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Notice {
     /// The group limit is reached, so an alert waits until a group is removed.

@@ -173,7 +173,7 @@ impl Engine {
                     reports.note(now, || Report::Downtime(stopped_at));
                 }
 
-                if self.old_rules().allow_keeping_repeated_events() {
+                if self.behavior().keeps_repeated_events {
                     self.ledger.adopt_events(&self.alerts, stopped_at);
                 }
                 self.end_downtime(stopped_at);

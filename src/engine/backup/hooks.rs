@@ -1,7 +1,7 @@
 //! Everything that the rest of the engine tells the backup, with one method for each thing that can
 //! happen. `queries` reads the results. The backup's other methods on `Engine` are private to it.
 //!
-//! A live event and the replay of its journal record call the same hook, so that a restart
+//! A live input and the replay of its journal record call the same hook, so that a restart
 //! reproduces the backup's state.
 
 use std::time::Duration;
@@ -134,9 +134,9 @@ impl Engine {
     }
 
     /// Applies what the daemon has read from Prometheus or the Alertmanagers, and turns outcomes on
-    /// or off. Other delivery events do not concern the backup.
-    pub(in crate::engine) fn backup_on_read(&mut self, now: Timestamp, event: &DeliveryInput) {
-        match event {
+    /// or off.
+    pub(in crate::engine) fn backup_on_read(&mut self, now: Timestamp, input: &DeliveryInput) {
+        match input {
             DeliveryInput::DirectPath(path) => self.track_direct_path(now, path),
             DeliveryInput::HasOutcomes(is_on) => self.set_has_outcomes(now, *is_on),
             DeliveryInput::Facts(changes) => self.track_facts(now, changes),
@@ -152,7 +152,20 @@ impl Engine {
                     needs.timeouts.confirm(now, ids, &self.alerts);
                 }
             }
-            _ => {}
+
+            // These have hooks of their own.
+            DeliveryInput::Started { .. }
+            | DeliveryInput::Gap(_)
+            | DeliveryInput::ClockSetBack(_) => {}
+            // These concern only local delivery.
+            DeliveryInput::Finished { .. }
+            | DeliveryInput::PeerSilence { .. }
+            | DeliveryInput::PeerEntry { .. }
+            | DeliveryInput::ClusterChanged(_)
+            | DeliveryInput::ReceiversReloaded
+            | DeliveryInput::Stopping
+            | DeliveryInput::SilenceGone(_)
+            | DeliveryInput::SilenceOwners(_) => {}
         }
     }
 
@@ -162,15 +175,15 @@ impl Engine {
     }
 }
 
-/// An event has been applied.
+/// An input has been applied.
 impl Engine {
-    /// An event, a record or a poll has been applied. The outcomes are reviewed once at its end,
+    /// An input, a record or a poll has been applied. The outcomes are reviewed once at its end,
     /// so that the history never sees a half-applied change.
     pub(in crate::engine) fn backup_on_applied(&mut self, now: Timestamp) {
         self.review_outcomes(now);
     }
 
-    /// An event's record has been queued for the journal. If the event has queued a missed page,
+    /// An input's record has been queued for the journal. If the input has queued a missed page,
     /// the record of that follows in the same append, so a crash cannot separate the two.
     pub(in crate::engine) fn backup_on_recorded(&mut self, now: Timestamp) {
         self.record_missed(now);
@@ -204,16 +217,17 @@ impl Engine {
         self.review_mutes(at);
     }
 
-    /// The store is swept once a minute. No event says that an alert has timed out, so this is
+    /// The store is swept once a minute. No input says that an alert has timed out, so this is
     /// where the backup finds out.
     pub(in crate::engine) fn backup_on_sweep(&mut self, at: Timestamp) {
         self.sweep_timed_out(at);
         self.review_all_outcomes();
     }
 
-    /// The clock was set back. `LocalDelivery` moves the timers of `fallback` with its own.
+    /// The clock was set back. `LocalDelivery` moves the timers of `need` with its own.
     pub(in crate::engine) fn backup_on_clock_set_back(&mut self, by: Duration) {
         self.backup.set_clock_back(by);
+        self.drop_sources();
     }
 }
 
@@ -249,7 +263,8 @@ impl Engine {
     /// tocsin was stopped or suspended, and the ledger has dropped the resends that were pending.
     /// No Alertmanager can accept those any more, so they must not page the backup.
     pub(in crate::engine) fn backup_on_downtime(&mut self) {
-        self.excuse_resends(Timestamp::MAX);
+        self.excuse_resends(None);
+        self.drop_sources();
     }
 
     /// The end of a downtime has been applied and recorded. The awaited events are reviewed at

@@ -12,17 +12,22 @@
 //!    alert's deadline from 7m30s to 1m15s.
 //! 3. `confirm` finds no delivery in the notification log by 03:01:15, and declares the alert
 //!    *overdue*.
-//! 4. `fallback` decides that the alert *needs the backup*. Local delivery then sends the page.
+//! 4. `need` decides that the alert *needs the backup*. Local delivery then sends the page.
 //!
 //! `outcome` records what these decide about each firing. If a firing has ended and its page was
 //! lost, `missed` wakes the backup with the alert `PagesMissed`.
 //!
 //! Start with `hooks`, which shows when the backup acts. `state` has what it remembers, and
 //! `queries` what others can ask it. `src/daemon/backup` does the reading for all of this.
+//!
+//! Steps 2 and 3 share `margins`, the delays that tocsin allows for, and `basis`, the rules that
+//! differ if Alertmanager has no notification log.
 
+mod basis;
 pub(super) mod confirm;
 pub(super) mod failing;
 mod hooks;
+mod margins;
 pub(super) mod missed;
 pub(super) mod need;
 pub(super) mod outcome;

@@ -1,28 +1,18 @@
-//! Everything that the daemon, the views and the rest of the engine ask the backup. No query
-//! changes the engine's state: `hooks` does that.
+//! What the daemon, the views and the rest of the engine ask the backup. No query changes the
+//! engine's state: `hooks` does that.
+//!
+//! Four longer queries are with their subjects: `forwarded` in `confirm::forwarded`, `lapses` in
+//! `outcome::lapses`, and `explain_to_backup` and `explain_backup_reports` in `need::reason`.
 
-use std::sync::Arc;
-
-use super::confirm::forwarded::Forwarded;
 use super::need::overdue::OverdueChanges;
 use super::pagers::paging::Paging;
 use crate::engine::engine::Engine;
 use crate::engine::input::DeliveryInput;
-use crate::engine::report::Report;
 use crate::engine::store::alerts::StoredAlert;
-use crate::model::{
-    Alert, AlertId, Change, ChangeOutcome, FiringFacts, ForwardOutcome, Notification, PageOutcome,
-    Timestamp,
-};
+use crate::model::{AlertId, Change, ChangeOutcome, ForwardOutcome, PageOutcome, Timestamp};
 
 /// For the task that reads the Alertmanagers.
 impl Engine {
-    /// The input of a round of confirmation: what the Alertmanagers have accepted, and when.
-    #[must_use]
-    pub fn forwarded(&self, now: Timestamp) -> Forwarded {
-        self.collect_forwarded(now)
-    }
-
     /// Returns true if the next round should come early: since the last one, at `read_at`, an
     /// Alertmanager has returned or has accepted a new alert that pages.
     ///
@@ -30,7 +20,7 @@ impl Engine {
     /// early read sees an older alert's success alone, before the new alert's request can fail.
     #[must_use]
     pub fn needs_read(&self, read_at: Timestamp, paging: &Paging) -> bool {
-        self.backup.acceptances.returned_at > read_at
+        self.backup.acceptances.returned_at > Some(read_at)
             || self.has_accepted_page_since(read_at, paging)
     }
 
@@ -43,6 +33,9 @@ impl Engine {
             let mut all = self.ledger.destinations().iter();
             all.all(|state| self.delivery.direct.carries(stored, &state.destination))
         };
+
+        // Only an alert that still fires, was accepted since the startup, and is not resent by
+        // Prometheus can be such a one.
         self.evidence().is_some()
             && self.alerts.iter().any(|stored| {
                 stored.is_firing_at(now)
@@ -71,7 +64,7 @@ impl Engine {
 
 /// For a startup or a reload.
 impl Engine {
-    /// The event that turns outcomes on or off, if one is needed. A tocsin has outcomes if it
+    /// The input that turns outcomes on or off, if one is needed. A tocsin has outcomes if it
     /// `confirms`, and leaves the notifications to the Alertmanagers.
     #[must_use]
     pub fn switch_outcomes(&self, confirms: bool) -> Option<DeliveryInput> {
@@ -91,13 +84,6 @@ impl Engine {
 
 /// For the check, the log and the metrics.
 impl Engine {
-    /// The firing alerts that were missed, that need the backup, or whose pager is failing, each
-    /// with its facts. Without `--delivery.confirm`, the facts show only the backup's side.
-    #[must_use]
-    pub fn lapses(&self, now: Timestamp) -> Vec<(Arc<Alert>, Arc<FiringFacts>)> {
-        self.collect_lapses(now)
-    }
-
     /// How many firings have been closed with each outcome since the startup.
     #[must_use]
     pub fn outcome_counts(&self) -> Vec<(PageOutcome, u64)> {
@@ -141,6 +127,10 @@ impl Engine {
     /// Returns the alerts of which an Alertmanager has accepted the latest push, if there is a
     /// backup.
     pub(in crate::engine) fn accepted_pushes(&self, outcomes: &[ForwardOutcome]) -> Vec<AlertId> {
+        if self.delivery.needs.is_none() {
+            return Vec::new();
+        }
+
         // A resend that arrived while the request was in flight says nothing new; a change does.
         let is_accepted = |reported: &&ForwardOutcome| {
             reported.outcome == ChangeOutcome::Delivered
@@ -149,8 +139,7 @@ impl Engine {
                     .get_by_id(reported.id)
                     .is_some_and(|stored| reported.sequence >= stored.changed)
         };
-        let outcomes = self.delivery.needs.iter().flat_map(|_| outcomes);
-        outcomes.filter(is_accepted).map(|reported| reported.id).collect()
+        outcomes.iter().filter(is_accepted).map(|reported| reported.id).collect()
     }
 
     /// Returns false if confirmation shows that the event has paged, or is not due to.
@@ -161,15 +150,5 @@ impl Engine {
     /// At how many entries of `alertmanagers` each alert's delivery is confirmed.
     pub(in crate::engine) fn confirmed_entries(&self) -> usize {
         self.backup.acceptances.entries()
-    }
-
-    /// Adds to a notification for the backup why it is sent.
-    pub(in crate::engine) fn explain_to_backup(&self, notification: &mut Notification) {
-        self.add_backup_reasons(notification);
-    }
-
-    /// Adds the same reasons to the history's reports of those notifications.
-    pub(in crate::engine) fn explain_backup_reports(&self, reports: &mut [(Timestamp, Report)]) {
-        self.report_backup_reasons(reports);
     }
 }

@@ -1,6 +1,6 @@
 //! The backup's state in the engine.
 //!
-//! Two more parts are in `LocalDelivery`: `fallback`, which tells every flush which alerts need the
+//! Two more parts are in `LocalDelivery`: `needs`, which tells every flush which alerts need the
 //! backup, and `direct`, which says where Prometheus sends alerts itself.
 
 use std::sync::Arc;
@@ -9,8 +9,8 @@ use std::time::Duration;
 use super::confirm::acceptances::Acceptances;
 use super::missed::queue::MissedPages;
 use super::need::awaited::AwaitedEvents;
-use super::need::decision::CopiedRules;
 use super::outcome::open::OpenFirings;
+use super::pagers::rules::CopiedRules;
 use crate::model::{AlertId, FiringFacts, Timestamp};
 
 /// The fields that are visible outside the backup are the ones that snapshots store.
@@ -44,7 +44,7 @@ impl Backup {
         let Self {
             acceptances,
             last_accepted_at,
-            // Its mutes are rebuilt at their next use.
+            // The hook drops its sources, which are rebuilt at their next use.
             copied_rules: _,
             awaited,
             missed,

@@ -1,4 +1,8 @@
 //! The alerts of one flush, copied from the group at its tick.
+//!
+//! Pushes keep changing the group while a flush waits for peers or for retries. Suppose that an
+//! alert is sent as firing at 03:00, and resolves before the response arrives. The log entry must
+//! list what was sent, or the resolve would never follow. So a flush works on a copy.
 
 use std::sync::Arc;
 

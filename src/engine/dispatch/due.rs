@@ -1,4 +1,8 @@
 //! Fires the timers of local delivery in the order in which they are due.
+//!
+//! A poll can come late, and a replay of the journal fires hours of timers at once. Both must
+//! decide as a punctual run did. So each timer fires as of its own time: a tick that is due at
+//! 03:00:30 sees that time, even if the poll is at 03:00:32.
 
 use super::flush::Phase;
 use super::group::AggregationGroup;

@@ -1,4 +1,8 @@
 //! Adds alerts to their aggregation groups, removes them, and enforces the group limit.
+//!
+//! Each alert joins one group under every route that it matches. A route with `group_by: ['...']`
+//! can turn a storm into one group per alert. Beyond the group limit, a new group therefore waits
+//! until it is *admitted*, and does not flush before that.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,8 @@
 //! What the notification log says about each alert.
+//!
+//! A log entry has one timestamp, but can list an alert that its notification did not have, such as
+//! one that was kept from an earlier entry. That must not count as the alert's page. So such an
+//! alert is listed twice, which Alertmanager ignores and a tocsin peer understands.
 
 use std::collections::{HashMap, HashSet};
 

@@ -1,11 +1,18 @@
 //! Local delivery: aggregation groups, their timers and flushes, and the notification log.
 //!
-//! `LocalDelivery` owns the state, and several files extend it, one subject each. `grouping` adds
-//! alerts to groups. `due` fires their timers, and `tick` starts a flush. `flush` and `batch` hold
-//! the data of a running flush, which `pipeline` advances. `scheduler` decides when its requests start.
+//! `LocalDelivery` owns the state, and several files extend it, one subject each. Suppose that an
+//! alert fires at 03:00, with Alertmanager's default timers:
 //!
-//! Alertmanager has none of the following, and each has a module of its own: `escalation`,
-//! `fallback`, `firing`, `orphans` (alerts that a reload has moved) and `receipts` (what an
+//! 1. `grouping` adds it to a group, and `schedule` sets that group's *tick* to 03:00:30.
+//! 2. `due` fires the timer, and `tick` starts a *flush* with a copy of the group's alerts, the
+//!    `batch`.
+//! 3. `pipeline` drops the muted alerts. The flush then has one *run* for each integration of the
+//!    receiver, which asks `receipts` whether there is anything new to send.
+//! 4. `scheduler` decides when the run's request starts, and `outbox` hands it to the caller.
+//! 5. The response arrives through `inputs`, and the notification is logged in `nflog`.
+//!
+//! Alertmanager has none of the following, and each has a module of its own: `backup`,
+//! `escalation`, `firing`, `orphans` (alerts that a reload has moved) and `receipts` (what an
 //! integration has been told).
 
 pub(super) mod backup;

@@ -1,4 +1,8 @@
 //! The engine's queued side effects, and the notification requests in flight.
+//!
+//! The engine does no I/O. It queues each request, gossip message and report here, and the caller
+//! performs them once the journal has the input that caused them. A response names only its
+//! `DeliveryId`, which leads back to the group from here.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -13,8 +17,8 @@ use crate::model::{
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
     actions: VecDeque<Action>,
-    /// By [`DeliveryId`]: the group, the index of the run in its flush, and the integration.
-    in_flight: HashedMap<(GroupSlot, u8, IntegrationId)>,
+    /// By [`DeliveryId`].
+    in_flight: HashedMap<InFlight>,
     /// The number of requests in flight per integration.
     counts: BTreeMap<IntegrationId, usize>,
     pub(crate) next_delivery: u64,
@@ -28,6 +32,14 @@ pub(crate) struct Outbox {
     pub(super) acknowledged: AcknowledgedFirings,
     /// Set during shutdown. New requests then wait for the next startup.
     pub(crate) is_closed: bool,
+}
+
+#[derive(Debug)]
+struct InFlight {
+    slot: GroupSlot,
+    /// The index of the run in its group's flush.
+    run_index: u8,
+    integration: IntegrationId,
 }
 
 /// The acknowledgements that have been reported. It affects no decision, and is not in snapshots.
@@ -88,7 +100,8 @@ impl Outbox {
         run_index: u8,
         integration: &IntegrationId,
     ) {
-        self.in_flight.insert(delivery.0, (slot, run_index, integration.clone()));
+        self.in_flight
+            .insert(delivery.0, InFlight { slot, run_index, integration: integration.clone() });
         *self.counts.entry(integration.clone()).or_default() += 1;
     }
 
@@ -109,7 +122,7 @@ impl Outbox {
 
     /// The group and run index of a request in flight.
     pub(crate) fn find(&self, delivery: DeliveryId) -> Option<(GroupSlot, u8)> {
-        self.in_flight.get(&delivery.0).map(|(slot, run_index, _)| (*slot, *run_index))
+        self.in_flight.get(&delivery.0).map(|request| (request.slot, request.run_index))
     }
 
     /// The requests in flight, in no particular order.
@@ -119,7 +132,7 @@ impl Outbox {
 
     /// Stops tracking a request.
     pub(crate) fn forget(&mut self, delivery: DeliveryId) -> Option<(GroupSlot, u8)> {
-        let (slot, run_index, integration) = self.in_flight.remove(&delivery.0)?;
+        let InFlight { slot, run_index, integration } = self.in_flight.remove(&delivery.0)?;
         if let Some(count) = self.counts.get_mut(&integration) {
             *count -= 1;
         }

@@ -1,4 +1,9 @@
 //! Reschedules groups after a startup, a clock gap or a clock that was set back.
+//!
+//! What tocsin remembers is not news. Suppose that it is down from 03:00 to 03:10. Every alert's
+//! `endsAt` has passed by then, and every group's tick is overdue. To flush them at once would
+//! resolve alerts that still fire. So a group with nothing pending waits for its next push, or for
+//! the end of the grace period (`store::restart_grace`).
 
 use std::time::Duration;
 
@@ -30,7 +35,7 @@ impl LocalDelivery {
         self.begin_grace(stopped_at, now);
 
         let mut members = self.dispatcher.groups.iter().flatten().flat_map(|group| &group.members);
-        if self.firings.old_rules().allow_awaiting_inhibitors()
+        if self.firings.behavior().awaits_inhibitors
             && !members.any(|member| self.grace.is_firing(&member.alert, now))
         {
             self.filled_at = now + RESEND_INTERVAL;
@@ -86,7 +91,7 @@ impl LocalDelivery {
     }
 
     fn has_acknowledgements(&self) -> bool {
-        self.firings.old_rules().allow_waking_after_acknowledgement()
+        self.firings.behavior().wakes_after_acknowledgement
             && self.silences.iter().any(|(silence, _)| silence.is_acknowledgement())
     }
 

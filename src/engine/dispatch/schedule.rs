@@ -1,4 +1,8 @@
 //! Keeps the dispatcher's timers in step with its groups and flushes.
+//!
+//! All timers are in one sorted queue, so that the next one is found without visiting every group.
+//! A time that changed only in its group would fire at its old value, or never. So every change of
+//! a tick or a flush goes through these methods.
 
 use std::time::Duration;
 

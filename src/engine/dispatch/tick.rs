@@ -1,4 +1,12 @@
-//! Starts a group's flush, passes inputs to it, and cleans up when it ends.
+//! Starts a group's flush at its *tick*, passes inputs to the flush, and cleans up when it ends.
+//!
+//! Alertmanager runs each flush in a goroutine, which blocks while it waits. The engine cannot
+//! block, so a flush is data: it is stored in its group, and taken out for each input, such as a
+//! response or the end of a backoff.
+//!
+//! A group runs one flush at a time, or an older state could overtake a newer one. Suppose that the
+//! flush from 03:00 is still retrying at the tick of 03:05. That tick is skipped, and the next
+//! flush starts as soon as the running one ends.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -27,9 +35,11 @@ impl LocalDelivery {
             self.report_waits(slot, at);
             return;
         }
+
         let batch = self.collect(slot, at);
         let next = self.dispatcher.group(slot).map(|group| group.tick_after(at, self.grace));
         self.dispatcher.schedule(slot, next);
+
         if let Some(mut batch) = batch {
             self.hold_timeouts(slot, &mut batch);
             self.advance_flush(slot, Box::new(Flush::new(batch)), FlushInput::Start, at);
@@ -42,14 +52,20 @@ impl LocalDelivery {
             self.dispatcher.schedule(slot, None);
             return true;
         };
+
+        // After a startup, flushes wait for the start delay, and the backup's for a first request to
+        // each Alertmanager.
         let held_until = self.needs.as_ref().and_then(BackupNeeds::held_until).unwrap_or_default();
         let held_until = held_until.max(self.grace.started_at + plan.options().start_delay);
         if at < held_until {
             self.dispatcher.schedule(slot, Some(held_until));
             return true;
         }
-        // This may end a running flush, which would otherwise make up for the tick when it ends.
+
+        // Take over the escalations that a peer has sent. That may end a running flush, which would
+        // otherwise make up for the tick when it ends.
         self.adopt_for(slot, at);
+
         let is_flushing = self.dispatcher.group(slot).is_some_and(|group| group.flush.is_some());
         if is_flushing {
             self.dispatcher.schedule(slot, None);
@@ -75,6 +91,8 @@ impl LocalDelivery {
             return None;
         }
 
+        // No one else would close an incident that tocsin has opened, so a mute must not drop its
+        // resolve.
         if resolves_when_muted || self.needs.is_some() || flags.resolve_when_muted {
             for alert in alerts.iter_mut().filter(|alert| alert.resolved && !alert.restored) {
                 alert.unmutable |= group.member(alert.id).is_some_and(GroupMember::is_known);
@@ -95,6 +113,7 @@ impl LocalDelivery {
 
     /// Passes an input to a group's flush, if it has one.
     pub(super) fn on_flush(&mut self, slot: GroupSlot, input: FlushInput, now: Timestamp) {
+        // The resolve of a group's orphans may have been postponed while its request waited.
         let is_outdated =
             matches!(input, FlushInput::Turn(_)) && self.is_resolve_postponed(slot, now);
         let input = if is_outdated { FlushInput::Outdated } else { input };
@@ -103,6 +122,8 @@ impl LocalDelivery {
         }
     }
 
+    /// Runs the pipeline until it must wait. Then puts the flush back into its group, unless it has
+    /// ended.
     fn advance_flush(
         &mut self,
         slot: GroupSlot,
@@ -166,6 +187,7 @@ impl LocalDelivery {
         let Some(group) = self.dispatcher.group_mut(slot) else { return };
         group.absorb_flush(flush, &mut self.balance);
 
+        // After a failure, the resolved alerts stay, so that the next flush sends them again.
         if flush.succeeded() {
             let alerts = group.remove_resolved(flush, &self.silences, now);
             // A restored alert that has timed out leaves without having been found resolved.
@@ -178,29 +200,35 @@ impl LocalDelivery {
                 self.outbox.reports.note_event(now, report);
             }
         } else {
-            let failed = flush.runs.iter().filter(|run| run.state == RunState::Done(false));
-            self.outbox.push(Action::Notice(Notice::NotifyFailed {
-                group_key: Arc::clone(&group.key),
-                alerts: flush.batch.alerts.len(),
-                errors: if flush.runs.is_empty() {
-                    vec![NOT_SETTLED.to_owned()]
-                } else {
-                    failed.map(IntegrationRun::error_text).collect()
-                },
-            }));
+            self.outbox.push(Action::Notice(failure_notice(&group.key, flush)));
         }
 
         group.remove_unnotified_orphans(&HashSet::new(), &mut self.balance);
         group.remove_unescalated(flush, &mut self.balance);
 
-        let missed = flush.is_stale || group.next_flush.is_none();
-        if missed && group.admitted && !group.members.is_empty() {
-            // Make up for a tick that was missed during this flush, or replace an outdated batch.
+        // Make up for a tick that was skipped during this flush, or replace an outdated batch.
+        let needs_new_flush = group.next_flush.is_none() || flush.is_stale;
+        if needs_new_flush && group.admitted && !group.members.is_empty() {
             self.dispatcher.schedule(slot, Some(now));
         }
 
         self.report_waits(slot, now);
         self.dispatcher.drop_unrouted(slot, flush.batch.alerts.iter().map(|alert| alert.id));
         self.sweep_group(slot, now);
+    }
+}
+
+fn failure_notice(group_key: &Arc<str>, flush: &Flush) -> Notice {
+    // A flush fails without any run only if it has timed out before the cluster settled.
+    let errors = if flush.runs.is_empty() {
+        vec![NOT_SETTLED.to_owned()]
+    } else {
+        let failed = flush.runs.iter().filter(|run| run.state == RunState::Done(false));
+        failed.map(IntegrationRun::error_text).collect()
+    };
+    Notice::NotifyFailed {
+        group_key: Arc::clone(group_key),
+        alerts: flush.batch.alerts.len(),
+        errors,
     }
 }

@@ -16,7 +16,7 @@ impl LocalDelivery {
     pub(super) fn hurry_resolve(&mut self, slot: GroupSlot, now: Timestamp) {
         let Some(group) = self.dispatcher.group(slot) else { return };
         let due = now + group.options.group_wait;
-        if !self.dispatcher.scheduler.old_rules().allow_reviewing_requests()
+        if !self.dispatcher.scheduler.behavior().reviews_requests
             || !group.has_waiting_resolve()
             || group.next_flush.is_some_and(|at| at <= due)
         {
@@ -39,7 +39,7 @@ impl LocalDelivery {
     pub(super) fn drop_waiting_resolve(&mut self, slot: GroupSlot, now: Timestamp) {
         let Some(group) = self.dispatcher.group(slot) else { return };
         let mut members = group.members.iter().filter(|member| !member.orphaned);
-        if self.dispatcher.scheduler.old_rules().allow_reviewing_requests()
+        if self.dispatcher.scheduler.behavior().reviews_requests
             && group.has_waiting_resolve()
             && members.any(|member| !member.alert.is_resolved_at(now))
         {

@@ -1,6 +1,6 @@
 //! The journal's records.
 //!
-//! A record is the version, the kind, the event's time and a body, in the encodings of `codec`:
+//! A record is the version, the kind, the input's time and a body, in the encodings of `codec`:
 //!
 //! - 1 alerts: the path (empty if none), then entries; see `alerts_record`.
 //! - 2 destinations: a sequence of destinations. An empty URL means that none is discovered.

@@ -6,7 +6,7 @@ use super::alerts_record::AlertEntry;
 use super::codec::DecodeError;
 use super::delivery_record::DeliveryRecord;
 use super::legacy::{v2, v5};
-use super::old_rules::{OfRecord, OldRules};
+use super::old_rules::RecordBehavior;
 use super::record;
 use super::record::Record;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
@@ -59,18 +59,18 @@ impl Engine {
         self.replayed_version.is_some()
     }
 
-    pub(in crate::engine) fn old_rules(&self) -> OldRules<OfRecord> {
-        OldRules(OfRecord { version: self.replayed_version })
+    pub(in crate::engine) fn behavior(&self) -> RecordBehavior {
+        RecordBehavior::of(self.replayed_version)
     }
 
     fn replay_part(&mut self, record: &[u8]) -> Result<Replayed, DecodeError> {
         let (now, decoded) = record::decode(record)?;
-        if self.old_rules().suspends_firings() {
-            self.delivery.firings.suspend();
-        } else {
+        if self.behavior().has_firings {
             self.delivery.firings.resume(self.polled_at);
+        } else {
+            self.delivery.firings.suspend();
         }
-        self.delivery.dispatcher.scheduler.is_suspended = self.old_rules().suspends_scheduler();
+        self.delivery.dispatcher.scheduler.is_suspended = !self.behavior().has_scheduler;
 
         self.replay_timers_before(now, &decoded);
         let replayed = self.apply_record(now, decoded);
@@ -78,7 +78,7 @@ impl Engine {
 
         // These actions were performed before the restart, or are decided again at startup.
         self.delivery.drop_actions();
-        if !self.old_rules().allow_keeping_events() {
+        if !self.behavior().keeps_events {
             self.ledger.forget_events();
         }
         Ok(replayed)
@@ -142,7 +142,7 @@ impl Engine {
 
     /// Returns false if the record had no effect.
     fn apply_delivery_record(&mut self, now: Timestamp, mut record: DeliveryRecord) -> bool {
-        if self.old_rules().orders_requests_differently() {
+        if !self.behavior().has_same_request_ids {
             v5::match_request(&mut self.delivery, &mut record);
         }
 

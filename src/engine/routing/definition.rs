@@ -191,7 +191,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// `OldRules` has the rules of the lower revisions.
+    /// `PlanBehavior` has the rules of the lower revisions.
     pub const PAGING_REVISION: u8 = 3;
 
     #[must_use]

@@ -72,7 +72,7 @@ pub(super) fn kind(evidence: &AlertEvidence) -> Option<Kind> {
 pub(super) fn progress(evidence: &AlertEvidence) -> Option<Progress> {
     let facts = evidence.facts.as_deref();
     let all = unconfirmed(evidence).into_iter().filter_map(|one| {
-        Some((facts.and_then(|it| it.at(&one.subject)).is_none(), one.progress(facts)?))
+        Some((facts.and_then(|it| it.page_to(&one.subject)).is_none(), one.progress(facts)?))
     });
     all.min().map(|(_, progress)| progress)
 }

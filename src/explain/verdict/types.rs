@@ -94,7 +94,7 @@ pub(crate) enum Cause<'a> {
         id: &'a str,
         author: &'a str,
     },
-    /// The alert is pending for these Alertmanagers. `fallback` are the receivers that tocsin
+    /// The alert is pending for these Alertmanagers. `backup` are the receivers that tocsin
     /// notifies if none accepts it.
     NotAccepted {
         urls: Vec<&'a str>,

@@ -51,7 +51,7 @@ impl Sentences<'_> {
     /// What an outcome with this reason leaves out: other receivers, and who silenced the alert.
     pub(super) fn upstream_details(&self, reason: PageReason<'_>) -> Vec<String> {
         let facts = self.evidence.facts.as_deref();
-        let mut details = self.notified(|to| facts.is_none_or(|facts| facts.at(to).is_none()));
+        let mut details = self.notified(|to| facts.is_none_or(|facts| facts.page_to(to).is_none()));
         match reason {
             PageReason::Muted(UpstreamMute::Silence(id)) => {
                 details.extend(self.evidence.silence(id).map(|silence| {
@@ -110,7 +110,7 @@ impl Sentences<'_> {
         let open = notified.filter(|to| self.resolve(to) != Some(Resolve::Sent));
         let open = Vec::from_iter(open.map(|to| to.to_string()));
         let interval = match &self.evidence.facts {
-            Some(facts) => facts.pagers.iter().map(|at| at.group_interval).max(),
+            Some(facts) => facts.pagers.iter().map(|page| page.group_interval).max(),
             None => confirmations.routes().map(|route| route.group_interval).min(),
         };
         match interval {

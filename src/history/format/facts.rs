@@ -84,7 +84,7 @@ impl FactWriter {
 }
 
 /// An alert, and a [`firing_key`].
-type Firing = (u64, u32);
+type FiringId = (u64, u32);
 
 /// The last facts of some firings.
 #[derive(Debug, Default)]
@@ -128,7 +128,7 @@ impl LastFacts {
 
     fn read_keys(
         connection: &Connection,
-        firings: impl Iterator<Item = Firing>,
+        firings: impl Iterator<Item = FiringId>,
         period: RangeInclusive<i64>,
     ) -> rusqlite::Result<Self> {
         let firings = firings.map(|(alert, key)| (alert, key, 0, 0));
@@ -181,7 +181,7 @@ impl LastFacts {
         })
     }
 
-    fn index(&self, firing: Firing) -> Option<usize> {
+    fn index(&self, firing: FiringId) -> Option<usize> {
         self.firings.binary_search_by_key(&firing, |(alert, key, ..)| (*alert, *key)).ok()
     }
 

@@ -47,12 +47,12 @@ impl FiringRows<'_> {
         };
         let mut facts = present.unwrap_or_else(no_pager);
 
-        let group_wait = facts.pagers.iter().map(|at| at.group_wait).min().unwrap_or_default();
+        let group_wait = facts.pagers.iter().map(|page| page.group_wait).min().unwrap_or_default();
         let pagers = self.pagers(group_wait);
         if facts.route == PageRoute::Exempt {
             // Its states at a pager do not count.
         } else if !pagers.is_empty() {
-            let is_misrouted = pagers.iter().any(|at| at.pager == ConfirmationSubject::Pager);
+            let is_misrouted = pagers.iter().any(|page| page.pager == ConfirmationSubject::Pager);
             facts.route = if is_misrouted {
                 PageRoute::Misrouted(OTHER_RECEIVERS.into())
             } else {
@@ -66,13 +66,13 @@ impl FiringRows<'_> {
         {
             facts = no_pager();
         } else {
-            facts.pagers.iter_mut().for_each(|at| self.without_state(at));
+            facts.pagers.iter_mut().for_each(|page| self.without_state(page));
         }
 
         let lasted = self.times.resolved_at.unwrap_or(until).since(self.times.began());
-        for at in &mut facts.pagers {
-            if lasted <= group_wait && at.obstacle <= Some(Obstacle::Outage) {
-                at.stage = PageStage::GroupWait;
+        for page in &mut facts.pagers {
+            if lasted <= group_wait && page.obstacle <= Some(Obstacle::Outage) {
+                page.stage = PageStage::GroupWait;
             }
         }
 
@@ -83,11 +83,11 @@ impl FiringRows<'_> {
         facts
     }
 
-    fn without_state(&self, at: &mut PagerFacts) {
+    fn without_state(&self, page: &mut PagerFacts) {
         if self.is_forwarded {
-            (at.stage, at.evidence) = (PageStage::GroupInterval, NOT_RECORDED);
+            (page.stage, page.evidence) = (PageStage::GroupInterval, NOT_RECORDED);
         } else {
-            (at.stage, at.obstacle) = (PageStage::NotAccepted, Some(Obstacle::Outage));
+            (page.stage, page.obstacle) = (PageStage::NotAccepted, Some(Obstacle::Outage));
         }
     }
 
@@ -97,8 +97,8 @@ impl FiringRows<'_> {
             let Some(row) = one.pager.as_ref().filter(|_| one.is_firing) else { continue };
             let pager = subject_of(&row.receiver, &row.integration);
             // A repaired route replaces the missing pager.
-            all.retain(|at| at.pager == pager || at.pager != ConfirmationSubject::Pager);
-            let index = all.iter().position(|at| at.pager == pager).unwrap_or(all.len());
+            all.retain(|page| page.pager == pager || page.pager != ConfirmationSubject::Pager);
+            let index = all.iter().position(|page| page.pager == pager).unwrap_or(all.len());
             if index == all.len() {
                 all.push(PagerFacts::new(pager, group_wait, Duration::ZERO));
             }
@@ -115,7 +115,7 @@ impl FiringRows<'_> {
         let receivers =
             BTreeSet::from_iter(delivered.clone().map(|page| Arc::from(&*page.receiver)));
         let is_overdue =
-            facts.pagers.iter().any(|at| matches!(at.stage, PageStage::Overdue { .. }));
+            facts.pagers.iter().any(|page| matches!(page.stage, PageStage::Overdue { .. }));
         let was_due = is_overdue || !self.is_forwarded;
         if let Some(first) = delivered.clone().next() {
             AtBackup::Paged(receivers.into_iter().collect(), cause(first))
@@ -167,23 +167,23 @@ pub(super) fn counted(cause: &str, rule: &str) -> (PageEvidence, bool) {
 }
 
 /// Applies a pager's next row.
-fn apply(at: &mut PagerFacts, one: &Observed, row: &ObservedPager) {
+fn apply(page: &mut PagerFacts, one: &Observed, row: &ObservedPager) {
     let (counted, has_failures) = row.counted;
     if has_failures {
-        at.obstacle = Some(Obstacle::FailedRequests);
+        page.obstacle = Some(Obstacle::FailedRequests);
     }
-    (at.stage, at.evidence) = match one.outcome {
+    (page.stage, page.evidence) = match one.outcome {
         _ if is_page(one) => (PageStage::Flushed, PageEvidence::Logged),
         Stored::UpstreamOverdue | Stored::UpstreamMisrouted => {
-            at.obstacle.get_or_insert(Obstacle::Deadline);
+            page.obstacle.get_or_insert(Obstacle::Deadline);
             let evidence =
                 if row.by_counters { PageEvidence::Mixed } else { PageEvidence::NotSent };
             (PageStage::Overdue { is_certain: !row.by_counters, has_failures }, evidence)
         }
-        _ if matches!(at.stage, PageStage::Overdue { .. }) => return,
+        _ if matches!(page.stage, PageStage::Overdue { .. }) => return,
         Stored::UpstreamWaiting => (PageStage::GroupInterval, counted),
         Stored::UpstreamNoFailureSeen => (PageStage::PastDeadline, counted),
-        _ if at.evidence == PageEvidence::Success => return,
+        _ if page.evidence == PageEvidence::Success => return,
         // For a mute, the flag says that a request had succeeded before.
         mute if is_mute(mute) && row.by_counters => {
             (PageStage::GroupInterval, PageEvidence::Success)

@@ -64,5 +64,5 @@ pub(super) fn entries(
 }
 
 fn pagers(facts: &FiringFacts) -> impl Iterator<Item = &IntegrationId> {
-    facts.pagers.iter().filter_map(|at| at.pager.integration())
+    facts.pagers.iter().filter_map(|page| page.pager.integration())
 }

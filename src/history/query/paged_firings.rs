@@ -31,8 +31,8 @@ impl Activity {
         starts_at: Timestamp,
     ) -> bool {
         let pager = subject_of(&record.receiver, &record.integration);
-        let at = self.facts.of(alert, starts_at).and_then(|facts| facts.at(&pager));
-        record.is_upstream() && at.is_some_and(|at| at.evidence == PageEvidence::NotSent)
+        let page = self.facts.of(alert, starts_at).and_then(|facts| facts.page_to(&pager));
+        record.is_upstream() && page.is_some_and(|page| page.evidence == PageEvidence::NotSent)
     }
 
     /// Returns the pages that ended firings have missed. One that ended before its deadline has no

@@ -224,9 +224,10 @@ impl PageEvidence {
 }
 
 impl FiringFacts {
+    /// The facts about the firing's page to one pager.
     #[must_use]
-    pub fn at(&self, pager: &ConfirmationSubject) -> Option<&PagerFacts> {
-        self.pagers.iter().find(|at| at.pager == *pager)
+    pub fn page_to(&self, pager: &ConfirmationSubject) -> Option<&PagerFacts> {
+        self.pagers.iter().find(|page| page.pager == *pager)
     }
 
     /// Returns false if it deliberately goes to no pager, and the backup has nothing to do with it.
@@ -240,8 +241,8 @@ impl FiringFacts {
     /// How long after its end a page can still arrive. A flush can retry until its group's next one.
     #[must_use]
     pub fn retry_time(&self) -> Duration {
-        let unconfirmed = self.pagers.iter().filter(|at| at.evidence != PageEvidence::Logged);
-        let waits = unconfirmed.map(|at| at.group_wait.saturating_add(at.group_interval));
+        let unconfirmed = self.pagers.iter().filter(|page| page.evidence != PageEvidence::Logged);
+        let waits = unconfirmed.map(|page| page.group_wait.saturating_add(page.group_interval));
         waits.max().unwrap_or_default()
     }
 
@@ -252,10 +253,10 @@ impl FiringFacts {
             return BackupCause::Misrouted(Arc::clone(receivers));
         }
         let (mut pagers, mut is_any_certain, mut failing) = (Vec::new(), false, Vec::new());
-        for at in &self.pagers {
-            let PageStage::Overdue { is_certain, has_failures } = at.stage else { continue };
-            let ConfirmationSubject::Integration(id) = &at.pager else { continue };
-            pagers.push(at.pager.clone());
+        for page in &self.pagers {
+            let PageStage::Overdue { is_certain, has_failures } = page.stage else { continue };
+            let ConfirmationSubject::Integration(id) = &page.pager else { continue };
+            pagers.push(page.pager.clone());
             is_any_certain |= is_certain;
             if has_failures && !failing.contains(&id.kind) {
                 failing.push(Arc::clone(&id.kind));

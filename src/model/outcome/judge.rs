@@ -162,11 +162,11 @@ impl FiringFacts {
     /// One judgment for each pager, or one for the route if it leads to none.
     pub(super) fn judgments(&self) -> impl Iterator<Item = Judgment<'_>> {
         let of_route = self.pagers.is_empty().then(|| self.judgment(None));
-        self.pagers.iter().map(|at| self.judgment(Some(at))).chain(of_route)
+        self.pagers.iter().map(|page| self.judgment(Some(page))).chain(of_route)
     }
 
     fn judgment<'a>(&'a self, pager: Option<&'a PagerFacts>) -> Judgment<'a> {
-        let reason = pager.map_or_else(|| self.by_route(), |at| self.at_pager(at));
+        let reason = pager.map_or_else(|| self.by_route(), |page| self.at_pager(page));
         Judgment { reason: self.with_backup(reason), pager, facts: self }
     }
 
@@ -180,9 +180,9 @@ impl FiringFacts {
         if matches!(&self.backup, AtBackup::Paged(to, _) if to.iter().any(|it| **it == *name)) {
             return Some(part);
         }
-        part.pagers.retain(|at| at.pager.integration().is_some_and(|id| *id.receiver == *name));
+        part.pagers.retain(|page| page.pager.integration().is_some_and(|id| *id.receiver == *name));
         // The backup may stand in for another receiver.
-        let mut outcomes = part.pagers.iter().map(|at| self.at_pager(at).outcome());
+        let mut outcomes = part.pagers.iter().map(|page| self.at_pager(page).outcome());
         if outcomes.all(|it| matches!(it, Paged | ProbablyPaged | NoPageDue)) {
             part.backup = AtBackup::Idle;
         }
@@ -201,10 +201,10 @@ impl FiringFacts {
     }
 
     /// What became of the page at one pager, apart from the backup.
-    pub(super) fn at_pager<'a>(&'a self, at: &'a PagerFacts) -> PageReason<'a> {
+    pub(super) fn at_pager<'a>(&'a self, page: &'a PagerFacts) -> PageReason<'a> {
         use FiringPhase::{Ended, Firing, Read};
         let has_backup = self.backup != AtBackup::Absent;
-        match (at.evidence, &at.stage, self.phase) {
+        match (page.evidence, &page.stage, self.phase) {
             (PageEvidence::Logged, ..) => PageReason::Logged,
             (_, PageStage::GroupWait, Read) => PageReason::EndedInGroupWait,
             (_, PageStage::GroupWait | PageStage::NotAccepted, Ended) => PageReason::NotRead,
@@ -213,39 +213,41 @@ impl FiringFacts {
             (_, PageStage::Overdue { .. }, Firing) if has_backup => {
                 PageReason::Failing { deadline: None }
             }
-            (_, PageStage::NotAccepted | PageStage::Overdue { .. }, _) => self.unconfirmed(at),
+            (_, PageStage::NotAccepted | PageStage::Overdue { .. }, _) => self.unconfirmed(page),
             (PageEvidence::Success, stage, phase) => PageReason::Success {
                 may_be_unsent: *stage == PageStage::GroupInterval && phase != Firing,
             },
             // The mute would have applied without an outage too.
             (_, PageStage::Muted(by), _)
-                if matches!(at.obstacle, None | Some(Obstacle::Outage)) =>
+                if matches!(page.obstacle, None | Some(Obstacle::Outage)) =>
             {
                 PageReason::Muted(by)
             }
             (_, PageStage::Unreadable(why), _) => PageReason::Unreadable(why),
             (_, PageStage::Muted(_) | PageStage::Rerouted | PageStage::PastDeadline, _)
-            | (.., Read) => self.unconfirmed(at),
+            | (.., Read) => self.unconfirmed(page),
             (.., Ended) => PageReason::NotRead,
             (_, PageStage::Failing { deadline }, Firing) => {
                 PageReason::Failing { deadline: *deadline }
             }
-            (_, _, Firing) if at.pager == ConfirmationSubject::Alert => PageReason::UnknownRoute,
+            (_, _, Firing) if page.pager == ConfirmationSubject::Alert => PageReason::UnknownRoute,
             (_, PageStage::GroupInterval | PageStage::Flushed, Firing) => PageReason::AwaitsFlush,
         }
     }
 
     /// The reason for a page that is not confirmed, and that Alertmanager is not expected to send
     /// any more.
-    fn unconfirmed(&self, at: &PagerFacts) -> PageReason<'_> {
-        match (at.evidence, at.obstacle) {
-            _ if at.pager == ConfirmationSubject::Pager => self.by_route(),
+    fn unconfirmed(&self, page: &PagerFacts) -> PageReason<'_> {
+        match (page.evidence, page.obstacle) {
+            _ if page.pager == ConfirmationSubject::Pager => self.by_route(),
             (PageEvidence::Lost(why), _) => PageReason::Lost(why),
-            _ if at.pager == ConfirmationSubject::Alert && at.stage != PageStage::NotAccepted => {
+            _ if page.pager == ConfirmationSubject::Alert
+                && page.stage != PageStage::NotAccepted =>
+            {
                 PageReason::UnknownRoute
             }
             (PageEvidence::NotSent, Some(obstacle)) => PageReason::NotSent(obstacle),
-            (PageEvidence::NotSent, None) if at.stage == PageStage::PastDeadline => {
+            (PageEvidence::NotSent, None) if page.stage == PageStage::PastDeadline => {
                 PageReason::NoRequest
             }
             (PageEvidence::NotSent, None) => PageReason::EndedBetweenFlushes,
@@ -274,6 +276,7 @@ impl FiringFacts {
     }
 
     fn is_unsent(&self) -> bool {
-        self.pagers.is_empty() || self.pagers.iter().any(|at| at.evidence == PageEvidence::NotSent)
+        self.pagers.is_empty()
+            || self.pagers.iter().any(|page| page.evidence == PageEvidence::NotSent)
     }
 }

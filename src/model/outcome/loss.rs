@@ -49,11 +49,15 @@ impl FiringFacts {
     }
 
     /// The failure that lost the evidence can have lost the page too.
-    fn may_be_lost(&self, at: &PagerFacts) -> bool {
-        let has_known_route = at.pager != ConfirmationSubject::Alert;
-        let was_due = has_known_route && at.is_wanted() && at.stage != PageStage::GroupWait;
+    fn may_be_lost(&self, page: &PagerFacts) -> bool {
+        let has_known_route = page.pager != ConfirmationSubject::Alert;
+        let was_due = has_known_route && page.is_wanted() && page.stage != PageStage::GroupWait;
         let has_ended = self.phase != FiringPhase::Firing;
-        was_due && has_ended && at.has_log && at.obstacle.is_some() && !self.has_reached_a_pager()
+        was_due
+            && has_ended
+            && page.has_log
+            && page.obstacle.is_some()
+            && !self.has_reached_a_pager()
     }
 
     fn has_reached_a_pager(&self) -> bool {

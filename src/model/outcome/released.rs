@@ -92,9 +92,9 @@ impl FiringFacts {
     /// repeats the pagers' does not count.
     #[must_use]
     pub fn has_failed_page(&self) -> bool {
-        let is_paged = self.pagers.iter().all(|at| {
-            matches!(at.evidence, PageEvidence::Logged | PageEvidence::Success)
-                && at.obstacle.is_none()
+        let is_paged = self.pagers.iter().all(|page| {
+            matches!(page.evidence, PageEvidence::Logged | PageEvidence::Success)
+                && page.obstacle.is_none()
         });
         match self.judge().outcome() {
             PageOutcome::BackupPaged => self.pagers.is_empty() || !is_paged,
@@ -113,8 +113,8 @@ impl Confirmation {
             _ => return None,
         };
         let has_log = !self.by_counters && !is_past_deadline;
-        let at = facts.and_then(|facts| facts.at(&self.subject));
-        Some(match facts.zip(at).map(|(facts, at)| (at.evidence, facts.at_pager(at))) {
+        let page = facts.and_then(|facts| facts.page_to(&self.subject));
+        Some(match facts.zip(page).map(|(facts, page)| (page.evidence, facts.at_pager(page))) {
             Some((PageEvidence::Mixed, _)) => Progress::Unconfirmed,
             Some((_, PageReason::Failing { .. } | PageReason::NotSent(_))) => Progress::Failing,
             Some((_, PageReason::Success { .. })) => Progress::NoFailureSeen,
@@ -129,7 +129,10 @@ impl Confirmation {
     /// The field `uncertain`. If it is true, `explain` does not know that no one was notified.
     #[must_use]
     pub fn may_have_arrived(&self, facts: Option<&FiringFacts>) -> bool {
-        match (&self.state, facts.and_then(|facts| facts.at(&self.subject)).map(|at| &at.stage)) {
+        match (
+            &self.state,
+            facts.and_then(|facts| facts.page_to(&self.subject)).map(|page| &page.stage),
+        ) {
             (State::Overdue { .. }, Some(PageStage::Overdue { is_certain, .. })) => !is_certain,
             (State::NoFailureSeen { .. }, _) => false,
             _ => self.by_counters && self.progress(facts) != Some(Progress::Failing),

@@ -98,13 +98,15 @@ impl FiringFacts {
     /// The annotation `fallback_reason` of the backup's page.
     #[must_use]
     pub fn reason_on_page(&self, cause: &BackupCause) -> String {
-        let is_overdue = |at: &PagerFacts| matches!(at.stage, PageStage::Overdue { .. });
-        let paged =
-            self.pagers.iter().filter(|at| at.evidence == PageEvidence::Logged && !is_overdue(at));
-        let paged = names(paged.map(|at| &at.pager));
+        let is_overdue = |page: &PagerFacts| matches!(page.stage, PageStage::Overdue { .. });
+        let paged = self
+            .pagers
+            .iter()
+            .filter(|page| page.evidence == PageEvidence::Logged && !is_overdue(page));
+        let paged = names(paged.map(|page| &page.pager));
         let is_probable =
-            |at: &&PagerFacts| self.at_pager(at).outcome() == PageOutcome::ProbablyPaged;
-        let probable = names(self.pagers.iter().filter(is_probable).map(|at| &at.pager));
+            |page: &&PagerFacts| self.at_pager(page).outcome() == PageOutcome::ProbablyPaged;
+        let probable = names(self.pagers.iter().filter(is_probable).map(|page| &page.pager));
         let mut reason = cause.words();
         if !paged.is_empty() {
             reason = format!("{reason}. It did page {paged}");
@@ -127,19 +129,20 @@ impl Judgment<'_> {
     pub fn words(&self) -> String {
         let mut words = self.sentences();
         let is_by_backup = self.outcome() == PageOutcome::BackupPaged;
-        for at in self.facts.pagers.iter().filter(|at| is_by_backup || self.pager != Some(at)) {
-            let result = match self.facts.at_pager(at).outcome() {
+        for page in self.facts.pagers.iter().filter(|page| is_by_backup || self.pager != Some(page))
+        {
+            let result = match self.facts.at_pager(page).outcome() {
                 PageOutcome::Paged if self.outcome() == PageOutcome::Missed => "did get it",
                 PageOutcome::Paged => "got it too",
                 PageOutcome::ProbablyPaged => "probably got it",
                 // The backup's cause already says how certain that is.
-                _ if is_by_backup && matches!(at.stage, PageStage::Overdue { .. }) => continue,
-                _ if is_by_backup && at.evidence == PageEvidence::NotSent => continue,
-                _ if at.evidence == PageEvidence::NotSent => "has not got it",
+                _ if is_by_backup && matches!(page.stage, PageStage::Overdue { .. }) => continue,
+                _ if is_by_backup && page.evidence == PageEvidence::NotSent => continue,
+                _ if page.evidence == PageEvidence::NotSent => "has not got it",
                 _ => "may have got it",
             };
-            if matches!(at.pager, ConfirmationSubject::Integration(_)) {
-                words = format!("{words} {} {result}.", at.pager);
+            if matches!(page.pager, ConfirmationSubject::Integration(_)) {
+                words = format!("{words} {} {result}.", page.pager);
             }
         }
 
@@ -156,11 +159,11 @@ impl Judgment<'_> {
     /// The reason alone.
     #[must_use]
     pub fn sentences(&self) -> String {
-        let (to, kind) = match self.pager.map(|at| &at.pager) {
+        let (to, kind) = match self.pager.map(|page| &page.pager) {
             Some(pager @ ConfirmationSubject::Integration(id)) => (pager.to_string(), &*id.kind),
             _ => ("a pager".to_owned(), "pager"),
         };
-        let wait = format_duration(self.pager.map(|at| at.group_wait).unwrap_or_default());
+        let wait = format_duration(self.pager.map(|page| page.group_wait).unwrap_or_default());
 
         match self.reason {
             PageReason::BackupPaged(backup, cause) => {
@@ -250,14 +253,14 @@ impl Judgment<'_> {
 
     /// A hang also makes a pager failing, although no request has ended.
     fn failure(&self) -> &'static str {
-        match self.pager.and_then(|at| at.obstacle) {
+        match self.pager.and_then(|page| page.obstacle) {
             Some(Obstacle::FailedRequests) => "failed",
             _ => "been failing or hanging",
         }
     }
 
     fn why_no_backup(&self) -> &'static str {
-        match self.pager.map(|at| &at.stage) {
+        match self.pager.map(|page| &page.stage) {
             _ if self.facts.backup == AtBackup::Absent => "tocsin has no backup.",
             Some(PageStage::Muted(_)) => "It was muted before the backup was paged.",
             Some(PageStage::Rerouted) => "Its route was removed before the backup was paged.",
@@ -286,7 +289,7 @@ impl Judgment<'_> {
 fn awaits_flush(pager: Option<&PagerFacts>, to: &str) -> String {
     // After `group_wait`, the flush may be past, and its request under way.
     let wait = "the alert is waiting for its group's next flush, or for a request to finish";
-    match pager.map(|at| (at.evidence, &at.stage)) {
+    match pager.map(|page| (page.evidence, &page.stage)) {
         Some((PageEvidence::Mixed | PageEvidence::Lost(_), _)) => {
             format!("Alertmanager may already have notified {to}. If not, {wait}.")
         }

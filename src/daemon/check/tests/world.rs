@@ -334,7 +334,7 @@ impl World {
         }
         let decision = self.confirmer.decide();
         self.summary = Arc::new(Summary::new(self.now, &self.confirmer, &decision));
-        for event in decision.events {
+        for event in decision.inputs {
             self.submit(Input::Delivery(event));
         }
     }

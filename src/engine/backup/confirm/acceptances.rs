@@ -17,6 +17,32 @@ use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinit
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::model::{Change, ChangeOutcome, Destination, Sequence, Timestamp};
 
+/// When an Alertmanager first accepted a firing. The earlier one is the lesser.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Acceptance {
+    /// The time is unknown, because tocsin has restarted since.
+    BeforeStartup,
+    At(Timestamp),
+}
+
+impl Acceptance {
+    /// The time if it is known, and otherwise one that precedes every other. The history stores it
+    /// in this form.
+    pub(super) const fn earliest(self) -> Timestamp {
+        match self {
+            Self::BeforeStartup => Timestamp::ZERO,
+            Self::At(at) => at,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+struct AcceptedFiring {
+    /// Tells the firing from the alert's earlier and later ones.
+    firing: Sequence,
+    acceptance: Acceptance,
+}
+
 /// This is not stored. After a restart, a firing's `LastSeen` says when its deadline began.
 #[derive(Debug, Default)]
 pub(in crate::engine) struct Acceptances {
@@ -24,23 +50,25 @@ pub(in crate::engine) struct Acceptances {
     /// The Alertmanagers whose last request failed.
     failing: BTreeSet<Destination>,
     /// When an Alertmanager last accepted a request after a failed one.
-    pub(in crate::engine::backup) returned_at: Timestamp,
+    pub(in crate::engine::backup) returned_at: Option<Timestamp>,
 }
 
+/// The acceptances by the Alertmanagers of one entry of `alerting.alertmanagers`.
 #[derive(Debug)]
 pub(super) struct EntryAcceptances {
+    /// The entry's identity and its relabeling.
     pub(super) rules: Arc<AlertmanagerEntry>,
-    /// By the alert's slot in the store: the firing that was accepted last, and its first
-    /// acceptance.
-    firings: Vec<(Sequence, Timestamp)>,
+    /// By the alert's slot in the store: the firing that was accepted last.
+    firings: Vec<Option<AcceptedFiring>>,
     /// By push URL: when that Alertmanager last accepted a request.
     pub(super) requests: BTreeMap<Arc<str>, Timestamp>,
 }
 
 impl EntryAcceptances {
-    pub(super) fn accepted_at(&self, slot: AlertSlot, stored: &StoredAlert) -> Option<Timestamp> {
-        let (firing, at) = self.firings.get(slot as usize)?;
-        if *firing == stored.changed { Some(*at) } else { None }
+    /// `None` unless the entry has accepted the alert's latest firing since tocsin's startup.
+    pub(super) fn acceptance(&self, slot: AlertSlot, stored: &StoredAlert) -> Option<Acceptance> {
+        let accepted = self.firings.get(slot as usize)?.as_ref()?;
+        (accepted.firing == stored.changed).then_some(accepted.acceptance)
     }
 }
 
@@ -65,6 +93,7 @@ impl Acceptances {
         self.entries.len()
     }
 
+    /// Notes the new firings among the changes that an Alertmanager has just accepted.
     pub(in crate::engine) fn record_firings(
         &mut self,
         now: Timestamp,
@@ -78,13 +107,17 @@ impl Acceptances {
             if (outcome.change, outcome.outcome) == (Change::Firing, ChangeOutcome::Delivered)
                 && let Some(slot) = alerts.slot_of_id(outcome.id)
                 && let Some(stored) = alerts.at(slot)
-                && entry.accepted_at(slot, stored).is_none()
+                && entry.acceptance(slot, stored).is_none()
             {
-                // If a peer has accepted it too, that was before tocsin's startup.
-                let at = if ledger.acceptances(by.set, slot) > 1 { Timestamp::ZERO } else { now };
+                // The ledger outlasts a restart. If it shows that another replica has accepted the
+                // firing too, that was before tocsin's startup.
+                let is_first = ledger.acceptances(by.set, slot) <= 1;
+                let acceptance =
+                    if is_first { Acceptance::At(now) } else { Acceptance::BeforeStartup };
+
                 let slot = slot as usize;
-                entry.firings.resize(entry.firings.len().max(slot + 1), Default::default());
-                entry.firings[slot] = (stored.changed, at);
+                entry.firings.resize(entry.firings.len().max(slot + 1), None);
+                entry.firings[slot] = Some(AcceptedFiring { firing: stored.changed, acceptance });
             }
         }
     }
@@ -102,7 +135,7 @@ impl Acceptances {
 
         let has_returned = self.failing.remove(by);
         if has_returned {
-            self.returned_at = now;
+            self.returned_at = Some(now);
         }
         if let Some(entry) = self.entries.get_mut(&by.set) {
             entry.requests.insert(Arc::clone(&by.url), now);
@@ -118,16 +151,18 @@ impl Acceptances {
 
     /// An acceptance that stayed in the future would look new to every round, and hasten the next.
     pub(in crate::engine::backup) fn set_clock_back(&mut self, by: Duration) {
-        // Zero stands for "never" or "before the startup".
-        let move_back = |at: &mut Timestamp| *at = (*at - by).max(Timestamp::ZERO);
-
-        move_back(&mut self.returned_at);
+        self.returned_at = self.returned_at.map(|at| at - by);
         for entry in self.entries.values_mut() {
-            entry.firings.iter_mut().for_each(|(_, at)| move_back(at));
-            entry.requests.values_mut().for_each(move_back);
+            for accepted in entry.firings.iter_mut().flatten() {
+                if let Acceptance::At(at) = &mut accepted.acceptance {
+                    *at = *at - by;
+                }
+            }
+            entry.requests.values_mut().for_each(|at| *at = *at - by);
         }
     }
 
+    /// Forgets the Alertmanagers that have left service discovery.
     pub(in crate::engine) fn retain(&mut self, active: &[Destination]) {
         self.failing.retain(|it| active.contains(it));
         for entry in self.entries.values_mut() {

@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::clock::Clock;
+use super::clock::RoundClock;
 use crate::engine::backup::pagers::copies::{ConfigCopy, Copies};
 use crate::engine::backup::pagers::flags::PagingFlags;
 use crate::engine::backup::pagers::paging::Paging;
@@ -29,14 +29,20 @@ pub enum ReadConfig {
 
 #[derive(Debug, Default)]
 pub(super) struct Configs {
-    /// Each Alertmanager's latest configuration, and when it was read.
-    latest: BTreeMap<Destination, (ReadConfig, Timestamp)>,
+    /// Each Alertmanager's latest configuration.
+    latest: BTreeMap<Destination, LatestConfig>,
     pub(super) copies: Copies,
 }
 
+#[derive(Debug)]
+struct LatestConfig {
+    config: ReadConfig,
+    read_at: Timestamp,
+}
+
 impl Configs {
-    pub(super) fn read(&mut self, from: &Destination, config: ReadConfig, clock: Clock) {
-        self.latest.insert(from.clone(), (config, clock.began_at));
+    pub(super) fn read(&mut self, from: &Destination, config: ReadConfig, clock: RoundClock) {
+        self.latest.insert(from.clone(), LatestConfig { config, read_at: clock.began_at });
     }
 
     /// Takes this round's reads into the copies. An entry that did not respond keeps its copy.
@@ -44,21 +50,23 @@ impl Configs {
         &mut self,
         flags: &PagingFlags,
         entries: &[AlertmanagerEntry],
-        clock: Clock,
+        clock: RoundClock,
     ) -> Paging {
         // An Alertmanager that has been down for this long may have missed a reload.
-        self.latest.retain(|_, (_, at)| clock.began_at.since(*at) < clock.fallback_after);
+        self.latest
+            .retain(|_, latest| clock.began_at.since(latest.read_at) < clock.margins.down_after);
 
         for entry in entries {
             let of_entry = self.latest.iter().filter(|(from, _)| from.set == entry.set);
-            let has_responded = of_entry.clone().any(|(_, (_, at))| *at == clock.began_at);
+            let has_responded =
+                of_entry.clone().any(|(_, latest)| latest.read_at == clock.began_at);
             if !has_responded {
                 continue;
             }
 
             let mut copy = ConfigCopy { plans: Vec::new(), is_current: true };
-            for (_, (config, _)) in of_entry {
-                match config {
+            for (_, latest) in of_entry {
+                match &latest.config {
                     ReadConfig::Understood(plan) if copy.plans.contains(plan) => {}
                     ReadConfig::Understood(plan) => copy.plans.push(Arc::clone(plan)),
                     ReadConfig::NotUnderstood => copy.is_current = false,

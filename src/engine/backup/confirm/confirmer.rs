@@ -4,32 +4,33 @@
 //! One read of every Alertmanager is a *round*. The `Confirmer` does no I/O, so the daemon and the
 //! tests drive the same code. It runs outside the engine and is never replayed. Each round
 //! therefore ends by comparing its conclusions with what the engine has stored, and sends the
-//! differences as events. After a restart, the first round continues from the stored values.
+//! differences as inputs. After a restart, the first round continues from the stored values.
+
+mod changes;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::clock::Clock;
+use super::clock::RoundClock;
 use super::configs::{Configs, ReadConfig};
 use super::decision::{
     AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Decision, PagerHealth,
 };
 use super::entry::Entry;
 use super::facts::FactReader;
-use super::forwarded::{Forwarded, ForwardedEntry};
-use super::last_seen;
+use super::forwarded::{Forwarded, ForwardedEntry, StoredReads};
 use super::listing::answers::{ListedAlert, Purpose, Question};
 use super::pagers::{PagerRouting, Routing};
 use super::source::Reading;
 use super::unknown::UnknownReason;
 use crate::engine::backup::failing::summary::{FailingPager, FailingPagers};
-use crate::engine::backup::need::overdue::{EntryHash, OverdueChanges};
-use crate::engine::backup::need::stored_evidence::{EvidenceChanges, StaleEntryGuard};
+use crate::engine::backup::margins::Margins;
+use crate::engine::backup::need::overdue::EntryHash;
+use crate::engine::backup::need::stored_evidence::StaleEntryGuard;
 use crate::engine::backup::pagers::copies::Copies;
 use crate::engine::backup::pagers::flags::PagingFlags;
 use crate::engine::backup::pagers::paging::Paging;
-use crate::engine::input::DeliveryInput;
 use crate::model::{
     AlertId, Confirmation, Destination, IntegrationId, LabelSet, Timestamp, Unreceived,
 };
@@ -52,23 +53,28 @@ pub struct Confirmer {
     settings: ConfirmSettings,
     /// Where each entry of `alerting.alertmanagers` sends alerts, in this round.
     routings: Vec<Routing>,
+    /// The Alertmanagers' configurations.
     configs: Configs,
+    /// Which alerts page under those configurations.
     paging: Arc<Paging>,
+    /// What keeps an old log entry from confirming a new firing.
     stale_guard: StaleEntryGuard,
     /// What the engine had stored when the round began. `None` unless tocsin has a backup and
     /// confirms.
-    stored: Option<(Copies, Arc<StaleEntryGuard>)>,
+    stored: Option<StoredReads>,
     /// The failing pagers that the engine had stored when the round began.
     stored_failing: FailingPagers,
     /// See [`Self::recall_failing`].
     recalled: Vec<FailingPager>,
-    clock: Clock,
+    clock: RoundClock,
     entries: BTreeMap<EntryHash, Entry>,
     /// The alerts that the engine treated as overdue when the round began.
     overdue: Vec<(AlertId, EntryHash)>,
+    /// Records what each firing's outcome rests on.
     facts: FactReader,
     /// The purpose of the last questions, to which `listed` takes the answers.
     purpose: Purpose,
+    /// The results of the last round, for the views and the metrics.
     states: ConfirmationStates,
     counts: ConfirmationCounts,
 }
@@ -76,7 +82,7 @@ pub struct Confirmer {
 impl Confirmer {
     #[must_use]
     pub fn new(settings: ConfirmSettings, started_at: Timestamp) -> Self {
-        let fallback_after = settings.fallback_after;
+        let margins = Margins::new(settings.fallback_after);
         let paging = Paging::new(settings.flags.clone(), &[], &Copies::default());
         Self {
             settings,
@@ -87,11 +93,11 @@ impl Confirmer {
             stored: None,
             stored_failing: FailingPagers::new(),
             recalled: Vec::new(),
-            clock: Clock {
+            clock: RoundClock {
                 began_at: started_at,
                 running_since: started_at,
-                jumped_at: Timestamp::ZERO,
-                fallback_after,
+                jumped_at: None,
+                margins,
             },
             entries: BTreeMap::new(),
             overdue: Vec::new(),
@@ -102,7 +108,8 @@ impl Confirmer {
         }
     }
 
-    /// Takes a pager that 0.5.0 had stored as having missed a page, for the next round.
+    /// Takes a failing pager from the file in which release 0.5.0 stored them. The next round
+    /// applies it.
     pub fn recall_failing(&mut self, pager: IntegrationId, since: Timestamp) {
         self.recalled.push(FailingPager {
             pager,
@@ -113,16 +120,19 @@ impl Confirmer {
         });
     }
 
-    /// Must precede the round's requests, so that they begin after every acceptance that counts.
+    /// Begins a round. Call this before the round's requests, so that every alert in `forwarded` was
+    /// accepted before them.
     pub fn begin(&mut self, now: Timestamp, forwarded: Forwarded) {
         if now < self.clock.began_at {
             // The clock was set back, so no remembered time holds.
             self.entries.clear();
             self.facts = FactReader::default();
             self.stale_guard = StaleEntryGuard::default();
-            (self.clock.running_since, self.clock.jumped_at) = (now, now);
+            self.clock.running_since = now;
+            self.clock.jumped_at = Some(now);
         } else if !self.entries.is_empty() && forwarded.running_since > self.clock.running_since {
-            self.clock.jumped_at = forwarded.running_since;
+            // The engine has seen a gap in the clock since the last round.
+            self.clock.jumped_at = Some(forwarded.running_since);
         }
 
         self.clock.began_at = now;
@@ -132,7 +142,7 @@ impl Confirmer {
 
         // Only the first round restores these. Later ones know at least what is stored.
         if self.stored.is_none()
-            && let Some((copies, stale_guard)) = &forwarded.stored
+            && let Some(StoredReads { copies, stale_guard }) = &forwarded.stored
         {
             self.configs.copies = copies.clone();
             self.stale_guard = StaleEntryGuard::clone(stale_guard);
@@ -169,6 +179,7 @@ impl Confirmer {
         self.recalled.clear();
     }
 
+    /// The Alertmanagers that this round should read.
     #[must_use]
     pub fn destinations(&self) -> Vec<Destination> {
         let entries = self.entries.iter().flat_map(|(&set, entry)| {
@@ -182,7 +193,8 @@ impl Confirmer {
         self.configs.read(from, config, self.clock);
     }
 
-    /// An error says why the Alertmanager cannot be read, and what to change.
+    /// Takes an Alertmanager's status, log and counters. An error says why they cannot be read, and
+    /// what to change.
     pub fn read(&mut self, from: &Destination, reading: Result<Reading, UnknownReason>) {
         if let Some(entry) = self.entries.get_mut(&from.set) {
             entry.read(self.clock, &from.url, reading, self.settings.flags.pagers.are_followed());
@@ -197,8 +209,9 @@ impl Confirmer {
         let has_new_copy = self.update_paging();
         self.update_stale_guard();
 
+        // Whether an alert is misrouted depends on all entries, so a reload of one concerns them all.
         let is_same = |(old, new): (&Routing, &Routing)| {
-            (old.rules.set, &old.plans) == (new.rules.set, &new.plans)
+            old.rules.set == new.rules.set && old.plans == new.plans
         };
         let is_reloaded = has_new_copy
             || before.len() != self.routings.len()
@@ -241,7 +254,8 @@ impl Confirmer {
         has_changed
     }
 
-    /// Records the newest log entries, and forgets the pauses that can no longer outdate one.
+    /// Records the newest log entries. Also forgets the pauses of alerts that neither tocsin nor
+    /// any log still has.
     fn update_stale_guard(&mut self) {
         let mut known = HashSet::new();
         for (&set, entry) in &mut self.entries {
@@ -256,45 +270,6 @@ impl Confirmer {
             self.stale_guard.retain_pauses(&known);
         }
         self.stale_guard.expire(&self.paging, self.clock);
-    }
-
-    /// What the engine has yet to store. `None` if that is nothing.
-    fn evidence_changes(&self) -> Option<EvidenceChanges> {
-        let (copies, stale_guard) = self.stored.as_ref()?;
-        let firings = self.entries.values().flat_map(|entry| entry.alerts.values());
-        let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
-        let last_seen = last_seen::changes(firings.map(Box::as_ref), pagers);
-        let mut changes = EvidenceChanges { last_seen, ..EvidenceChanges::default() };
-
-        for (&set, entry) in &self.entries {
-            for (&id, firing) in &entry.alerts {
-                let Some(sequence) = firing.forwarded.firing else { continue };
-                let Some(at_pagers) = firing.to_store(pagers) else { continue };
-                if *at_pagers == *firing.forwarded.at_pagers {
-                    continue;
-                }
-
-                // The alerts of a storm share one value.
-                let shared = match changes.at_pagers.last() {
-                    Some((.., last)) if **last == *at_pagers => Arc::clone(last),
-                    _ => at_pagers.into(),
-                };
-                changes.at_pagers.push((id, set, sequence.0, shared));
-            }
-        }
-
-        if *copies != self.configs.copies {
-            changes.copies = Some(self.configs.copies.clone());
-        }
-        changes.compare_stale_guard(stale_guard, &self.stale_guard);
-        if changes == EvidenceChanges::default() { None } else { Some(changes) }
-    }
-
-    /// The failing pagers, if the engine has yet to store them.
-    fn failing_changes(&self) -> Option<FailingPagers> {
-        let all = self.entries.iter().map(|(&set, entry)| (set, entry.health.failing()));
-        let failing: FailingPagers = all.filter(|(_, pagers)| !pagers.is_empty()).collect();
-        if self.stored.is_some() && failing != self.stored_failing { Some(failing) } else { None }
     }
 
     /// Takes the answer to a question, or the reason why there is none.
@@ -316,47 +291,15 @@ impl Confirmer {
         for entry in self.entries.values_mut() {
             entry.decide(Purpose::Paging, self.clock, pagers, &mut decision);
         }
-        let overdue = self.overdue_changes();
 
-        // The facts come first, because the backup's page takes its reason from them.
         let facts = self.facts.end_round(&self.entries, &self.paging, self.clock);
-        decision.events.extend(facts.map(DeliveryInput::Facts));
-        decision.events.extend(self.failing_changes().map(DeliveryInput::FailingPagers));
-        decision.events.extend(self.evidence_changes().map(Box::new).map(DeliveryInput::Evidence));
-        decision.events.extend(overdue.map(DeliveryInput::Overdue));
+        decision.inputs = self.changes(facts);
 
         self.collect_states();
         Decision { counts: self.counts, ..decision }
     }
 
-    /// The alerts that have become overdue or ceased to be. `None` if there are none.
-    fn overdue_changes(&self) -> Option<OverdueChanges> {
-        let mut changes = OverdueChanges::default();
-        for (&set, entry) in &self.entries {
-            for (&id, firing) in &entry.alerts {
-                let Some(sequence) = firing.forwarded.firing else { continue };
-                // While its receivers are unknown, as after a restart, an overdue alert stays so.
-                let Some(is_overdue) = firing.is_overdue() else { continue };
-
-                let was_overdue = firing.forwarded.is_overdue;
-                if is_overdue && !was_overdue {
-                    changes.added.push((id, set, sequence.0));
-                } else if was_overdue && !is_overdue {
-                    changes.removed.push((id, set));
-                }
-            }
-        }
-
-        // An entry that has left the config would never confirm its alerts.
-        for &(id, set) in &self.overdue {
-            if !self.entries.contains_key(&set) {
-                changes.removed.push((id, set));
-            }
-        }
-        changes.into_option()
-    }
-
-    /// Ends the round with the states at integrations that are not pagers. It causes no events.
+    /// Ends the round with the states at integrations that are not pagers. It has no inputs for the engine.
     pub fn decide_views(&mut self) -> Decision {
         let mut decision = Decision::default();
         let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
@@ -371,6 +314,8 @@ impl Confirmer {
         Decision { counts: self.counts, ..decision }
     }
 
+    /// Merges each firing alert's states at all entries, and counts the alerts by their worst
+    /// state.
     fn collect_states(&mut self) {
         let mut states =
             HashMap::<LabelSet, Arc<[Confirmation]>>::with_capacity(self.states.0.len());

@@ -76,25 +76,21 @@ pub(super) struct Deadline {
 
 /// The length of the normal deadline: 7m30s with default timers.
 pub(super) fn length(expected: &Expectation, round: &Round<'_>) -> Duration {
-    expected.flush_within.saturating_add(round.fallback_after)
+    expected.flush_within.saturating_add(round.margins.retries)
 }
 
 /// The length of a misrouted alert's deadline: 2m30s with default timers.
 fn misrouted_length(expected: &Expectation, round: &Round<'_>) -> Duration {
-    expected.group_wait.saturating_add(round.fallback_after)
+    expected.group_wait.saturating_add(round.margins.retries)
 }
 
 /// The length at a failing pager: 1m15s with default timers.
 fn failing_length(expected: &Expectation, round: &Round<'_>) -> Duration {
-    expected.group_wait.saturating_add(delivery_time(round))
-}
-
-/// How long after a flush a working pager has delivered, even from a third replica: 45s by default.
-pub(super) fn delivery_time(round: &Round<'_>) -> Duration {
-    round.fallback_after / 8 * 3
+    expected.group_wait.saturating_add(round.margins.delivery)
 }
 
 impl Deadline {
+    /// A normal deadline that counts from `since`.
     pub(super) const fn new(since: Timestamp) -> Self {
         Self {
             kind: DeadlineKind::Normal,
@@ -123,8 +119,9 @@ impl Deadline {
         self.since = self.since.max(at);
     }
 
-    /// The Alertmanagers' startups and jumps of the clock together postpone the start by at most one
-    /// deadline, so that a crash loop cannot hold a page back.
+    /// When the deadline starts, given that no Alertmanager could notify before its startup.
+    /// Startups and jumps of the clock together postpone the start by at most one deadline, so that
+    /// a crash loop cannot hold a page back.
     pub(super) fn starts_at(self, expected: &Expectation, round: &Round<'_>) -> Timestamp {
         round.notifying_since.clamp(self.since, self.since + length(expected, round))
     }
@@ -133,7 +130,8 @@ impl Deadline {
         let starts_at = self.starts_at(expected, round);
         let normal = starts_at + length(expected, round);
 
-        // Time that is carried over counts only toward the normal deadline.
+        // The shorter deadlines count from `waiting_since`, so that time that is carried over from an
+        // earlier firing counts only toward the normal deadline.
         match self.kind {
             DeadlineKind::Normal => normal,
             DeadlineKind::FailingPager { noticed_at } => {

@@ -1,4 +1,4 @@
-//! The results of a round of reading the Alertmanagers: events for the engine, and the states and
+//! The results of a round of reading the Alertmanagers: inputs for the engine, and the states and
 //! counts that the API, the metrics and `tocsin check` show.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -19,7 +19,7 @@ use crate::model::{
 #[derive(Debug, Default)]
 pub struct Decision {
     /// The engine must handle these in order.
-    pub events: Vec<DeliveryInput>,
+    pub inputs: Vec<DeliveryInput>,
     /// For the history.
     pub reports: Vec<Report>,
     /// From acceptance to notification, for each alert and integration that was confirmed.

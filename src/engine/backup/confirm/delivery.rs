@@ -14,26 +14,27 @@
 //!
 //! 1. [`ExpectedDelivery::observe`], with each log entry that lists the alert.
 //! 2. [`ExpectedDelivery::prepare`], which decides whether tocsin needs a *listing*: the response
-//!    of `/api/v2/alerts/groups`, which shows the alert's mutes.
-//! 3. [`ExpectedDelivery::advance`], with that listing. [`state::next`] then picks the state.
+//!    of `/api/v2/alerts/groups`, which shows the alert's mutes. See `mutes`.
+//! 3. [`ExpectedDelivery::advance`], with that listing, which picks the new state. See `overdue`.
 //!
 //! If an Alertmanager has no log, its notification counters stand in for it. An alert then also
 //! needs counted failures to become overdue, as `failing::without_log` explains.
 
+mod mutes;
+pub(super) mod overdue;
+
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::deadline::{self, Deadline, DeadlineKind, Start};
 use super::expectation::Expectation;
 use super::forwarded::ForwardedAlert;
-use super::listing_summary::{ListingSummary, Unmuted};
-use super::liveness::{Liveness, Presence};
+use super::liveness::Presence;
 use super::log_evidence::{LogEvidence, LogMention, MentionKind};
 use super::round::Round;
-use super::state::{self, DeadlineCheck, Mute, Role, RoundFacts};
+use super::state::Mute;
 use crate::engine::backup::failing::health::IntegrationHealth;
 use crate::engine::backup::failing::without_log::{CountedResults, Failures};
-use crate::model::{ConfirmationState, ConfirmationSubject, LabelSet, Timestamp, UpstreamMute};
+use crate::model::{ConfirmationSubject, LabelSet, Timestamp};
 
 /// The state of an alert that no log entry confirms.
 #[derive(Debug)]
@@ -63,7 +64,9 @@ pub(super) struct ExpectedDelivery {
     /// Whether tocsin began to read the counters less than a deadline ago, and has seen no success.
     /// The alert's notification may have failed before that first read.
     may_hide_failure: bool,
+    /// What the notification logs have shown.
     evidence: LogEvidence,
+    /// Whether the Alertmanagers list the alert.
     presence: Presence,
     /// Since when the alert has kept its group alive at Alertmanager. That is the acceptance of
     /// this firing, or of an earlier one whose group may have lasted until this one.
@@ -76,18 +79,6 @@ pub(super) struct ExpectedDelivery {
     mute_unknown_since: Option<Timestamp>,
     /// Whether this round needs a listing of the alert.
     pub(super) is_asking: bool,
-}
-
-/// What the Alertmanagers listed in a round that asked about the alert.
-pub(super) struct ListingEvidence<'a> {
-    pub(super) summary: ListingSummary,
-    /// Whether the listing shows a time interval that has ended. Alertmanager updates that only at
-    /// the group's next flush.
-    pub(super) is_mute_stale: bool,
-    /// How long the alert had been resolved before this firing.
-    pub(super) resolved_for: Duration,
-    /// Picks the deadline of an unmuted alert, which depends on when its mute ended.
-    pub(super) deadline_kind: &'a dyn Fn(&ExpectedDelivery, &Unmuted) -> DeadlineKind,
 }
 
 impl ExpectedDelivery {
@@ -117,15 +108,16 @@ impl ExpectedDelivery {
     pub(super) fn refire(&mut self, ended_at: Timestamp, next: &ForwardedAlert, round: &Round<'_>) {
         let since = next.waiting_since(round.own_startup);
         let is_overdue = next.is_overdue && self.is_overdue();
-        let mut new = Self::new(Arc::clone(&self.expected), next.accepted_at, since, is_overdue);
+        let accepted_at = next.acceptance.earliest();
+        let mut new = Self::new(Arc::clone(&self.expected), accepted_at, since, is_overdue);
 
-        // Only the log shows that the last firing was not delivered.
-        if self.mute().is_none() && !self.is_confirmed(round) && !round.by_counters {
+        // Flapping must not reset the deadline of an alert that is known to be undelivered.
+        if self.mute().is_none() && !self.is_confirmed(round) && round.basis.names_alerts() {
             new.deadline = self.deadline.carry_over(since, &self.expected, round);
         }
 
         let may_join_same_group = self.leaves_group_waiting(ended_at)
-            && ended_at + self.expected.flush_within > next.accepted_at;
+            && ended_at + self.expected.flush_within > accepted_at;
         if may_join_same_group {
             new.in_group_since = self.in_group_since;
         }
@@ -134,8 +126,9 @@ impl ExpectedDelivery {
         *self = new;
     }
 
-    /// Returns true if the firing's group may wait for `group_interval` after it has ended. A notified
-    /// resolve ends the wait. After a missed deadline it does not matter, because the pager has failed.
+    /// Returns true if the firing's group may outlive it, so that the next alert waits for
+    /// `group_interval`. A notified resolve ends the group. After a missed deadline it does not
+    /// matter, because the pager has failed.
     pub(super) fn leaves_group_waiting(&self, ended_at: Timestamp) -> bool {
         self.resolved_at() < Some(ended_at) && !self.is_overdue()
     }
@@ -146,22 +139,15 @@ impl ExpectedDelivery {
         self.deadline.restart(Start::Rerouted, round);
     }
 
-    const fn set_deadline_kind(&mut self, kind: DeadlineKind) {
-        // Keep the first `noticed_at`, or each round would postpone the deadline.
-        if self.has_failing_pager() && matches!(kind, DeadlineKind::FailingPager { .. }) {
-            return;
-        }
-        self.deadline.kind = kind;
-    }
-
-    /// Returns true if the pager has delivered any notification while the alert was waiting. With
-    /// the log, only one within `--delivery.fallback-after` counts. Without the log, `counted` also
-    /// remembers a delivery from before tocsin's restart.
+    /// Returns true if the pager has delivered any notification while the alert was waiting, and so
+    /// seems to work.
     pub(super) fn has_seen_delivery(&self, pager: &IntegrationHealth, round: &Round<'_>) -> bool {
-        let counts =
-            round.by_counters || round.began_at < pager.delivered_at + round.fallback_after;
-        (counts && pager.delivered_at > self.deadline.waiting_since)
-            || (self.counted.has_success && !round.has_any_log())
+        let age = round.began_at.since(pager.delivered_at);
+        let has_delivered = pager.delivered_at > self.deadline.waiting_since
+            && round.basis.trusts_delivery(age, &round.margins);
+
+        // Without the log, `counted` also remembers a delivery from before tocsin's restart.
+        has_delivered || (self.counted.has_success && !round.has_any_log())
     }
 
     /// Returns true if the integration is failing because of failed requests, or if a request has
@@ -182,11 +168,6 @@ impl ExpectedDelivery {
         }
     }
 
-    /// The earliest time at which the alert's last mute can have ended. `None` while it is muted.
-    pub(super) fn unmuted_at(&self) -> Option<Timestamp> {
-        if self.mute().is_some() { None } else { Some(self.muted_at) }
-    }
-
     pub(super) const fn has_failing_pager(&self) -> bool {
         matches!(self.deadline.kind, DeadlineKind::FailingPager { .. })
     }
@@ -200,6 +181,9 @@ impl ExpectedDelivery {
         round: &Round<'_>,
     ) {
         let LogMention { at, kind, .. } = mention;
+
+        // The integration has worked since an earlier firing waited for it, so that wait stops
+        // counting.
         if self.deadline.is_carry_cleared_by(at) {
             self.deadline.restart(Start::Accepted(accepted_at), round);
         }
@@ -210,6 +194,8 @@ impl ExpectedDelivery {
         }
     }
 
+    /// Called after a round's last log entry. If the entry that confirmed the firing is gone,
+    /// Alertmanager must notify again, and gets a new deadline for that.
     pub(super) fn end_of_logs(&mut self, round: &Round<'_>) {
         if self.evidence.drop_if_replaced() {
             self.deadline.restart(Start::EntryReplaced, round);
@@ -241,9 +227,7 @@ impl ExpectedDelivery {
         health: Option<&IntegrationHealth>,
         round: &Round<'_>,
     ) {
-        if let Some(health) = health
-            && round.by_counters
-        {
+        if let Some(health) = round.basis.counted(health).flatten() {
             self.count(health, round);
         }
 
@@ -274,40 +258,6 @@ impl ExpectedDelivery {
         }
     }
 
-    /// Applies the silences that were read with the logs. Returns true if the Alertmanagers must be
-    /// asked whether they mute the alert. While the pager `is_failing`, the end of a mute is
-    /// urgent.
-    fn needs_listing(&mut self, labels: &LabelSet, is_failing: bool, round: &Round<'_>) -> bool {
-        let now = round.began_at;
-        // A mute matters again as soon as a repeat is due, because it may delay that.
-        if self.evidence.confirmation(now, self.expected.repeat_interval).is_some() {
-            return false;
-        }
-
-        // The logs are back, and may show a missed page that the counters did not.
-        if self.counted.is_settled() && round.has_logs() {
-            self.counted.failures = Failures::None;
-        }
-        if self.counted.is_settled() {
-            self.mute_unknown_since.get_or_insert(now);
-            return false;
-        }
-
-        if let Some((url, silence)) = round.last_silence(labels) {
-            if silence.ends_at >= now {
-                let cause = UpstreamMute::Silence(silence.id.clone());
-                self.set_muted(Mute { url: Arc::clone(url), cause, recheck_at: now }, now);
-                return false;
-            }
-            // Alertmanager could not notify during the silence, so that time does not count.
-            self.deadline.restart(Start::SilenceEnded(silence.ends_at), round);
-            self.muted_until(silence.ends_at);
-            self.muted_at = self.muted_at.max(silence.ends_at);
-        }
-
-        is_failing || self.mute().is_none_or(|mute| mute.recheck_at <= now)
-    }
-
     /// Returns true if this round asks about the alert, and it is not known to be muted or overdue.
     pub(super) fn is_waiting(&self) -> bool {
         self.is_asking && matches!(self.wait_state, WaitState::Waiting)
@@ -325,200 +275,13 @@ impl ExpectedDelivery {
     /// When a read could first show that the alert's notification has failed. `None` unless the
     /// alert still waits for its deadline.
     pub(super) fn due_at(&self, round: &Round<'_>) -> Option<Timestamp> {
-        let mut until = self.deadline.ends_at(&self.expected, round);
-        if !round.by_counters {
-            // The first reads after the deadline may fail, as in a crash loop.
-            until = until + round.fallback_after;
-        }
+        let deadline = self.deadline.ends_at(&self.expected, round);
+        let until = deadline + round.basis.watch_after_deadline(&round.margins);
 
         if self.is_waiting() && round.began_at < until {
             Some(self.deadline.waiting_since + self.expected.group_wait)
         } else {
             None
         }
-    }
-
-    fn set_muted(&mut self, mute: Mute, now: Timestamp) {
-        self.wait_state = WaitState::Muted(Box::new(mute));
-        self.mute_unknown_since = None;
-        self.muted_until(now);
-        self.muted_at = now;
-    }
-
-    /// Alertmanager sends no muted alert, so nothing that it counted before `at` concerns this one.
-    fn muted_until(&mut self, at: Timestamp) {
-        self.deadline.waiting_since = self.deadline.waiting_since.max(at);
-        self.counted = CountedResults::default();
-    }
-
-    /// Takes a listing that shows no mute.
-    fn set_unmuted(&mut self, round: &Round<'_>) {
-        let Some(mute) = self.mute() else { return };
-        let was_silenced = matches!(mute.cause, UpstreamMute::Silence(_));
-        self.wait_state = WaitState::Waiting;
-        self.deadline.restart(Start::Unmuted, round);
-
-        if !was_silenced {
-            // An inhibited alert often ends just after its source, so it gets its full time.
-            self.muted_until(round.began_at);
-        } else if round.by_counters {
-            // A silence's end is read together with the log, so here it is known only to within a
-            // round. An older failure may have been during the silence.
-            self.muted_until(round.began_at - round.fallback_after / 2);
-        }
-    }
-
-    fn apply_listings(
-        &mut self,
-        answer: ListingEvidence<'_>,
-        forwarded: &ForwardedAlert,
-        round: &Round<'_>,
-    ) -> DeadlineCheck {
-        let ListingEvidence { summary, is_mute_stale, resolved_for, deadline_kind } = answer;
-        let length = deadline::length(&self.expected, round);
-
-        match summary {
-            ListingSummary::Muted(url, cause) => {
-                // The log would show a silence's end, and the page that follows any mute. So with
-                // the log, it is enough to ask again after a deadline, and otherwise tocsin asks
-                // after 45s.
-                let asks_soon = round.by_counters || is_mute_stale;
-                let wait = if asks_soon { round.fallback_after / 8 * 3 } else { length };
-                self.set_muted(
-                    Mute { url, cause, recheck_at: round.began_at + wait },
-                    round.began_at,
-                );
-                DeadlineCheck::Open
-            }
-            ListingSummary::NoEvidence(unknown) => {
-                self.mute_unknown_since.get_or_insert(round.began_at);
-                unknown.map_or(DeadlineCheck::Open, DeadlineCheck::Unknown)
-            }
-            ListingSummary::NotAsked => {
-                self.end_unknown_mute(length, round);
-                DeadlineCheck::Open
-            }
-            ListingSummary::Unmuted(unmuted) => {
-                self.set_unmuted(round);
-                self.set_deadline_kind(deadline_kind(self, &unmuted));
-                self.end_unknown_mute(length, round);
-
-                if let Some(earliest) = unmuted.starts_at {
-                    let excess = resolved_for.saturating_sub(length);
-                    self.evidence.check_replicas(earliest, forwarded.alert.starts_at, excess);
-                }
-                self.check_deadline(unmuted, forwarded, round)
-            }
-        }
-    }
-
-    /// Restarts the deadline if the alert's mutes were unknown for a whole one. A mute may have
-    /// ended just now, and Alertmanager then needs its time again.
-    fn end_unknown_mute(&mut self, deadline_length: Duration, round: &Round<'_>) {
-        let Some(since) = self.mute_unknown_since.take() else { return };
-        // The counters take over only after a whole deadline, and page only for a failure.
-        if round.began_at.since(since) >= deadline_length && !round.by_counters {
-            self.deadline.restart(Start::EvidenceReturned, round);
-        }
-    }
-
-    /// Decides whether an alert that no Alertmanager mutes has missed its deadline.
-    fn check_deadline(
-        &mut self,
-        unmuted: Unmuted,
-        forwarded: &ForwardedAlert,
-        round: &Round<'_>,
-    ) -> DeadlineCheck {
-        self.presence.update(unmuted.starts_at.is_some(), round);
-        // Only the Alertmanagers get a resolve that is sent while tocsin is down.
-        let starts_at = self.deadline.starts_at(&self.expected, round).max(round.own_startup);
-        let liveness = self.presence.liveness(forwarded, self.evidence.resolved_at(), starts_at);
-        if liveness == Liveness::MayHaveEnded {
-            // Alertmanager does not notify an alert that has ended, so a page could be false.
-            self.deadline.restart(Start::MayHaveEnded, round);
-        }
-
-        let deadline = self.deadline.ends_at(&self.expected, round);
-        let is_undelivered =
-            liveness == Liveness::Live && !unmuted.is_in_doubt && !self.is_confirmed(round);
-        if is_undelivered {
-            // The listing's time counts, not the round's: an Alertmanager that has not been read
-            // since the deadline may have paged.
-            let absent_until = self.deadline.see_absent(unmuted.listed_at);
-            if absent_until >= deadline {
-                return self.past_deadline(deadline, absent_until, forwarded, round);
-            }
-        }
-
-        match unmuted.unknown {
-            // Before the deadline, the missing evidence would change nothing.
-            Some(failure) if deadline <= round.began_at => DeadlineCheck::Unknown(failure),
-            _ => DeadlineCheck::Open,
-        }
-    }
-
-    /// Judges an unconfirmed alert after its deadline. Without the log, every alert is unconfirmed,
-    /// so it is overdue only with a counted failure.
-    fn past_deadline(
-        &mut self,
-        deadline: Timestamp,
-        absent_until: Timestamp,
-        forwarded: &ForwardedAlert,
-        round: &Round<'_>,
-    ) -> DeadlineCheck {
-        let needs_failure = round.by_counters && self.expected.integration().is_some();
-        let has_failure = self.has_failing_pager() || self.counted.failures == Failures::Repeated;
-        if !needs_failure || has_failure || self.is_overdue() || forwarded.is_abandoned() {
-            return DeadlineCheck::Missed(deadline);
-        }
-
-        // tocsin stops watching an alert whose failures are `Settled`. So it first waits until even
-        // a hanging request would have failed twice.
-        if !self.may_hide_failure && absent_until >= self.deadline.settles_at(&self.expected, round)
-        {
-            self.counted.failures = Failures::Settled;
-        }
-        DeadlineCheck::NoFailureSeen
-    }
-
-    /// Ends the round. Returns the new state, and the push URL of the Alertmanager that shows it,
-    /// if one stands out.
-    pub(super) fn advance(
-        &mut self,
-        role: Role,
-        forwarded: &ForwardedAlert,
-        answer: Option<ListingEvidence<'_>>,
-        round: &Round<'_>,
-    ) -> (ConfirmationState, Option<Arc<str>>) {
-        let mut check = match answer {
-            Some(answer) => self.apply_listings(answer, forwarded, round),
-            None => DeadlineCheck::Open,
-        };
-        if self.counted.is_settled() {
-            check = DeadlineCheck::NoFailureSeen;
-        }
-
-        let facts = RoundFacts {
-            role,
-            accepted_at: forwarded.accepted_at,
-            deadline: self.deadline.ends_at(&self.expected, round),
-            confirmed_by: self.confirmation(round),
-            mute: self.mute(),
-            check,
-        };
-        let missed = match self.wait_state {
-            WaitState::Overdue { deadline } => Some(deadline),
-            // That is how the history's rows mark a deadline that they already have.
-            WaitState::StillOverdue => Some(Timestamp::ZERO),
-            WaitState::Waiting | WaitState::Muted(_) => None,
-        };
-        let (state, url) = state::next(missed, facts);
-
-        match (missed, state.missed_deadline()) {
-            (None, Some(deadline)) => self.wait_state = WaitState::Overdue { deadline },
-            (Some(_), None) => self.wait_state = WaitState::Waiting,
-            _ => {}
-        }
-        (state, url)
     }
 }

@@ -16,14 +16,16 @@
 //!
 //! Steps 4 and 5 run twice: for the alerts that can page, and then for the rest.
 
+mod pager_health;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use smol_str::SmolStr;
 
-use super::clock::Clock;
-use super::decision::{Decision, PagerHealth};
-use super::expectation::{Expectations, muted_routes, normal_deadline};
+use super::clock::RoundClock;
+use super::decision::Decision;
+use super::expectation::{Expectations, muted_routes};
 use super::firing::{ForwardedFiring, RoundPass};
 use super::forwarded::ForwardedEntry;
 use super::groups::{Groups, OpenGroup};
@@ -34,7 +36,7 @@ use super::pagers::{PagerRouting, ReadFailure, Routing};
 use super::round::Round;
 use super::source::{Reading, Source};
 use super::unknown::{NoLog, UnknownReason};
-use crate::engine::backup::failing::health::{EntryHealth, RoutedIntegration};
+use crate::engine::backup::failing::entry::EntryHealth;
 use crate::engine::backup::need::stored_evidence::StaleEntryGuard;
 use crate::engine::report::Report;
 use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
@@ -50,12 +52,14 @@ pub(super) struct Entry {
     pub(super) alerts: BTreeMap<AlertId, Box<ForwardedFiring>>,
     /// The distinct configurations of the Alertmanagers. They differ during a rollout.
     plans: Vec<Arc<Plan>>,
+    /// The distinct destinations and timers of the alerts, which they share to save memory.
     expectations: Expectations,
     pub(super) logs: Logs,
     /// The notifications that this round's logs showed, until they are reported to the history.
     notifications: Vec<UpstreamNotification>,
     /// Which routes of `plans` a time interval mutes.
     muted_routes: Vec<bool>,
+    /// Which integrations are failing.
     pub(super) health: EntryHealth,
     /// The reasons why an Alertmanager did not list some alerts in this round.
     unlisted: BTreeSet<Arc<str>>,
@@ -80,7 +84,9 @@ impl Entry {
         }
     }
 
-    pub(super) fn begin(&mut self, clock: Clock, forwarded: ForwardedEntry) {
+    /// Takes the entry's present Alertmanagers and alerts, and keeps what earlier rounds have
+    /// learned about each.
+    pub(super) fn begin(&mut self, clock: RoundClock, forwarded: ForwardedEntry) {
         let now = clock.began_at;
         self.due_at = None;
         self.unlisted.clear();
@@ -89,7 +95,7 @@ impl Entry {
         let mut sources = std::mem::take(&mut self.sources);
         for (url, accepted_at) in forwarded.alertmanagers {
             let mut source = sources.remove(&url).unwrap_or_else(|| Source::new(now));
-            source.alive_at = source.alive_at.max(accepted_at);
+            source.alive_at = source.alive_at.max(accepted_at.unwrap_or_default());
             source.begin();
             self.sources.insert(url, source);
         }
@@ -113,9 +119,10 @@ impl Entry {
         self.alerts = BTreeMap::from_iter(alerts);
     }
 
+    /// Takes one Alertmanager's status, log and counters, or the reason why they cannot be read.
     pub(super) fn read(
         &mut self,
-        clock: Clock,
+        clock: RoundClock,
         url: &Arc<str>,
         reading: Result<Reading, UnknownReason>,
         is_log_optional: bool,
@@ -128,10 +135,8 @@ impl Entry {
     }
 
     /// Takes the configurations that were read in this round.
-    pub(super) fn update_routing(&mut self, clock: Clock) -> Routing {
-        if Round::new(&self.sources, clock).by_counters {
-            // Only a failure that every Alertmanager has counted is evidence. So this needs the
-            // counters even of one that has a log.
+    pub(super) fn update_routing(&mut self, clock: RoundClock) -> Routing {
+        if Round::new(&self.sources, clock).basis.needs_all_counters() {
             for source in self.sources.values_mut().filter(|source| source.has_log()) {
                 if !source.counters.was_read_at(clock.began_at) {
                     let cause = "its /metrics cannot be read, nor can another Alertmanager's log";
@@ -174,9 +179,11 @@ impl Entry {
         self.logs.activity.open_group(&self.plans, labels, &pager.receiver)
     }
 
+    /// Returns true if this round has read the log of each Alertmanager that has one.
     pub(super) fn has_read_every_log(&self) -> bool {
-        let is_read =
-            |it: &Source| it.has_log() || matches!(it.no_log, Some(NoLog::ClusteringOff(_)));
+        let is_read = |source: &Source| {
+            source.has_log() || matches!(source.no_log, Some(NoLog::ClusteringOff(_)))
+        };
         !self.sources.is_empty() && self.sources.values().all(is_read)
     }
 
@@ -184,12 +191,14 @@ impl Entry {
     /// `is_reloaded` is true if the configuration of any entry has changed.
     pub(super) fn apply_logs(
         &mut self,
-        clock: Clock,
+        clock: RoundClock,
         pagers: PagerRouting<'_>,
         is_reloaded: bool,
         stale_guard: &mut StaleEntryGuard,
     ) {
         let round = Round::new(&self.sources, clock);
+
+        // A time interval that begins or ends changes which routes count, as a reload does.
         let muted_before =
             std::mem::replace(&mut self.muted_routes, muted_routes(&self.plans, clock.began_at));
         let is_reloaded = is_reloaded || muted_before != self.muted_routes;
@@ -210,8 +219,11 @@ impl Entry {
             let firings = self.alerts.values_mut().map(Box::as_mut).collect();
             self.notifications = self.logs.apply(firings, &self.plans, pagers.paging, &round);
         }
+
+        // The logs come first, so that a delivery counts before the failures that preceded it.
         if self.failure().is_none() {
-            self.health.update(&routed(&self.plans, &self.logs, pagers, &round), &round.reads());
+            let routed = pager_health::routed(&self.plans, &self.logs, pagers, &round);
+            self.health.update(&routed, &round.reads());
         }
 
         for firing in self.alerts.values_mut().filter(|firing| firing.is_firing()) {
@@ -223,21 +235,11 @@ impl Entry {
     pub(super) fn questions(
         &mut self,
         purpose: Purpose,
-        clock: Clock,
+        clock: RoundClock,
     ) -> Vec<(Arc<str>, Vec<Question>)> {
-        let firing = || self.alerts.values().filter(|firing| firing.is_firing());
-        let mut sizes: BTreeMap<SmolStr, usize> = BTreeMap::new();
-        for asked in firing().filter(|firing| firing.purpose == Some(purpose)) {
-            sizes.insert(alertname(&asked.labels).into(), 0);
-        }
-        for any in firing() {
-            if let Some(size) = sizes.get_mut(alertname(&any.labels)) {
-                *size += 1;
-            }
-        }
-
+        let sizes = self.listing_sizes(purpose);
         let mut all = Vec::new();
-        for (url, source) in self.sources.iter_mut().filter(|(_, it)| it.error.is_none()) {
+        for (url, source) in self.sources.iter_mut().filter(|(_, source)| source.error.is_none()) {
             let questions = source.planner.plan(&sizes, purpose, clock.began_at);
             if !questions.is_empty() {
                 all.push((Arc::clone(url), questions));
@@ -246,13 +248,35 @@ impl Entry {
         all
     }
 
-    pub(super) fn has_purpose(&self, purpose: Purpose) -> bool {
-        self.alerts.values().any(|it| it.is_firing() && it.purpose == Some(purpose))
+    /// The names to ask about, each with its number of firing alerts. Alertmanager lists all alerts
+    /// of a name, including those that tocsin does not ask about.
+    fn listing_sizes(&self, purpose: Purpose) -> BTreeMap<SmolStr, usize> {
+        let mut sizes: BTreeMap<SmolStr, usize> = BTreeMap::new();
+        for firing in self.firing().filter(|firing| firing.purpose == Some(purpose)) {
+            sizes.insert(alertname(&firing.labels).into(), 0);
+        }
+
+        for firing in self.firing() {
+            if let Some(size) = sizes.get_mut(alertname(&firing.labels)) {
+                *size += 1;
+            }
+        }
+        sizes
     }
 
+    fn firing(&self) -> impl Iterator<Item = &ForwardedFiring> {
+        self.alerts.values().map(Box::as_ref).filter(|firing| firing.is_firing())
+    }
+
+    /// Returns true if this round asks about any alert for this purpose.
+    pub(super) fn has_purpose(&self, purpose: Purpose) -> bool {
+        self.firing().any(|firing| firing.purpose == Some(purpose))
+    }
+
+    /// Takes one Alertmanager's answer to a question.
     pub(super) fn listed(
         &mut self,
-        clock: Clock,
+        clock: RoundClock,
         url: &Arc<str>,
         question: &Question,
         purpose: Purpose,
@@ -266,7 +290,7 @@ impl Entry {
     pub(super) fn decide(
         &mut self,
         purpose: Purpose,
-        clock: Clock,
+        clock: RoundClock,
         pagers: PagerRouting<'_>,
         decision: &mut Decision,
     ) {
@@ -311,7 +335,7 @@ impl Entry {
     }
 
     /// Reports the notifications that the logs showed, and the reads that failed.
-    fn report_reads(&mut self, clock: Clock, decision: &mut Decision) {
+    fn report_reads(&mut self, clock: RoundClock, decision: &mut Decision) {
         let notifications = self.notifications.drain(..).map(Box::new);
         decision.reports.extend(notifications.map(Report::NotifiedByAlertmanager));
 
@@ -326,88 +350,22 @@ impl Entry {
     /// Collects which groups are occupied, and which alerts can inhibit others. Both visit every
     /// alert, so they are skipped unless a decision needs them.
     fn prepare(&self, pass: &mut RoundPass<'_>) {
-        let mut alerts = self.alerts.values();
-        let needs_groups =
-            alerts.any(|it| it.deliveries.iter().any(|at| it.may_expose_pager(at, pass)));
+        let needs_groups = self.alerts.values().any(|firing| {
+            firing.deliveries.iter().any(|delivery| firing.waits_at_suspect_pager(delivery, pass))
+        });
 
         for (&id, firing) in &self.alerts {
             if needs_groups {
                 firing.occupy_groups(pass);
             }
+
+            // tocsin applies the inhibition rules itself to the alerts that were not listed.
             let has_timed_out = firing.forwarded.alert.timeout && !firing.forwarded.is_valid;
             if !self.unlisted.is_empty() && firing.is_firing() && !has_timed_out {
                 pass.copied.add_source(id, &firing.forwarded.alert, &firing.labels);
             }
         }
     }
-
-    /// Tells `health` at which pagers an alert is overdue. That turns a suspect pager into a
-    /// failing one.
-    fn note_overdue(&mut self) {
-        for delivery in
-            self.alerts.values().filter(|it| it.is_firing()).flat_map(|it| &it.deliveries)
-        {
-            if let Some(pager) = delivery.expected.integration()
-                && delivery.suggests_failure()
-            {
-                self.health.note_overdue(pager);
-            }
-        }
-    }
-
-    pub(super) fn report_health(&self, clock: Clock, all: &mut PagerHealth) {
-        all.failing.extend(self.health.failing());
-        all.failing_series.extend(self.health.failing_series());
-        all.unlisted.extend(self.unlisted.iter().cloned());
-        for (url, source) in &self.sources {
-            if let (Some(no_log), None) = (&source.no_log, &source.error) {
-                all.by_counters.insert(Arc::clone(url), no_log.clone());
-            }
-        }
-
-        let round = Round::new(&self.sources, clock);
-        for (index, (url, source)) in round.sources.iter().enumerate() {
-            for series in self.health.failing_only_at(index, &source.counters) {
-                all.failing_replicas.insert((Arc::clone(url), series));
-            }
-        }
-        if round.by_counters {
-            all.sharing.extend(self.health.sharing().cloned());
-        }
-    }
-}
-
-/// The integrations that a route of `plans` leads to.
-fn routed<'a>(
-    plans: &'a [Arc<Plan>],
-    logs: &Logs,
-    pagers: PagerRouting<'_>,
-    round: &Round<'_>,
-) -> BTreeMap<&'a IntegrationId, RoutedIntegration> {
-    let mut all = BTreeMap::new();
-    for plan in plans {
-        let statuses = round.sources.iter().map(|(_, source)| source.status.as_ref()).enumerate();
-        let with_plan = statuses.filter(|(_, status)| status.is_none_or(|it| it.plan == *plan));
-        let senders: Vec<usize> = with_plan.map(|(index, _)| index).collect();
-
-        for route in plan.routes.iter() {
-            let Some(receiver) = plan.receiver(&route.options.receiver) else { continue };
-            let deadline = normal_deadline(&route.options, round.fallback_after);
-            for (id, sends_resolved) in &receiver.integrations {
-                let known = all.entry(id).or_insert_with(|| RoutedIntegration {
-                    is_pager: pagers.paging.is_pager(id),
-                    sends_resolved: true,
-                    deadline,
-                    logged_at: logs.last_deliveries.get(id).copied().unwrap_or_default(),
-                    senders: BTreeSet::new(),
-                });
-                known.sends_resolved &= *sends_resolved;
-                known.senders.extend(&senders);
-                known.deadline = known.deadline.max(deadline);
-            }
-        }
-    }
-    all
 }
 
 fn distinct_plans(round: &Round<'_>) -> Vec<Arc<Plan>> {

@@ -106,7 +106,9 @@ pub(super) fn expected(
     all.into_values().filter_map(combine).map(share).collect()
 }
 
-/// Combines the routes to one subject.
+/// Combines the routes to one subject, each with whether a time interval mutes it. The fastest
+/// unmuted route sets the timers, or the fastest of all if each is muted. For a missing pager, the
+/// slowest does.
 fn combine(mut routes: Vec<(Expectation, bool)>) -> Option<Expectation> {
     routes.sort_by_key(|(_, is_muted)| *is_muted);
     let mut routes = routes.into_iter();
@@ -153,7 +155,7 @@ pub(super) fn routes<'a>(
     labels: &'a LabelSet,
 ) -> impl Iterator<Item = &'a Route> {
     plans.iter().flat_map(|plan| {
-        plan.routes.matching(labels).into_iter().filter_map(|at| plan.routes.get(at))
+        plan.routes.matching(labels).into_iter().filter_map(|route| plan.routes.get(route))
     })
 }
 

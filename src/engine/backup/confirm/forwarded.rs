@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use super::acceptances::EntryAcceptances;
+use super::acceptances::{Acceptance, EntryAcceptances};
 use crate::engine::backup::failing::summary::FailingPagers;
 use crate::engine::backup::need::overdue::EntryHash;
 use crate::engine::backup::need::stored_evidence::{AtPager, LastSeen, StaleEntryGuard};
@@ -31,10 +31,26 @@ pub struct Forwarded {
     pub(super) overdue: Vec<(AlertId, EntryHash)>,
     /// What the engine has stored from earlier rounds. `None` unless tocsin has a backup and
     /// confirms.
-    pub(super) stored: Option<(Copies, Arc<StaleEntryGuard>)>,
+    pub(super) stored: Option<StoredReads>,
+    /// The failing pagers that the engine has stored.
     pub(super) failing: FailingPagers,
-    /// The firings whose outcome is not final, sorted, each with its labels.
-    pub(super) open: Vec<(FiringKey, OpenFiring, LabelSet)>,
+    /// The firings whose outcome is not final, sorted by key.
+    pub(super) open: Vec<LabeledFiring>,
+}
+
+#[derive(Debug)]
+pub(super) struct StoredReads {
+    /// The Alertmanagers' configurations.
+    pub(super) copies: Copies,
+    /// What keeps an old log entry from confirming a new firing.
+    pub(super) stale_guard: Arc<StaleEntryGuard>,
+}
+
+#[derive(Debug)]
+pub(super) struct LabeledFiring {
+    pub(super) key: FiringKey,
+    pub(super) firing: OpenFiring,
+    pub(super) labels: LabelSet,
 }
 
 #[derive(Debug)]
@@ -42,7 +58,7 @@ pub(super) struct ForwardedEntry {
     /// The identity and the relabeling of this entry of `alerting.alertmanagers`.
     pub(super) rules: Arc<AlertmanagerEntry>,
     /// The push URLs, each with the time at which it last accepted a request.
-    pub(super) alertmanagers: Vec<(Arc<str>, Timestamp)>,
+    pub(super) alertmanagers: Vec<(Arc<str>, Option<Timestamp>)>,
     pub(super) alerts: Vec<ForwardedAlert>,
 }
 
@@ -52,9 +68,9 @@ pub(super) struct ForwardedAlert {
     pub(super) alert: Arc<Alert>,
     /// Identifies the firing. `None` if it has ended; the log may still show its notifications.
     pub(super) firing: Option<Sequence>,
-    /// When an Alertmanager of the entry first accepted the firing. Zero if that was before
-    /// tocsin's startup.
-    pub(super) accepted_at: Timestamp,
+    /// When an Alertmanager of the entry first accepted the firing.
+    pub(super) acceptance: Acceptance,
+    /// Whether an earlier round has found the alert overdue at this entry.
     pub(super) is_overdue: bool,
     /// Whether Prometheus itself resends the alert to an Alertmanager of the entry.
     pub(super) is_direct: bool,
@@ -75,14 +91,14 @@ pub(super) struct ForwardedAlert {
 impl ForwardedAlert {
     /// Returns true if it is an undelivered event that has timed out. The Alertmanagers then neither
     /// list it, nor try again to notify it.
-    pub(super) const fn is_abandoned(&self) -> bool {
+    pub(super) const fn is_timed_out_event(&self) -> bool {
         self.is_awaited && !self.is_valid
     }
 
     /// When its deadline began. For a firing from before tocsin's `startup`, that may be stored.
     pub(super) fn waiting_since(&self, startup: Timestamp) -> Timestamp {
-        if !self.accepted_at.is_zero() {
-            return self.accepted_at;
+        if let Acceptance::At(accepted_at) = self.acceptance {
+            return accepted_at;
         }
 
         match self.last_seen {
@@ -93,24 +109,30 @@ impl ForwardedAlert {
 }
 
 impl Engine {
-    pub(in crate::engine::backup) fn collect_forwarded(&self, now: Timestamp) -> Forwarded {
+    /// The input of a round of confirmation.
+    #[must_use]
+    pub fn forwarded(&self, now: Timestamp) -> Forwarded {
         let entries = self.backup.acceptances.entries.values();
         Forwarded {
             open: self.open_firings(),
             running_since: self.delivery.grace.started_at,
             entries: entries.map(|entry| self.forwarded_to(entry, now)).collect(),
             overdue: self.overdue().collect(),
-            stored: self.evidence().map(|it| (it.copies.clone(), Arc::clone(&it.stale_guard))),
-            failing: self.evidence().map(|it| it.failing.clone()).unwrap_or_default(),
+            stored: self.evidence().map(|evidence| StoredReads {
+                copies: evidence.copies.clone(),
+                stale_guard: Arc::clone(&evidence.stale_guard),
+            }),
+            failing: self.evidence().map(|evidence| evidence.failing.clone()).unwrap_or_default(),
         }
     }
 
-    fn open_firings(&self) -> Vec<(FiringKey, OpenFiring, LabelSet)> {
+    fn open_firings(&self) -> Vec<LabeledFiring> {
         let Some(open) = &self.backup.outcomes else { return Vec::new() };
         let mut all = Vec::with_capacity(open.all.len());
         for (key, firing) in &open.all {
             if let Some(stored) = self.alerts.get_by_id(key.alert()) {
-                all.push((*key, firing.clone(), stored.alert.labels.clone()));
+                let labels = stored.alert.labels.clone();
+                all.push(LabeledFiring { key: *key, firing: firing.clone(), labels });
             }
         }
         all
@@ -123,15 +145,14 @@ impl Engine {
         paging: &Paging,
     ) -> bool {
         let new = self.alerts.slots().filter(|(slot, stored)| {
-            self.backup
-                .acceptances
-                .entries
-                .values()
-                .any(|it| it.accepted_at(*slot, stored) > Some(at))
+            let mut entries = self.backup.acceptances.entries.values();
+            entries.any(|entry| entry.acceptance(*slot, stored) > Some(Acceptance::At(at)))
         });
         new.take(MAX_ROUTED).any(|(_, stored)| paging.of(&stored.alert.labels) == Pages::Routed)
     }
 
+    /// Returns true if the alert has resolved, or has timed out and `need::timeouts` has confirmed
+    /// that it has ended.
     fn has_ended(&self, stored: &StoredAlert, now: Timestamp) -> bool {
         if stored.phase == Change::Resolved {
             return true;
@@ -145,19 +166,25 @@ impl Engine {
         self.delivery.needs.iter().flat_map(|needs| needs.overdue.iter())
     }
 
+    /// What one entry's Alertmanagers have accepted.
     fn forwarded_to(&self, entry: &EntryAcceptances, now: Timestamp) -> ForwardedEntry {
         let set = entry.rules.set;
         let needs = self.delivery.needs.as_ref();
-        let states = self.ledger.destinations().iter();
-        let states: Vec<_> = states
+        // An entry that has discovered no Alertmanager has one destination, with an empty URL.
+        let alertmanagers: Vec<_> = self
+            .ledger
+            .destinations()
+            .iter()
             .filter(|state| state.destination.set == set && !state.destination.url.is_empty())
             .collect();
 
         let mut alerts = Vec::with_capacity(self.alerts.len());
         for (slot, stored) in self.alerts.slots() {
-            let accepted_at = entry.accepted_at(slot, stored);
-            let is_accepted = accepted_at.is_some()
-                || states.iter().any(|state| state.progress(slot).has_accepted_firing());
+            // Only the ledger remembers an acceptance from before tocsin's startup.
+            let acceptance = entry.acceptance(slot, stored);
+            let is_accepted = acceptance.is_some()
+                || alertmanagers.iter().any(|state| state.progress(slot).has_accepted_firing());
+
             // An ended alert is included even if it was never accepted, as in an outage. The time
             // until it fires again decides whether an old log entry can confirm it.
             let has_ended = self.has_ended(stored, now);
@@ -165,14 +192,17 @@ impl Engine {
                 continue;
             }
 
-            let is_direct =
-                states.iter().any(|it| self.delivery.direct.carries(stored, &it.destination));
-            let at_pagers = needs.and_then(|it| it.evidence.at_pagers.get(&(stored.id, set)));
+            let is_direct = alertmanagers
+                .iter()
+                .any(|state| self.delivery.direct.carries(stored, &state.destination));
+            let at_pagers = needs.and_then(|needs| needs.evidence.at_pagers.get(&(stored.id, set)));
             alerts.push(ForwardedAlert {
                 id: stored.id,
                 alert: Arc::clone(&stored.alert),
                 firing: if stored.is_firing_at(now) { Some(stored.changed) } else { None },
-                accepted_at: accepted_at.unwrap_or_default().min(now),
+                acceptance: acceptance
+                    .unwrap_or(Acceptance::BeforeStartup)
+                    .min(Acceptance::At(now)),
                 is_overdue: needs.is_some_and(|needs| needs.overdue.is_at(stored.id, set)),
                 is_direct,
                 is_valid: now < stored.valid_until(),
@@ -183,11 +213,11 @@ impl Engine {
             });
         }
 
-        let urls = states.iter().map(|state| &state.destination.url);
+        let urls = alertmanagers.iter().map(|state| &state.destination.url);
         ForwardedEntry {
             rules: Arc::clone(&entry.rules),
             alertmanagers: urls
-                .map(|url| (Arc::clone(url), entry.requests.get(url).copied().unwrap_or_default()))
+                .map(|url| (Arc::clone(url), entry.requests.get(url).copied()))
                 .collect(),
             alerts,
         }

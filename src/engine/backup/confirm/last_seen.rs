@@ -9,15 +9,15 @@
 //! the wait again.
 
 use super::firing::ForwardedFiring;
-use super::pagers::PagerRouting;
-use crate::engine::backup::need::stored_evidence::LastSeen;
-use crate::model::{AlertId, Confirmation, ConfirmationState, ConfirmationSubject, Timestamp};
+use super::pagers::{PagerRouting, Role};
+use crate::engine::backup::need::stored_evidence::{LastSeen, LastSeenChange};
+use crate::model::{Confirmation, ConfirmationState, ConfirmationSubject, Timestamp};
 
-/// The summaries that differ from the stored ones, each with the sequence number of its firing.
+/// The summaries that differ from the stored ones.
 pub(super) fn changes<'a>(
     firings: impl Iterator<Item = &'a ForwardedFiring>,
     pagers: PagerRouting<'_>,
-) -> Vec<(AlertId, u64, Option<LastSeen>)> {
+) -> Vec<LastSeenChange> {
     let mut firings = Vec::from_iter(firings);
     firings.sort_by_key(|firing| firing.forwarded.id);
 
@@ -27,7 +27,7 @@ pub(super) fn changes<'a>(
         let Some(sequence) = forwarded.firing else { continue };
         let last_seen = last_seen(at_entries, pagers);
         if last_seen != forwarded.last_seen {
-            changes.push((forwarded.id, sequence.0, last_seen));
+            changes.push(LastSeenChange { id: forwarded.id, firing: sequence.0, last_seen });
         }
     }
     changes
@@ -36,6 +36,8 @@ pub(super) fn changes<'a>(
 /// `at_entries` has the firing at each entry that has accepted it, and is not empty.
 fn last_seen(at_entries: &[&ForwardedFiring], pagers: PagerRouting<'_>) -> Option<LastSeen> {
     let forwarded = &at_entries[0].forwarded;
+
+    // A logged resolve holds until the alert is pushed again, even if the log forgets it.
     let ended = LastSeen::Ended(forwarded.alert.updated_at);
     if forwarded.last_seen == Some(ended) || at_entries.iter().any(|it| it.is_logged_as_resolved())
     {
@@ -48,14 +50,8 @@ fn last_seen(at_entries: &[&ForwardedFiring], pagers: PagerRouting<'_>) -> Optio
     let mut summary = PagerSummary::default();
     for firing in at_entries {
         for known in &*firing.states {
-            let is_pager = match &known.subject {
-                ConfirmationSubject::Integration(id) => {
-                    pagers.is_pager(id, &forwarded.alert.labels)
-                }
-                ConfirmationSubject::Pager => true,
-                ConfirmationSubject::Receiver(_) | ConfirmationSubject::Alert => false,
-            };
-            if is_pager {
+            let role = pagers.role(&known.subject, &forwarded.alert.labels);
+            if matches!(role, Role::Pager | Role::MissingPager) {
                 summary.add(firing, known);
             } else if known.subject == ConfirmationSubject::Alert {
                 // Its receivers are unknown, and may include a pager.
@@ -74,8 +70,11 @@ struct PagerSummary {
     /// The latest start of a deadline, at the pagers that have neither confirmed nor muted the
     /// alert.
     since: Option<Timestamp>,
+    /// Whether any pager has yet to deliver the alert.
     is_waiting: bool,
+    /// Whether any pager mutes it.
     is_muted: bool,
+    /// Whether there is no evidence about any one pager.
     is_unknown: bool,
 }
 
@@ -112,6 +111,7 @@ impl PagerSummary {
             return stored;
         }
 
+        // No pager still waits. One that has a deadline has passed it with a counted success.
         let paged = match self.since {
             Some(since) => Some(LastSeen::NoFailureSeen(since)),
             None => self.first_paged_at.map(LastSeen::Paged),

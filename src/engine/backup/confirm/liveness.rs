@@ -54,6 +54,7 @@ impl Presence {
         resolved_at: Option<Timestamp>,
         deadline_starts_at: Timestamp,
     ) -> Liveness {
+        // An event whose page is due stays live after Alertmanager has timed it out.
         if forwarded.is_awaited {
             return Liveness::Live;
         }

@@ -18,7 +18,7 @@
 //! | `ForwardedFiring` | Alert that the entry has accepted |
 //! | `ExpectedDelivery` | Integration that should be notified of that alert |
 //!
-//! The tree is not stored. A round's conclusions go to the engine as events, and the engine stores
+//! The tree is not stored. A round's conclusions go to the engine as inputs, and the engine stores
 //! them for the next startup.
 //!
 //! | Question | Module |
@@ -27,12 +27,11 @@
 //! | Which state is an alert in: confirmed, waiting, muted, overdue or unknown? | `state` |
 //! | How do logs, mutes and counters lead to that state? | `delivery` |
 //! | How long is the deadline, and when does it restart? | `deadline` |
-//! | Which deadline applies to an alert? | `firing` |
+//! | Which deadline applies to an alert? | `firing::deadline_kind` |
 //! | When does Alertmanager flush the alert's group? | `groups` |
 //! | When is an Alertmanager down, and when do its counters replace its log? | `source` |
 //! | When does a log entry confirm a firing, even an entry that is older than it? | `log_evidence` |
-//! | Which alerts are the Alertmanagers asked to list, even in a storm? | `listing` |
-//! | What do their lists show together? | `listing_summary` |
+//! | Do the Alertmanagers list the alert as muted? | `listing` |
 //! | Is the alert still firing? | `liveness` |
 //! | What outlasts an outage or a restart? | `last_seen`, `stale_entries`, `configs` |
 //! | Which states does the history get? | `firing::reports` |
@@ -53,7 +52,6 @@ pub(super) mod forwarded;
 mod groups;
 mod last_seen;
 mod listing;
-mod listing_summary;
 mod liveness;
 mod log_evidence;
 mod logs;

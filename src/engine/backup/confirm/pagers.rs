@@ -10,10 +10,24 @@ use std::sync::Arc;
 use crate::engine::backup::pagers::paging::{Pages, Paging};
 use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
 use crate::engine::routing::plan::Plan;
-use crate::model::{IntegrationId, LabelSet};
+use crate::model::{ConfirmationSubject, IntegrationId, LabelSet};
 
 /// An Alertmanager's push URL, and why it gives no evidence.
 pub(super) type ReadFailure = (Arc<str>, Arc<str>);
+
+/// What the destination of an expected delivery is. That decides which state a missed deadline
+/// leads to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    /// An integration that wakes a person.
+    Pager,
+    /// An integration that is not a pager, such as a chat.
+    NotPager,
+    /// The pager that the alert must reach, and that no route leads to.
+    MissingPager,
+    /// A receiver without integrations.
+    Nobody,
+}
 
 /// What is known in a round about where one entry sends alerts.
 #[derive(Debug)]
@@ -49,6 +63,16 @@ impl PagerRouting<'_> {
     pub(super) fn is_pager(&self, integration: &IntegrationId, stored: &LabelSet) -> bool {
         let is_exempt = self.paging.flags().pagers.are_followed() && self.paging.is_exempt(stored);
         !is_exempt && self.paging.is_pager(integration)
+    }
+
+    /// What the subject is to the alert with the `stored` labels.
+    pub(super) fn role(&self, subject: &ConfirmationSubject, stored: &LabelSet) -> Role {
+        match subject {
+            ConfirmationSubject::Integration(id) if self.is_pager(id, stored) => Role::Pager,
+            ConfirmationSubject::Integration(_) => Role::NotPager,
+            ConfirmationSubject::Pager => Role::MissingPager,
+            ConfirmationSubject::Receiver(_) | ConfirmationSubject::Alert => Role::Nobody,
+        }
     }
 
     /// The failure of an entry that receives the alert and cannot be read. That entry may have a

@@ -6,11 +6,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
-use super::clock::Clock;
+use super::clock::RoundClock;
 use super::source::Source;
-use crate::engine::backup::failing::health::{Reads, Sender};
+use crate::engine::backup::basis::Basis;
+use crate::engine::backup::failing::reads::{Reads, Replica};
+use crate::engine::backup::margins::Margins;
 use crate::model::{LabelSet, Silence, Timestamp};
 
 #[derive(Debug)]
@@ -25,29 +26,32 @@ pub(super) struct Round<'a> {
     pub(super) notifying_since: Timestamp,
     /// tocsin's own startup, or the jump of its clock.
     pub(super) own_startup: Timestamp,
-    /// Whether the notification counters stand in for the log, because an Alertmanager that may
-    /// have notified has no log.
-    pub(super) by_counters: bool,
-    /// `--delivery.fallback-after`
-    pub(super) fallback_after: Duration,
+    /// Whether deliveries are judged by the notification log or by the counters.
+    pub(super) basis: Basis,
+    pub(super) margins: Margins,
     /// The Alertmanagers that are not down, by push URL.
     pub(super) sources: Vec<(&'a Arc<str>, &'a Source)>,
 }
 
 impl<'a> Round<'a> {
-    pub(super) fn new(all: &'a BTreeMap<Arc<str>, Source>, clock: Clock) -> Self {
-        let Clock { began_at, running_since, jumped_at, fallback_after } = clock;
-        let sources: Vec<_> =
-            all.iter().filter(|(_, source)| !source.is_down(began_at, fallback_after)).collect();
+    pub(super) fn new(all: &'a BTreeMap<Arc<str>, Source>, clock: RoundClock) -> Self {
+        let RoundClock { began_at, running_since, jumped_at, margins } = clock;
+        let sources: Vec<_> = all
+            .iter()
+            .filter(|(_, source)| !source.is_down(began_at, margins.down_after))
+            .collect();
+
         let statuses = sources.iter().filter_map(|(_, source)| source.status.as_ref());
         let first_startup = statuses.map(|status| status.started_at).min().unwrap_or_default();
+        let lacks_log = sources.iter().any(|(_, source)| source.no_log.is_some());
+
         Self {
             began_at,
             running_since: running_since.max(first_startup),
-            notifying_since: jumped_at.max(first_startup),
+            notifying_since: jumped_at.map_or(first_startup, |at| at.max(first_startup)),
             own_startup: running_since,
-            by_counters: sources.iter().any(|(_, source)| source.no_log.is_some()),
-            fallback_after,
+            basis: if lacks_log { Basis::Counters } else { Basis::Log },
+            margins,
             sources,
         }
     }
@@ -77,17 +81,19 @@ impl<'a> Round<'a> {
             .max_by_key(|(_, silence)| silence.ends_at)
     }
 
+    /// What `failing` needs to judge the pagers' health.
     pub(super) fn reads(&self) -> Reads<'a> {
-        let sender = |source: &'a Source| {
-            let uptime = source.status.as_ref().map(|it| self.began_at.since(it.started_at));
-            let is_starting = uptime.is_some_and(|it| it < self.fallback_after);
-            Sender { counters: &source.counters, is_starting }
+        let replica = |source: &'a Source| {
+            let uptime =
+                source.status.as_ref().map(|status| self.began_at.since(status.started_at));
+            let is_starting = uptime.is_some_and(|uptime| uptime < self.margins.warm_up);
+            Replica { counters: &source.counters, is_starting }
         };
         Reads {
             now: self.began_at,
-            fallback_after: self.fallback_after,
-            alertmanagers: self.sources.iter().map(|&(_, source)| sender(source)).collect(),
-            by_counters: self.by_counters,
+            basis: self.basis,
+            margins: self.margins,
+            replicas: self.sources.iter().map(|&(_, source)| replica(source)).collect(),
             has_any_log: self.has_any_log(),
             are_complete: self.has_read_all(),
         }

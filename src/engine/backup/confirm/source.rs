@@ -12,27 +12,23 @@
 //! | It restarts with clustering off | Its counters replace the log at once |
 //!
 //! The times are for default timers. The counters replace the log only with `--delivery.pagers`.
-//!
-//! A *listing* is the response of `/api/v2/alerts/groups`. `Source::finding` reads from it whether
-//! Alertmanager mutes an alert.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use smol_str::SmolStr;
 
-use super::clock::Clock;
+use super::clock::RoundClock;
 use super::expectation::normal_deadline;
-use super::listing::answers::{Answer, Answers, ListedAlert, Purpose, Question, alertname};
+use super::listing::answers::{Answers, ListedAlert, Purpose, Question};
 use super::listing::planner::Planner;
 use super::unknown::{NoLog, UnknownReason};
 use crate::engine::backup::failing::balancer::BalancerDetector;
 use crate::engine::backup::failing::counters::{CounterHistory, Counters};
 use crate::engine::mute::silence_table::{MatchedSilences, SilenceTable, StoredSilence};
 use crate::engine::routing::plan::Plan;
-use crate::engine::routing::route::Route;
-use crate::model::{LabelSet, LogEntry, LogKey, Silence, Timestamp, UpstreamMute};
+use crate::model::{LabelSet, LogEntry, LogKey, Silence, Timestamp};
 
 /// Beyond this, silences are not copied, and the Alertmanager is asked about their alerts.
 const MAX_SILENCE_BYTES: usize = 64 << 20;
@@ -60,25 +56,6 @@ pub struct ClusterState {
     pub silences: Vec<Arc<Silence>>,
 }
 
-/// What one Alertmanager reports in this round about an alert at a receiver.
-#[derive(Debug)]
-pub(super) enum Finding {
-    Muted(UpstreamMute),
-    /// The Alertmanager lists the alert, and does not mute it.
-    Listed {
-        starts_at: Timestamp,
-        /// How long before this alert the oldest listed alert of its groups at the receiver began.
-        group_age: Duration,
-    },
-    NotListed,
-    /// The Alertmanager gives no evidence, for this reason.
-    Unknown(Arc<str>),
-    /// The Alertmanager was read, but cannot list the alerts of this name.
-    Unlistable(Arc<str>),
-    /// The Alertmanager was read, but not asked about the alert.
-    NotAsked,
-}
-
 #[derive(Debug)]
 pub(super) struct Source {
     /// When the Alertmanager was discovered, was last read, or last accepted a request.
@@ -87,6 +64,7 @@ pub(super) struct Source {
     pub(super) status: Option<Status>,
     /// Why this round's read failed.
     pub(super) error: Option<UnknownReason>,
+    /// Its silences, which are read together with the log.
     silences: SilenceTable,
     /// The last round that read the notification log.
     log_read_at: Option<Timestamp>,
@@ -95,7 +73,9 @@ pub(super) struct Source {
     pub(super) counters: CounterHistory,
     /// The configuration of the last reading, even if that had no usable log.
     counted_plan: Option<Arc<Plan>>,
+    /// Notices if the address leads to several processes.
     balancer: BalancerDetector,
+    /// Which alerts it is asked to list, and its answers.
     pub(super) planner: Planner,
     /// The last round in which the Alertmanager returned a listing.
     pub(super) listed_at: Timestamp,
@@ -134,16 +114,17 @@ impl Source {
     /// Takes a reading, and returns its log. The log is optional only with `--delivery.pagers`.
     pub(super) fn read(
         &mut self,
-        clock: Clock,
+        clock: RoundClock,
         reading: Reading,
         is_log_optional: bool,
     ) -> Vec<(LogKey, LogEntry)> {
         let Reading { started_at, plan, reports_time_mutes, state, counters, recount } = reading;
-        let Clock { began_at: now, running_since, fallback_after, .. } = clock;
+        let RoundClock { began_at: now, running_since, margins, .. } = clock;
         let root = plan.routes.get(0);
         let deadline =
-            root.map_or(Duration::ZERO, |it| normal_deadline(&it.options, fallback_after));
+            root.map_or(Duration::ZERO, |root| normal_deadline(&root.options, margins.retries));
 
+        // After a reload, the counters may hold the failures of an integration that is gone.
         if let Some(old) = self.counted_plan.replace(Arc::clone(&plan))
             && !Arc::ptr_eq(&old, &plan)
         {
@@ -159,10 +140,11 @@ impl Source {
             self.counters = CounterHistory::default();
         } else if let Some(first) = counters {
             let counters = first.checked_by(recount);
-            self.counters.read(counters, started_at, running_since, fallback_after, now);
+            self.counters.read(counters, started_at, running_since, margins.retries, now);
         }
 
-        // A silence that ended while tocsin was down restarts a deadline too.
+        // A silence that ended while tocsin was down restarts a deadline too, so the first read looks
+        // back that far.
         let read_before = self.log_read_at.unwrap_or(running_since - deadline);
         let state = match state {
             Ok(state) => {
@@ -223,9 +205,10 @@ impl Source {
         }
     }
 
+    /// Takes its answer to a question about some alerts.
     pub(super) fn listed(
         &mut self,
-        clock: Clock,
+        clock: RoundClock,
         question: &Question,
         purpose: Purpose,
         alerts: Result<Vec<ListedAlert>, UnknownReason>,
@@ -266,33 +249,6 @@ impl Source {
         let matching = self.silences.matching(labels, &MatchedSilences::default(), has_begun);
         matching.into_iter().map(StoredSilence::silence).max_by_key(|silence| silence.ends_at)
     }
-
-    /// Without a `receiver`, the finding is about a misrouted alert, which no time interval mutes.
-    pub(super) fn finding(&self, labels: &LabelSet, hash: u64, receiver: Option<&str>) -> Finding {
-        if let Some(error) = &self.error {
-            return Finding::Unknown(error.text());
-        }
-        let Some(status) = &self.status else { return Finding::NotAsked };
-
-        match self.planner.answers.about(alertname(labels)) {
-            Some(Answer::Listed) => {
-                status.judge(labels, receiver, self.planner.answers.groups_of(hash))
-            }
-            Some(Answer::Failed(reason)) => Finding::Unknown(reason.text()),
-            Some(Answer::Unlistable(reason)) => Finding::Unlistable(reason.text()),
-            None => Finding::NotAsked,
-        }
-    }
-
-    /// Whether it lists the alert with other receivers than its configuration shows. `None` if it
-    /// has not listed the alert in this round.
-    pub(super) fn routes_otherwise(&self, labels: &LabelSet, hash: u64) -> Option<bool> {
-        let listed = self.planner.answers.groups_of(hash);
-        if listed.is_empty() {
-            return None;
-        }
-        Some(self.status.as_ref()?.routes_otherwise(labels, listed))
-    }
 }
 
 fn balanced() -> UnknownReason {
@@ -300,80 +256,4 @@ fn balanced() -> UnknownReason {
         "it has no readable log, and returns the counters of several processes, as a load balancer does",
         "list each replica in alerting.alertmanagers instead of this address",
     )
-}
-
-impl Status {
-    fn routes_otherwise(&self, labels: &LabelSet, listed: &[ListedAlert]) -> bool {
-        let computed = BTreeSet::from_iter(self.plan.receivers_of(labels));
-        listed.iter().any(|alert| BTreeSet::from_iter(alert.receivers.iter().cloned()) != computed)
-    }
-
-    /// `listed` has one item for each of the alert's groups.
-    fn judge(&self, labels: &LabelSet, receiver: Option<&str>, listed: &[ListedAlert]) -> Finding {
-        // tocsin would wait for the wrong receivers, and page although nothing was missed.
-        if self.routes_otherwise(labels, listed) {
-            return Finding::Unknown(
-                "Alertmanager routes the alert to other receivers than the configuration in its \
-                 /api/v2/status does; check the matchers of its routes"
-                    .into(),
-            );
-        }
-
-        if let Some(mute) = listed_mute(listed, receiver) {
-            return Finding::Muted(mute.clone());
-        }
-
-        // A page could wake someone for an alert that is muted on purpose.
-        if let Some(receiver) = receiver
-            && self.may_hide_time_mute(labels, receiver)
-        {
-            return Finding::Unknown(
-                "the alert's route has time intervals, and this Alertmanager does not report \
-                 whether they mute it; upgrade it to 0.28 or later"
-                    .into(),
-            );
-        }
-
-        let Some(starts_at) = listed.iter().map(|alert| alert.starts_at).min() else {
-            return Finding::NotListed;
-        };
-        let groups = listed.iter().filter(|alert| Some(&*alert.group_receiver) == receiver);
-        let ages = groups.map(|alert| alert.starts_at.since(alert.group_starts_at));
-        Finding::Listed { starts_at, group_age: ages.max().unwrap_or_default() }
-    }
-
-    /// Returns true if time intervals could mute all of the alert's routes to this receiver, and
-    /// the Alertmanager would not report it.
-    fn may_hide_time_mute(&self, labels: &LabelSet, receiver: &str) -> bool {
-        if self.reports_time_mutes {
-            return false;
-        }
-
-        let mut has_route = false;
-        for index in self.plan.routes.matching(labels) {
-            let Some(Route { options, .. }) = self.plan.routes.get(index) else { continue };
-            if &*options.receiver != receiver {
-                continue;
-            }
-            if options.mute_time_intervals.is_empty() && options.active_time_intervals.is_empty() {
-                return false;
-            }
-            has_route = true;
-        }
-        has_route
-    }
-}
-
-/// What mutes the alert at this receiver. Without one, the alert is misrouted, and no time interval
-/// mutes it.
-fn listed_mute<'a>(listed: &'a [ListedAlert], receiver: Option<&str>) -> Option<&'a UpstreamMute> {
-    let Some(receiver) = receiver else {
-        let mut mutes = listed.iter().filter_map(|alert| alert.mute.as_ref());
-        return mutes.find(|mute| !matches!(mute, UpstreamMute::Time(_)));
-    };
-
-    let mut groups = listed.iter().filter(|alert| &*alert.group_receiver == receiver);
-    let first = groups.next()?.mute.as_ref()?;
-    // One unmuted group is enough for a page to be due.
-    if groups.all(|alert| alert.mute.is_some()) { Some(first) } else { None }
 }

@@ -19,13 +19,13 @@ use std::time::Duration;
 
 use xxhash_rust::xxh64::Xxh64;
 
-use super::clock::Clock;
+use super::clock::RoundClock;
 use super::deadline;
 use super::firing::ForwardedFiring;
 use super::forwarded::ForwardedAlert;
 use super::round::Round;
 use crate::engine::backup::need::overdue::EntryHash;
-use crate::engine::backup::need::stored_evidence::StaleEntryGuard;
+use crate::engine::backup::need::stored_evidence::{Pauses, StaleEntryGuard};
 use crate::engine::backup::pagers::paging::Paging;
 use crate::model::{LogKey, Timestamp};
 
@@ -33,35 +33,19 @@ use crate::model::{LogKey, Timestamp};
 const LOG_RETENTION: Duration = Duration::from_hours(120);
 
 impl StaleEntryGuard {
-    /// Notes when a routed firing began and ended, and tells it about the alert's last long pause.
+    /// Notes when the alert stopped and resumed firing, and tells `firing` about its last long
+    /// pause.
     pub(super) fn track_pauses(&mut self, firing: &mut ForwardedFiring, round: &Round<'_>) {
-        let ForwardedAlert { alert, has_ended, .. } = &firing.forwarded;
         if let Some(pauses) = self.pauses.get_mut(&firing.hash) {
-            // Only `startsAt` shows a firing that began and ended between two rounds.
-            let fired_at = if firing.is_firing() { firing.fired_at } else { alert.starts_at };
-            if let Some(ended_at) = pauses.ended_at
-                && (!has_ended || ended_at < fired_at)
-            {
-                pauses.ended_at = None;
-
-                // Only one pause is kept. A short one outdates no log entry, so it must not replace
-                // a long one.
-                let lengths =
-                    firing.deliveries.iter().map(|it| deadline::length(&it.expected, round));
-                let shortest_deadline = lengths.min().unwrap_or(round.fallback_after);
-                if fired_at.since(ended_at) > shortest_deadline {
-                    pauses.earlier = Some((ended_at, fired_at));
-                }
-            }
-
+            end_pause(pauses, firing, round);
             if let Some((from, until)) = pauses.earlier {
                 firing.pause = Some(Box::new(from..until));
             }
         }
 
-        if *has_ended {
+        if firing.forwarded.has_ended {
             // A client may backdate a resolve.
-            let ended_at = alert.ends_at.max(firing.seen_firing_at);
+            let ended_at = firing.forwarded.alert.ends_at.max(firing.seen_firing_at);
             let pauses = self.pauses.entry(firing.hash).or_default();
             pauses.ended_at = pauses.ended_at.max(Some(ended_at));
         }
@@ -85,7 +69,8 @@ impl StaleEntryGuard {
     }
 
     /// Forgets what is too old to matter, because no log entry of that age confirms anything.
-    pub(super) fn expire(&mut self, paging: &Paging, clock: Clock) {
+    pub(super) fn expire(&mut self, paging: &Paging, clock: RoundClock) {
+        // A log entry confirms an alert until its repeat is overdue, on the slowest route.
         let routes = paging.plans().flat_map(|plan| plan.routes.iter());
         let ages = routes.map(|route| {
             let options = &route.options;
@@ -93,7 +78,7 @@ impl StaleEntryGuard {
             options.repeat_interval.saturating_add(flush_within)
         });
         let max_age = ages.max().unwrap_or(LOG_RETENTION).min(LOG_RETENTION);
-        let oldest = clock.began_at - max_age.saturating_add(clock.fallback_after);
+        let oldest = clock.began_at - max_age.saturating_add(clock.margins.retries);
 
         self.newest.retain(|_, at| *at >= oldest);
         self.pauses.retain(|_, pauses| {
@@ -105,5 +90,25 @@ impl StaleEntryGuard {
     /// Keeps only the pauses of these alerts.
     pub(super) fn retain_pauses(&mut self, hashes: &HashSet<u64>) {
         self.pauses.retain(|hash, _| hashes.contains(hash));
+    }
+}
+
+/// Ends the alert's running pause, if it has fired again.
+fn end_pause(pauses: &mut Pauses, firing: &ForwardedFiring, round: &Round<'_>) {
+    let Some(ended_at) = pauses.ended_at else { return };
+
+    // Only `startsAt` shows a firing that began and ended between two rounds.
+    let ForwardedAlert { alert, has_ended, .. } = &firing.forwarded;
+    let fired_at = if firing.is_firing() { firing.fired_at } else { alert.starts_at };
+    if *has_ended && fired_at <= ended_at {
+        return;
+    }
+    pauses.ended_at = None;
+
+    // Only one pause is kept. A short one outdates no log entry, so it must not replace a long one.
+    let deadlines =
+        firing.deliveries.iter().map(|delivery| deadline::length(&delivery.expected, round));
+    if fired_at.since(ended_at) > deadlines.min().unwrap_or(round.margins.retries) {
+        pauses.earlier = Some((ended_at, fired_at));
     }
 }

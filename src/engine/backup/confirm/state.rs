@@ -22,22 +22,8 @@
 use std::sync::Arc;
 
 use super::log_evidence::LogMention;
-use super::pagers::ReadFailure;
+use super::pagers::{ReadFailure, Role};
 use crate::model::{ConfirmationState, Timestamp, UpstreamMute};
-
-/// What the destination of an expected delivery is. That decides which state a missed deadline
-/// leads to.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Role {
-    /// An integration that wakes a person.
-    Pager,
-    /// An integration that is not a pager, such as a chat.
-    NotPager,
-    /// The pager that the alert must reach, and that no route leads to.
-    MissingPager,
-    /// A receiver without integrations.
-    Nobody,
-}
 
 /// An Alertmanager's report that it mutes the alert.
 #[derive(Debug)]

@@ -12,10 +12,19 @@ use crate::model::{LogKey, Timestamp, Unreceived};
 
 const MAX_NOTIFICATIONS: usize = 1000;
 
+/// A log entry that lists alerts that tocsin did not know.
+#[derive(Debug)]
+struct Suspect {
+    key: LogKey,
+    at: Timestamp,
+    /// The hashes of those alerts.
+    unknown: Vec<u64>,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct UnreceivedLog {
-    /// The last round's log entries, each with the hashes of the alerts that tocsin did not know.
-    suspects: Vec<(LogKey, Timestamp, Vec<u64>)>,
+    /// Those of the last round.
+    suspects: Vec<Suspect>,
     /// The latest such notification of each group and integration, newest first.
     pub(super) notifications: Vec<Unreceived>,
 }
@@ -23,18 +32,19 @@ pub(super) struct UnreceivedLog {
 impl UnreceivedLog {
     pub(super) fn suspect(&mut self, key: &LogKey, at: Timestamp, unknown: Vec<u64>) {
         if !unknown.is_empty() {
-            self.suspects.push((key.clone(), at, unknown));
+            self.suspects.push(Suspect { key: key.clone(), at, unknown });
         }
     }
 
     /// Decides a round later, because an Alertmanager may notify before tocsin forwards the alert.
     pub(super) fn settle(&mut self, is_known: impl Fn(u64) -> bool) {
-        for (key, at, hashes) in std::mem::take(&mut self.suspects) {
-            let alerts = hashes.into_iter().filter(|hash| !is_known(*hash)).count();
+        for Suspect { key, at, unknown } in std::mem::take(&mut self.suspects) {
+            let alerts = unknown.into_iter().filter(|hash| !is_known(*hash)).count();
             if alerts > 0 {
                 self.notifications.push(Unreceived { key, at, alerts });
             }
         }
+
         let mut keys = HashSet::new();
         self.notifications.sort_by_key(|notification| Reverse(notification.at));
         self.notifications

@@ -11,12 +11,16 @@
 //! |---|---|
 //! | When is an increase of a counter a failure? | `counters` |
 //! | When do the counters belong to several processes? | `balancer` |
+//! | What do the replicas show together? | `reads` |
+//! | Which integrations share their counters? | `entry` |
 //! | When does a pager start and stop failing? | `health` |
 //! | What becomes of an alert if there is no notification log? | `without_log` |
 //! | What is stored, and what do the check and the views get? | `summary` |
 
 pub(super) mod balancer;
 pub(in crate::engine) mod counters;
+pub(super) mod entry;
 pub(super) mod health;
+pub(super) mod reads;
 pub(in crate::engine) mod summary;
 pub(in crate::engine) mod without_log;

@@ -87,7 +87,9 @@ impl Batch {
             if let Some(known) = self.named.get_mut(&name) {
                 known.count = known.count.saturating_add(named.count);
                 known.fired =
-                    known.fired.zip(named.fired).map(|(a, b)| (a.0.min(b.0), a.1.max(b.1)));
+                    known.fired.zip(named.fired).map(|((from, to), (later_from, later_to))| {
+                        (from.min(later_from), to.max(later_to))
+                    });
             } else if self.named.len() < MAX_NAMES {
                 self.named.insert(name, named);
             }

@@ -80,6 +80,7 @@ impl MissedPages {
 }
 
 impl Queue {
+    /// Queues a miss whose outcome became final at `final_at`.
     pub(in crate::engine) fn add(&mut self, miss: Batch, final_at: Timestamp, now: Timestamp) {
         self.insert(whole_second(final_at.min(now)), miss);
 
@@ -91,7 +92,8 @@ impl Queue {
         }
     }
 
-    /// Takes the oldest miss, and those that every peer has noticed.
+    /// Takes the oldest miss, and those that every peer has noticed. Also sets the earliest time
+    /// for the batch after this one.
     pub(super) fn take_batch(&mut self, now: Timestamp) -> Option<Batch> {
         let oldest_at = *self.waiting.keys().next()?;
         let cutoff = oldest_at.max(whole_second(now - READ_TIME));
@@ -107,7 +109,8 @@ impl Queue {
     /// Lets the next alert follow a delivered one, which keeps firing.
     pub(super) fn make_way(&mut self, id: AlertId) {
         self.state = State::Idle;
-        self.open.push((self.next_at - INTERVAL + OPEN_TIME, id));
+        let delivered_by = self.next_at - INTERVAL;
+        self.open.push((delivered_by + OPEN_TIME, id));
     }
 
     pub(super) fn has_batch_due(&self) -> bool {

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::queue::{Queue, State};
-use crate::engine::backup::outcome::backup::Receipt;
+use crate::engine::backup::outcome::members::Receipt;
 use crate::engine::engine::Engine;
 use crate::engine::persist::alerts_record::AlertsRecord;
 use crate::engine::persist::delivery_record::DeliveryRecord;
@@ -26,6 +26,7 @@ const VALIDITY: Duration = Duration::from_hours(26);
 const RECEIPT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Engine {
+    /// When a `PagesMissed` must next be raised, checked for its delivery, or resolved.
     pub(in crate::engine::backup) fn next_missed_review(&self) -> Option<Timestamp> {
         let due = self.backup.missed.queues.values().flat_map(|queue| {
             let latest = match queue.state {
@@ -38,7 +39,8 @@ impl Engine {
         Some(due.min()?.max(self.delivery.grace.started_at))
     }
 
-    /// The timers must have fired up to `now`, as they have in a replay of its records.
+    /// Advances each receiver's queue. The timers must have fired up to `now`, as they have in a
+    /// replay of its records.
     pub(in crate::engine::backup) fn review_missed(&mut self, now: Timestamp) {
         if self.backup.missed.queues.is_empty() {
             return;
@@ -67,6 +69,7 @@ impl Engine {
         }
     }
 
+    /// Journals the queues, if they have changed.
     pub(in crate::engine::backup) fn record_missed(&mut self, now: Timestamp) {
         if std::mem::take(&mut self.backup.missed.is_unrecorded) {
             let queues = DeliveryRecord::Missed(self.backup.missed.queues.clone());
@@ -105,6 +108,8 @@ impl Engine {
             && self.is_turned_on(&stored.alert.labels)
     }
 
+    /// Raises an alert for the receiver's next batch. A batch that no route takes any more is
+    /// dropped.
     fn raise_next(&mut self, receiver: &str, queue: &mut Queue, now: Timestamp) {
         while let Some(batch) = queue.take_batch(now) {
             let labels = batch.labels(receiver);
@@ -136,7 +141,8 @@ impl Engine {
         plan.backup.is_some() && routes.any(|route| plan.integrations_of(route).next().is_some())
     }
 
-    /// The limits for pushed alerts do not apply, because a storm is when pages are missed.
+    /// Stores and journals an alert as if it had been pushed. The limits for pushed alerts do not
+    /// apply, because a storm is when pages are missed.
     fn store_own(&mut self, alert: Alert) -> Option<AlertId> {
         let now = alert.updated_at;
         // A replay fires the timers before each record.

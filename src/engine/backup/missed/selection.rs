@@ -19,8 +19,9 @@ use crate::engine::engine::Engine;
 use crate::model::{FiringFacts, PageEvidence, PageLoss, PageReason, PagerFacts, Timestamp};
 
 impl Engine {
-    /// Called as a firing ends, because its last push, its acknowledgement and its inhibitor may be
-    /// gone by the time that its outcome is final.
+    /// Makes a firing a candidate, unless it needs no page. This runs as the firing ends, because
+    /// its last push (`pushed_at`), its acknowledgement and its inhibitor may be gone by the time
+    /// that its outcome is final.
     pub(in crate::engine::backup) fn note_candidate(
         &mut self,
         key: FiringKey,
@@ -28,7 +29,7 @@ impl Engine {
         fired: Range<Timestamp>,
         pushed_at: Timestamp,
     ) {
-        if !facts.may_page() || !self.old_rules().allow_pages_missed() {
+        if !facts.may_page() || !self.behavior().raises_pages_missed {
             return;
         }
 
@@ -39,9 +40,9 @@ impl Engine {
 
         // A rule's alert that has timed out may have ended right after its last push.
         let fired_for = if stored.is_event() { fired.end } else { pushed_at }.since(fired.start);
-        let needs_no_page = |at: &PagerFacts| match at.evidence {
+        let needs_no_page = |page: &PagerFacts| match page.evidence {
             PageEvidence::Logged => true,
-            PageEvidence::Lost(_) => fired_for < at.group_wait,
+            PageEvidence::Lost(_) => fired_for < page.group_wait,
             _ => false,
         };
         if !facts.pagers.is_empty() && facts.pagers.iter().all(needs_no_page) {
@@ -49,6 +50,7 @@ impl Engine {
         }
 
         let labels = &stored.alert.labels;
+
         let is_held = delivery.silences.known_mute(id, fired.end).is_some()
             || delivery.inhibitor.muted_by(plan, labels, fired.end, &mut Vec::new()).is_some()
             || self.is_acknowledged(fired.end, id);
@@ -82,6 +84,7 @@ impl Engine {
             return;
         }
 
+        // The most serious loss, at a pager for which the alert was neither muted nor rerouted.
         let wanted = facts.losses().filter(|(_, judgment)| judgment.is_wanted());
         let Some((loss, judgment)) = wanted.min_by_key(|(loss, _)| *loss) else { return };
         let summary: &str = match judgment.reason {
@@ -98,6 +101,7 @@ impl Engine {
             is_certain,
         };
 
+        // Each receiver gets the miss once, even if several routes lead to it.
         let mut receivers = BTreeSet::new();
         for route in plan.routes.matching(labels) {
             let Some(to) = plan.integrations_of(route).next() else { continue };

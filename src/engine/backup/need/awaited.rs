@@ -15,6 +15,9 @@ use serde::{Deserialize, Serialize};
 use crate::engine::store::alerts::StoredAlert;
 use crate::model::{AlertId, Timestamp};
 
+/// How often the events are reviewed.
+pub(super) const REVIEW_INTERVAL: Duration = Duration::from_secs(5);
+
 /// Whether an Alertmanager that works would have paged for an event yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum EventPage {

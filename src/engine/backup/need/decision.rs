@@ -11,68 +11,30 @@
 //!
 //! [`Decider::reason_to_withhold`] has all the reasons, in the order in which they apply.
 
+use super::at_alertmanager::AtAlertmanager;
 use super::direct;
 use super::overdue::EntryHash;
 use super::policy::BackupPolicy;
-use super::state::{AtAlertmanager, BackupNeeds};
+use super::state::BackupNeeds;
 use super::stored_evidence::LastSeen;
 use super::withheld::Withheld;
-use crate::engine::backup::pagers::mutes::{CopiedMute, CopiedMutes};
-use crate::engine::backup::pagers::paging::{PROTECTION_LOST, Paging};
+use crate::engine::backup::pagers::mutes::CopiedMute;
+use crate::engine::backup::pagers::paging::PROTECTION_LOST;
+use crate::engine::backup::pagers::rules::CopiedRules;
 use crate::engine::backup::pagers::timers::RouteTimers;
 use crate::engine::forwarding::ledger::Ledger;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::{Alerts, Origin, StoredAlert};
 use crate::engine::store::direct_path::DirectPath;
 use crate::engine::store::restart_grace::RestartGrace;
-use crate::model::{LabelSet, Timestamp};
-
-/// With `--delivery.pagers`: the Alertmanagers' routes and mutes, compiled from tocsin's copies of
-/// their configurations.
-#[derive(Debug)]
-pub(in crate::engine) struct CopiedRules {
-    /// Which alerts page.
-    pub(in crate::engine) paging: Paging,
-    /// The inhibition rules with their firing sources. They are built at their first use, so that
-    /// they take no memory while all is well.
-    pub(super) mutes: Option<CopiedMutes>,
-}
-
-impl CopiedRules {
-    /// The inhibition rule or time interval with which Alertmanager would mute an alert.
-    pub(in crate::engine) fn mute(
-        &mut self,
-        labels: &LabelSet,
-        alerts: &Alerts,
-        grace: RestartGrace,
-        now: Timestamp,
-    ) -> Option<CopiedMute> {
-        let Self { paging, mutes } = self;
-        // A restart or a clock step changes how long each source inhibits.
-        mutes.take_if(|mutes| mutes.grace != grace);
-        mutes.get_or_insert_with(|| CopiedMutes::new(paging, alerts, grace)).of(paging, labels, now)
-    }
-
-    /// The entries of `alertmanagers` that would not page for an alert. That staging's Alertmanager
-    /// has accepted the alert is no help if only production's routes it to a pager.
-    pub(super) fn bystanders(&self, labels: &LabelSet) -> Vec<EntryHash> {
-        if self.paging.entries().len() < 2 {
-            return Vec::new();
-        }
-        let responsible = self.paging.responsible(labels);
-        let mut sets: Vec<EntryHash> =
-            self.paging.entries().iter().map(|it| it.rules.set).collect();
-        sets.retain(|set| responsible.iter().all(|(entry, _)| entry.rules.set != *set));
-        sets
-    }
-}
+use crate::model::Timestamp;
 
 /// What the decision about each alert reads, borrowed once for many alerts.
 pub(super) struct Decider<'a> {
     pub(super) plan: &'a Plan,
     pub(super) policy: &'a BackupPolicy,
     pub(super) needs: &'a mut BackupNeeds,
-    pub(super) copied_rules: Option<&'a mut CopiedRules>,
+    pub(super) copied_rules: Option<&'a CopiedRules>,
     pub(super) direct: &'a DirectPath,
     pub(super) ledger: &'a Ledger,
     pub(super) alerts: &'a Alerts,
@@ -89,6 +51,7 @@ impl Decider<'_> {
         accepted: impl Iterator<Item = bool> + Clone,
     ) -> bool {
         let (id, alert) = (stored.id, &stored.alert);
+        // `PagesMissed` is never forwarded.
         if stored.origin == Origin::Backup {
             return self.needs.backup_only.insert(id);
         }
@@ -97,36 +60,31 @@ impl Decider<'_> {
             return false;
         }
 
-        let bystanders = match &self.copied_rules {
-            Some(copied_rules) => copied_rules.bystanders(&alert.labels),
+        let non_paging = match &self.copied_rules {
+            Some(copied_rules) => copied_rules.non_paging(&alert.labels),
             None => Vec::new(),
         };
-        let at_alertmanager = self.needs.at_alertmanager(
-            self.policy,
-            self.direct,
-            stored,
-            accepted,
-            &bystanders,
-            self.now,
-        );
+        self.start_timer_if_removed(stored, accepted.clone(), &non_paging);
+
+        let at_alertmanager = self.at_alertmanager(stored, accepted, &non_paging);
         if at_alertmanager == AtAlertmanager::OnTime {
             self.needs.leave_to_alertmanager(id);
             return false;
         }
 
-        if let Some(reason) = self.reason_to_withhold(stored, &bystanders) {
+        if let Some(reason) = self.reason_to_withhold(stored, &non_paging) {
             self.needs.set_withheld(id, reason);
             return false;
         }
 
-        let remind_from = self.remind_from(stored, at_alertmanager);
-        self.needs.set_needs_backup(id, remind_from)
+        let reminder = self.reminder(stored, at_alertmanager);
+        self.needs.set_needs_backup(id, reminder)
     }
 
     fn reason_to_withhold(
-        &mut self,
+        &self,
         stored: &StoredAlert,
-        bystanders: &[EntryHash],
+        non_paging: &[EntryHash],
     ) -> Option<Withheld> {
         if !self.may_page(stored) {
             return Some(Withheld::DoesNotPage);
@@ -141,7 +99,7 @@ impl Decider<'_> {
         if !self.needs.needs_backup(stored.id) {
             let (path, policy) = (self.direct, self.policy);
             let direct =
-                direct::reason_to_withhold(path, policy, self.needs, stored, bystanders, self.now);
+                direct::reason_to_withhold(path, policy, self.needs, stored, non_paging, self.now);
             // This precedes `Ended`, because a starting Prometheus may fire an expired alert again.
             if direct.is_some() {
                 return direct;
@@ -149,7 +107,7 @@ impl Decider<'_> {
             if self.policy.confirms && self.has_ended(stored) {
                 return Some(Withheld::Ended);
             }
-            if let Some(wait) = self.wait(stored) {
+            if let Some(wait) = self.paged_or_muted(stored) {
                 return Some(wait);
             }
         }
@@ -160,11 +118,11 @@ impl Decider<'_> {
     /// The `group_wait` and `group_interval` of the alert's routes at the Alertmanagers, and those
     /// of its routes to the backup.
     pub(super) fn timers(&self, stored: &StoredAlert) -> Option<(RouteTimers, RouteTimers)> {
-        if !self.policy.old_rules().allow_copied_timers() || self.is_routed_otherwise(stored) {
+        if !self.policy.behavior().copies_timers || self.is_routed_otherwise(stored) {
             return None;
         }
         let labels = &stored.alert.labels;
-        let copied = RouteTimers::copied(&self.copied_rules.as_ref()?.paging, labels, self.now)?;
+        let copied = RouteTimers::copied(&self.copied_rules?.paging, labels, self.now)?;
         Some((copied, RouteTimers::own(self.plan, labels)?))
     }
 
@@ -194,6 +152,7 @@ impl Decider<'_> {
         self.needs.evidence.last_seen(stored.id) == Some(LastSeen::RoutedOtherwise)
     }
 
+    /// Returns false if Alertmanager is known not to page for the alert.
     fn may_page(&self, stored: &StoredAlert) -> bool {
         let Some(copied_rules) = &self.copied_rules else { return true };
         let labels = &stored.alert.labels;
@@ -206,7 +165,7 @@ impl Decider<'_> {
     /// meant for the Alertmanagers, but the broken link may be the one to them. While Prometheus
     /// may still deliver there, that is no reason to wake anyone.
     fn is_unreported_loss(&self, stored: &StoredAlert) -> bool {
-        self.policy.old_rules().allow_paging_for_protection_lost()
+        self.policy.behavior().pages_for_protection_lost
             && stored.alert.name() == PROTECTION_LOST
             && self.direct.unreached.is_empty()
             && self.alerts.slot_of_id(stored.id).is_some_and(|slot| !self.ledger.is_accepted(slot))
@@ -224,9 +183,10 @@ impl Decider<'_> {
             && (has_expired || self.needs.evidence.has_ended(stored))
     }
 
-    fn copied_mute(&mut self, stored: &StoredAlert) -> Option<Withheld> {
+    /// The inhibition rule or time interval with which Alertmanager would mute the alert.
+    fn copied_mute(&self, stored: &StoredAlert) -> Option<Withheld> {
         let are_routes_known = !self.is_routed_otherwise(stored);
-        let copied_rules = self.copied_rules.as_deref_mut()?;
+        let copied_rules = self.copied_rules?;
         match copied_rules.mute(&stored.alert.labels, self.alerts, self.grace, self.now)? {
             CopiedMute::Inhibition(source) => Some(Withheld::Inhibited { source }),
             CopiedMute::Time(interval) if are_routes_known => {

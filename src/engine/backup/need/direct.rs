@@ -22,19 +22,19 @@ use crate::engine::store::alerts::StoredAlert;
 use crate::engine::store::direct_path::DirectPath;
 use crate::model::Timestamp;
 
-/// Why the alert can be left to Prometheus. The entries of `alertmanagers` in `bystanders` do not
+/// Why the alert can be left to Prometheus. The entries of `alertmanagers` in `non_paging` do not
 /// page for it.
 pub(super) fn reason_to_withhold(
     path: &DirectPath,
     policy: &BackupPolicy,
     needs: &BackupNeeds,
     stored: &StoredAlert,
-    bystanders: &[EntryHash],
+    non_paging: &[EntryHash],
     now: Timestamp,
 ) -> Option<Withheld> {
-    let direct = needs.alertmanagers().filter(|(to, _)| {
+    let direct = needs.alertmanagers.iter().filter(|(to, _)| {
         path.carries(stored, to)
-            && !bystanders.contains(&to.set)
+            && !non_paging.contains(&to.set)
             && !policy.is_dropped_by(to.set, &stored.alert.labels)
     });
     let direct: Vec<_> = direct.collect();
@@ -56,8 +56,7 @@ pub(super) fn reason_to_withhold(
             if now < too_old_at {
                 return Some(Withheld::LockedOut { until: Some(too_old_at) });
             }
-        } else if was_delivered && is_any_up && policy.old_rules().allow_catching_up_after_lockout()
-        {
+        } else if was_delivered && is_any_up && policy.behavior().catches_up_after_lockout {
             return Some(Withheld::AwaitsResend { until: Some(now + policy.after) });
         }
     } else if !path.is_ready || is_any_up {

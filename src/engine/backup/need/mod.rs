@@ -15,28 +15,35 @@
 //!
 //! | Question | Module |
 //! |---|---|
-//! | When is an Alertmanager down, and which alerts are left to it? | `state` |
+//! | Which state is each alert in? | `state` |
+//! | When is an Alertmanager down, and when is a push too old? | `alertmanagers`, `pushes` |
+//! | Which alerts are left to Alertmanager? | `at_alertmanager` |
 //! | Which of the other alerts are withheld? | `decision`, `withheld` |
 //! | How long is an alert withheld that was already paged, or muted? | `paged_or_muted` |
 //! | What is left to Prometheus while it restarts, or tocsin is locked out? | `direct` |
-//! | What makes tocsin decide again? | `updates`, `reads` |
+//! | What makes tocsin decide again? | `updates`, `responses`, `reads` |
 //! | When is an outage's page repeated? | `reminder` |
 //! | Has an alert that timed out really ended? | `timeouts` |
-//! | How long does an event without `endsAt` wait for the backup? | `awaited`, `event_review` |
+//! | How long does an event without `endsAt` wait for the backup? | `awaited`, `event_review`, `event_page` |
 //! | Which reason does a page give? | `reason` |
 //! | What is kept of what was read from the Alertmanagers? | `stored_evidence`, `overdue` |
 //! | What do the flags say? | `policy` |
 
+mod alertmanagers;
+mod at_alertmanager;
 pub(in crate::engine) mod awaited;
-pub(in crate::engine) mod decision;
+mod decision;
 mod direct;
+mod event_page;
 mod event_review;
 pub(in crate::engine) mod overdue;
 mod paged_or_muted;
 pub(in crate::engine) mod policy;
+mod pushes;
 mod reads;
 mod reason;
 mod reminder;
+mod responses;
 pub(in crate::engine) mod state;
 pub(in crate::engine) mod stored_evidence;
 pub(in crate::engine) mod timeouts;

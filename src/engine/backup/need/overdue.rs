@@ -16,11 +16,18 @@ use crate::model::AlertId;
 /// The `ConfigHash` of an entry of `alertmanagers`.
 pub(in crate::engine) type EntryHash = [u8; 16];
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::engine) struct NewOverdue {
+    pub(in crate::engine) id: AlertId,
+    /// The entry that has failed to deliver the alert.
+    pub(in crate::engine) entry: EntryHash,
+    /// The sequence number of the firing, which may have ended while the logs were read.
+    pub(in crate::engine) firing: u64,
+}
+
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OverdueChanges {
-    /// Each alert has the sequence number of its firing, which may have ended while the logs were
-    /// read.
-    pub(in crate::engine) added: Vec<(AlertId, EntryHash, u64)>,
+    pub(in crate::engine) added: Vec<NewOverdue>,
     pub(in crate::engine) removed: Vec<(AlertId, EntryHash)>,
 }
 

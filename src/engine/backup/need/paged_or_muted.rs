@@ -22,10 +22,13 @@ const MAX_MUTED_WAIT: Duration = Duration::from_mins(15);
 impl Decider<'_> {
     /// Both waits begin with a push that goes unaccepted. No push comes while Prometheus restarts,
     /// so an upgrade of the whole stack pages no one.
-    pub(super) fn wait(&self, stored: &StoredAlert) -> Option<Withheld> {
+    pub(super) fn paged_or_muted(&self, stored: &StoredAlert) -> Option<Withheld> {
         if !self.policy.confirms {
             return None;
         }
+
+        // Neither wait applies if `--delivery.fallback-on` has taken over, or after a copied mute,
+        // whose end must page at once.
         let previous = self.needs.withheld.get(stored.id);
         if self.needs.forced_until.is_some() || previous.is_some_and(Withheld::is_copied_mute) {
             return None;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::engine::backup::pagers::flags::{Pagers, PagingFlags};
-use crate::engine::persist::old_rules::{OfPlan, OldRules};
+use crate::engine::persist::old_rules::PlanBehavior;
 use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
 use crate::engine::routing::definition::{
     MatcherDefinition, Options, PlanDefinition, PlanError, compile,
@@ -49,8 +49,8 @@ impl BackupPolicy {
         }))
     }
 
-    pub(in crate::engine) fn old_rules(&self) -> OldRules<OfPlan> {
-        OldRules(OfPlan { revision: self.revision })
+    pub(in crate::engine) fn behavior(&self) -> PlanBehavior {
+        PlanBehavior::of(self.revision)
     }
 
     /// Returns true if the alert matches `--delivery.fallback-on`. While it fires, no alert is left

@@ -6,10 +6,10 @@
 //! because `ZoneDown` inhibits it, and `ZoneDown` resolves at 03:10. The alert itself has not
 //! changed, but it must be paged at its group's next flush.
 
-use super::decision::CopiedRules;
-use super::stored_evidence::{EvidenceChanges, StoredEvidence};
+use super::stored_evidence::{AtPagersChange, EvidenceChanges, LastSeenChange, StoredEvidence};
 use super::withheld::Withheld;
 use crate::engine::backup::pagers::paging::Paging;
+use crate::engine::backup::pagers::rules::CopiedRules;
 use crate::engine::engine::Engine;
 use crate::engine::store::alerts::AlertSlot;
 use crate::model::Timestamp;
@@ -32,14 +32,15 @@ impl Engine {
     ) {
         let Some(needs) = &mut self.delivery.needs else { return };
         needs.evidence.update_stale_guard(changes);
+
         let mut slots = Vec::new();
-        for &(id, firing, last_seen) in &changes.last_seen {
+        for &LastSeenChange { id, firing, last_seen } in &changes.last_seen {
             if self.alerts.get_by_id(id).is_some_and(|stored| stored.changed.0 == firing) {
                 needs.evidence.set_last_seen(id, last_seen);
                 slots.extend(self.alerts.slot_of_id(id));
             }
         }
-        for (id, entry, firing, at_pagers) in &changes.at_pagers {
+        for AtPagersChange { id, entry, firing, at_pagers } in &changes.at_pagers {
             if self.alerts.get_by_id(*id).is_some_and(|stored| stored.changed.0 == *firing) {
                 needs.evidence.set_at_pagers(*id, *entry, at_pagers);
             }
@@ -63,25 +64,32 @@ impl Engine {
             && let Some(flags) = &policy.paging
         {
             let paging = Paging::new(flags.clone(), &policy.entries, &needs.evidence.copies);
-            self.backup.copied_rules = Some(CopiedRules { paging, mutes: None });
+            self.backup.copied_rules = Some(CopiedRules::new(paging));
         }
     }
 
     /// A stored alert has a new state, and may inhibit others under the copied rules.
     pub(in crate::engine::backup) fn update_source(&mut self, slot: AlertSlot) {
-        if let Some(CopiedRules { paging, mutes: Some(mutes) }) = &mut self.backup.copied_rules
+        if let Some(copied_rules) = &mut self.backup.copied_rules
             && let Some(stored) = self.alerts.at(slot)
         {
-            mutes.update(paging, stored);
+            copied_rules.update_source(stored);
         }
     }
 
     /// An alert is about to leave the store.
     pub(in crate::engine::backup) fn forget_source(&mut self, slot: AlertSlot) {
-        if let Some(CopiedRules { paging, mutes: Some(mutes) }) = &mut self.backup.copied_rules
+        if let Some(copied_rules) = &mut self.backup.copied_rules
             && let Some(stored) = self.alerts.at(slot)
         {
-            mutes.forget(paging, stored.id, &stored.alert.labels);
+            copied_rules.forget_source(stored);
+        }
+    }
+
+    /// A restart or a step of the clock has changed how long each source inhibits.
+    pub(in crate::engine::backup) fn drop_sources(&mut self) {
+        if let Some(copied_rules) = &mut self.backup.copied_rules {
+            copied_rules.drop_sources();
         }
     }
 
@@ -94,6 +102,9 @@ impl Engine {
         if needs.is_all_left_to_alertmanager() {
             return;
         }
+
+        // Only an alert that needs the backup, or would but for a copied mute, can change its
+        // state.
         let Some(group) = self.delivery.next_to_flush(now) else { return };
         let ids = group.members.iter().map(|member| member.id).filter(|id| {
             needs.needs_backup(*id) || needs.withheld.get(*id).is_some_and(Withheld::is_copied_mute)

@@ -27,20 +27,9 @@ const MAX_REPORT_AGE: Duration = Duration::from_secs(10);
 impl Engine {
     /// Annotates the alerts that need the backup, or all alerts of a resolve. Also keeps an event's
     /// `startsAt` from being later than its arrival. The stored alerts do not change.
-    pub(in crate::engine::backup) fn add_backup_reasons(&self, notification: &mut Notification) {
-        let is_resolve = notification.alerts.iter().all(|alert| notification.is_resolved(alert));
+    pub(in crate::engine) fn explain_to_backup(&self, notification: &mut Notification) {
         let is_about_misses = PagesMissed::of(&notification.group_labels).is_some();
-        let mut status = if is_about_misses {
-            // One short firing does not show which pager of a type has failed.
-            Some(self.fallback_status().unwrap_or_else(|| REPAIR_UNKNOWN.to_owned()))
-        } else if is_resolve {
-            self.status_after(&notification.alerts)
-        } else {
-            None
-        };
-        if notification.alerts.iter().any(|alert| alert.timeout) {
-            status = status.map(|status| format!("{ONLY_TIMED_OUT}. {status}"));
-        }
+        let status = self.status_on(notification, is_about_misses);
 
         let annotate = |alert: &Arc<Alert>| {
             let (name, text) = if notification.is_resolved(alert) {
@@ -68,11 +57,23 @@ impl Engine {
         notification.alerts = notification.alerts.iter().map(annotate).collect();
     }
 
+    /// What a resolve or `PagesMissed` says about the state of paging. Other pages say nothing.
+    fn status_on(&self, notification: &Notification, is_about_misses: bool) -> Option<String> {
+        let status = if is_about_misses {
+            // One short firing does not show which pager of a type has failed.
+            self.fallback_status().unwrap_or_else(|| REPAIR_UNKNOWN.to_owned())
+        } else if notification.alerts.iter().all(|alert| notification.is_resolved(alert)) {
+            self.status_after(&notification.alerts)?
+        } else {
+            return None;
+        };
+
+        let has_timeout = notification.alerts.iter().any(|alert| alert.timeout);
+        Some(if has_timeout { format!("{ONLY_TIMED_OUT}. {status}") } else { status })
+    }
+
     /// Gives the reports of starting requests the reasons that their messages get.
-    pub(in crate::engine::backup) fn report_backup_reasons(
-        &self,
-        reports: &mut [(Timestamp, Report)],
-    ) {
+    pub(in crate::engine) fn explain_backup_reports(&self, reports: &mut [(Timestamp, Report)]) {
         for (at, report) in reports {
             if let Report::Notify { request, answer: RequestStatus::InFlight } = report
                 && request.backup
@@ -83,6 +84,8 @@ impl Engine {
         }
     }
 
+    /// The distinct reasons of a request's new alerts, or of all its firing alerts if it is a
+    /// repeat.
     fn reasons_of(&self, request: &NotifyRequest) -> String {
         let new: HashSet<&Fingerprint> = request.newly_firing.iter().collect();
         let mut reasons = BTreeSet::new();
@@ -94,6 +97,7 @@ impl Engine {
         Vec::from_iter(reasons.into_iter().take(MAX_LISTED)).join("; ")
     }
 
+    /// The annotation of that name. `None` unless the alert needs the backup.
     fn fallback_reason(&self, alert: &Alert) -> Option<String> {
         let id = self.alerts.get(&alert.labels)?.id;
         self.delivery.needs.as_ref().filter(|it| it.needs_backup(id))?;
@@ -165,7 +169,7 @@ impl Engine {
         let is_down = match self.backup.last_accepted_at {
             Some(since) => self.polled_at.since(since) >= policy.after,
             // No request has been accepted since the startup, so only the stored timers can tell.
-            None => !self.delivery.needs.as_ref()?.is_up_outside(&[]),
+            None => !self.delivery.needs.as_ref()?.alertmanagers.is_up_outside(&[]),
         };
         is_down.then_some(BackupCause::Outage { since: self.backup.last_accepted_at })
     }

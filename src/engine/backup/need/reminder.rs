@@ -10,28 +10,31 @@
 
 use std::time::Duration;
 
+use super::at_alertmanager::AtAlertmanager;
 use super::decision::Decider;
-use super::state::AtAlertmanager;
+use super::state::Reminder;
 use crate::engine::store::alerts::StoredAlert;
-use crate::model::Timestamp;
 
 impl Decider<'_> {
-    /// The time that the alert's reminder follows by one of the backup's `group_interval`s. `None`
-    /// for an overdue alert, which Alertmanager still receives and so does not time out.
-    pub(super) fn remind_from(
+    /// The reminder of an alert that needs the backup from now on.
+    pub(super) fn reminder(
         &self,
         stored: &StoredAlert,
         at_alertmanager: AtAlertmanager,
-    ) -> Option<Timestamp> {
-        let (id, alert) = (stored.id, &stored.alert);
+    ) -> Reminder {
+        // Alertmanager still receives an overdue alert, and so does not time it out.
         if at_alertmanager == AtAlertmanager::Overdue {
-            None
-        } else if self.needs.is_confirmed(id) && self.needs.forced_until.is_none() {
-            // `paged_or_muted` has withheld the alert until Alertmanager timed it out.
-            Some(self.now + self.reminder_delay(stored))
-        } else {
-            Some(self.now + alert.ends_at.since(alert.updated_at) + self.reminder_delay(stored))
+            return Reminder::Never;
         }
+
+        let times_out_at =
+            if self.needs.is_confirmed(stored.id) && self.needs.forced_until.is_none() {
+                // `paged_or_muted` has withheld the alert until then.
+                self.now
+            } else {
+                self.now + stored.alert.ends_at.since(stored.alert.updated_at)
+            };
+        Reminder::After(times_out_at + self.reminder_delay(stored))
     }
 
     /// By how much Alertmanager's `group_interval` exceeds the backup's. The false resolve can come

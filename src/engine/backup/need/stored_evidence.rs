@@ -98,13 +98,29 @@ pub(crate) struct StoredEvidence {
 pub struct EvidenceChanges {
     /// Set if a configuration has changed.
     pub(in crate::engine) copies: Option<Copies>,
-    /// Each change has the sequence number of its firing, which may have ended during the round.
-    pub(in crate::engine) last_seen: Vec<(AlertId, u64, Option<LastSeen>)>,
+    pub(in crate::engine) last_seen: Vec<LastSeenChange>,
+    /// This field and the next have the changes of the [`StaleEntryGuard`].
     pub(in crate::engine) pauses: Vec<(u64, Option<Pauses>)>,
     pub(in crate::engine) newest: Vec<(u64, Option<Timestamp>)>,
-    /// Each change has the sequence number of its firing too.
     #[serde(default)]
-    pub(in crate::engine) at_pagers: Vec<(AlertId, EntryHash, u64, Arc<[AtPager]>)>,
+    pub(in crate::engine) at_pagers: Vec<AtPagersChange>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::engine) struct LastSeenChange {
+    pub(in crate::engine) id: AlertId,
+    /// The sequence number of the firing, which may have ended during the round.
+    pub(in crate::engine) firing: u64,
+    pub(in crate::engine) last_seen: Option<LastSeen>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::engine) struct AtPagersChange {
+    pub(in crate::engine) id: AlertId,
+    pub(in crate::engine) entry: EntryHash,
+    /// As in [`LastSeenChange`].
+    pub(in crate::engine) firing: u64,
+    pub(in crate::engine) at_pagers: Arc<[AtPager]>,
 }
 
 impl StoredEvidence {

@@ -1,39 +1,43 @@
-//! Keeps [`BackupNeeds`] up to date with pushes, requests to the Alertmanagers and time.
+//! Keeps [`BackupNeeds`] up to date with pushes, reloads and time. `responses` does so with the
+//! requests to the Alertmanagers.
 //!
 //! Each function records one fact, and then decides again about the alerts that the fact can
 //! affect. A push affects one alert. An Alertmanager that goes down at 03:02 affects them all, and
 //! they must reach the backup then, not at their next push.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::decision::Decider;
-use super::overdue::{EntryHash, OverdueChanges};
+use super::overdue::{NewOverdue, OverdueChanges};
 use super::state::BackupNeeds;
 use super::stored_evidence::StoredEvidence;
-use super::withheld::Withheld;
 use crate::engine::engine::Engine;
 use crate::engine::store::alerts::{AlertSlot, Origin, PutResult};
 use crate::engine::store::direct_path::DirectPath;
-use crate::model::{AlertId, Change, Destination, Timestamp};
+use crate::model::{AlertId, Change, Timestamp};
 
 impl Engine {
     /// Starts, updates or stops the backup after the plan or the list of Alertmanagers has changed.
     pub(in crate::engine::backup) fn configure_backup(&mut self, now: Timestamp) {
         let Some(policy) = self.delivery.plan.as_ref().and_then(|plan| plan.backup.as_ref()) else {
-            let held_until = self.delivery.needs.take().and_then(|needs| needs.held_until());
-            held_until.into_iter().for_each(|until| self.delivery.flush_held(until, now));
+            if let Some(held_until) =
+                self.delivery.needs.take().and_then(|needs| needs.held_until())
+            {
+                self.delivery.flush_held(held_until, now);
+            }
             self.ledger.forget_unaccepted();
             self.backup.copied_rules = None;
             return;
         };
+
         let needs = self.delivery.needs.get_or_insert_with(|| BackupNeeds::new(now));
         let destinations = self.ledger.destinations().iter().map(|state| &state.destination);
-        needs.set_destinations(destinations, now + policy.after);
+        needs.alertmanagers.set_destinations(destinations, now + policy.after);
         if !policy.confirms {
             // Nothing would keep it up to date.
             needs.evidence = StoredEvidence::default();
         }
+
         self.compile_copied_rules();
         self.decide_all(now);
     }
@@ -50,16 +54,15 @@ impl Engine {
 
     /// Records what the backup needs to know when the alert times out.
     pub(in crate::engine::backup) fn watch_timeout(&mut self, now: Timestamp, put: &PutResult) {
-        let old_rules = self.old_rules();
+        let behavior = self.behavior();
         let Some(needs) = &mut self.delivery.needs else { return };
         let Some(stored) = self.alerts.at(put.slot) else { return };
 
         let policy = self.delivery.plan.as_ref().and_then(|plan| plan.backup.as_ref());
-        let consults_rules =
-            policy.is_some_and(|it| it.old_rules().allow_consulting_polled_rules());
+        let consults_rules = policy.is_some_and(|it| it.behavior().consults_polled_rules);
         let polled = consults_rules.then_some(&self.delivery.direct);
         needs.timeouts.record_push(now, stored, put.change, &self.alerts, polled);
-        if stored.is_event() && old_rules.allow_trusting_event_timeouts() {
+        if stored.is_event() && behavior.trusts_event_timeouts {
             needs.timeouts.record_event(stored);
         }
         self.backup.awaited.record_push(stored);
@@ -123,50 +126,7 @@ impl Engine {
         self.decide(now, [put.slot]);
     }
 
-    /// An Alertmanager has accepted the latest push of these alerts, or tocsin has kept it from a
-    /// restarted one.
-    pub(in crate::engine::backup) fn track_accepted(
-        &mut self,
-        now: Timestamp,
-        by: &Destination,
-        ids: &[AlertId],
-    ) {
-        if ids.is_empty() {
-            return;
-        }
-        let Some((index, down_at)) = self.alertmanager(now, by) else { return };
-
-        let mut affected = Vec::new();
-        for &id in ids {
-            let Some(slot) = self.alerts.slot_of_id(id) else { continue };
-            self.ledger.set_accepted(index, slot);
-            if self.bystanders(slot).contains(&by.set) {
-                continue;
-            }
-            let Some(needs) = &mut self.delivery.needs else { return };
-            needs.remove_unaccepted(id);
-            if needs.needs_backup(id) || needs.withheld.get(id).is_some() {
-                affected.push(slot);
-            }
-        }
-
-        let Some(needs) = &mut self.delivery.needs else { return };
-        if needs.set_up(index, down_at) {
-            self.excuse_resends(self.delivery.grace.started_at);
-            self.decide_all(now);
-        } else {
-            self.decide(now, affected);
-        }
-    }
-
-    /// The entries of `alertmanagers` that would not page for an alert.
-    fn bystanders(&self, slot: AlertSlot) -> Vec<EntryHash> {
-        match (&self.backup.copied_rules, self.alerts.at(slot)) {
-            (Some(copied_rules), Some(stored)) => copied_rules.bystanders(&stored.alert.labels),
-            _ => Vec::new(),
-        }
-    }
-
+    /// A poll of Prometheus has shown where it sends alerts itself.
     pub(in crate::engine::backup) fn track_direct_path(
         &mut self,
         now: Timestamp,
@@ -177,6 +137,8 @@ impl Engine {
         self.decide_all(now);
     }
 
+    /// Alerts have become overdue, or have ceased to be. A change for a firing that has ended
+    /// meanwhile is dropped.
     pub(in crate::engine::backup) fn track_overdue(
         &mut self,
         now: Timestamp,
@@ -188,7 +150,7 @@ impl Engine {
             needs.overdue.0.remove(&(id, entry));
             slots.extend(self.alerts.slot_of_id(id));
         }
-        for &(id, entry, firing) in &changes.added {
+        for &NewOverdue { id, entry, firing } in &changes.added {
             if self.alerts.get_by_id(id).is_some_and(|stored| stored.changed.0 == firing) {
                 needs.overdue.0.insert((id, entry));
                 slots.extend(self.alerts.slot_of_id(id));
@@ -197,78 +159,14 @@ impl Engine {
         self.decide(now, slots);
     }
 
-    /// Stops the timers of the resends from before a startup. tocsin does not retry those, so an
-    /// Alertmanager that missed one has no chance to accept it, and the backup would be paged for
-    /// nothing. This runs at startup, and when an Alertmanager returns.
-    ///
-    /// Such a resend still counts if its alert needs the backup already. With confirmation, it also
-    /// counts while the Alertmanagers are down, because an alert that was paged reaches the backup
-    /// only through an unaccepted push.
-    pub(in crate::engine::backup) fn excuse_resends(&mut self, pushed_before: Timestamp) {
-        let policy = self.delivery.plan.as_ref().and_then(|plan| plan.backup.as_ref());
-        let confirms = policy.is_some_and(|policy| policy.confirms);
-        for (slot, stored) in self.alerts.slots() {
-            if stored.phase != Change::Firing || stored.alert.updated_at >= pushed_before {
-                continue;
-            }
-            let bystanders = self.bystanders(slot);
-            let Some(needs) = &mut self.delivery.needs else { return };
-            let is_waiting = needs.is_undecided(stored.id)
-                || matches!(
-                    needs.withheld.get(stored.id),
-                    Some(Withheld::AlreadyPaged { .. } | Withheld::LockedOut { .. })
-                );
-            if is_waiting
-                && (!confirms || needs.is_up_outside(&bystanders))
-                && self.ledger.excuse_resend(slot)
-            {
-                needs.remove_unaccepted(stored.id);
-            }
-        }
-    }
-
-    /// A request to an Alertmanager has ended. Returns true if that changed anything.
-    pub(in crate::engine::backup) fn track_attempt(
-        &mut self,
-        now: Timestamp,
-        to: &Destination,
-        accepted: bool,
-    ) -> bool {
-        let Some((index, down_at)) = self.alertmanager(now, to) else { return false };
-        let Some(needs) = &mut self.delivery.needs else { return false };
-        if !needs.would_change(index, accepted.then_some(down_at)) {
-            return false;
-        }
-        needs.set_tried(index);
-        if accepted && needs.set_up(index, down_at) {
-            self.excuse_resends(self.delivery.grace.started_at);
-            self.decide_all(now);
-        }
-        self.release(now);
-        true
-    }
-
-    /// The index of an Alertmanager, and when it is down if it accepts a request now and none
-    /// later.
-    fn alertmanager(
-        &self,
-        now: Timestamp,
-        destination: &Destination,
-    ) -> Option<(usize, Timestamp)> {
-        let policy = self.delivery.plan.as_ref()?.backup.as_ref()?;
-        // Rounded up to a second, so that frequent requests do not each need a journal record.
-        let down_at = (now + policy.after + Duration::from_nanos(999_999_999)).unix_seconds();
-        Some((self.ledger.index_of(destination)?, Timestamp::from_unix(down_at, 0)))
-    }
-
     /// Fires the timers of [`BackupNeeds`] that are due at `now`.
     pub(in crate::engine::backup) fn fire_backup_timers(&mut self, now: Timestamp) {
         let Some(needs) = &mut self.delivery.needs else { return };
         let expired = needs.expire_alerts(now);
-        // `|` and not `||`, because both sides must take effect.
-        if needs.expire_alertmanagers(now)
-            | needs.forced_until.take_if(|until| *until <= now).is_some()
-        {
+        let has_gone_down = needs.alertmanagers.expire(now);
+        let has_trigger_ended = needs.forced_until.take_if(|until| *until <= now).is_some();
+
+        if has_gone_down || has_trigger_ended {
             self.decide_all(now);
         } else {
             let slots: Vec<AlertSlot> =
@@ -289,15 +187,16 @@ impl Engine {
         let affected = needs.needing_backup().chain(needs.withheld.all().keys().copied());
         let timed_out: Vec<AlertId> = affected.filter(|id| !is_firing(*id)).collect();
         timed_out.into_iter().for_each(|id| needs.set_resolved(id));
+
         if let Some(copied_rules) = &mut self.backup.copied_rules
             && needs.is_all_left_to_alertmanager()
         {
-            copied_rules.mutes = None;
+            copied_rules.drop_sources();
         }
     }
 
     /// Flushes the pages that have waited since the startup, once they may go.
-    fn release(&mut self, now: Timestamp) {
+    pub(super) fn release(&mut self, now: Timestamp) {
         if let Some(held_until) = self.delivery.needs.as_mut().and_then(|needs| needs.release(now))
         {
             self.decide_all(now);
@@ -305,6 +204,7 @@ impl Engine {
         }
     }
 
+    /// Decides again about every alert, after a change that can affect them all.
     pub(super) fn decide_all(&mut self, now: Timestamp) {
         let (Some(plan), Some(needs)) = (&self.delivery.plan, &mut self.delivery.needs) else {
             return;
@@ -313,6 +213,7 @@ impl Engine {
         let triggers = self.alerts.iter().filter(|stored| policy.is_trigger(&stored.alert.labels));
         let ends = triggers.map(|stored| self.delivery.grace.end_of(&stored.alert));
         needs.forced_until = ends.max().filter(|until| *until > now);
+
         let slots: Vec<AlertSlot> = self.alerts.slots().map(|(slot, _)| slot).collect();
         self.revision += 1;
         self.decide(now, slots);
@@ -333,7 +234,9 @@ impl Engine {
         let counts =
             |needs: &BackupNeeds| (needs.needing_backup().len(), needs.withheld.all().len());
         let before = counts(needs);
-        let (copied_rules, grace) = (self.backup.copied_rules.as_mut(), self.delivery.grace);
+        let are_first = needs.needing_backup().len() == 0;
+
+        let (copied_rules, grace) = (self.backup.copied_rules.as_ref(), self.delivery.grace);
         let mut decider = Decider {
             plan,
             policy,
@@ -350,8 +253,8 @@ impl Engine {
         for slot in slots {
             let Some(stored) = self.alerts.at(slot) else { continue };
             let accepted = self.ledger.destinations().iter().map(|it| it.has_latest_push(slot));
-            let state = |it: &BackupNeeds| {
-                (it.needs_backup(stored.id), it.withheld.get(stored.id).cloned())
+            let state = |needs: &BackupNeeds| {
+                (needs.needs_backup(stored.id), needs.withheld.get(stored.id).cloned())
             };
             let old = state(decider.needs);
             if !grace.is_firing(&stored.alert, now) {
@@ -359,14 +262,17 @@ impl Engine {
             } else if decider.decide(stored, accepted) {
                 new_pages.push((stored.id, Arc::clone(&stored.alert)));
             }
+
+            // Its outcome must be reviewed.
             if state(decider.needs) != old {
                 self.delivery.outbox.touched.insert(stored.id);
             }
         }
 
+        // The views show these counts.
         self.revision += u64::from(counts(decider.needs) != before);
         if !new_pages.is_empty() {
-            self.delivery.flush_for_backup(&new_pages, before.0 == 0, now);
+            self.delivery.flush_for_backup(&new_pages, are_first, now);
         }
     }
 }

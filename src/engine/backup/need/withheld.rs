@@ -65,7 +65,8 @@ pub(crate) struct WithheldAlerts {
     /// When each reason with a known end ends, earliest first.
     timers: BTreeSet<(Timestamp, AlertId)>,
     /// The alerts whose last push was accepted, but only by Alertmanagers that have left discovery.
-    pub(super) abandoned: BTreeSet<AlertId>,
+    #[serde(rename = "abandoned")]
+    pub(super) accepted_by_removed: BTreeSet<AlertId>,
 }
 
 impl WithheldAlerts {

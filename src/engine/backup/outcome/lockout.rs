@@ -61,15 +61,17 @@ impl Engine {
     /// Prometheus, so it records a lockout as an outage.
     pub(super) fn apply_lockout(&self, id: AlertId, span: Span, facts: &mut FiringFacts) {
         let lost = self.lockout(id, span.began_at, facts).lost_evidence();
-        for at in &mut facts.pagers {
-            *at = after_lockout(at, span, lost);
+        for page in &mut facts.pagers {
+            *page = after_lockout(page, span, lost);
         }
     }
 
+    /// Whether only tocsin has been cut off since a firing `began_at`.
     pub(super) fn lockout(&self, id: AlertId, began_at: Timestamp, facts: &FiringFacts) -> Lockout {
         let (Some(open), Some(stored)) = (&self.backup.outcomes, self.alerts.get_by_id(id)) else {
             return Lockout::No;
         };
+
         let mut lockout = if self.is_unproven() { Lockout::Possible } else { Lockout::No };
         let direct = &self.delivery.direct;
         for to in self.ledger.destinations().iter().map(|state| &state.destination) {
@@ -93,12 +95,15 @@ impl Engine {
     }
 }
 
+/// A firing that no Alertmanager accepted from tocsin may have been paged unseen, for the reason
+/// `lost`.
 fn after_lockout(old: &PagerFacts, span: Span, lost: Option<LostEvidence>) -> PagerFacts {
     let evidence = match lost {
         Some(why) if span.accepted_at.is_none() => old.evidence.after_gap(why),
         _ => old.evidence,
     };
 
+    // With `has_log`, an outage would count as a possible loss, and `PagesMissed` would report it.
     let was_locked_out = lost.is_some() || evidence == PageEvidence::Lost(LostEvidence::LockedOut);
     let is_false_outage = was_locked_out && old.obstacle == Some(Obstacle::Outage);
     PagerFacts { evidence, has_log: old.has_log && !is_false_outage, ..old.clone() }

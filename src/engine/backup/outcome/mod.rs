@@ -7,12 +7,15 @@
 //! | Question | Module |
 //! |---|---|
 //! | Which firings are open, and what is stored? | `open` |
-//! | When does a firing begin, end and get counted? | `events` |
-//! | What has become of it at the backup? | `backup` |
+//! | When does a firing begin, end and get counted? | `lifecycle` |
+//! | What has become of it at the backup? | `backup`, which asks `members` |
 //! | Can Prometheus reach an Alertmanager that tocsin cannot? | `lockout` |
+//! | Which firings does `tocsin check` report? | `lapses` |
 //! | What has become of it at a pager? | `confirm::facts` |
 
-pub(super) mod backup;
-mod events;
+mod backup;
+mod lapses;
+mod lifecycle;
 mod lockout;
+pub(super) mod members;
 pub(in crate::engine) mod open;

@@ -13,12 +13,14 @@
 //! | At which pagers, as its outcome records that? | `route` |
 //! | How long would Alertmanager wait? | `timers` |
 //! | Would Alertmanager mute it, if it were running? | `mutes` |
+//! | What does the engine keep of all this? | `rules` |
 
 pub(in crate::engine) mod copies;
 pub(in crate::engine) mod flags;
 pub(in crate::engine) mod mutes;
 pub(in crate::engine) mod paging;
 pub(in crate::engine) mod route;
+pub(in crate::engine) mod rules;
 pub(in crate::engine) mod timers;
 
 use crate::model::{LabelSet, PagesMissed};

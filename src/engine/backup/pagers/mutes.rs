@@ -41,7 +41,15 @@ pub(in crate::engine) struct CopiedMutes {
     /// By the hash of an entry of `alerting.alertmanagers`: one inhibitor for each of its
     /// configurations.
     inhibitors: BTreeMap<[u8; 16], Vec<Inhibitor>>,
+    /// Decides how long a source from before a restart inhibits.
     pub(in crate::engine) grace: RestartGrace,
+}
+
+/// One configuration of an entry, with an alert's routes to pagers in it.
+struct RoutedCopy<'a> {
+    plan: &'a Plan,
+    inhibitor: &'a Inhibitor,
+    routes: Vec<usize>,
 }
 
 impl CopiedMutes {
@@ -106,6 +114,7 @@ impl CopiedMutes {
         found
     }
 
+    /// A mute of the alert, if each of the entry's configurations has one.
     fn at_entry(
         &self,
         paging: &Paging,
@@ -117,15 +126,16 @@ impl CopiedMutes {
         for (plan, inhibitor) in entry.plans().iter().zip(self.inhibitors.get(&entry.rules.set)?) {
             let mut routes = plan.routes.matching(received);
             routes.retain(|route| paging.has_pager(plan, *route));
-            copies.push((plan, inhibitor, routes));
+            copies.push(RoutedCopy { plan, inhibitor, routes });
         }
-        if copies.iter().any(|(.., routes)| !routes.is_empty()) {
-            // During a rollout, an Alertmanager that would not page has nothing to mute.
-            copies.retain(|(.., routes)| !routes.is_empty());
+
+        // During a rollout, an Alertmanager that would not page has nothing to mute.
+        if copies.iter().any(|copy| !copy.routes.is_empty()) {
+            copies.retain(|copy| !copy.routes.is_empty());
         }
 
         let mut found = None;
-        for (plan, inhibitor, routes) in copies {
+        for RoutedCopy { plan, inhibitor, routes } in copies {
             if let Some((_, source)) = inhibitor.muted_by(plan, received, now, &mut Vec::new()) {
                 found = Some(CopiedMute::Inhibition(source.name().into()));
                 continue;
@@ -150,11 +160,10 @@ pub(crate) fn muting_interval(plan: &Plan, route: usize, now: Timestamp) -> Opti
     if let Some(name) = intervals.containing(&options.mute_time_intervals, now).pop() {
         return Some(name);
     }
+
+    // A route with `active_time_intervals` is muted outside all of them.
     let active = &options.active_time_intervals;
-    if active.iter().any(|name| intervals.is_empty(name))
-        || !intervals.containing(active, now).is_empty()
-    {
-        return None;
-    }
-    active.first().cloned()
+    let may_be_active = active.iter().any(|name| intervals.is_empty(name))
+        || !intervals.containing(active, now).is_empty();
+    if may_be_active { None } else { active.first().cloned() }
 }

@@ -17,6 +17,8 @@
 //! `InOutage` errs toward a page, because a lost page is worse than a needless one. If
 //! `--delivery.must-page` is set, it applies only to the alerts that must page.
 
+mod must_page;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -24,10 +26,7 @@ use super::copies::{ConfigCopy, Copies};
 use super::flags::PagingFlags;
 use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
 use crate::engine::routing::plan::Plan;
-use crate::engine::store::rule_engines::RULE_ENGINE_SILENT;
-use crate::model::{
-    IntegrationId, LabelSet, MatchType, Matcher, Matchers, PagesMissed, RelabelError,
-};
+use crate::model::{IntegrationId, LabelSet, PagesMissed, RelabelError};
 
 /// tocsin's warning about a failing check.
 pub const PROTECTION_LOST: &str = "ProtectionLost";
@@ -113,6 +112,8 @@ pub struct Paging {
 }
 
 impl Paging {
+    /// What pages at the `configured` entries of `alertmanagers`, by the `copies` of their
+    /// configurations.
     pub(in crate::engine) fn new(
         flags: PagingFlags,
         configured: &[AlertmanagerEntry],
@@ -125,6 +126,8 @@ impl Paging {
 
         let has_pager = !paging.pagers().is_empty();
         if paging.flags.pagers.are_followed() {
+            // Once the flag has matched, a configuration without a pager is a mistake in it, and not
+            // in the flag.
             let has_matched = copies.matched.as_deref() == paging.pagers_source();
             let has_plan = paging.plans().next().is_some();
             paging.matches_nothing = has_plan && !has_pager;
@@ -232,6 +235,7 @@ impl Paging {
             || self.flags.switch_names().any(|switch| switch == name)
     }
 
+    /// Whether an alert with these labels pages. The module's comment has the rules.
     #[must_use]
     pub fn of(&self, labels: &LabelSet) -> Pages {
         if self.is_exempt(labels) {
@@ -248,10 +252,10 @@ impl Paging {
 
         let is_known =
             !receiving.is_empty() && receiving.iter().all(|(entry, _)| entry.is_understood());
-        if receiving
+        let is_required = receiving
             .iter()
-            .any(|(entry, received)| self.is_required(entry.plans(), labels, received))
-        {
+            .any(|(entry, received)| self.is_required(entry.plans(), labels, received));
+        if is_required {
             let is_certain = is_known && self.finds_misrouted;
             return if is_certain { Pages::Misrouted } else { Pages::InOutage };
         }
@@ -268,13 +272,6 @@ impl Paging {
         } else {
             Pages::No(NoPage::NoPager)
         }
-    }
-
-    /// Returns true if `--delivery.must-page` matches the alert, before or after an entry's relabeling.
-    #[must_use]
-    pub fn must_page(&self, labels: &LabelSet) -> bool {
-        let matches = |labels: &LabelSet| self.selectors(labels).next().is_some();
-        matches(labels) || self.receiving(labels).iter().any(|(_, received)| matches(received))
     }
 
     /// The Alertmanagers' receivers of an alert, as in `chat (slack)` or `null (no integrations)`.
@@ -321,49 +318,6 @@ impl Paging {
     fn reaches_pager(&self, entry: &PagingEntry, received: &LabelSet) -> bool {
         routes(entry.plans(), received).any(|(plan, route)| self.has_pager(plan, route))
     }
-
-    /// Returns true if the alert must page even if an entry with these `plans` routes it to no pager.
-    pub(in crate::engine) fn is_required(
-        &self,
-        plans: &[Arc<Plan>],
-        labels: &LabelSet,
-        received: &LabelSet,
-    ) -> bool {
-        let is_followed = self.flags.pagers.are_followed();
-        if is_followed && self.flags.fallback_on.iter().any(|trigger| trigger.matches(labels)) {
-            return true;
-        }
-        // Few configurations have a route for these alerts.
-        let name = labels.get("alertname").unwrap_or_default();
-        if (name == RULE_ENGINE_SILENT || (name == PROTECTION_LOST && self.lacks_pager_route))
-            && (is_followed || !self.flags.must_page.is_empty())
-            && !routes(plans, received).any(|(plan, route)| discards_by_name(plan, route))
-        {
-            return true;
-        }
-        if self.selectors(received).next().is_none() {
-            return false;
-        }
-        plans.is_empty()
-            || routes(plans, received)
-                .any(|(plan, route)| !self.is_discarded(plan, route, received))
-    }
-
-    /// The `--delivery.must-page` selectors that match.
-    fn selectors<'a>(&'a self, labels: &'a LabelSet) -> impl Iterator<Item = &'a Matchers> {
-        self.flags.must_page.iter().filter(|selector| selector.matches(labels))
-    }
-
-    /// Returns true if the route discards an alert deliberately. For an alert that must page, the
-    /// route must also be narrower than each `--delivery.must-page` that matches. A route that
-    /// discards all of `severity=critical` is the mistake that the flag should catch.
-    #[must_use]
-    pub fn is_discarded(&self, plan: &Plan, route: usize, received: &LabelSet) -> bool {
-        let is_narrower = |selector: &Matchers| {
-            plan.matchers_to(route).any(|matcher| !implies(selector, matcher))
-        };
-        plan.discards(route) && self.selectors(received).all(is_narrower)
-    }
 }
 
 /// The routes that an alert with the `received` labels matches, in every plan.
@@ -374,18 +328,4 @@ pub(super) fn routes<'a>(
     plans.iter().flat_map(|plan| {
         plan.routes.matching(received).into_iter().map(move |route| (&**plan, route))
     })
-}
-
-/// Returns true if every alert that `selector` matches is known to satisfy `matcher`.
-fn implies(selector: &Matchers, matcher: &Matcher) -> bool {
-    selector.iter().any(|own| {
-        let fixes_value = own.kind() == MatchType::Equal && own.name() == matcher.name();
-        own == matcher || (fixes_value && matcher.matches_value(own.value()))
-    })
-}
-
-fn discards_by_name(plan: &Plan, route: usize) -> bool {
-    let is_by_name =
-        |matcher: &Matcher| matcher.name() == "alertname" && matcher.kind().is_positive();
-    plan.discards(route) && plan.matchers_to(route).any(is_by_name)
 }

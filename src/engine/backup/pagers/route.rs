@@ -95,6 +95,8 @@ impl Paging {
                 }
             }
         }
+
+        // The faster route sorts first.
         pagers.sort();
         pagers.dedup_by(|slower, faster| slower.pager == faster.pager);
         pagers

@@ -33,7 +33,7 @@ pub(in crate::engine::dispatch) fn is_held(
         entry.timestamp >= member.alert.updated_at && entry.resolved.contains(&member.hash)
     };
     let Some(needs) = needs else { return false };
-    firings.old_rules().allow_holding_timeouts()
+    firings.behavior().holds_timeouts
         && member.is_known()
         && group.has_backup_key()
         && needs.timeouts.is_unconfirmed(member.id, &member.alert, at)

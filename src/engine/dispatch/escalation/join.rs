@@ -95,7 +95,7 @@ impl LocalDelivery {
 
     /// Outside a rule's time intervals, makes its pages due again for when the shift returns.
     fn pause_off_shift(&mut self, plan: &Plan, slot: GroupSlot, now: Timestamp) {
-        if !self.dispatcher.scheduler.old_rules().allow_paging_at_shift_change() {
+        if !self.dispatcher.scheduler.behavior().pages_at_shift_change {
             return;
         }
         let Some(group) = self.dispatcher.group_mut(slot) else { return };

@@ -14,7 +14,7 @@ use xxhash_rust::xxh64::xxh64;
 use super::group_firing::GroupFiring;
 use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::nflog::Nflog;
-use crate::engine::persist::old_rules::{OfFirings, OldRules};
+use crate::engine::persist::old_rules::FiringBehavior;
 use crate::engine::routing::escalation::is_derived;
 use crate::engine::store::restart_grace::{GRACE_PERIOD, RestartGrace};
 use crate::model::{Alert, AlertId, Change, HashedMap, Timestamp};
@@ -55,8 +55,8 @@ impl Firings {
         }
     }
 
-    pub(in crate::engine) fn old_rules(&self) -> OldRules<OfFirings> {
-        OldRules(OfFirings { is_suspended: self.is_suspended() })
+    pub(in crate::engine) fn behavior(&self) -> FiringBehavior {
+        FiringBehavior::new(!self.is_suspended())
     }
 
     fn is_suspended(&self) -> bool {
@@ -88,7 +88,7 @@ impl Firings {
         at: Timestamp,
         nflog: &Nflog,
     ) {
-        if !self.old_rules().allow_tracking_firings() {
+        if !self.behavior().tracks_firings {
             return;
         }
         let of_alert = (!is_derived(group_key)).then_some(hash);
@@ -118,7 +118,7 @@ impl Firings {
         let due_since = |at| GroupFiring { began_at: now, due_since: at, ..GroupFiring::default() };
 
         let firing = match previous {
-            _ if !self.old_rules().allow_tracking_firings() => {
+            _ if !self.behavior().tracks_firings => {
                 GroupFiring { began_at: ongoing.began_at, ..member.firing }
             }
             None if alert.is_resolved_at(now) => due_since(Timestamp::ZERO),

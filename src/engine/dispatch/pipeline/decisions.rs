@@ -1,4 +1,8 @@
 //! Reports why a flush holds an alert back, and why it sends one that is not new.
+//!
+//! A page can be late because it waited for the cluster, for a peer or for its turn. Afterwards,
+//! the times alone do not show which. So the flush reports the reason as it decides, and `tocsin
+//! explain` need not guess.
 
 use super::context::FlushContext;
 use crate::engine::decision::{DecisionReason, FiringDecision};

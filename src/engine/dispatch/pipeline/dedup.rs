@@ -9,7 +9,7 @@ use crate::engine::dispatch::receipts::{Comparison, Receipts};
 use crate::model::{NotificationReason, Timestamp};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Decision {
+pub(super) enum DedupResult {
     Notify(NotificationReason),
     UpToDate,
     /// A peer sends the group's final resolve.
@@ -23,23 +23,23 @@ pub(super) fn dedup(
     receipts: &Receipts,
     batch: &FlushBatch,
     context: &FlushContext<'_>,
-) -> Decision {
+) -> DedupResult {
     let found = receipts.compare(batch, context);
     if found.firing.is_none() && found.resolved.is_none() {
         // All alerts are restored and unknown to the integration. That resolves nothing.
-        return Decision::UpToDate;
+        return DedupResult::UpToDate;
     }
     if receipts.is_left_to_peer(context.group) {
-        return Decision::LeftToPeer;
+        return DedupResult::LeftToPeer;
     }
     if found.firing.is_none() && !context.awaited(&run.integration, batch).is_empty() {
-        return Decision::Incomplete;
+        return DedupResult::Incomplete;
     }
     let is_repeat_due =
         receipts.entry().is_some_and(|entry| is_repeat_due(entry.timestamp, run, batch, context));
     match needs_update(found, run.send_resolved, is_repeat_due) {
-        NotificationReason::None => Decision::UpToDate,
-        reason => Decision::Notify(reason),
+        NotificationReason::None => DedupResult::UpToDate,
+        reason => DedupResult::Notify(reason),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::context::FlushContext;
 use super::decisions::report_pending;
-use super::dedup::{Decision, dedup};
+use super::dedup::{DedupResult, dedup};
 use super::escalation::hide_unescalated;
 use super::set_notifies::{finish_run, renew_entry};
 use crate::engine::decision::DecisionReason;
@@ -33,19 +33,19 @@ pub(super) fn deduplicate_run(
 
     run.reason = NotificationReason::None;
     match dedup(run, &receipts, batch, context) {
-        Decision::Notify(reason) => {
+        DedupResult::Notify(reason) => {
             run.receiver_data = match reason {
                 NotificationReason::FirstNotification => None,
                 _ => receipts.entry().and_then(|entry| entry.receiver_data.clone()),
             };
             run.reason = reason;
         }
-        Decision::UpToDate => skip(run, &receipts, batch, context),
-        Decision::LeftToPeer => {
+        DedupResult::UpToDate => skip(run, &receipts, batch, context),
+        DedupResult::LeftToPeer => {
             keep_unlogged_resolves(run.bit, batch, receipts.entry());
             skip(run, &receipts, batch, context);
         }
-        Decision::Incomplete => {
+        DedupResult::Incomplete => {
             // The resolves stay pending, and their alerts stay in the group.
             context.group.mark_logged(context.nflog);
             run.state = RunState::Done(true);

@@ -1,10 +1,15 @@
 //! Runs a flush through the stages, one input at a time.
+//!
+//! Alertmanager's stages call each other, and block while they wait. Here a stage that must wait
+//! returns, and the flush continues with a later `FlushInput`. A flush thus has three parts:
+//! `start` up to the wait for peers, `notify` after it, and `take_turn` for each request that the
+//! scheduler had queued.
 
 use super::context::FlushContext;
 use super::decisions::report_held;
 use super::deduplicate::deduplicate_run;
 use super::escalation::{escalation, update_clocks};
-use super::fallback::needs;
+use super::fallback::backup;
 use super::firings::update_firings;
 use super::inhibit::inhibit;
 use super::muting::record_muted;
@@ -30,7 +35,7 @@ pub(super) const BEFORE_WAIT: &[Stage] = &[inhibit, time_active, time_mute, sile
 
 /// These run before each pass of the dedup stage, so possibly several times per flush. Each records
 /// the outcome of the alerts that it drops.
-const AFTER_WAIT: &[Stage] = &[needs, escalation];
+const AFTER_WAIT: &[Stage] = &[backup, escalation];
 
 /// A number is an index into `Flush::runs`.
 #[derive(Debug)]

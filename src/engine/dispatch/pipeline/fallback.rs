@@ -1,5 +1,9 @@
 //! Backup stage: drops the alerts that are left to the Alertmanagers. Alertmanager has no such
 //! stage.
+//!
+//! With a backup, every alert is in tocsin's groups all the time, so that its page can go out at
+//! once. This stage keeps the groups quiet until then. An alert that the backup was paged for
+//! passes even after Alertmanager has recovered, because only tocsin can resolve that incident.
 
 use super::context::FlushContext;
 use crate::engine::backup::need::withheld::Withheld;
@@ -10,7 +14,7 @@ use crate::model::{ChangeOutcome, Suppression};
 
 /// Keeps the unacknowledged alerts that need the backup, and those that tocsin or a peer has
 /// notified as firing.
-pub(super) fn needs(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
+pub(super) fn backup(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
     let Some(needs) = context.needs else { return };
     context.group.mark_logged(context.nflog);
     for alert in &mut batch.alerts {
@@ -41,7 +45,7 @@ pub(super) fn has_nothing_to_send(alert: &FlushAlert, context: &FlushContext<'_>
 
 fn is_held_back(alert: &FlushAlert, context: &FlushContext<'_>) -> bool {
     let Some(policy) = &context.plan.backup else { return false };
-    policy.old_rules().allow_sparing_acknowledged_alerts()
+    policy.behavior().spares_acknowledged_alerts
         && context.group.kind().is_routed()
         && context.is_acknowledged(alert.id)
 }

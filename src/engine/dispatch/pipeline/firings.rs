@@ -5,7 +5,7 @@ use super::context::FlushContext;
 use crate::engine::dispatch::batch::FlushBatch;
 
 pub(super) fn update_firings(batch: &FlushBatch, context: &mut FlushContext<'_>) {
-    if !context.firings.old_rules().allow_tracking_firings() {
+    if !context.firings.behavior().tracks_firings {
         return;
     }
     for alert in &batch.alerts {

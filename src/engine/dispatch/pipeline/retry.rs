@@ -44,7 +44,7 @@ pub(super) fn start(
     }
 
     mark_attempted(run.bit, batch, context);
-    if context.scheduler.old_rules().allow_shared_scheduling() {
+    if context.scheduler.behavior().shares_scheduling {
         begin_ticket(run, batch, context);
     }
 
@@ -194,7 +194,7 @@ pub(super) fn attempt_ended(
         .add_request(LastFailure::of(&outcome, is_resolve, now), now);
     context.scheduler.ended(run, &outcome, now);
     run.ticket.is_limited =
-        outcome.rate_limit().is_some() && context.scheduler.old_rules().allow_shared_scheduling();
+        outcome.rate_limit().is_some() && context.scheduler.behavior().shares_scheduling;
     let retry_at = run.back_off(&outcome, now);
 
     let (error, reason, unconfirmed) = match outcome {

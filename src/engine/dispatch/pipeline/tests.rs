@@ -3,7 +3,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::context::FlushContext;
-use super::dedup::{Decision, dedup};
+use super::dedup::{DedupResult, dedup};
 use super::driver::BEFORE_WAIT;
 use super::set_notifies::set_notifies;
 use super::settle::settle;
@@ -54,7 +54,7 @@ fn reason(
         let mut batch = batch(context.plan, flushed);
         Arc::make_mut(&mut batch.options).repeat_interval = Duration::from_hours(1);
         let run = IntegrationRun::new(&context.group.receiver.integrations[0].0, send_resolved, 0);
-        if let Decision::Notify(found) =
+        if let DedupResult::Notify(found) =
             dedup(&run, &Receipts::new(0, send_resolved, entry), &batch, context)
         {
             reason = found;

@@ -1,4 +1,12 @@
 //! Keeps a notification true while it waits for its turn or for a retry.
+//!
+//! A flush copies its alerts at the tick, but a request can start minutes later. Suppose that the
+//! resolve from 03:00 waits behind a rate limit, and the alert fires again at 03:01. Sent at 03:02,
+//! the resolve would close an incident whose problem is back. Likewise, a peer may have notified
+//! meanwhile, or a user may have silenced an alert.
+//!
+//! So before each request, `driver` asks here what is still to be sent. A *run* is the flush's
+//! notification to one integration.
 
 use std::collections::HashSet;
 
@@ -25,20 +33,27 @@ pub(super) fn is_outdated(
         || has_withdrawn(batch, context)
 }
 
-/// Returns true if a peer has notified the integration since the dedup stage ran, unless it left out
-/// a page of this run and contradicts none of its alerts.
+/// Returns true if a peer has notified the integration since the dedup stage ran. The run still goes
+/// ahead if the peer has left out one of its firing alerts, and contradicts none of its alerts.
 fn is_overtaken(run: &IntegrationRun, batch: &FlushBatch, context: &FlushContext<'_>) -> bool {
-    let Some(receipts) = newer_receipts(run, context) else { return false };
-    let resolved = receipts.resolved();
-    let is_contradicted = |alert: &FlushAlert| match alert.firing_for.contains(run.bit) {
-        true => resolved.contains(&alert.hash),
-        false => receipts.lists(alert.hash) && fires_now(alert, context),
+    let Some(by_peer) = newer_receipts(run, context) else { return false };
+    if !context.scheduler.behavior().reviews_requests {
+        return true;
+    }
+
+    let resolved_by_peer = by_peer.resolved();
+    let is_contradicted = |alert: &FlushAlert| {
+        if alert.firing_for.contains(run.bit) {
+            resolved_by_peer.contains(&alert.hash)
+        } else {
+            by_peer.lists(alert.hash) && fires_now(alert, context)
+        }
     };
-    !context.scheduler.old_rules().allow_reviewing_requests()
-        || batch.firing(run.bit).all(|alert| receipts.lists(alert.hash))
-        || run.alerts(batch).any(is_contradicted)
+    let has_sent_all = batch.firing(run.bit).all(|alert| by_peer.lists(alert.hash));
+    has_sent_all || run.alerts(batch).any(is_contradicted)
 }
 
+/// What a peer has sent to the integration since the dedup stage ran, if anything.
 fn newer_receipts(run: &IntegrationRun, context: &FlushContext<'_>) -> Option<Receipts> {
     let entry = context.nflog.get(&context.group.key, &run.integration)?;
     if entry.by != NotifiedBy::Peer || entry.timestamp <= run.logged_at {
@@ -49,7 +64,7 @@ fn newer_receipts(run: &IntegrationRun, context: &FlushContext<'_>) -> Option<Re
 
 /// Returns true if the run would close an incident although one of its alerts fires again.
 fn is_false_resolve(run: &IntegrationRun, batch: &FlushBatch, context: &FlushContext<'_>) -> bool {
-    context.scheduler.old_rules().allow_reviewing_requests()
+    context.scheduler.behavior().reviews_requests
         && batch.firing(run.bit).next().is_none()
         && run.alerts(batch).any(|alert| fires_now(alert, context))
 }
@@ -67,7 +82,7 @@ pub(super) fn due_pages(
     context: &FlushContext<'_>,
 ) -> Vec<u64> {
     let mut pages = Vec::new();
-    if !context.scheduler.old_rules().allow_reviewing_requests() {
+    if !context.scheduler.behavior().reviews_requests {
         return pages;
     }
     for run in runs.iter().filter(|run| !run.is_done()) {
@@ -80,19 +95,46 @@ pub(super) fn due_pages(
 }
 
 /// Leaves out the firing alerts that have been silenced or inhibited since the muting stages ran.
-/// Returns false, and changes nothing, if the rest would read as a resolve or hold nothing new.
+/// Returns false, and changes nothing, if the rest is not worth a request.
 pub(super) fn leave_out_muted(
     run: &IntegrationRun,
     batch: &mut FlushBatch,
     context: &mut FlushContext<'_>,
 ) -> bool {
-    if !context.scheduler.old_rules().allow_reviewing_requests() {
+    if !context.scheduler.behavior().reviews_requests {
         return true;
     }
 
+    let mutes = present_mutes(run, batch, context);
+    if mutes.iter().all(Option::is_none) {
+        return true;
+    }
+    if !is_rest_worth_sending(run, batch, &mutes, context) {
+        return false;
+    }
+
+    let alerts = batch.alerts.iter_mut();
+    let firing = alerts.filter(|alert| alert.muted.is_none() && alert.firing_for.contains(run.bit));
+    // A restored alert would leave its group if it fired for no integration.
+    for (alert, mute) in firing.zip(mutes).filter(|(alert, _)| !alert.restored) {
+        let Some(mute) = mute else { continue };
+        let pending = alert.pending & IntegrationSet::single(run.bit);
+        record_outcome(context.balance, ChangeOutcome::Suppressed(mute), pending);
+        alert.pending -= pending;
+        alert.firing_for.remove(run.bit);
+    }
+    true
+}
+
+/// What mutes each of the run's firing alerts at present.
+fn present_mutes(
+    run: &IntegrationRun,
+    batch: &FlushBatch,
+    context: &mut FlushContext<'_>,
+) -> Vec<Option<Suppression>> {
     let FlushContext { plan, inhibitor, silences, now, .. } = context;
     let mut scratch = Vec::new();
-    let mut muted_by = |alert: &FlushAlert| {
+    let mute_of = |alert: &FlushAlert| {
         let labels = &alert.alert.labels;
         if inhibitor.muted_by(plan, labels, *now, &mut scratch).is_some() {
             Some(Suppression::Inhibition)
@@ -102,29 +144,28 @@ pub(super) fn leave_out_muted(
             None
         }
     };
-    let reasons: Vec<Option<Suppression>> = batch.firing(run.bit).map(&mut muted_by).collect();
+    batch.firing(run.bit).map(mute_of).collect()
+}
 
-    if reasons.iter().all(Option::is_some) {
-        return reasons.is_empty();
+/// For a run of which some firing alerts have `mutes`.
+fn is_rest_worth_sending(
+    run: &IntegrationRun,
+    batch: &FlushBatch,
+    mutes: &[Option<Suppression>],
+    context: &FlushContext<'_>,
+) -> bool {
+    // Without a firing alert, the notification would read as the group's resolve.
+    if mutes.iter().all(Option::is_some) {
+        return false;
     }
-    if reasons.iter().any(Option::is_some) && run.alerts(batch).count() == reasons.len() {
-        let rest = batch.firing(run.bit).zip(&reasons).filter(|(_, reason)| reason.is_none());
-        let rest: HashSet<AlertId> = rest.map(|(alert, _)| alert.id).collect();
-        let due = run.due(batch, context);
-        if !due.is_empty() && !due.iter().any(|alert| rest.contains(&alert.id)) {
-            return false;
-        }
+    let has_resolves = run.alerts(batch).count() > mutes.len();
+    if has_resolves {
+        return true;
     }
 
-    let alerts = batch.alerts.iter_mut();
-    let firing = alerts.filter(|alert| alert.muted.is_none() && alert.firing_for.contains(run.bit));
-    // A restored alert would leave its group if it fired for no integration.
-    for (alert, reason) in firing.zip(reasons).filter(|(alert, _)| !alert.restored) {
-        let Some(reason) = reason else { continue };
-        let pending = alert.pending & IntegrationSet::single(run.bit);
-        record_outcome(context.balance, ChangeOutcome::Suppressed(reason), pending);
-        alert.pending -= pending;
-        alert.firing_for.remove(run.bit);
-    }
-    true
+    // A notification that was due for new alerts needs one of them. A repeat has none anyway.
+    let unmuted = batch.firing(run.bit).zip(mutes).filter(|(_, mute)| mute.is_none());
+    let unmuted: HashSet<AlertId> = unmuted.map(|(alert, _)| alert.id).collect();
+    let new = run.due(batch, context);
+    new.is_empty() || new.iter().any(|alert| unmuted.contains(&alert.id))
 }

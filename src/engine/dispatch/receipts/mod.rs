@@ -110,7 +110,7 @@ impl Receipts {
         firings: &Firings,
         is_starting: bool,
     ) -> Vec<u64> {
-        let may_miss = firings.old_rules().allow_tracking_firings()
+        let may_miss = firings.behavior().tracks_firings
             && (is_starting || group.members.len() > batch.alerts.len());
         let Some(entry) = entry else { return Vec::new() };
         if !may_miss {

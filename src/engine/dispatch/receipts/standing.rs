@@ -1,4 +1,8 @@
 //! Compares the alerts of a flush with what an integration has received.
+//!
+//! Alertmanager sends whatever the integration's log entry lacks. That loses a page if the entry is
+//! from an earlier firing, and a resolve if the entry was written while the alert was muted. So
+//! each alert gets a *standing* from all of tocsin's records, and the most urgent one decides.
 
 use std::time::Duration;
 

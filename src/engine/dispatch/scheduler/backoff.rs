@@ -1,4 +1,8 @@
 //! When a failed request is queued again.
+//!
+//! As in Alertmanager, the delay starts at 500ms and grows by half, up to 1m. Two cases differ.
+//! Under a rate limit, the integration's queue spaces the retries. A 2xx that tocsin does not
+//! recognize may have been a delivery, so it is retried only three times.
 
 use std::time::Duration;
 

@@ -1,7 +1,13 @@
-//! One integration's runs, in the orders in which they may start or be abandoned.
+//! The queue of one integration, its *lane*: which request starts next, and which is abandoned
+//! next.
 //!
-//! A queued run waits for one of two things. If its last request was rate-limited, it waits in the
-//! lane's paced queue. Otherwise it is ready, and waits only for an open file.
+//! In arrival order, a new page would wait behind a whole storm. Suppose that 500 groups are queued
+//! behind Slack's rate limit, and another alert fires. Its first request starts at once. If that is
+//! rate-limited too, it goes to the front of the queue for 2m.
+//!
+//! A *run* is one group's notification to the integration. A queued run waits for one of two
+//! things. If its last request was rate-limited, it waits in the *paced* queue. Otherwise it is
+//! *ready*, and waits only for an open file.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -33,9 +39,17 @@ pub(super) struct RunRef {
 /// Orders pages newest first: by a time at which they came due, and then by `Ticket::starts_at`.
 type Newest = Reverse<(Timestamp, Timestamp)>;
 
+/// The newest comes first, and then the one with the earlier place.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct PacedPage {
+    age: Newest,
+    place: Timestamp,
+    run: RunRef,
+}
+
 /// Orders the runs that need an open file, also across lanes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Rank {
+pub(super) enum StartOrder {
     /// A page's first request.
     NewPage(Newest),
     /// Any other request, by its place.
@@ -59,11 +73,11 @@ pub(super) struct LaneState {
 pub(super) struct IntegrationLane {
     pub(super) state: LaneState,
     /// The runs that wait only for an open file.
-    ready: BTreeSet<(Rank, RunRef)>,
+    ready: BTreeSet<(StartOrder, RunRef)>,
     /// The paced queue, by place.
     paced: BTreeSet<(Timestamp, RunRef)>,
-    /// The pages in the paced queue, newest first and then by place.
-    paced_pages: BTreeSet<(Newest, Timestamp, RunRef)>,
+    /// The pages in the paced queue.
+    paced_pages: BTreeSet<PacedPage>,
     /// The requests that may be abandoned, by their start: ordinary ones, and those of slow groups.
     watched: [BTreeSet<(Timestamp, RunRef)>; 2],
     unfinished: usize,
@@ -71,7 +85,7 @@ pub(super) struct IntegrationLane {
 
 impl IntegrationLane {
     /// Adds a run to the sets that it belongs in, or removes it from them.
-    pub(super) fn index(&mut self, at: RunRef, run: &IntegrationRun, is_added: bool) {
+    pub(super) fn index(&mut self, run_ref: RunRef, run: &IntegrationRun, is_added: bool) {
         fn set<T: Ord>(set: &mut BTreeSet<T>, item: T, is_added: bool) {
             _ = if is_added { set.insert(item) } else { set.remove(&item) };
         }
@@ -80,20 +94,23 @@ impl IntegrationLane {
         let ticket = &run.ticket;
         match run.state {
             RunState::Queued(place) if ticket.is_new => {
-                let rank = Rank::NewPage(Reverse((place, ticket.starts_at)));
-                set(&mut self.ready, (rank, at), is_added);
+                let rank = StartOrder::NewPage(Reverse((place, ticket.starts_at)));
+                set(&mut self.ready, (rank, run_ref), is_added);
             }
             RunState::Queued(place) if ticket.is_limited => {
-                set(&mut self.paced, (place, at), is_added);
+                set(&mut self.paced, (place, run_ref), is_added);
                 if let Some(due_at) = ticket.due_at {
-                    let page = (Reverse((due_at, ticket.starts_at)), place, at);
+                    let page =
+                        PacedPage { age: Reverse((due_at, ticket.starts_at)), place, run: run_ref };
                     set(&mut self.paced_pages, page, is_added);
                 }
             }
-            RunState::Queued(place) => set(&mut self.ready, (Rank::Other(place), at), is_added),
+            RunState::Queued(place) => {
+                set(&mut self.ready, (StartOrder::Other(place), run_ref), is_added)
+            }
             RunState::InFlight if run.is_watched => {
                 if let Some(watched) = self.watched.get_mut(usize::from(ticket.abandoned)) {
-                    set(watched, (run.started, at), is_added);
+                    set(watched, (run.started, run_ref), is_added);
                 }
             }
             _ => {}
@@ -132,7 +149,7 @@ impl IntegrationLane {
             && let Some(due_at) = run.ticket.due_at
         {
             let page = Reverse((due_at, run.ticket.starts_at));
-            self.state.skips_first |= self.paced_pages.first().is_none_or(|next| page <= next.0);
+            self.state.skips_first |= self.paced_pages.first().is_none_or(|next| page <= next.age);
         }
     }
 
@@ -142,7 +159,7 @@ impl IntegrationLane {
         Some(*due_at + URGENT_FOR)
     }
 
-    pub(super) fn next_ready(&self) -> Option<(Rank, RunRef)> {
+    pub(super) fn next_ready(&self) -> Option<(StartOrder, RunRef)> {
         self.ready.first().copied()
     }
 
@@ -152,10 +169,11 @@ impl IntegrationLane {
         &self,
         paused_until: Timestamp,
         now: Timestamp,
-    ) -> Option<(Timestamp, (Rank, RunRef))> {
+    ) -> Option<(Timestamp, (StartOrder, RunRef))> {
         let mut next = *self.paced.first()?;
         let mut is_urgent = false;
-        if let Some(&(Reverse((due_at, _)), place, run)) = self.paced_pages.first() {
+        if let Some(&PacedPage { age: Reverse((due_at, _)), place, run }) = self.paced_pages.first()
+        {
             is_urgent = now < due_at + URGENT_FOR;
             if is_urgent || (now < due_at + FIRST_FOR && !self.state.skips_first) {
                 next = (place, run);
@@ -168,7 +186,7 @@ impl IntegrationLane {
             Some(pace) => pace.next_start(false).max(paused_until.min(pace.last_at() + URGENT_FOR)),
         };
         let (place, run) = next;
-        Some((at, (Rank::Other(place), run)))
+        Some((at, (StartOrder::Other(place), run)))
     }
 
     /// The request that is abandoned next unless a response arrives, and when.

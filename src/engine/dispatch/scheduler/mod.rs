@@ -1,6 +1,6 @@
 //! The scheduler: decides when the requests of all groups start, and when one is abandoned.
 //!
-//! Groups share their integration's rate limit and capacity, so each integration has a [`IntegrationLane`].
+//! Groups share their integration's rate limit and capacity, so each integration has an [`IntegrationLane`].
 //! A lane indexes the runs of the running flushes, and orders them by their [`Ticket`]s.
 //! `backoff`, `pace` and `hangs` have the rules, and `docs/dev/paging.md` their effects.
 
@@ -22,7 +22,7 @@ pub(crate) use self::ticket::Ticket;
 use super::flush::{Flush, IntegrationRun};
 use super::group::GroupSlot;
 use super::outbox::Outbox;
-use crate::engine::persist::old_rules::{OfScheduler, OldRules};
+use crate::engine::persist::old_rules::SchedulerBehavior;
 use crate::model::{DeliveryOutcome, IntegrationId, LogKey, Timestamp};
 
 #[derive(Debug, Default)]
@@ -31,7 +31,7 @@ pub(crate) struct Scheduler {
     lanes: BTreeMap<IntegrationId, IntegrationLane>,
     /// When time alone next lets a request start or abandons one.
     pub(super) wake_at: Option<Timestamp>,
-    /// Set while records are replayed that predate the scheduler; see [`OldRules`].
+    /// Set while records are replayed that predate the scheduler; see [`SchedulerBehavior`].
     pub(in crate::engine) is_suspended: bool,
 }
 
@@ -45,8 +45,8 @@ pub(super) enum Step {
 }
 
 impl Scheduler {
-    pub(super) fn old_rules(&self) -> OldRules<OfScheduler> {
-        OldRules(OfScheduler { is_suspended: self.is_suspended })
+    pub(super) fn behavior(&self) -> SchedulerBehavior {
+        SchedulerBehavior::new(!self.is_suspended)
     }
 
     pub(super) fn add(&mut self, serial: u64, slot: GroupSlot, flush: &Flush) {
@@ -93,7 +93,7 @@ impl Scheduler {
         outcome: &DeliveryOutcome,
         now: Timestamp,
     ) {
-        if !self.old_rules().allow_shared_scheduling() {
+        if !self.behavior().shares_scheduling {
             return;
         }
         let lane = self.lane(&run.integration);

@@ -1,4 +1,8 @@
 //! The gap between the requests of a lane's rate-limited queue.
+//!
+//! If each group backed off alone, 500 groups would keep a rate limit exhausted with their retries.
+//! So an integration's rate-limited requests share one queue, and start one gap apart. The gap
+//! doubles with each rejection, up to 5s, and halves with each success.
 
 use std::time::Duration;
 

@@ -1,4 +1,8 @@
 //! What a group's notification to one integration has been through.
+//!
+//! A flush gives up at its group's next tick. If the new flush started from nothing, a page that
+//! has waited 5m behind a rate limit would go to the end of the queue, again and again. The
+//! *ticket* carries its place over.
 
 use std::time::Duration;
 

@@ -155,7 +155,7 @@ fn an_alert_with_other_receivers_is_unknown_and_an_unlisted_one_is_overdue() {
         world.confirmer.read(&alertmanager.destination, alertmanager.read());
         let (to, questions) = world.confirmer.questions().pop().unwrap();
         world.confirmer.listed(&to, &questions[0], Ok(listed));
-        let late = world.confirmer.decide().events;
+        let late = world.confirmer.decide().inputs;
         assert!(world.states("a")[0].starts_with(state), "{:?}", world.states("a"));
         // The verdict on one firing does not strand the next.
         world.resolve("a");

@@ -8,7 +8,8 @@ use super::values::{self, at};
 use crate::engine::backup::failing::summary::{FailingPager, FailingPagers};
 use crate::engine::backup::failing::without_log::{CountedResults, Failures};
 use crate::engine::backup::need::stored_evidence::{
-    AtPager, EvidenceChanges, LastSeen, Pauses, StaleEntryGuard, StoredEvidence,
+    AtPager, AtPagersChange, EvidenceChanges, LastSeen, LastSeenChange, Pauses, StaleEntryGuard,
+    StoredEvidence,
 };
 use crate::engine::backup::need::withheld::WithheldAlerts;
 use crate::engine::backup::pagers::copies::{ConfigCopy, Copies};
@@ -29,6 +30,10 @@ fn states() -> impl Iterator<Item = (AlertId, LastSeen)> {
     (1..).map(AlertId).zip(states.into_iter().map(|(_, state)| state))
 }
 
+fn last_seen_change((id, state): (AlertId, LastSeen)) -> LastSeenChange {
+    LastSeenChange { id, firing: 8, last_seen: Some(state) }
+}
+
 fn copies() -> Copies {
     let (_, keys) = super::snapshot::silence_owners().remove(0);
     let copy = ConfigCopy { plans: vec![Arc::new(values::plan())], is_current: true };
@@ -39,7 +44,7 @@ fn copies() -> Copies {
 pub(super) fn changes() -> EvidenceChanges {
     EvidenceChanges {
         copies: Some(copies()),
-        last_seen: states().take(RELEASED_STATES).map(|(id, state)| (id, 8, Some(state))).collect(),
+        last_seen: states().take(RELEASED_STATES).map(last_seen_change).collect(),
         pauses: vec![(9, Some(pauses())), (10, None)],
         newest: vec![(11, Some(at(75))), (12, None)],
         at_pagers: Vec::new(),
@@ -47,8 +52,7 @@ pub(super) fn changes() -> EvidenceChanges {
 }
 
 pub(super) fn later_marks() -> EvidenceChanges {
-    let last_seen =
-        states().skip(RELEASED_STATES).map(|(id, state)| (id, 8, Some(state))).collect();
+    let last_seen = states().skip(RELEASED_STATES).map(last_seen_change).collect();
     EvidenceChanges { last_seen, ..EvidenceChanges::default() }
 }
 
@@ -61,7 +65,8 @@ fn at_pagers() -> Arc<[AtPager]> {
 }
 
 pub(super) fn changes_at_pagers() -> EvidenceChanges {
-    let at_pagers = vec![(AlertId(3), [1; 16], 8, at_pagers())];
+    let at_pagers =
+        vec![AtPagersChange { id: AlertId(3), entry: [1; 16], firing: 8, at_pagers: at_pagers() }];
     EvidenceChanges { at_pagers, ..EvidenceChanges::default() }
 }
 

@@ -7,7 +7,7 @@ use crate::engine::DeliveryInput;
 use crate::engine::backup::missed::batch::Batch;
 use crate::engine::backup::missed::queue::{Queues, State};
 use crate::engine::backup::need::awaited::{EventPage, EventStep};
-use crate::engine::backup::need::overdue::OverdueChanges;
+use crate::engine::backup::need::overdue::{NewOverdue, OverdueChanges};
 use crate::engine::forwarding::ledger::RecordedOutcome;
 use crate::engine::persist::alerts_record::{AlertEntry, AlertsRecord, EVICTED};
 use crate::engine::persist::delivery_record::DeliveryRecord;
@@ -226,7 +226,7 @@ fn events() -> Named<DeliveryInput> {
         SilenceGone(silence().id),
         SilenceOwners(super::snapshot::silence_owners()),
         Overdue(OverdueChanges {
-            added: vec![(AlertId(7), [1; 16], 8)],
+            added: vec![NewOverdue { id: AlertId(7), entry: [1; 16], firing: 8 }],
             removed: vec![(AlertId(9), [2; 16])],
 
         }),

@@ -76,8 +76,8 @@ impl World {
         self.ask(questions);
         let decision = self.confirmer.decide();
         self.reports.extend(decision.reports);
-        for event in decision.events {
-            self.sidecar.handle(Input::Delivery(event));
+        for input in decision.inputs {
+            self.sidecar.handle(Input::Delivery(input));
         }
         let questions = self.confirmer.view_questions();
         self.ask(questions);

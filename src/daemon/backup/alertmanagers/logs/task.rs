@@ -196,7 +196,7 @@ impl ConfirmTask {
     }
 
     async fn record(&self, decision: Decision) {
-        self.engine.confirmed(decision.reports, decision.events).await;
+        self.engine.confirmed(decision.reports, decision.inputs).await;
         self.metrics.count_confirmed(&decision.latencies);
     }
 

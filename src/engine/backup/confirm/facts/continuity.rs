@@ -9,11 +9,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::engine::backup::confirm::clock::Clock;
+use crate::engine::backup::confirm::clock::RoundClock;
 use crate::engine::backup::confirm::entry::Entry;
 use crate::engine::backup::confirm::round::Round;
 use crate::model::Timestamp;
 
+/// What the previous rounds have shown about one entry.
 #[derive(Debug, Default)]
 pub(super) struct ReadContinuity {
     /// The startups of the Alertmanagers that were not down in the previous round, by push URL.
@@ -42,26 +43,27 @@ pub(super) struct EntryRead<'a> {
 }
 
 impl EntryRead<'_> {
-    /// Returns true if every Alertmanager has stopped at some point after this time, and this round
-    /// is the first to show it, or the outage lasts.
+    /// Returns true if no Alertmanager has run throughout since `time`. That is reported only while
+    /// the outage lasts, and by the first round that shows it.
     pub(super) fn have_all_stopped_since(&self, time: Timestamp) -> bool {
-        let mut is_current = self.error.is_some() || self.stopped_by.is_some();
+        let mut is_news = self.error.is_some() || self.stopped_by.is_some();
         for (_, source) in &self.round.sources {
             let started_at = source.status.as_ref().map(|it| it.started_at);
             if started_at <= Some(time) {
                 return false;
             }
-            is_current |= started_at > self.complete_at;
+            is_news |= started_at > self.complete_at;
         }
-        is_current
+        is_news
     }
 }
 
 impl ReadContinuity {
+    /// Compares this round's read of an entry with that of the round at `previous_at`.
     pub(super) fn read<'a>(
         &mut self,
         entry: &'a Entry,
-        clock: Clock,
+        clock: RoundClock,
         previous_at: Timestamp,
     ) -> EntryRead<'a> {
         let round = Round::new(&entry.sources, clock);
@@ -69,7 +71,7 @@ impl ReadContinuity {
 
         let complete_at = self.complete_at;
         if complete_at.is_none() {
-            // One may have stopped before tocsin's startup.
+            // No round has read them all yet, so one may have stopped before tocsin's startup.
             let last_startup = self.running.values().copied().max();
             stopped_by = stopped_by.max(last_startup);
 
@@ -111,14 +113,14 @@ impl ReadContinuity {
 
         let mut stopped_by = None;
         for (url, started_at) in &before {
-            let at = match (self.running.get(url), entry.sources.get(url)) {
+            let stopped_at = match (self.running.get(url), entry.sources.get(url)) {
                 (Some(same), _) if same == started_at => continue,
                 (Some(restarted_at), _) => *restarted_at,
                 (None, Some(down)) => down.alive_at,
                 // It has left service discovery.
                 (None, None) => round.began_at,
             };
-            stopped_by = stopped_by.max(Some(at));
+            stopped_by = stopped_by.max(Some(stopped_at));
         }
         stopped_by
     }

@@ -7,12 +7,9 @@
 //! `PagesMissed` would wake someone. The log entry from 10:00 *excuses* that failure, and the
 //! outcome is No page due.
 
-use std::ops::Range;
-
-use super::continuity::EntryRead;
+use super::read::PagerRead;
+use crate::engine::backup::confirm::delivery::ExpectedDelivery;
 use crate::engine::backup::confirm::groups::schedule::Schedule;
-use crate::engine::backup::failing::health::IntegrationHealth;
-use crate::model::{AlertId, PagerFacts, Timestamp};
 
 /// The kinds of failure that cannot have cost a firing its page.
 #[derive(Debug, Clone, Copy, Default)]
@@ -21,33 +18,38 @@ pub(super) struct Excused {
     pub(super) outage: bool,
 }
 
+pub(super) fn excused(read: &PagerRead<'_>) -> Excused {
+    between_flushes(read).unwrap_or_default()
+}
+
 /// `None` if nothing is excused: the flushes are unknown, one fell within the firing, or the pager
 /// is failing anyway.
-pub(super) fn excused(
-    read: &EntryRead<'_>,
-    id: AlertId,
-    fired: Range<Timestamp>,
-    unmuted_at: Timestamp,
-    at: &PagerFacts,
-    health: &IntegrationHealth,
-) -> Option<Excused> {
-    if !read.round.has_logs() || health.is_failing() {
+fn between_flushes(read: &PagerRead<'_>) -> Option<Excused> {
+    let (round, pager) = (&read.entry.round, read.health?);
+    if !round.has_logs() || pager.is_failing() {
         return None;
     }
 
-    let group = read.entry.open_group(id, at.pager.integration()?)?;
-    if group.flush_after(fired.start.max(unmuted_at), at.group_interval) <= fired.end {
+    // A flush during a mute sends nothing, so only those after it count. If the firing has met an
+    // obstacle already, that may be from before the mute, and all flushes count.
+    let began_at = read.firing.span.began_at;
+    let unhindered = read.own_delivery().filter(|_| read.old.obstacle.is_none());
+    let unmuted_at = unhindered.and_then(ExpectedDelivery::unmuted_at).unwrap_or(began_at);
+
+    let interval = read.old.group_interval;
+    let group = read.entry.entry.open_group(read.id, read.old.pager.integration()?)?;
+    if group.flush_after(began_at.max(unmuted_at), interval) <= read.until() {
         return None;
     }
-    let schedule = group.schedule(fired.start, at.group_interval, health, &read.round);
 
-    // The flushes may have moved, but a retry has made up for the failure.
-    let has_recovered = health.delivered_at > fired.start
-        && health.gave_up_at < fired.start
-        && health.succeeded_at >= health.request_failed_at;
+    // Even if the flushes have moved, a retry that succeeded has made up for a failed request.
+    let schedule = group.schedule(began_at, interval, pager, round);
+    let has_recovered = pager.delivered_at > began_at
+        && pager.gave_up_at < began_at
+        && pager.succeeded_at >= pager.request_failed_at;
     Some(Excused {
         failed_requests: schedule == Schedule::Known || has_recovered,
         // Only an earlier notification shows the flushes as they would have been without the outage.
-        outage: schedule != Schedule::Unknown && group.notified_at <= fired.start,
+        outage: schedule != Schedule::Unknown && group.notified_at <= began_at,
     })
 }

@@ -12,14 +12,16 @@
 //! | Fact | Module |
 //! |---|---|
 //! | How far has the firing come? | `stage` |
-//! | Did the pager get it? | `page_evidence` |
+//! | Did the pager get it? | `page_evidence`, and `counted_evidence` without the log |
 //! | What stood in the way? | `obstacle` |
 
 mod continuity;
+mod counted_evidence;
 mod flushes;
 mod obstacle;
 mod page_evidence;
 mod read;
+mod requests;
 mod stage;
 mod update;
 
@@ -30,10 +32,11 @@ use smol_str::SmolStr;
 
 use self::continuity::{EntryRead, ReadContinuity};
 use self::read::PagerRead;
-use super::clock::Clock;
+use super::clock::RoundClock;
 use super::entry::Entry;
+use super::forwarded::LabeledFiring;
 use crate::engine::backup::need::overdue::EntryHash;
-use crate::engine::backup::outcome::open::{FactChanges, FiringKey, OpenFiring};
+use crate::engine::backup::outcome::open::{FactChanges, OpenFiring};
 use crate::engine::backup::pagers::paging::Paging;
 use crate::model::{
     AlertId, AtBackup, Fingerprint, FiringFacts, FiringPhase, LabelSet, PageEvidence, PageRoute,
@@ -43,7 +46,8 @@ use crate::model::{
 #[derive(Debug, Default)]
 pub(super) struct FactReader {
     /// The open firings as the round began, sorted.
-    pub(super) open: Vec<(FiringKey, OpenFiring, LabelSet)>,
+    pub(super) open: Vec<LabeledFiring>,
+    /// Whether the reads of each entry have had a gap.
     continuity: BTreeMap<EntryHash, ReadContinuity>,
     /// What paged in the previous round.
     paging: Option<Arc<Paging>>,
@@ -57,12 +61,13 @@ pub(super) struct FactReader {
 }
 
 impl FactReader {
-    /// Returns `None` if nothing has changed.
+    /// The facts that this round has changed, and the firings whose outcome has become final. `None`
+    /// if there are neither.
     pub(super) fn end_round(
         &mut self,
         entries: &BTreeMap<EntryHash, Entry>,
         paging: &Arc<Paging>,
-        clock: Clock,
+        clock: RoundClock,
     ) -> Option<FactChanges> {
         let old_paging = self.paging.replace(Arc::clone(paging));
         let is_reloaded = old_paging.is_none_or(|old| !Arc::ptr_eq(&old, paging));
@@ -73,15 +78,16 @@ impl FactReader {
         let mut round =
             FactRound { entries, reads, paging, may_have_moved, names: None, awaits_retry: false };
 
+        // Firings with equal facts share one change, which keeps the record of a storm small.
         let mut changed = BTreeMap::<_, Vec<_>>::new();
         let mut closed = Vec::new();
         let open = std::mem::take(&mut self.open);
-        for of_alert in open.chunk_by(|(one, ..), (next, ..)| one.alert() == next.alert()) {
+        for of_alert in open.chunk_by(|one, next| one.key.alert() == next.key.alert()) {
             let mut earlier = None;
             let mut may_close = true;
-            for (index, (key, old, labels)) in of_alert.iter().enumerate() {
-                let next_at = of_alert.get(index + 1).map(|(_, next, _)| next.span.began_at);
-                let facts = round.facts(key.alert(), old, labels, earlier.as_ref(), next_at);
+            for (index, LabeledFiring { key, firing: old, labels }) in of_alert.iter().enumerate() {
+                let refired_at = of_alert.get(index + 1).map(|next| next.firing.span.began_at);
+                let facts = round.facts(key.alert(), old, labels, earlier.as_ref(), refired_at);
 
                 // An alert's firings close in order, or an earlier one would be taken for the
                 // latest.
@@ -104,7 +110,7 @@ impl FactReader {
     fn read_entries<'a>(
         &mut self,
         entries: &'a BTreeMap<EntryHash, Entry>,
-        clock: Clock,
+        clock: RoundClock,
     ) -> BTreeMap<EntryHash, EntryRead<'a>> {
         let previous_at = self.read_at.max(clock.running_since);
         self.read_at = clock.began_at;
@@ -133,14 +139,14 @@ struct FactRound<'a> {
 
 impl FactRound<'_> {
     /// The firing's facts after this round. `earlier` has those of the alert's previous firing, and
-    /// `next_at` is when its next one began.
+    /// `refired_at` is when its next one began.
     fn facts(
         &mut self,
         id: AlertId,
         firing: &OpenFiring,
         labels: &LabelSet,
         earlier: Option<&FiringFacts>,
-        next_at: Option<Timestamp>,
+        refired_at: Option<Timestamp>,
     ) -> FiringFacts {
         let mut facts = FiringFacts::clone(&firing.facts);
         let needs_routing = facts.route == PageRoute::Pending
@@ -151,19 +157,20 @@ impl FactRound<'_> {
 
         let candidates = responsible(&self.reads, self.paging, labels);
         let mut is_read = true;
-        for at in facts.pagers.iter_mut().filter(|at| at.stage != PageStage::Rerouted) {
-            let Some(mut read) = PagerRead::new(&candidates, id, firing, next_at, at) else {
+        for page in facts.pagers.iter_mut().filter(|page| page.stage != PageStage::Rerouted) {
+            let Some(mut read) = PagerRead::new(&candidates, id, firing, refired_at, page) else {
                 continue;
             };
-            if firing.span.accepted_at.is_some() && at.evidence != PageEvidence::Logged {
+            if firing.span.accepted_at.is_some() && page.evidence != PageEvidence::Logged {
                 read.apply_time_intervals(self.paging, labels);
             }
             let new = update::updated(&read, earlier);
-            is_read &= read.is_complete(&new);
-            self.awaits_retry |= read.awaits_retry(&new);
-            *at = new;
+            is_read &= !update::needs_another_read(&read, &new);
+            self.awaits_retry |= requests::awaits_retry(&read, &new);
+            *page = new;
 
-            if let PageStage::Muted(UpstreamMute::Inhibition(source)) = &mut at.stage {
+            // Alertmanager names an inhibiting alert by its fingerprint, which tells a reader nothing.
+            if let PageStage::Muted(UpstreamMute::Inhibition(source)) = &mut page.stage {
                 let names = self.names.get_or_insert_with(|| alert_names(self.entries));
                 if let Some(name) = names.get(&**source) {
                     source.clone_from(name);
@@ -217,10 +224,10 @@ fn reroute(facts: &mut FiringFacts, routed: FiringFacts) {
 fn is_final(facts: &FiringFacts, firing: &OpenFiring, now: Timestamp) -> bool {
     facts.phase == FiringPhase::Read
         && !matches!(facts.backup, AtBackup::Due(_))
-        && firing.span.ended_at.is_some_and(|at| at + facts.retry_time() <= now)
+        && firing.span.ended_at.is_some_and(|end| end + facts.retry_time() <= now)
 }
 
-/// Alertmanager names an inhibiting alert only by its fingerprint.
+/// Each alert's name, by its fingerprint.
 fn alert_names(entries: &BTreeMap<EntryHash, Entry>) -> HashMap<String, SmolStr> {
     let all = entries.values().flat_map(|entry| entry.alerts.values());
     all.filter_map(|it| {

@@ -3,185 +3,113 @@
 //! That the log does not list an alert proves nothing if tocsin was not watching. Suppose that
 //! tocsin is down from 10:00 to 10:10. Alertmanager pages at 10:01, the alert ends at 10:03, and
 //! the group's next notification replaces the log entry at 10:06. To call that firing unsent would
-//! be wrong, so its evidence is `Lost`.
+//! be wrong, so after such a *gap* its evidence is `Lost`.
 //!
 //! | From | When | To |
 //! |---|---|---|
 //! | any | The log has its page | `Logged`, which is final |
-//! | `NotSent` | A request may have gone unseen | `Lost` |
+//! | `NotSent` | The reads had a gap | `Lost` |
 //! | any other | The log shows that it is overdue | `NotSent` |
 //!
-//! Without the log, the counters of the pager's type decide. They do not say which alerts a request
-//! was for, so the best that they show is `Success`:
-//!
-//! | From | When | To |
-//! |---|---|---|
-//! | `NotSent` | It begins before the previous firing's outcome is final | That firing's evidence |
-//! | `NotSent`, `Lost` | A request succeeds | `Success`, or `Mixed` beside failures |
-//! | `NotSent`, `Lost` | That success is read over 2m after the firing's end | `Lost` |
-//! | `Success` | A request fails that can be its first page | `Mixed` |
-//! | `Mixed` | A failure of its page would have recurred by now | `Success` |
+//! Without the log, `counted_evidence` adds what Alertmanager's counters show.
 
 use super::continuity::EntryRead;
 use super::read::PagerRead;
+use crate::engine::backup::basis::Basis;
 use crate::engine::backup::confirm::delivery::ExpectedDelivery;
-use crate::engine::backup::failing::health::IntegrationHealth;
-use crate::engine::backup::failing::without_log::CountedResults;
 use crate::engine::backup::need::stored_evidence::LastSeen;
-use crate::model::PageEvidence::{self, Logged, Lost, Mixed, NotSent, Success};
-use crate::model::{AtBackup, FiringFacts, LostEvidence, Obstacle, PageStage};
+use crate::model::PageEvidence::{self, Logged, NotSent, Success};
+use crate::model::{AtBackup, LostEvidence, Obstacle, PageStage};
 
 /// The old evidence, unless a delivery is on record.
 pub(super) fn recorded(read: &PagerRead<'_>) -> PageEvidence {
-    match (read.last_seen, read.old.evidence) {
-        _ if read.is_logged() => Logged,
-        // A release before 0.7.0 stored only `LastSeen`, and no facts.
-        (Some(LastSeen::Paged(_)), NotSent) => Logged,
-        (Some(LastSeen::NoFailureSeen(_)), NotSent) => Success,
-        (_, old) => old,
+    if read.is_logged() {
+        return Logged;
+    }
+
+    // A release before 0.7.0 stored only `LastSeen`, and no facts.
+    match (read.old.evidence, read.last_seen) {
+        (NotSent, Some(LastSeen::Paged(_))) => Logged,
+        (NotSent, Some(LastSeen::NoFailureSeen(_))) => Success,
+        (old, _) => old,
     }
 }
 
-/// A missing page proves something only if the reads had no gap.
+/// The `recorded` evidence, given that a missing page proves something only without a gap.
 pub(super) fn with_gaps(
     read: &PagerRead<'_>,
     recorded: PageEvidence,
     obstacle: Option<Obstacle>,
 ) -> PageEvidence {
-    let has_read_log = read.entry.error.is_none() && !read.entry.round.by_counters;
+    // The alert still fires, so the log would list it if it had ever been sent.
+    let has_read_log = read.entry.error.is_none() && read.entry.round.basis.names_alerts();
     if has_read_log && read.is_overdue() {
         return NotSent;
     }
-    gap(read, obstacle).map_or(recorded, |why| recorded.after_gap(why))
+
+    match interruption(read).or_else(|| gap_in_reads(read, obstacle)) {
+        Some(gap) => recorded.after_gap(gap),
+        None => recorded,
+    }
 }
 
-/// Why a request may have gone unseen.
-fn gap(read: &PagerRead<'_>, obstacle: Option<Obstacle>) -> Option<LostEvidence> {
-    let EntryRead { round, complete_at, stopped_by, error, previous_at, .. } = read.entry;
-    let span = read.firing.span;
+/// A time in which tocsin could not watch the firing at all. The most specific cause comes first.
+fn interruption(read: &PagerRead<'_>) -> Option<LostEvidence> {
     if read.firing.facts.backup == AtBackup::LockedOut {
         return Some(LostEvidence::LockedOut);
     }
-    if span.accepted_at.is_some() && span.accepted_at <= *stopped_by {
+
+    // An Alertmanager that had the firing may have lost its newest log entries.
+    let accepted_at = read.firing.span.accepted_at;
+    if accepted_at.is_some() && accepted_at <= read.entry.stopped_by {
         return Some(LostEvidence::AlertmanagerStopped);
     }
-    // Alertmanager may have had an old alert before tocsin.
-    if read.old.stage == PageStage::GroupWait && read.due_at() < *previous_at {
-        return Some(LostEvidence::NotWatched);
-    }
+
+    // The firing was due before the previous read, and yet is new to tocsin. Alertmanager may have
+    // had it sooner.
+    let arrived_late =
+        read.old.stage == PageStage::GroupWait && read.due_at() < read.entry.previous_at;
+    arrived_late.then_some(LostEvidence::NotWatched)
+}
+
+/// What a successful read can have missed. After a failed one, that is left to the next.
+fn gap_in_reads(read: &PagerRead<'_>, obstacle: Option<Obstacle>) -> Option<LostEvidence> {
+    let EntryRead { round, complete_at, error, .. } = read.entry;
     if error.is_some() {
         return None;
     }
 
-    // The first read of the counters does not show when they rose. Even with the log, that can hide
-    // a failed request.
-    let may_hide_failure = obstacle.is_none() && read.until() >= read.due_at();
-    if complete_at.is_none() && (round.by_counters || may_hide_failure) {
-        return Some(LostEvidence::NotWatched);
-    }
-    if round.by_counters {
-        return None;
-    }
-
-    // A group's next entry replaces the page's, and omits an alert that has ended or is muted.
-    let unread_since = complete_at.unwrap_or_default().max(span.began_at);
-    let logged_at = read
-        .health
-        .map(|it| it.delivered_at)
-        .max(read.delivery.and_then(ExpectedDelivery::resolved_at));
-    if read.now.since(unread_since) >= read.old.group_interval && logged_at > Some(unread_since) {
-        return Some(LostEvidence::NotWatched);
-    }
-
-    let has_counters = round.sources.iter().all(|(_, it)| it.counters.was_read_at(read.now));
-    (read.has_ended() && obstacle.is_none() && !has_counters).then_some(LostEvidence::NoCounters)
-}
-
-/// Applies the counters, where they stand in for the log.
-pub(super) fn with_counters(
-    read: &PagerRead<'_>,
-    reached: &PageStage,
-    watched: PageEvidence,
-    obstacle: Option<Obstacle>,
-    earlier: Option<&FiringFacts>,
-) -> PageEvidence {
-    if !read.entry.round.by_counters {
-        return watched;
-    }
-    let known = if watched == NotSent { inherited(read, earlier) } else { watched };
-    let (Some(health), Some(from)) = (read.health, read.counted_from(reached)) else {
-        return known;
-    };
-
-    let counted = match read.delivery {
-        Some(delivery) if !read.has_ended() => delivery.counted,
-        _ => CountedResults::default(),
-    };
-    let has_success = health.succeeded_at >= from || counted.has_success;
-    let has_failed = obstacle == Some(Obstacle::FailedRequests) || is_in_doubt(read, health);
-    let is_read_late = read.now > read.until() + read.entry.round.fallback_after;
-
-    match known {
-        NotSent | Lost(_) if !has_success => known,
-        NotSent | Lost(_) if is_read_late => Lost(LostEvidence::NotWatched),
-        NotSent | Lost(_) if has_failed => Mixed,
-        Success if read.has_failed_since(from) && may_be_first_page(read) => Mixed,
-        Mixed if !counted.is_settled() && !is_cleared(read, health) => Mixed,
-        _ => Success,
+    // The first read of the counters does not show when they rose.
+    let is_first_read = complete_at.is_none();
+    match round.basis {
+        Basis::Counters => is_first_read.then_some(LostEvidence::NotWatched),
+        Basis::Log => {
+            // Unless an obstacle is known, only the counters tell a failed page from one that was
+            // never attempted.
+            let needs_counters = obstacle.is_none();
+            let was_due = read.until() >= read.due_at();
+            if (needs_counters && is_first_read && was_due) || may_be_replaced(read) {
+                Some(LostEvidence::NotWatched)
+            } else if needs_counters && read.has_ended() && !has_all_counters(read) {
+                Some(LostEvidence::NoCounters)
+            } else {
+                None
+            }
+        }
     }
 }
 
-/// The evidence of a firing that has been read since its end. Only a request that was still under
-/// way can change it.
-pub(super) fn after_end(read: &PagerRead<'_>, recorded: PageEvidence) -> PageEvidence {
-    match recorded {
-        NotSent if may_be_late_retry(read) => Mixed,
-        Success if read.was_hanging() && may_be_first_page(read) => Mixed,
-        _ => recorded,
-    }
+/// Returns true if the page's log entry can have come and gone between two reads. The group's next
+/// entry replaces it after `group_interval`, and omits an alert that has ended or is muted.
+fn may_be_replaced(read: &PagerRead<'_>) -> bool {
+    let unread_since = read.entry.complete_at.unwrap_or_default().max(read.firing.span.began_at);
+    let delivered_at = read.health.map(|pager| pager.delivered_at);
+    let resolved_at = read.delivery.and_then(ExpectedDelivery::resolved_at);
+
+    let has_new_entry = delivered_at.max(resolved_at) > Some(unread_since);
+    has_new_entry && read.now.since(unread_since) >= read.old.group_interval
 }
 
-/// Alertmanager sends nothing new while the previous firing's incident is open, so a new firing
-/// starts with what the counters showed about that one.
-fn inherited(read: &PagerRead<'_>, earlier: Option<&FiringFacts>) -> PageEvidence {
-    let is_new = read.firing.span.began_at >= read.entry.previous_at;
-    let Some(earlier) = earlier.and_then(|it| it.at(&read.old.pager)) else { return NotSent };
-    match earlier.evidence {
-        _ if !is_new => NotSent,
-        Logged => NotSent,
-        Lost(LostEvidence::LockedOut) => Lost(LostEvidence::NotWatched),
-        evidence => evidence,
-    }
-}
-
-/// Returns true if a failure in this read can be that of the firing's first page. A request that
-/// hangs fails only at the next flush.
-fn may_be_first_page(read: &PagerRead<'_>) -> bool {
-    read.now <= read.flushed_by() + read.old.group_interval + read.entry.round.fallback_after
-}
-
-/// Without the log: returns true if a success in this read can be the retry of the firing's failed
-/// request.
-fn may_be_late_retry(read: &PagerRead<'_>) -> bool {
-    let Some(health) = read.health else { return false };
-    read.entry.round.by_counters
-        && read.old.obstacle == Some(Obstacle::FailedRequests)
-        && health.succeeded_at >= read.now
-        && health.request_failed_at > health.gave_up_at
-}
-
-/// Returns true if a failed request may still be retried, or a failed notification repeated.
-fn is_in_doubt(read: &PagerRead<'_>, health: &IntegrationHealth) -> bool {
-    let retry_gap = read.entry.round.fallback_after;
-    read.until() < health.request_failed_at + retry_gap
-        || read.until() < health.failed_at + read.old.group_interval + retry_gap
-}
-
-/// Returns true if a failure of this alert's notification would have been seen again by now.
-fn is_cleared(read: &PagerRead<'_>, health: &IntegrationHealth) -> bool {
-    let round = &read.entry.round;
-    let watched_for = read.until().since(round.running_since);
-    !is_in_doubt(read, health)
-        && read.entry.error.is_none()
-        && watched_for >= read.old.group_interval.saturating_add(round.fallback_after)
+fn has_all_counters(read: &PagerRead<'_>) -> bool {
+    read.entry.round.sources.iter().all(|(_, source)| source.counters.was_read_at(read.now))
 }

@@ -1,213 +1,194 @@
-//! What one round of reads shows about one firing at one pager. It is the input of `stage`,
-//! `page_evidence` and `obstacle`.
+//! What one round of reads shows about one firing at one pager. `stage`, `page_evidence` and
+//! `obstacle` compute the firing's facts from it.
 //!
 //! The `Confirmer` follows only an alert's latest firing, but an earlier one can still await its
 //! outcome. Suppose that an alert fires from 10:00 to 10:01, and again from 10:03. A page that is
-//! logged at 10:04 belongs to the second firing, and must not make the first one Paged. The methods
-//! here pick out the evidence that concerns the firing at hand.
+//! logged at 10:04 belongs to the second firing, and must not make the first one Paged. A
+//! `PagerRead` has only the evidence that concerns the firing at hand.
 
 use std::sync::Arc;
 
 use super::continuity::EntryRead;
-use super::flushes::{self, Excused};
 use crate::engine::backup::confirm::delivery::ExpectedDelivery;
 use crate::engine::backup::failing::health::IntegrationHealth;
+use crate::engine::backup::margins::Margins;
 use crate::engine::backup::need::stored_evidence::LastSeen;
 use crate::engine::backup::outcome::open::OpenFiring;
 use crate::engine::backup::pagers::paging::Paging;
-use crate::model::{
-    AlertId, Confirmation, FiringPhase, LabelSet, Obstacle, PageEvidence, PageStage, PagerFacts,
-    Timestamp,
-};
+use crate::model::{AlertId, Confirmation, FiringPhase, LabelSet, PagerFacts, Timestamp};
 
 pub(super) struct PagerRead<'a> {
-    /// The facts before this round.
-    pub(super) old: &'a PagerFacts,
-    pub(super) entry: &'a EntryRead<'a>,
-    id: AlertId,
+    pub(super) now: Timestamp,
+    pub(super) id: AlertId,
     pub(super) firing: &'a OpenFiring,
     /// When the alert fired again, if it has.
-    next_at: Option<Timestamp>,
-    /// The pager's state for the alert's latest firing, which is another one if `next_at` is set.
+    refired_at: Option<Timestamp>,
+    /// The firing's facts at this pager before the round.
+    pub(super) old: &'a PagerFacts,
+    /// The read of the Alertmanagers that have the pager.
+    pub(super) entry: &'a EntryRead<'a>,
+    /// What the counters and the log show about the pager itself.
+    pub(super) health: Option<&'a IntegrationHealth>,
+    /// The progress of the alert's latest firing at the pager. That can be a later firing: see
+    /// [`Self::own_delivery`].
     pub(super) delivery: Option<&'a ExpectedDelivery>,
-    /// What the engine had stored about the firing. Set only until an Alertmanager has been read.
-    pub(super) last_seen: Option<LastSeen>,
     /// The firing's state at the pager. `None` unless it still fires, and an Alertmanager has
     /// accepted it.
     pub(super) state: Option<&'a Confirmation>,
-    pub(super) health: Option<&'a IntegrationHealth>,
-    /// The time interval that mutes the alert's routes to the pager, by tocsin's copy of the
-    /// configuration.
-    pub(super) time_mute: Option<Arc<str>>,
-    /// Whether such a time interval has ended so recently that `state` may still show it.
-    pub(super) is_time_mute_over: bool,
-    pub(super) now: Timestamp,
+    /// What the engine had stored about the firing. Set only until an Alertmanager has been read.
+    pub(super) last_seen: Option<LastSeen>,
+    pub(super) time_mute: TimeMute,
 }
 
+/// Whether a time interval mutes the alert's routes to the pager, by tocsin's copy of
+/// Alertmanager's configuration.
+pub(super) enum TimeMute {
+    None,
+    /// The interval with this name applies.
+    Active(Arc<str>),
+    /// An interval has ended so recently that `state` may still show it.
+    JustEnded,
+}
+
+/// Ranks the reads of several entries that have the same pager. The first field counts most.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Relevance {
+    /// `None` if the entry does not expect to deliver the alert there.
+    is_overdue: Option<bool>,
+    is_logged: bool,
+    has_pager: bool,
+}
+
+/// Collecting the evidence.
 impl<'a> PagerRead<'a> {
-    /// If several entries have the pager, one where the alert is overdue or confirmed counts.
+    /// The read of the entry that says most about the pager. `None` without `entries`.
     pub(super) fn new(
         entries: &[&'a EntryRead<'a>],
         id: AlertId,
         firing: &'a OpenFiring,
-        next_at: Option<Timestamp>,
+        refired_at: Option<Timestamp>,
         old: &'a PagerFacts,
     ) -> Option<Self> {
-        let all = entries.iter().map(|&read| {
-            let (mut delivery, mut last_seen, mut state) = (None, None, None);
-            if let Some(latest) = read.entry.alerts.get(&id) {
-                delivery = latest.deliveries.iter().find(|it| it.expected.subject == old.pager);
-                if latest.deliveries.is_empty() && next_at.is_none() {
-                    last_seen = latest.forwarded.last_seen;
-                }
-                if firing.span.ended_at.is_none() {
-                    state = latest.states.iter().find(|it| it.subject == old.pager);
-                }
-            }
-
-            Self {
-                old,
-                entry: read,
-                id,
-                firing,
-                next_at,
-                delivery,
-                last_seen,
-                state,
-                health: read.entry.health.of(old.pager.integration()),
-                time_mute: None,
-                is_time_mute_over: false,
-                now: read.round.began_at,
-            }
-        });
-
-        all.max_by_key(|it| {
-            (it.delivery.map(ExpectedDelivery::is_overdue), it.is_logged(), it.health.is_some())
+        let reads = entries.iter().map(|entry| Self::of_entry(entry, id, firing, refired_at, old));
+        reads.max_by_key(|read| Relevance {
+            is_overdue: read.delivery.map(ExpectedDelivery::is_overdue),
+            is_logged: read.is_logged(),
+            has_pager: read.health.is_some(),
         })
     }
 
-    /// Applies the copied time intervals. Alertmanager lists a group's time mute as of its last flush,
-    /// and is asked again only after a deadline.
+    fn of_entry(
+        entry: &'a EntryRead<'a>,
+        id: AlertId,
+        firing: &'a OpenFiring,
+        refired_at: Option<Timestamp>,
+        old: &'a PagerFacts,
+    ) -> Self {
+        let mut read = Self {
+            now: entry.round.began_at,
+            id,
+            firing,
+            refired_at,
+            old,
+            entry,
+            health: entry.entry.health.of(old.pager.integration()),
+            delivery: None,
+            state: None,
+            last_seen: None,
+            time_mute: TimeMute::None,
+        };
+        let Some(latest) = entry.entry.alerts.get(&id) else { return read };
+
+        read.delivery =
+            latest.deliveries.iter().find(|delivery| delivery.expected.subject == old.pager);
+        if !read.has_ended() {
+            read.state = latest.states.iter().find(|state| state.subject == old.pager);
+        }
+        if latest.deliveries.is_empty() && refired_at.is_none() {
+            read.last_seen = latest.forwarded.last_seen;
+        }
+        read
+    }
+
+    /// Sets `time_mute`. Alertmanager's own report of a time mute is not enough, because it lags.
     pub(super) fn apply_time_intervals(&mut self, paging: &Paging, labels: &LabelSet) {
-        let at = self.old;
-        self.time_mute = paging.time_mute(labels, &at.pager, self.until());
-        let deadline = at.group_wait + at.group_interval + self.entry.round.fallback_after;
-        let listed_as_of = self.until() - at.group_interval - deadline;
-        self.is_time_mute_over =
-            self.time_mute.is_none() && paging.time_mute(labels, &at.pager, listed_as_of).is_some();
-    }
+        let PagerFacts { pager, group_wait, group_interval, .. } = self.old;
 
-    /// Returns false if an ended firing must be read again.
-    pub(super) fn is_complete(&self, new: &PagerFacts) -> bool {
-        self.entry.error.is_none()
-            || new.evidence == PageEvidence::Logged
-            || new.stage == PageStage::GroupWait
-            || self.entry.round.sources.is_empty()
-            || self.firing.span.accepted_at.is_none()
-    }
+        // Alertmanager updates a group's time mute only at a flush, and tocsin asks about a muted
+        // alert only once per deadline.
+        let deadline = *group_wait + *group_interval + self.margins().retries;
+        let reported_as_of = self.until() - *group_interval - deadline;
 
-    /// Returns true if Alertmanager may still retry the page of an alert that is muted or has ended.
-    /// The log shows such a delivery only until the group's next flush, which omits the alert.
-    pub(super) fn awaits_retry(&self, new: &PagerFacts) -> bool {
-        let round = &self.entry.round;
-        let is_retrying = self.health.is_some_and(|it| {
-            it.request_failed_at > it.gave_up_at
-                && self.now < it.request_failed_at + round.fallback_after
-        });
-        is_retrying
-            && !round.by_counters
-            && new.evidence == PageEvidence::NotSent
-            && new.obstacle == Some(Obstacle::FailedRequests)
-            && (self.has_ended() || matches!(new.stage, PageStage::Muted(_)))
+        self.time_mute = match paging.time_mute(labels, pager, self.until()) {
+            Some(interval) => TimeMute::Active(interval),
+            None if paging.time_mute(labels, pager, reported_as_of).is_some() => {
+                TimeMute::JustEnded
+            }
+            None => TimeMute::None,
+        };
+    }
+}
+
+/// What the evidence shows.
+impl PagerRead<'_> {
+    /// `delivery`, unless it is that of a later firing.
+    pub(super) fn own_delivery(&self) -> Option<&ExpectedDelivery> {
+        self.delivery.filter(|_| self.refired_at.is_none())
     }
 
     /// Returns true if a log entry shows that the pager got this firing.
     pub(super) fn is_logged(&self) -> bool {
         let Some(delivery) = self.delivery else { return false };
-        let Some(entry) = delivery.confirmation(&self.entry.round) else { return false };
+        let Some(logged) = delivery.confirmation(&self.entry.round) else { return false };
 
-        // A log entry from before the firing counts only if this read shows it, and only up to the
-        // first read after the firing's end.
+        // A page from before the firing covers it while that incident is open. Only a successful
+        // read can show that, and only up to the first one after the firing's end.
+        let is_older = logged.at < self.firing.span.began_at;
         let takes_older =
-            self.firing.facts.phase != FiringPhase::Read && self.entry.error.is_none();
-        if entry.at < self.firing.span.began_at && !takes_older {
+            self.entry.error.is_none() && self.firing.facts.phase != FiringPhase::Read;
+        if is_older && !takes_older {
             return false;
         }
 
         // The next firing's page says nothing about this one.
-        self.next_at.is_none_or(|next| entry.at <= next)
+        self.refired_at.is_none_or(|refired_at| logged.at <= refired_at)
     }
 
+    /// Returns true if the last successful read had the notification logs.
     pub(super) fn has_log(&self) -> bool {
         self.entry.has_logs.unwrap_or(self.old.has_log)
     }
 
     pub(super) fn is_overdue(&self) -> bool {
-        self.state.is_some_and(|it| it.state.needs_backup())
+        self.state.is_some_and(|known| known.state.needs_backup())
     }
 
     pub(super) fn has_ended(&self) -> bool {
         self.firing.span.ended_at.is_some()
     }
+}
 
-    /// The firing's end, or the present if it still fires.
-    pub(super) fn until(&self) -> Timestamp {
-        self.firing.span.ended_at.unwrap_or(self.now)
+/// The firing's times.
+impl PagerRead<'_> {
+    pub(super) fn margins(&self) -> &Margins {
+        &self.entry.round.margins
     }
 
-    /// The end of the firing's `group_wait`.
+    /// The end of the firing's `group_wait`. No page is due before that.
     pub(super) fn due_at(&self) -> Timestamp {
         self.firing.span.began_at + self.old.group_wait
     }
 
-    /// By when Alertmanager has certainly flushed the alert's group while the alert was unmuted.
+    /// By when Alertmanager has certainly flushed the alert's group. That counts from the firing's
+    /// acceptance, or from the end of its last mute.
     pub(super) fn flushed_by(&self) -> Timestamp {
-        let own = self.delivery.filter(|_| self.next_at.is_none());
-        let since = own.map(|it| it.deadline.waiting_since).max(self.firing.span.accepted_at);
-        since.unwrap_or(self.now) + self.old.group_wait.max(self.old.group_interval)
+        let unmuted_since = self.own_delivery().map(|delivery| delivery.deadline.waiting_since);
+        let since = unmuted_since.max(self.firing.span.accepted_at).unwrap_or(self.now);
+        since + self.old.group_wait.max(self.old.group_interval)
     }
 
-    /// From which read on a counted success or failure can be this alert's. `None` if the alert has
-    /// been muted since the previous read, or was muted before it was due.
-    pub(super) fn counted_from(&self, reached: &PageStage) -> Option<Timestamp> {
-        let was_listed =
-            self.firing.span.accepted_at.is_some_and(|it| self.entry.complete_at > Some(it));
-        let was_due = was_listed && self.now >= self.due_at();
-        match (&self.old.stage, reached) {
-            (
-                PageStage::Muted(_) | PageStage::Unreadable(_) | PageStage::NotAccepted,
-                PageStage::Muted(_),
-            ) => None,
-            (PageStage::Muted(_), PageStage::Unreadable(_)) => None,
-            (_, PageStage::Muted(_)) if !was_due => None,
-            // The end of a mute is noticed late.
-            (PageStage::Muted(_), _) => Some(self.now - self.entry.round.fallback_after),
-            _ => Some(self.now),
-        }
-    }
-
-    pub(super) fn has_failed_since(&self, time: Timestamp) -> bool {
-        self.health.is_some_and(|it| it.request_failed_at.max(it.gave_up_at) >= time)
-    }
-
-    /// Returns true if this read shows a request that timed out within `group_interval` of the
-    /// firing's end. That request was hanging while the alert fired.
-    pub(super) fn was_hanging(&self) -> bool {
-        self.health.is_some_and(|it| it.timed_out_at >= self.now)
-            && self.entry.previous_at < self.until() + self.old.group_interval
-            && !matches!(self.old.stage, PageStage::Muted(_))
-            && !self.excused().failed_requests
-    }
-
-    /// The failures that cannot have cost the page, because no flush was due while the alert fired.
-    pub(super) fn excused(&self) -> Excused {
-        let Some(health) = self.health else { return Excused::default() };
-        let fired = self.firing.span.began_at..self.until();
-
-        // A flush during a mute sends nothing. An obstacle may be from before the mute, though.
-        let own = self.delivery.filter(|_| self.next_at.is_none() && self.old.obstacle.is_none());
-        let unmuted_at = own.and_then(ExpectedDelivery::unmuted_at).unwrap_or_default();
-        flushes::excused(self.entry, self.id, fired, unmuted_at, self.old, health)
-            .unwrap_or_default()
+    /// The firing's end, or the present if it still fires.
+    pub(super) fn until(&self) -> Timestamp {
+        self.firing.span.ended_at.unwrap_or(self.now)
     }
 }

@@ -24,7 +24,7 @@
 
 use std::sync::Arc;
 
-use super::read::PagerRead;
+use super::read::{PagerRead, TimeMute};
 use crate::model::{
     ConfirmationState, ConfirmationSubject, Obstacle, PageEvidence, PageStage, UpstreamMute,
 };
@@ -37,35 +37,73 @@ pub(super) fn once_logged(read: &PagerRead<'_>) -> PageStage {
 
 /// The stage apart from `Failing`, which depends on the other facts.
 pub(super) fn reached(read: &PagerRead<'_>) -> PageStage {
-    if read.is_overdue() {
-        return overdue(read);
+    match read.state {
+        Some(_) if read.is_overdue() => overdue(read),
+        Some(known) => from_state(read, &known.state),
+        None => without_state(read),
+    }
+}
+
+/// The stage of an alert that fires, and that an Alertmanager has accepted.
+fn from_state(read: &PagerRead<'_>, state: &ConfirmationState) -> PageStage {
+    match (state, &read.time_mute) {
+        (ConfirmationState::Muted(by), _) if is_current(by, read) => {
+            return PageStage::Muted(by.clone());
+        }
+        // Alertmanager lists a group as muted only once it has flushed it.
+        (ConfirmationState::Waiting { .. }, TimeMute::Active(interval)) => {
+            return muted_by(interval);
+        }
+        _ => {}
     }
 
-    match (read.state.map(|it| &it.state), &read.old.stage) {
-        (Some(ConfirmationState::Muted(by)), _) | (None, PageStage::Muted(by))
-            if !(read.is_time_mute_over && matches!(by, UpstreamMute::Time(_))) =>
-        {
-            PageStage::Muted(by.clone())
-        }
-        (None, last @ PageStage::Overdue { .. }) => last.clone(),
-        // Alertmanager lists a group as muted only once it has flushed it.
-        (Some(ConfirmationState::Waiting { .. }) | None, _)
-            if let Some(interval) = &read.time_mute =>
-        {
-            PageStage::Muted(UpstreamMute::Time((**interval).into()))
-        }
-        _ if read.until() < read.due_at() => PageStage::GroupWait,
-        _ if read.firing.span.accepted_at.is_none() => PageStage::NotAccepted,
-        (Some(ConfirmationState::Unknown(why)), _) => PageStage::Unreadable(Arc::clone(why)),
-        (None, _) if let Some(why) = &read.entry.error => PageStage::Unreadable(Arc::clone(why)),
-        // It may have been muted.
-        (None, last @ PageStage::Unreadable(_)) => last.clone(),
-        (Some(ConfirmationState::NoFailureSeen { .. }), _) | (None, PageStage::PastDeadline) => {
-            PageStage::PastDeadline
-        }
-        _ if read.until() < read.flushed_by() => PageStage::GroupInterval,
-        _ => PageStage::Flushed,
+    not_due(read).unwrap_or_else(|| match state {
+        ConfirmationState::Unknown(why) => PageStage::Unreadable(Arc::clone(why)),
+        ConfirmationState::NoFailureSeen { .. } => PageStage::PastDeadline,
+        _ => by_flush(read),
+    })
+}
+
+/// The stage of a firing that has ended, or that no Alertmanager has accepted.
+fn without_state(read: &PagerRead<'_>) -> PageStage {
+    let old = &read.old.stage;
+    match (old, &read.time_mute) {
+        (PageStage::Muted(by), _) if is_current(by, read) => return old.clone(),
+        (PageStage::Overdue { .. }, _) => return old.clone(),
+        (_, TimeMute::Active(interval)) => return muted_by(interval),
+        _ => {}
     }
+
+    not_due(read).unwrap_or_else(|| match (&read.entry.error, old) {
+        (Some(why), _) => PageStage::Unreadable(Arc::clone(why)),
+        // An alert that could not be read may have been muted.
+        (None, PageStage::Unreadable(_) | PageStage::PastDeadline) => old.clone(),
+        (None, _) => by_flush(read),
+    })
+}
+
+/// Returns false for a time interval that Alertmanager still reports, although it has ended.
+fn is_current(mute: &UpstreamMute, read: &PagerRead<'_>) -> bool {
+    !matches!((mute, &read.time_mute), (UpstreamMute::Time(_), TimeMute::JustEnded))
+}
+
+fn muted_by(interval: &str) -> PageStage {
+    PageStage::Muted(UpstreamMute::Time(interval.into()))
+}
+
+/// The stage of a firing that no Alertmanager can have sent yet.
+fn not_due(read: &PagerRead<'_>) -> Option<PageStage> {
+    if read.until() < read.due_at() {
+        Some(PageStage::GroupWait)
+    } else if read.firing.span.accepted_at.is_none() {
+        Some(PageStage::NotAccepted)
+    } else {
+        None
+    }
+}
+
+fn by_flush(read: &PagerRead<'_>) -> PageStage {
+    if read.until() < read.flushed_by() { PageStage::GroupInterval } else { PageStage::Flushed }
 }
 
 /// `Failing` for an alert that waits while something fails, and otherwise the stage that it `reached`.
@@ -80,6 +118,7 @@ pub(super) fn with_failures(
         return reached;
     }
 
+    // The pager is failing, or no route leads to one.
     let will_miss = delivery.has_failing_pager() || read.old.pager == ConfirmationSubject::Pager;
     let has_failed =
         obstacle == Some(Obstacle::FailedRequests) && evidence != PageEvidence::Success;
@@ -112,7 +151,7 @@ fn overdue(read: &PagerRead<'_>) -> PageStage {
 
     let has_own_failures = delivery.has_failing_pager() && !health.is_sharing;
     PageStage::Overdue {
-        is_certain: if round.by_counters { has_own_failures } else { is_certain },
+        is_certain: round.basis.counted(has_own_failures).unwrap_or(is_certain),
         has_failures: has_failures || delivery.has_seen_failure(health),
     }
 }

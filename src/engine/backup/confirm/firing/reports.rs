@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use super::{ForwardedFiring, RoundPass};
+use crate::engine::backup::confirm::acceptances::Acceptance;
 use crate::engine::backup::confirm::decision::Decision;
 use crate::engine::backup::confirm::delivery::ExpectedDelivery;
 use crate::engine::report::Report;
@@ -22,41 +23,47 @@ impl ForwardedFiring {
         delivery: &ExpectedDelivery,
         pass: &RoundPass<'_>,
     ) -> Confirmation {
-        let Some(health) = pass.health.of(delivery.expected.integration()) else { return new };
-        let (round, old) = (&pass.round, self.states.iter().find(|it| it.subject == new.subject));
+        let Some(health) = pass.health_of(delivery) else { return new };
+        let old = self.states.iter().find(|old| old.subject == new.subject);
+        let by_counters = !pass.round.basis.names_alerts();
 
         match new.state {
             Waiting { .. } => {
                 new.requests_failed =
                     delivery.has_failing_pager() && delivery.has_seen_failure(health);
-                new.by_counters = round.by_counters;
+                new.by_counters = by_counters;
             }
             Muted(_) => {
-                let arrived_at = self.forwarded.alert.starts_at.max(self.forwarded.accepted_at);
+                // Here `by_counters` means that a success was counted since the alert was due, so
+                // that it may have been sent before its mute began.
+                let arrived_at = self.forwarded.alert.starts_at.max(self.accepted_at());
                 let due_at = arrived_at + delivery.expected.group_wait;
-                new.by_counters = match old.filter(|it| matches!(it.state, Muted(_))) {
+                new.by_counters = match old.filter(|old| matches!(old.state, Muted(_))) {
                     Some(old) => old.by_counters,
-                    None => round.by_counters && health.delivered_at >= due_at,
+                    None => by_counters && health.delivered_at >= due_at,
                 };
             }
             _ if new.state.missed_deadline().is_some() => {
-                let old = old.filter(|it| it.state.missed_deadline().is_some());
+                let old = old.filter(|old| old.state.missed_deadline().is_some());
                 new.requests_failed =
-                    delivery.has_seen_failure(health) || old.is_some_and(|it| it.requests_failed);
-                new.by_counters = round.by_counters
-                    || (!round.has_logs() && old.is_some_and(|it| it.by_counters));
+                    delivery.has_seen_failure(health) || old.is_some_and(|old| old.requests_failed);
+
+                // A round that could not read the logs does not change what the state rests on.
+                new.by_counters = by_counters
+                    || (!pass.round.has_logs() && old.is_some_and(|old| old.by_counters));
             }
             _ => {}
         }
         new
     }
 
+    /// Adds the `states` that differ from those of the last round to `decision`, with the latency
+    /// of each new confirmation.
     pub(in crate::engine::backup::confirm) fn report_changes(
         &self,
         states: &[Confirmation],
         decision: &mut Decision,
     ) {
-        let accepted_at = self.forwarded.accepted_at;
         let mut changed = Vec::new();
         for new in states {
             let old = self.states.iter().find(|old| old.subject == new.subject);
@@ -65,7 +72,7 @@ impl ForwardedFiring {
             }
 
             if let Confirmed { at } = new.state
-                && !accepted_at.is_zero()
+                && let Acceptance::At(accepted_at) = self.forwarded.acceptance
                 && at >= accepted_at
             {
                 decision.latencies.push(at.since(accepted_at));

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::expectation::{Expectation, group_keys, routes};
-use super::listing_summary::Unmuted;
+use super::listing::summary::Unmuted;
 use super::round::Round;
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::route::group_key;
@@ -43,6 +43,7 @@ pub(super) struct OpenGroup {
 }
 
 impl LogActivity {
+    /// Takes a log entry, whose alerts are known to fire until `firing_until`.
     pub(super) fn add(&mut self, key: &LogKey, entry: &LogEntry, firing_until: Timestamp) {
         if !entry.firing.is_empty() {
             let receiver = Arc::clone(&key.integration.receiver);
@@ -77,7 +78,8 @@ struct Occupancy {
 }
 
 impl Occupancy {
-    /// Returns true if an alert that arrived at this time may have to wait for `group_interval`.
+    /// Returns true if an alert that was accepted at this time may have found the group past its
+    /// first flush, and not yet removed. It then waits for `group_interval`.
     fn may_delay(self, accepted_at: Timestamp, expected: &Expectation) -> bool {
         let has_missed_first_flush =
             self.since < accepted_at && self.since + expected.group_wait <= accepted_at;
@@ -137,6 +139,8 @@ impl<'a> Groups<'a> {
         round: &Round<'_>,
     ) -> bool {
         let Some(IntegrationId { receiver, .. }) = expected.integration() else { return false };
+
+        // Alertmanager lacks the alert, or lists a much older one in its group.
         if listed.starts_at.is_none() || listed.group_age > expected.group_wait {
             return false;
         }
@@ -145,8 +149,9 @@ impl<'a> Groups<'a> {
             return false;
         }
 
-        // An entry from this time is another integration's notification of the alert's first flush.
-        let first_flush = accepted_at..accepted_at + expected.group_wait + round.fallback_after;
+        // A log entry shows that the group is older than the alert, unless it is from the alert's own
+        // first flush. Another integration of the receiver may have got that one.
+        let first_flush = accepted_at..accepted_at + expected.group_wait + round.margins.retries;
         let was_notified = |key: &str| {
             let mut entries = self.log.open_groups.get(key).into_iter().flatten();
             entries.any(|OpenGroup { receiver: to, notified_at: at, .. }| {

@@ -61,6 +61,7 @@ impl OpenGroup {
             return Schedule::Unknown;
         }
 
+        // A reload or a restart recreates Alertmanager's groups, with new timers.
         let since = self.notified_at.min(joined_at);
         let sources = || round.sources.iter().map(|(_, source)| source);
         if sources().any(|it| it.counters.reload_seen_at > since) {

@@ -5,8 +5,11 @@
 //! interval.
 //!
 //! `planner` keeps the requests small enough for any storm, and `answers` holds the responses.
-//! `copied_mutes` stands in where no listing can be had.
+//! `copied_mutes` stands in where no listing can be had. `finding` reads what one replica lists
+//! about an alert, and `summary` combines the replicas.
 
 pub(super) mod answers;
 pub(super) mod copied_mutes;
+pub(super) mod finding;
 pub(super) mod planner;
+pub(super) mod summary;

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use smol_str::SmolStr;
 
 use super::answers::{Answer, Answers, ListedAlert, Purpose, Question};
-use crate::engine::backup::confirm::clock::Clock;
+use crate::engine::backup::confirm::clock::RoundClock;
 use crate::engine::backup::confirm::unknown::UnknownReason;
 use crate::model::Timestamp;
 
@@ -79,7 +79,7 @@ impl Planner {
         question: &Question,
         purpose: Purpose,
         listed: Result<Vec<ListedAlert>, UnknownReason>,
-        clock: Clock,
+        clock: RoundClock,
     ) {
         for name in &question.names {
             let has_failed_before = self.failed.remove(name).is_some();
@@ -90,7 +90,7 @@ impl Planner {
 
             let mut failed = FailedRequest { reason: reason.clone(), retry_at: None };
             if has_failed_before {
-                failed.retry_at = Some(clock.began_at + clock.fallback_after / 2);
+                failed.retry_at = Some(clock.began_at + clock.margins.round_interval);
                 self.answers.set(name, Answer::Unlistable(reason.clone()));
             } else {
                 self.answers.set(name, Answer::Failed(reason.clone()));

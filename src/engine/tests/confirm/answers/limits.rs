@@ -45,10 +45,10 @@ impl AnswerChecker {
     fn may_be_lockout(&self, firing: &Firing) -> bool {
         firing.outage_at.is_some()
             && firing.longest_due <= GROUP_INTERVAL
-            && self.facts(firing).pagers.iter().any(|at| {
-                at.stage == PageStage::NotAccepted
-                    && at.evidence == PageEvidence::Lost(LostEvidence::NotWatched)
-                    && !at.has_log
+            && self.facts(firing).pagers.iter().any(|page| {
+                page.stage == PageStage::NotAccepted
+                    && page.evidence == PageEvidence::Lost(LostEvidence::NotWatched)
+                    && !page.has_log
             })
     }
 

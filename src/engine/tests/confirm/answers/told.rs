@@ -88,7 +88,7 @@ impl ToldChecker<'_> {
             && firing.longest_due <= GROUP_INTERVAL
             && !firing.was_rejected(self.world)
             && facts.judge().outcome() != PageOutcome::Missed
-            && facts.pagers.iter().all(|at| at.obstacle.is_none())
+            && facts.pagers.iter().all(|page| page.obstacle.is_none())
     }
 
     fn is_lost(&self, firing: &Firing) -> bool {
@@ -112,7 +112,7 @@ impl ToldChecker<'_> {
         let has_failed = firing.was_rejected(world) || firing.has_timed_out(world);
         let facts = self.answers.facts(firing);
         let is_missed = facts.judge().outcome() == PageOutcome::Missed;
-        let seems_muted = facts.pagers.iter().any(|at| matches!(at.stage, PageStage::Muted(_)));
+        let seems_muted = facts.pagers.iter().any(|page| matches!(page.stage, PageStage::Muted(_)));
         let was_muted_within = |time| firing.excused_at.is_some_and(|at| at + time >= ended_at);
 
         if was_muted_within(STEP) || self.was_silenced(firing, ended_at) {

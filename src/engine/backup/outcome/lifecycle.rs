@@ -32,14 +32,18 @@ use crate::model::{
 const MAX_OPEN_PER_ALERT: usize = 16;
 
 impl Engine {
+    /// Turns the recording of outcomes on or off. If on, every firing alert gets an open firing.
     pub(in crate::engine::backup) fn set_has_outcomes(&mut self, now: Timestamp, is_on: bool) {
         self.backup.outcomes = is_on.then(OpenFirings::default);
         self.backup.missed.candidates.clear();
-        let firing =
-            self.alerts.slots().filter(|(_, it)| self.delivery.grace.is_firing(&it.alert, now));
-        let firing: Vec<_> =
-            firing.map(|(slot, it)| (slot, it.id, Arc::clone(&it.alert))).collect();
-        for (slot, id, alert) in firing {
+
+        let firing = self
+            .alerts
+            .slots()
+            .filter(|(_, stored)| self.delivery.grace.is_firing(&stored.alert, now));
+        for slot in Vec::from_iter(firing.map(|(slot, _)| slot)) {
+            let Some(stored) = self.alerts.at(slot) else { continue };
+            let (id, alert) = (stored.id, Arc::clone(&stored.alert));
             let accepted_at = self.ledger.is_accepted(slot).then_some(alert.starts_at.min(now));
             self.open_firing(now, id, &alert, accepted_at);
         }
@@ -67,7 +71,8 @@ impl Engine {
         }
     }
 
-    /// An alert that resumes with its old `startsAt`, as after a timeout, continues its firing.
+    /// Opens a firing. An alert that resumes with its old `startsAt`, as after a timeout, continues
+    /// its last one.
     pub(in crate::engine::backup) fn open_firing(
         &mut self,
         now: Timestamp,
@@ -85,7 +90,8 @@ impl Engine {
             }
             None => {
                 let span = Span { began_at: alert.starts_at.min(now), accepted_at, ended_at: None };
-                // An unproven entry's relabeling is not the real one, so the next read routes it.
+                // Until forwarding has worked once, the engine has placeholders for the entries'
+                // relabeling. The next read then routes the alert.
                 let copied_rules =
                     self.backup.copied_rules.as_ref().filter(|_| !self.is_unproven());
                 let routed = copied_rules.map(|it| it.paging.facts(&alert.labels));
@@ -101,10 +107,13 @@ impl Engine {
         open.all.insert(key, OpenFiring { span, facts: Arc::clone(&facts) });
         let excess = open.of(id).nth_back(MAX_OPEN_PER_ALERT).map(|(key, _)| *key);
         self.report_facts(now, key, facts);
-        excess.into_iter().for_each(|key| self.close_firing(now, key));
+        if let Some(oldest) = excess {
+            self.close_firing(now, oldest);
+        }
     }
 
-    /// Records that the alert's latest firing ended `at` this time. This must run before the groups
+    /// Records that the alert's latest firing ended `at` this time. Its last push was
+    /// `pushed_at`. This must run before the groups
     /// and the backup's state learn of the end, because they then forget the firing.
     pub(in crate::engine::backup) fn end_firing(
         &mut self,
@@ -118,57 +127,74 @@ impl Engine {
         let Some(firing) = open.all.get_mut(&key).filter(|it| it.span.ended_at.is_none()) else {
             return;
         };
+
         let fired = firing.span.began_at..at.min(now);
         firing.span.ended_at = Some(fired.end);
         let mut facts =
             FiringFacts { phase: FiringPhase::Ended, ..FiringFacts::clone(&firing.facts) };
+
+        // This is the last chance to see a mute or a lockout that explains a missing page.
         if matches!(facts.backup, AtBackup::Idle | AtBackup::Expected(_)) {
             facts.backup = self.backup_while_firing(now, id, &facts);
         }
         facts.backup = self.backup_after_end(id, at, &facts.backup);
+
         self.note_candidate(key, &facts, fired, pushed_at);
         self.set_facts(now, key, facts);
     }
 
+    /// Notes the first acceptance of each firing that an Alertmanager has just accepted.
     pub(in crate::engine::backup) fn note_accepted(
         &mut self,
         now: Timestamp,
         recorded: &[RecordedOutcome],
     ) {
         let Some(open) = &mut self.backup.outcomes else { return };
-        for one in recorded
-            .iter()
-            .filter(|it| (it.change, it.outcome) == (Change::Firing, ChangeOutcome::Delivered))
-        {
-            if let Some(firing) = open.latest_mut(one.id) {
+        for one in recorded {
+            if (one.change, one.outcome) == (Change::Firing, ChangeOutcome::Delivered)
+                && let Some(firing) = open.latest_mut(one.id)
+            {
                 firing.span.accepted_at.get_or_insert(now);
             }
         }
     }
 
+    /// Applies the result of a round of reads.
     pub(in crate::engine::backup) fn track_facts(&mut self, now: Timestamp, changes: &FactChanges) {
         for (read, keys) in &changes.changed {
             for &key in keys {
                 let Some(old) = self.open(key) else { continue };
-                let mut facts = FiringFacts { backup: old.facts.backup.clone(), ..read.clone() };
-                // It may have ended or resumed during the round.
-                if old.span.ended_at.is_none() {
-                    facts.phase = FiringPhase::Firing;
-                    facts.backup = self.backup_while_firing(now, key.alert(), &facts);
-                } else if read.phase == FiringPhase::Firing {
-                    facts.phase = FiringPhase::Ended;
-                } else if old.facts.phase == FiringPhase::Ended && facts.phase == FiringPhase::Read
-                {
-                    self.apply_lockout(key.alert(), old.span, &mut facts);
-                }
+                let facts = self.merge_read(now, key.alert(), &old, read);
                 self.set_facts(now, key, facts);
             }
         }
+
         for &key in &changes.closed {
             if self.open(key).is_some_and(|it| it.facts.phase == FiringPhase::Read) {
                 self.close_firing(now, key);
             }
         }
+    }
+
+    /// Combines what a round has `read` with what the engine knows better. The firing may have ended
+    /// or resumed during the round, and its state at the backup may have changed.
+    fn merge_read(
+        &self,
+        now: Timestamp,
+        id: AlertId,
+        old: &OpenFiring,
+        read: &FiringFacts,
+    ) -> FiringFacts {
+        let mut facts = FiringFacts { backup: old.facts.backup.clone(), ..read.clone() };
+        if old.span.ended_at.is_none() {
+            facts.phase = FiringPhase::Firing;
+            facts.backup = self.backup_while_firing(now, id, &facts);
+        } else if read.phase == FiringPhase::Firing {
+            facts.phase = FiringPhase::Ended;
+        } else if old.facts.phase == FiringPhase::Ended && read.phase == FiringPhase::Read {
+            self.apply_lockout(id, old.span, &mut facts);
+        }
+        facts
     }
 
     /// Brings the backup's facts up to date, and ends the firings that have timed out.
@@ -214,13 +240,15 @@ impl Engine {
         }
     }
 
+    /// Makes the firing's outcome final: counts it, and logs and queues a lost page.
     fn close_firing(&mut self, now: Timestamp, key: FiringKey) {
         let Some(OpenFiring { span, facts }) = self.open(key) else { return };
         let mut facts = FiringFacts::clone(&facts);
-        if std::mem::replace(&mut facts.phase, FiringPhase::Read) != FiringPhase::Read {
+        if facts.phase != FiringPhase::Read {
+            facts.phase = FiringPhase::Read;
             let lasted = span.ended_at.unwrap_or(now).since(span.began_at);
-            for at in &mut facts.pagers {
-                *at = closed_unread(at, lasted);
+            for page in &mut facts.pagers {
+                *page = closed_unread(page, lasted);
             }
         }
         if matches!(facts.backup, AtBackup::Due(_) | AtBackup::Expected(_)) {
@@ -249,7 +277,7 @@ impl Engine {
         self.backup.outcomes.as_ref()?.all.get(&key).cloned()
     }
 
-    /// The history gets only the changes that a view would show.
+    /// Stores the facts. The history gets only the changes that a view would show.
     fn set_facts(&mut self, now: Timestamp, key: FiringKey, facts: FiringFacts) {
         let Some(open) = &mut self.backup.outcomes else { return };
         let new = open.share(facts);

@@ -11,13 +11,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::pagers::ReadFailure;
-use super::round::Round;
-use super::source::Finding;
+use crate::engine::backup::confirm::listing::finding::Finding;
+use crate::engine::backup::confirm::pagers::ReadFailure;
+use crate::engine::backup::confirm::round::Round;
 use crate::model::{LabelSet, Timestamp, UpstreamMute};
 
 #[derive(Debug)]
-pub(super) enum ListingSummary {
+pub(in crate::engine::backup::confirm) enum ListingSummary {
     /// The Alertmanager with this push URL mutes the alert.
     Muted(Arc<str>, UpstreamMute),
     /// At least one Alertmanager responded that it does not mute the alert, and none that it does.
@@ -29,25 +29,25 @@ pub(super) enum ListingSummary {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Unmuted {
+pub(in crate::engine::backup::confirm) struct Unmuted {
     /// The alert's earliest `startsAt`. `None` if no Alertmanager lists it.
-    pub(super) starts_at: Option<Timestamp>,
+    pub(in crate::engine::backup::confirm) starts_at: Option<Timestamp>,
     /// How long before this alert the oldest listed alert of its groups began.
-    pub(super) group_age: Duration,
+    pub(in crate::engine::backup::confirm) group_age: Duration,
     /// Why another Alertmanager gave no evidence.
-    pub(super) unknown: Option<ReadFailure>,
+    pub(in crate::engine::backup::confirm) unknown: Option<ReadFailure>,
     /// Whether `unknown` keeps the alert from becoming overdue. It does if that Alertmanager has
     /// responded in this round. If the read failed, its last list holds `listed_at` back instead.
-    pub(super) is_in_doubt: bool,
+    pub(in crate::engine::backup::confirm) is_in_doubt: bool,
     /// The time by which every Alertmanager that is not down had last listed its alerts.
-    pub(super) listed_at: Timestamp,
+    pub(in crate::engine::backup::confirm) listed_at: Timestamp,
 }
 
 impl ListingSummary {
     /// Without a `receiver`, the summary is about an alert that has no route to a pager. `copied`
     /// is what tocsin's copy of the mute rules shows, if that may stand in for an Alertmanager that
     /// cannot list the alert.
-    pub(super) fn of(
+    pub(in crate::engine::backup::confirm) fn of(
         labels: &LabelSet,
         hash: u64,
         receiver: Option<&str>,
@@ -96,7 +96,7 @@ impl ListingSummary {
     }
 
     /// Adds that another entry cannot be read. It may route a misrouted alert to a pager.
-    pub(super) fn doubt(&mut self, other_entry: &ReadFailure) {
+    pub(in crate::engine::backup::confirm) fn doubt(&mut self, other_entry: &ReadFailure) {
         let unknown = match self {
             Self::Muted(..) | Self::NotAsked => return,
             Self::Unmuted(unmuted) => {
