@@ -7,6 +7,7 @@ mod coverage;
 mod json;
 mod problems;
 pub(crate) mod response;
+mod rows;
 mod should_page;
 mod unnotified;
 

@@ -13,7 +13,7 @@ pub(super) const LATE_AFTER: Duration = Duration::from_mins(1);
 
 /// The alerts of one notification that were late, or those that were never delivered.
 #[derive(Debug)]
-pub(super) struct Problem<'a> {
+pub(super) struct TroubledPage<'a> {
     /// The first notification that had these alerts.
     pub(super) record: &'a ActivityRecord,
     pub(super) alerts: Vec<u64>,
@@ -25,8 +25,16 @@ pub(super) struct Problem<'a> {
     pub(super) instead: BTreeSet<&'a str>,
 }
 
-/// Whether an Alertmanager sends, the receiver, the integration, the alert and its `startsAt`.
-type Key<'a> = (bool, &'a str, &'a str, u64, Timestamp);
+/// One firing at one integration.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct Key<'a> {
+    /// Whether an Alertmanager sends, and not tocsin.
+    is_upstream: bool,
+    receiver: &'a str,
+    integration: &'a str,
+    alert: u64,
+    starts_at: Timestamp,
+}
 
 /// A page that has not been delivered yet.
 #[derive(Debug, Clone, Copy)]
@@ -37,33 +45,34 @@ struct Pending {
 }
 
 /// Returns the problems, oldest first.
-pub(super) fn find(activity: &Activity) -> Vec<Problem<'_>> {
+pub(super) fn find(activity: &Activity) -> Vec<TroubledPage<'_>> {
     let records = &activity.notifications;
     let starts = Starts::of_troubled(activity);
     let mut pending: HashMap<Key<'_>, Pending> = HashMap::new();
     let mut problems = BTreeMap::new();
     let own = own_pages(records, &starts);
 
-    let mut add = |page: Pending, (.., alert, starts_at): Key<'_>, delay: Option<Duration>| {
-        let record = &records[page.first];
-        let new = Problem {
-            record,
-            alerts: Vec::new(),
-            delay,
-            may_have_arrived: false,
-            instead: BTreeSet::new(),
+    let mut add =
+        |page: Pending, Key { alert, starts_at, .. }: Key<'_>, delay: Option<Duration>| {
+            let record = &records[page.first];
+            let new = TroubledPage {
+                record,
+                alerts: Vec::new(),
+                delay,
+                may_have_arrived: false,
+                instead: BTreeSet::new(),
+            };
+            let problem = problems.entry((page.first, delay.is_some())).or_insert(new);
+            problem.alerts.push(alert);
+            if record.is_upstream()
+                && let Some(receivers) = own.get(&(alert, starts_at))
+            {
+                problem.instead.extend(receivers);
+            }
+            problem.delay = problem.delay.max(delay);
+            problem.may_have_arrived |=
+                page.may_have_arrived && !activity.is_certainly_unsent(record, alert, starts_at);
         };
-        let problem = problems.entry((page.first, delay.is_some())).or_insert(new);
-        problem.alerts.push(alert);
-        if record.is_upstream()
-            && let Some(receivers) = own.get(&(alert, starts_at))
-        {
-            problem.instead.extend(receivers);
-        }
-        problem.delay = problem.delay.max(delay);
-        problem.may_have_arrived |=
-            page.may_have_arrived && !activity.is_certainly_unsent(record, alert, starts_at);
-    };
 
     for (index, record) in records.iter().enumerate() {
         if let Some(trouble) = &record.trouble {
@@ -104,8 +113,10 @@ fn own_pages<'a>(
         return pages;
     }
     for record in records.iter().filter(|it| !it.is_upstream() && it.delivered_at.is_some()) {
-        for (.., alert, start) in record.firing.iter().filter_map(|it| starts.key(record, *it)) {
-            pages.entry((alert, start)).or_default().insert(record.receiver.as_str());
+        for Key { alert, starts_at, .. } in
+            record.firing.iter().filter_map(|it| starts.key(record, *it))
+        {
+            pages.entry((alert, starts_at)).or_default().insert(record.receiver.as_str());
         }
     }
     pages
@@ -133,6 +144,6 @@ impl Starts {
         let arrived = starts.partition_point(|(arrived_at, _)| *arrived_at <= record.at);
         let starts_at = starts.get(arrived.saturating_sub(1)).map_or(Timestamp::ZERO, |one| one.1);
         let (receiver, integration) = (record.receiver.as_str(), record.integration.as_str());
-        Some((record.is_upstream(), receiver, integration, alert, starts_at))
+        Some(Key { is_upstream: record.is_upstream(), receiver, integration, alert, starts_at })
     }
 }

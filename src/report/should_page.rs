@@ -38,8 +38,9 @@ impl Paged {
                 receivers.iter().map(|it| &**it).collect()
             }
             (Got::Pager, _) => {
-                let paged = facts.pagers.iter().filter(|at| at.evidence == PageEvidence::Logged);
-                paged.filter_map(|at| Some(&*at.pager.integration()?.receiver)).collect()
+                let paged =
+                    facts.pagers.iter().filter(|page| page.evidence == PageEvidence::Logged);
+                paged.filter_map(|page| Some(&*page.pager.integration()?.receiver)).collect()
             }
             _ => BTreeSet::new(),
         }
@@ -53,6 +54,6 @@ fn is_repeat(firing: &PagedFiring, cause: &BackupCause) -> bool {
             .facts
             .pagers
             .iter()
-            .all(|at| at.evidence == PageEvidence::Logged || at.obstacle.is_none())
+            .all(|page| page.evidence == PageEvidence::Logged || page.obstacle.is_none())
         && !matches!(cause, BackupCause::Overdue { .. } | BackupCause::Misrouted(_))
 }

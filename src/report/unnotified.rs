@@ -10,11 +10,14 @@ use crate::model::{PageRoute, Timestamp};
 /// The last outcome at each receiver, and its time.
 type Receivers = BTreeMap<Option<u32>, (Outcome, Timestamp)>;
 
-/// Returns the kind in the JSON API, the time and the alert of each such firing.
-pub(super) fn find(
-    activity: &Activity,
-    receiver: Option<&str>,
-) -> Vec<(&'static str, Timestamp, u64)> {
+pub(super) struct UnnotifiedFiring {
+    /// As in the JSON API.
+    pub(super) kind: &'static str,
+    pub(super) at: Timestamp,
+    pub(super) alert: u64,
+}
+
+pub(super) fn find(activity: &Activity, receiver: Option<&str>) -> Vec<UnnotifiedFiring> {
     if activity.observed.is_empty() {
         return Vec::new();
     }
@@ -56,7 +59,7 @@ pub(super) fn find(
             Some(facts) => (facts.unnotified_kind(must_page, has_ended)?, last_at),
             None => by_states(receivers, must_page, has_ended)?,
         };
-        Some((kind, at, alert))
+        Some(UnnotifiedFiring { kind, at, alert })
     });
     found.collect()
 }

@@ -63,8 +63,8 @@ pub struct Activity {
     pub firings: Vec<(u64, RecordedFiring)>,
     /// Only `alertname`, unless the alert has fired more than once or may page.
     pub labels: HashedMap<LabelSet>,
-    /// The alert of each acknowledged firing, when that began, and when it was first acknowledged.
-    pub acknowledgements: Vec<(u64, Timestamp, Timestamp)>,
+    /// The first acknowledgement of each firing.
+    pub acknowledgements: Vec<AcknowledgedFiring>,
     /// The alert and the arrival of each firing that no Alertmanager accepted.
     pub not_forwarded: Vec<(u64, Timestamp)>,
     /// The time of the first state that confirmation read from an Alertmanager.
@@ -82,6 +82,13 @@ pub struct Activity {
     pub muted: Vec<(u64, Timestamp)>,
     /// The alerts that fired while their incident at tocsin's receiver was still open, likewise.
     pub already_notified: Vec<(u64, Timestamp)>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct AcknowledgedFiring {
+    pub alert: u64,
+    pub firing_since: Timestamp,
+    pub at: Timestamp,
 }
 
 impl History {
@@ -367,7 +374,11 @@ impl Reader<'_> {
             let alert = row.get::<_, i64>(2)?.cast_unsigned();
             if self.includes(alert) {
                 let (since, at) = (timestamp(row.get(0)?), timestamp(row.get(1)?));
-                self.found.acknowledgements.push((alert, since, at));
+                self.found.acknowledgements.push(AcknowledgedFiring {
+                    alert,
+                    firing_since: since,
+                    at,
+                });
             }
         }
         Ok(())

@@ -138,8 +138,8 @@ impl<'a> Firings<'a> {
         for &(alert, at) in &activity.already_notified {
             all.update(alert, at, |firing| firing.has_open_incident = true);
         }
-        for &(alert, _, at) in &activity.acknowledgements {
-            all.update(alert, at, |firing| firing.is_acknowledged = true);
+        for one in &activity.acknowledgements {
+            all.update(one.alert, one.at, |firing| firing.is_acknowledged = true);
         }
         all
     }
