@@ -586,14 +586,15 @@ async fn forwarded_alerts_are_explained() {
             dropped.contains("prometheus.yml:3: alert_relabel_configs[0] dropped"),
             "{dropped}"
         );
-        let rows = tocsin.json("/api/v1/groups").await;
-        let rows = rows["groups"].as_array().expect("rows");
-        let spared = rows
-            .iter()
-            .find(|row| row["labels"]["alertname"] == "Spared")
-            .expect("the row of Spared");
         let dropped_row = json!([{ "state": "dropped", "receiver": alertmanager.address().to_string(), "upstream": true }]);
-        assert_eq!(spared["notifications"], dropped_row);
+        // An entry relabels an alert when it is next to be sent, so `Spared` is pending until then.
+        eventually("the row of Spared shows the drop", || async {
+            let rows = tocsin.json("/api/v1/groups").await;
+            let rows = rows["groups"].as_array().expect("rows");
+            let spared = rows.iter().find(|row| row["labels"]["alertname"] == "Spared")?;
+            (spared["notifications"] == dropped_row).then_some(())
+        })
+        .await;
         let never = explain_body(&tocsin, "Never").await;
         assert_eq!(never.contains("--history.enabled=false"), flag.ends_with("false"), "{never}");
         if flag.ends_with("true") {
