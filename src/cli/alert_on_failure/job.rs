@@ -9,8 +9,8 @@ use std::process::{Child, Command};
 use rustix::io::Errno;
 
 use super::output::Pipes;
-use super::secrets::is_secret;
-use super::{USAGE, warn};
+use super::secrets::{is_secret, redact};
+use super::{USAGE, typos, warn};
 use crate::client::ApiLabelSet;
 use crate::model::MatcherMode;
 
@@ -46,10 +46,10 @@ impl JobError {
 }
 
 impl Job {
-    /// Warns of each assignment that may not do what the user meant.
+    /// Warns of each word that may not do what the user meant.
     pub(super) fn parse(arguments: &[OsString]) -> Self {
-        let mut words = arguments.iter().peekable();
-        let name = words.next().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
+        let name = arguments.first().map(|name| name.to_string_lossy().into_owned());
+        let name = name.unwrap_or_default();
         let mut job = Self {
             name: name.clone(),
             labels: ApiLabelSet::new(),
@@ -59,12 +59,8 @@ impl Job {
         job.set_label("alertname", OsStr::new(&name));
         job.set_label("instance", OsStr::from_bytes(rustix::system::uname().nodename().to_bytes()));
 
-        let mut labels = Vec::new();
-        while let Some(label) = words.peek().and_then(|&word| assignment(word, is_label_name)) {
-            labels.push(label);
-            words.next();
-        }
-
+        let (labels, rest) = split_labels(arguments.get(1..).unwrap_or_default());
+        let mut words = rest.iter().peekable();
         let has_separator = words.next_if(|word| *word == "--").is_some();
         for (name, value) in labels {
             let is_uppercase = !name.contains(|it: char| it.is_ascii_lowercase());
@@ -133,6 +129,31 @@ impl Job {
         }
         child.map_err(|source| JobError::Spawn { program: program.display().to_string(), source })
     }
+}
+
+/// Returns the labels, and the words from `--` or the command on.
+fn split_labels(mut words: &[OsString]) -> (Vec<(String, &OsStr)>, &[OsString]) {
+    let mut labels = Vec::new();
+    let mut has_typo = false;
+    while let [word, rest @ ..] = words {
+        if let Some(label) = assignment(word, is_label_name) {
+            labels.push(label);
+        } else if typos::starts_with_typo(words, &labels, has_typo) {
+            has_typo = true;
+            warn(&format!(
+                "ignoring '{}', which is neither LABEL=VALUE nor a command. Usage: {USAGE}",
+                redact(&word.to_string_lossy())
+            ));
+        } else {
+            break;
+        }
+        words = rest;
+    }
+    (labels, words)
+}
+
+pub(super) fn is_label(word: &OsStr) -> bool {
+    assignment(word, is_label_name).is_some()
 }
 
 /// Splits `NAME=VALUE`, if `is_valid` accepts the name.

@@ -9,9 +9,10 @@ mod push;
 mod report;
 mod secrets;
 mod signals;
+mod typos;
 
 use std::ffi::OsString;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -19,9 +20,11 @@ use clap::Args;
 
 use self::job::{Job, JobError};
 use self::output::Output;
+use self::push::push;
 use self::report::{End, Report};
 use self::signals::Signals;
 use crate::model::printable_line;
+use crate::net::now;
 
 /// How long the alert waits for the output of a job that has exited. A process that survives the
 /// job, such as a hung command under `su`, can keep the output open forever.
@@ -34,6 +37,8 @@ const USAGE: &str = "tocsin alert-on-failure ALERTNAME [LABEL=VALUE...] -- [VARI
 ///
 /// The alert fires until the job next succeeds, or for a year. It has the last 1,000 bytes of the
 /// job's output. The output and the exit status are passed on, also if tocsin is down.
+///
+/// SIGHUP, SIGINT, SIGQUIT and SIGTERM fire the alert at once, and are passed on to the job.
 ///
 /// Assignments before `--` are the alert's labels, and `instance` defaults to the host name. Those
 /// right after `--` are the job's environment variables.
@@ -65,17 +70,26 @@ impl AlertOnFailure {
     }
 
     pub(super) fn run(self) -> ExitCode {
-        let job = Job::parse(&self.arguments);
-        let (output, pipes) = Output::start();
-
         // Catching a signal before the job starts would undo `nohup`. Where the ignored signals are
         // unknown, the job must inherit them first.
-        let signals = signals::ignored().map(Signals::catch);
+        let ignored = signals::ignored();
+
+        // If file descriptors are scarce, starting the job has the first claim to them.
+        let reserved = [io::pipe(), io::pipe()];
+        let signals = ignored.map(Signals::catch);
+        let job = Job::parse(&self.arguments);
+        let (output, pipes) = Output::start();
+        drop(reserved);
+
         let child = job.spawn(pipes);
         let mut signals = signals.unwrap_or_else(|| Signals::catch(0));
 
-        let status = child.and_then(|mut child| child.wait().map_err(JobError::Wait));
-        let signal = signals.received();
+        // SIGKILL may follow a stop signal before the job has ended.
+        let tails = output.tails();
+        let on_stop = |signal| push(&job, &report::stopping(&job, signal, tails.text(), now()));
+        let status = child.and_then(|child| signals.wait(child, on_stop).map_err(JobError::Wait));
+
+        let signal = signals.finish();
         let mut report = match status {
             Ok(status) => Report { end: End::from(status), signal, description: String::new() },
             Err(error) => {
@@ -86,18 +100,18 @@ impl AlertOnFailure {
         };
 
         let write_error = output.wait(OUTPUT_TIMEOUT);
-        report.description += &output.tail();
+        report.description += &tails.text();
         if let Some(error) = write_error {
             report.add_write_error(&error);
         }
-        push::push(&job, &report);
+        push(&job, &report.alert(&job, now()));
 
         // Exiting would kill the surviving processes with SIGPIPE, and lose what a slow reader has
         // not taken yet.
         if let Some(error) = output.wait(Duration::MAX)
             && report.add_write_error(&error)
         {
-            push::push(&job, &report);
+            push(&job, &report.alert(&job, now()));
         }
         ExitCode::from(report.end.exit_code())
     }
@@ -106,5 +120,5 @@ impl AlertOnFailure {
 /// Unlike `eprintln!`, this does not panic if the disk is full.
 fn warn(message: &str) {
     let line = format!("alert-on-failure: {}\n", printable_line(message));
-    drop(std::io::stderr().write_all(line.as_bytes()));
+    drop(io::stderr().write_all(line.as_bytes()));
 }

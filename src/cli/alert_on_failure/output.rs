@@ -1,14 +1,15 @@
 //! Copies the job's output, and keeps its end for the alert. It uses no file, because a full disk
 //! fails many jobs.
 
-use std::fs::File;
-use std::io::{self, ErrorKind, PipeReader, PipeWriter, Read as _, Write as _};
-use std::os::fd::{AsFd as _, BorrowedFd};
+use std::io::{self, ErrorKind, PipeReader, PipeWriter, Read as _, Write};
+use std::os::fd::AsFd;
 use std::process::Command;
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use rustix::event::{PollFd, PollFlags, poll};
+use rustix::io::Errno;
 use tokio::time::Instant;
 
 use super::secrets::redact;
@@ -43,10 +44,33 @@ enum Stream {
     Stderr,
 }
 
+/// Unbuffered, because `io::Stdout` would hold back an unfinished line.
+impl Write for Stream {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        match self {
+            Self::Stdout => write_blocking(&io::stdout(), bytes),
+            Self::Stderr => write_blocking(&io::stderr(), bytes),
+        }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Waits for a slow reader even if the parent, such as Node.js, has made the stream non-blocking.
+fn write_blocking(stream: &impl AsFd, bytes: &[u8]) -> io::Result<usize> {
+    loop {
+        match rustix::io::write(stream, bytes) {
+            Err(Errno::AGAIN) => poll(&mut [PollFd::new(stream, PollFlags::OUT)], None)?,
+            written => return Ok(written?),
+        };
+    }
+}
+
 /// The two threads that copy the output.
 pub(super) struct Output {
-    stdout: Tail,
-    stderr: Tail,
+    tails: Tails,
     /// Each thread sends its first write error. The channel closes when both have ended.
     write_errors: Receiver<(Stream, io::Error)>,
 }
@@ -54,18 +78,18 @@ pub(super) struct Output {
 impl Output {
     pub(super) fn start() -> (Self, Pipes) {
         let (errors, write_errors) = mpsc::channel();
-        let output = Self { stdout: Tail::default(), stderr: Tail::default(), write_errors };
+        let output = Self { tails: Tails::default(), write_errors };
 
-        let start = |stream, destination: BorrowedFd<'_>, tail: &Tail| {
+        let start = |stream, tail: &Tail| {
             let copier = Copier { stream, tail: tail.clone(), errors: errors.clone() };
-            let started = copier.start(destination);
-            started
+            copier
+                .start()
                 .inspect_err(|error| warn(&format!("cannot read the job's output: {error}")))
                 .ok()
         };
         let pipes = Pipes {
-            stdout: start(Stream::Stdout, io::stdout().as_fd(), &output.stdout),
-            stderr: start(Stream::Stderr, io::stderr().as_fd(), &output.stderr),
+            stdout: start(Stream::Stdout, &output.tails.stdout),
+            stderr: start(Stream::Stderr, &output.tails.stderr),
         };
         (output, pipes)
     }
@@ -86,8 +110,20 @@ impl Output {
         stdout_error
     }
 
+    pub(super) fn tails(&self) -> &Tails {
+        &self.tails
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Tails {
+    stdout: Tail,
+    stderr: Tail,
+}
+
+impl Tails {
     /// The end of the output so far.
-    pub(super) fn tail(&self) -> String {
+    pub(super) fn text(&self) -> String {
         join(&self.stdout.text(), &self.stderr.text())
     }
 }
@@ -99,15 +135,13 @@ struct Copier {
 }
 
 impl Copier {
-    fn start(self, destination: BorrowedFd<'_>) -> io::Result<PipeWriter> {
-        // `io::Stdout` would hold back an unfinished line.
-        let destination = File::from(destination.try_clone_to_owned()?);
+    fn start(self) -> io::Result<PipeWriter> {
         let (reader, writer) = io::pipe()?;
-        std::thread::Builder::new().spawn(move || self.copy(reader, destination))?;
+        std::thread::Builder::new().spawn(move || self.copy(reader))?;
         Ok(writer)
     }
 
-    fn copy(self, mut source: PipeReader, mut destination: File) {
+    fn copy(mut self, mut source: PipeReader) {
         let mut buffer = vec![0; BUFFER_BYTES];
         let mut has_failed = false;
         loop {
@@ -119,7 +153,7 @@ impl Copier {
             self.tail.append(chunk);
 
             // After a full disk, keep reading, or SIGPIPE would kill the job.
-            if !has_failed && let Err(error) = destination.write_all(chunk) {
+            if !has_failed && let Err(error) = self.stream.write_all(chunk) {
                 has_failed = true;
                 let is_closed = error.kind() == ErrorKind::BrokenPipe;
                 drop(self.errors.send((self.stream, error)));

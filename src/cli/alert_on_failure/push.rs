@@ -6,12 +6,13 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
+use std::io;
+use std::os::fd::AsFd as _;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::job::Job;
-use super::report::Report;
 use super::warn;
 use crate::cli::alert::post_until;
 use crate::cli::amtool::{self, http_client_as, split_credentials};
@@ -19,16 +20,16 @@ use crate::cli::with_causes;
 use crate::client::{self, ApiV2, Endpoint, PostableAlert};
 use crate::daemon::{JOB_USER_AGENT, SIDECAR_ADDRESS};
 use crate::model::{parse_flag_duration, redact_login};
-use crate::net::now;
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
+/// The file descriptors of a push: six for the runtime, and one for the connection.
+const DESCRIPTORS: usize = 7;
 
-pub(super) fn push(job: &Job, report: &Report) {
-    let alert = report.alert(job.labels.clone(), now());
+pub(super) fn push(job: &Job, alert: &PostableAlert) {
     let name = &job.name;
 
     let tocsin = Target::new(&amtool::from_environment().collect());
-    let Err(error) = tocsin.post(&alert) else { return };
+    let Err(error) = tocsin.post(alert) else { return };
     let url = redact_login(&tocsin.url);
     warn(&format!("could not push {name} to tocsin at {url}: {}", with_causes(&error)));
 
@@ -41,7 +42,7 @@ pub(super) fn push(job: &Job, report: &Report) {
     }
 
     let url = redact_login(&second.url);
-    match second.post(&alert) {
+    match second.post(alert) {
         Ok(()) => warn(&format!(
             "pushed {name} to {url} with amtool's configuration instead. If tocsin needs these \
              settings, set TOCSIN_URL and TOCSIN_HTTP_CONFIG_FILE."
@@ -73,6 +74,7 @@ impl Target {
     }
 
     fn post(&self, alert: &PostableAlert) -> anyhow::Result<()> {
+        check_descriptors()?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         runtime.block_on(async {
             let (url, login) = split_credentials(&self.url);
@@ -88,4 +90,10 @@ impl Target {
             Ok(())
         })
     }
+}
+
+/// Tokio panics if it runs out of file descriptors while it builds a runtime.
+fn check_descriptors() -> io::Result<()> {
+    let copies = (0..DESCRIPTORS).map(|_| io::stderr().as_fd().try_clone_to_owned());
+    copies.collect::<io::Result<Vec<_>>>().map(drop)
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
+use super::job::Job;
 use super::{signals, warn};
 use crate::client::{ApiLabelSet, ApiTime, PostableAlert, Timestamp};
 
@@ -73,21 +74,11 @@ impl Report {
         true
     }
 
-    pub(super) fn alert(&self, labels: ApiLabelSet, now: Timestamp) -> PostableAlert {
-        let mut alert = PostableAlert {
-            labels,
-            annotations: ApiLabelSet::from([("summary".to_owned(), self.summary())]),
-            starts_at: None,
-            ends_at: Some(ApiTime::utc(now - CLOCK_MARGIN)),
-            generator_url: String::new(),
-        };
-
+    pub(super) fn alert(&self, job: &Job, now: Timestamp) -> PostableAlert {
         if self.end != End::Exited(0) || self.signal.is_some() {
-            alert.annotations.insert("description".to_owned(), self.description.clone());
-            alert.starts_at = Some(ApiTime::utc(now));
-            alert.ends_at = Some(ApiTime::utc(now + FIRING_DURATION));
+            return firing(job, self.summary(), self.description.clone(), now);
         }
-        alert
+        resolved(job, self.summary(), now)
     }
 
     fn summary(&self) -> String {
@@ -118,4 +109,28 @@ impl Report {
             End::OutputLost(_) => Some("its output could not be written".to_owned()),
         }
     }
+}
+
+/// The alert for a job that still runs after a stop signal.
+pub(super) fn stopping(job: &Job, signal: i32, output: String, now: Timestamp) -> PostableAlert {
+    let name = signals::name(signal).unwrap_or("a signal");
+    firing(job, format!("The job was told to stop by {name}"), output, now)
+}
+
+fn resolved(job: &Job, summary: String, now: Timestamp) -> PostableAlert {
+    PostableAlert {
+        labels: job.labels.clone(),
+        annotations: ApiLabelSet::from([("summary".to_owned(), summary)]),
+        starts_at: None,
+        ends_at: Some(ApiTime::utc(now - CLOCK_MARGIN)),
+        generator_url: String::new(),
+    }
+}
+
+fn firing(job: &Job, summary: String, description: String, now: Timestamp) -> PostableAlert {
+    let mut alert = resolved(job, summary, now);
+    alert.annotations.insert("description".to_owned(), description);
+    alert.starts_at = Some(ApiTime::utc(now));
+    alert.ends_at = Some(ApiTime::utc(now + FIRING_DURATION));
+    alert
 }

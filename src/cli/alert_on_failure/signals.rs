@@ -1,14 +1,20 @@
-//! Keeps this process alive through the signals that stop a job.
+//! Keeps this process alive through the signals that stop a job, and passes them on.
 //!
-//! systemd and a terminal signal every process of the job, including this one. If it died, no alert
-//! would fire, and a job that prints during its cleanup would die of SIGPIPE.
+//! If this process died, no alert would fire, and a job that prints during its cleanup would die of
+//! SIGPIPE. The job does not always get the signal too. Docker and supervisord signal only their
+//! main process, and `timeout` leaves the process group that gets a terminal's Ctrl-C.
 
 use std::io;
-use std::time::Duration;
+use std::process::{Child, ExitStatus};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::thread::{self, Scope};
 
-use rustix::process::Signal;
-use tokio::runtime::Runtime;
-use tokio::signal::unix::{self, SignalKind};
+use rustix::io::retry_on_intr;
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, getpgid, getpgrp, kill_process, waitid};
+use signal_hook::iterator::SignalsInfo;
+use signal_hook::iterator::exfiltrator::WithOrigin;
+use signal_hook::low_level::siginfo::Origin;
 
 use super::warn;
 
@@ -45,58 +51,95 @@ pub(super) fn ignored() -> Option<u64> {
     u64::from_str_radix(mask.trim(), 16).ok()
 }
 
-#[derive(Default)]
 pub(super) struct Signals {
-    listeners: Vec<(Signal, unix::Signal)>,
-    runtime: Option<Runtime>,
+    /// `None` if the stop signals cannot be caught.
+    incoming: Option<SignalsInfo<WithOrigin>>,
+    /// The first stop signal.
+    received: Option<i32>,
 }
 
 impl Signals {
     /// Installs handlers for the life of the process, except for the signals in `ignored`.
     pub(super) fn catch(ignored: u64) -> Self {
-        Self::try_catch(ignored).unwrap_or_else(|error| {
-            warn(&format!("cannot catch signals: {error}"));
-            Self::default()
-        })
+        let incoming = Self::try_catch(ignored)
+            .inspect_err(|error| warn(&format!("cannot catch signals: {error}")));
+        Self { incoming: incoming.ok(), received: None }
     }
 
-    fn try_catch(ignored: u64) -> io::Result<Self> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let is_ignored = |signal: Signal| ignored & (1 << (signal.as_raw() - 1)) != 0;
-        let listen = |signal: Signal| {
-            let _entered = runtime.enter();
-            unix::signal(SignalKind::from_raw(signal.as_raw()))
-        };
+    fn try_catch(ignored: u64) -> io::Result<SignalsInfo<WithOrigin>> {
+        let is_wanted = |signal: &i32| ignored & (1 << (signal - 1)) == 0;
+        let discard =
+            |signal| signal_hook::flag::register(signal, Arc::new(AtomicBool::new(false)));
 
         // While SIGCHLD is ignored, the kernel discards the job's exit status.
-        drop(listen(Signal::CHILD)?);
+        discard(Signal::CHILD.as_raw())?;
         // This turns output beyond `ulimit -f` into a write error.
-        if !is_ignored(Signal::XFSZ) {
-            drop(listen(Signal::XFSZ)?);
+        if is_wanted(&Signal::XFSZ.as_raw()) {
+            discard(Signal::XFSZ.as_raw())?;
         }
 
-        let mut listeners = Vec::new();
-        for signal in STOP_SIGNALS {
-            if !is_ignored(signal) {
-                listeners.push((signal, listen(signal)?));
-            }
-        }
-        Ok(Self { listeners, runtime: Some(runtime) })
+        SignalsInfo::new(STOP_SIGNALS.map(Signal::as_raw).into_iter().filter(is_wanted))
     }
 
-    /// The number of a stop signal that has arrived.
-    pub(super) fn received(&mut self) -> Option<i32> {
-        let runtime = self.runtime.as_ref()?;
-        runtime.block_on(async {
-            // The runtime hands signals to the listeners only while it waits.
-            tokio::time::sleep(Duration::from_millis(10)).await;
+    /// Waits for the job, and passes stop signals on to it. The first one also calls `on_stop`,
+    /// which has returned when this does.
+    pub(super) fn wait(
+        &mut self,
+        mut job: Child,
+        on_stop: impl Fn(i32) + Sync,
+    ) -> io::Result<ExitStatus> {
+        let Self { incoming: Some(incoming), received } = self else { return job.wait() };
+        let (pid, handle, on_stop) = (Pid::from_child(&job), incoming.handle(), &on_stop);
 
-            for (signal, listener) in &mut self.listeners {
-                if tokio::time::timeout(Duration::ZERO, listener.recv()).await.is_ok() {
-                    return Some(signal.as_raw());
+        thread::scope(|scope| {
+            spawn(scope, move || {
+                for origin in incoming.forever() {
+                    pass_on(&origin, pid);
+                    if received.is_none() {
+                        *received = Some(origin.signal);
+                        // A push can take long, and must not hold up the next signal.
+                        spawn(scope, move || on_stop(origin.signal));
+                    }
                 }
-            }
-            None
-        })
+            });
+
+            // The job stays a zombie, so that a late signal cannot hit a new process with its ID.
+            let options = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+            let exited = retry_on_intr(|| waitid(WaitId::Pid(pid), options));
+            handle.close();
+            exited
+        })?;
+        job.wait()
+    }
+
+    /// The first stop signal that has arrived. Later ones have no effect.
+    pub(super) fn finish(self) -> Option<i32> {
+        self.received.or_else(|| Some(self.incoming?.pending().next()?.signal))
+    }
+}
+
+/// Unlike [`Scope::spawn`], this does not panic at the limit of processes.
+fn spawn<'scope>(scope: &'scope Scope<'scope, '_>, work: impl FnOnce() + Send + 'scope) {
+    if let Err(error) = thread::Builder::new().spawn_scoped(scope, work) {
+        warn(&format!("cannot handle signals while the job runs: {error}"));
+    }
+}
+
+/// Many programs skip their cleanup at a second Ctrl-C. So a job does not get a signal that it is
+/// known to have already. Of another process's signal, the other recipients are unknown.
+fn pass_on(origin: &Origin, job: Pid) {
+    let Some(signal) = Signal::from_named_raw(origin.signal) else { return };
+    let went_to_group = match origin.process {
+        // The job has run `kill 0`.
+        Some(sender) => sender.pid == job.as_raw_nonzero().get(),
+        // A terminal signals the whole group, but a hangup can go to the session leader alone.
+        None => signal != Signal::HUP,
+    };
+    if went_to_group && getpgid(Some(job)) == Ok(getpgrp()) {
+        return;
+    }
+
+    if let Err(error) = kill_process(job, signal) {
+        warn(&format!("cannot pass a signal on to the job: {error}"));
     }
 }

@@ -3,6 +3,7 @@
 mod jobs;
 mod pushing;
 mod recipe;
+mod signals;
 
 use std::path::Path;
 use std::process::{Output, Stdio};
@@ -125,6 +126,51 @@ async fn a_label_that_looks_like_a_secret_is_sent_with_a_warning() {
 
     assert!(String::from_utf8_lossy(&output.stderr).contains("TOKEN_TYPE is a label"));
     assert_eq!(tocsin.firing("TOKEN_TYPE").await, ["api"]);
+}
+
+#[tokio::test]
+async fn a_typo_before_the_separator_costs_neither_the_job_nor_a_label() {
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    // The words before `--`, and the first that is ignored.
+    let cases = [
+        ("Failed severity=critical", "Failed"),
+        ("severity=critical failed", "failed"),
+        ("--tocsin.url=http://localhost:1 severity=critical", "--tocsin.url=http://localhost:1"),
+        ("severity=critical --http.config.file /etc/passwd", "--http.config.file"),
+        ("severity=critical team: db", "team:"),
+        ("severity=critical team = db", "team"),
+        ("summary=Export has failed severity=critical", "has"),
+        ("severity=critical ", ""),
+    ];
+
+    for (number, (line, ignored)) in cases.into_iter().enumerate() {
+        let mut command = wrapper(&tocsin, &[&format!("Job{number}")]);
+        command.args(line.split(' ')).args(["--", "sh", "-c", "exit 3"]);
+        let output = command.output().await.expect("the wrapper");
+
+        assert_eq!(output.status.code(), Some(3), "{line}");
+        let warning = format!("alert-on-failure: ignoring '{ignored}',");
+        assert!(output.stderr.starts_with(warning.as_bytes()), "{output:?}");
+        let alerts = tocsin.json(&format!("/api/v2/alerts?filter=alertname=Job{number}")).await;
+        assert_eq!(alerts[0]["labels"]["severity"], "critical", "{line}");
+    }
+}
+
+/// What follows `kubectl exec db --` must not run on this host if kubectl is missing.
+#[tokio::test]
+async fn a_commands_own_separator_is_not_the_wrappers() {
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    for (line, code, printed) in [
+        ("echo a=b", 0, "a=b -- echo local\n"),
+        ("Failed /bin/echo", 0, "-- echo local\n"),
+        ("team=db missing-kubectl exec db", 127, ""),
+        ("/missing/dotenv", 127, ""),
+    ] {
+        let mut command = wrapper(&tocsin, &["Export"]);
+        command.args(line.split(' ')).args(["--", "echo", "local"]);
+        let output = command.output().await.expect("the wrapper");
+        assert_eq!((output.status.code(), &output.stdout[..]), (Some(code), printed.as_bytes()));
+    }
 }
 
 #[tokio::test]

@@ -1,17 +1,22 @@
 //! A wrapped job behaves like an unwrapped one, and its end is reported.
 
+use std::io::Write as _;
+use std::os::fd::OwnedFd;
 use std::os::unix::process::ExitStatusExt as _;
+use std::process::Stdio;
 
 use serde_json::json;
+use tokio::io::AsyncReadExt as _;
+use tokio::net::UnixStream;
 
-use super::{ROUTING, SHIM, job_command};
-use crate::harness::{DEADLINE, Tocsin, TocsinBuilder, eventually};
+use super::{ROUTING, SHIM, job_command, wrapper};
+use crate::harness::{DEADLINE, Sink, Tocsin, TocsinBuilder, ago, eventually};
 
-struct Case {
+struct Case<'a> {
     /// A command line. `$1` is the wrapper with its arguments, or `env`. `$2` runs the job.
-    line: &'static str,
+    line: &'a str,
     /// A script that follows [`PRELUDE`].
-    job: &'static str,
+    job: &'a str,
     /// How the alert's summary ends, or `None` if nothing may fire.
     summary: Option<&'static str>,
 }
@@ -21,7 +26,8 @@ struct Case {
 const PRELUDE: &str = r#"
 : >lock
 clean_up() { echo cleaning; echo cleaned >&2; rm lock; exit $1; }
-TIME_OUT="until grep -q '^State:.S' /proc/$PPID/status; do :; done; kill -ALRM $PPID"
+PARENT_WAITS="until grep -q '^State:.S' /proc/$PPID/status; do :; done"
+TIME_OUT="$PARENT_WAITS; kill -ALRM $PPID"
 SURVIVE="$TIME_OUT; while [ -e /proc/$$ ] || [ -e hold ]; do sleep 0.1; done; echo survived"
 # glibc's posix_spawn ignores signals 32 and 33, which it reserves for itself.
 ignored_signals() { echo $((0x$(sed -n 's/^SigIgn:.//p' /proc/self/status) & ~0x180000000)); }
@@ -30,9 +36,8 @@ show_environment() { env | grep -Ev '^(_|SHLVL)=' | sort; ignored_signals; umask
 const PLAIN: &str = "exec $1 $2";
 const WITH_TIMEOUT: &str = "exec $1 /usr/bin/timeout -k 1h 1h $2";
 
-const CASES: &[Case] = &[
+const CASES: &[Case<'_>] = &[
     Case { line: PLAIN, job: "clean_up 0", summary: None },
-    Case { line: PLAIN, job: r"printf '\377\000\n\n'; clean_up 3", summary: Some("3") },
     Case {
         line: "echo input | $1 $2 3<job 4<job 9<job",
         job: "cat - /dev/fd/[349]",
@@ -56,11 +61,17 @@ const CASES: &[Case] = &[
         summary: Some("0 after SIGQUIT"),
     },
     Case { line: "exec nohup $1 $2", job: "kill -HUP 0; clean_up 0", summary: None },
-    // A signal to the wrapper alone does not stop the job.
+    // A signal to the first process alone reaches the job, also in another process group.
     Case {
         line: "export FIRST=$$; exec $1 $2",
-        job: "[ $FIRST = $$ ] || kill $FIRST; clean_up 0",
+        job: r#"trap 'clean_up 0' TERM; sh -c "kill $FIRST"; while :; do sleep 0.1; done"#,
         summary: Some("0 after SIGTERM"),
+    },
+    Case {
+        line: "export FIRST=$$; exec $1 /usr/bin/timeout 1h $2",
+        job: r#"trap 'trap "" INT; clean_up 3' INT; eval $PARENT_WAITS; kill -INT $FIRST
+                while :; do sleep 0.1; done"#,
+        summary: Some("3 after SIGINT"),
     },
     Case {
         line: "exec $1 /usr/bin/timeout -k 0.01 1h $2",
@@ -91,13 +102,20 @@ const CASES: &[Case] = &[
     },
     // The script has no `#!` line.
     Case { line: "cp job bare; chmod +x bare; exec $1 ./bare a", job: "echo $1", summary: None },
-    // The output exceeds the pipes' buffers.
-    Case {
-        line: "exec $1 $2 >/dev/full 2>/dev/null",
-        job: "for row in 1 2 3; do printf %200000s || failed=1; done; clean_up ${failed:-0}",
-        summary: Some("1 (its output could not be written)"),
-    },
-    Case { line: "$1 $2 | head -n 1", job: "exec yes", summary: Some("141 (killed by SIGPIPE)") },
+    Case { line: "exec env --block-signal=CHLD $1 true", job: "", summary: None },
+];
+
+/// A line and a job in which `FD` stands for a stream, and the summaries for stdout and stderr.
+const OUTPUT_CASES: &[(&str, &str, [Option<&str>; 2])] = &[
+    (PLAIN, r"printf '\377\000\n\n' >&FD; clean_up 3", [Some("3"); 2]),
+    (PLAIN, "seq 50000 >&FD; clean_up 0", [None; 2]),
+    // The output exceeds the pipes' buffers. Only a lost stdout is a failure.
+    (
+        "exec $1 $2 >/dev/null 2>&1 FD>/dev/full",
+        "for row in 1 2 3; do printf %200000s >&FD || lost=FD; done; clean_up $((lost == 1))",
+        [Some("1 (its output could not be written)"), None],
+    ),
+    ("$1 $2 FD>&1 | head -n 1", "exec yes >&FD", [Some("141 (killed by SIGPIPE)"); 2]),
 ];
 
 #[derive(Debug, PartialEq)]
@@ -109,7 +127,7 @@ struct Run {
     has_cleaned_up: bool,
 }
 
-async fn run(tocsin: &Tocsin, case: &Case, wrapper: &str) -> Run {
+async fn run(tocsin: &Tocsin, case: &Case<'_>, wrapper: &str) -> Run {
     tocsin.set_file("job", &format!("{PRELUDE}{}", case.job));
 
     // A test that runs in the background inherits ignored signals.
@@ -117,7 +135,7 @@ async fn run(tocsin: &Tocsin, case: &Case, wrapper: &str) -> Run {
     command
         .args(["--default-signal", "sh", "-c", case.line, "sh", wrapper, "/bin/sh job"])
         .current_dir(tocsin.directory())
-        .stdin(std::process::Stdio::null())
+        .stdin(Stdio::null())
         .process_group(0);
     let output = tokio::time::timeout(DEADLINE, command.output()).await;
     let output = output.expect(case.job).expect("a shell");
@@ -130,46 +148,122 @@ async fn run(tocsin: &Tocsin, case: &Case, wrapper: &str) -> Run {
     }
 }
 
+async fn check(tocsin: &Tocsin, program: &str, name: &str, case: &Case<'_>) {
+    let path = format!("/api/v2/alerts?filter=alertname={name}");
+    let alone = run(tocsin, case, "env").await;
+
+    tocsin.set_file("hold", "");
+    let release = async {
+        if case.summary.is_some() {
+            eventually(case.job, || async { tocsin.json(&path).await.get(0).cloned() }).await;
+        }
+        std::fs::remove_file(tocsin.directory().join("hold")).expect("the file");
+    };
+    let wrapper = format!("{program} {name} --");
+    let (wrapped, ()) = tokio::join!(run(tocsin, case, &wrapper), release);
+    assert_eq!(wrapped, alone, "{program}: {}", case.job);
+
+    let alerts = tocsin.json(&path).await;
+    let summary = alerts[0]["annotations"]["summary"].as_str();
+    let expected = case.summary.map(|end| format!("The job exited with status {end}"));
+    assert_eq!(summary, expected.as_deref(), "{program}: {}", case.job);
+    if summary.is_some() {
+        let host = std::fs::read_to_string("/proc/sys/kernel/hostname").expect("the host name");
+        assert_eq!(alerts[0]["labels"], json!({ "alertname": name, "instance": host.trim() }));
+    }
+}
+
 async fn run_cases(program: &str) {
     let tocsin = TocsinBuilder::new(ROUTING).start().await;
     std::fs::copy(SHIM, tocsin.directory().join("shim")).expect("a copy");
-    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").expect("the host name");
 
     for (number, case) in CASES.iter().enumerate() {
-        let name = format!("Job{number}");
-        let path = format!("/api/v2/alerts?filter=alertname={name}");
-        let alone = run(&tocsin, case, "env").await;
+        check(&tocsin, program, &format!("Job{number}"), case).await;
+    }
 
-        tocsin.set_file("hold", "");
-        let release = async {
-            if case.summary.is_some() {
-                eventually(case.job, || async { tocsin.json(&path).await.get(0).cloned() }).await;
-            }
-            std::fs::remove_file(tocsin.directory().join("hold")).expect("the file");
-        };
-        let wrapper = format!("{program} {name} --");
-        let (wrapped, ()) = tokio::join!(run(&tocsin, case, &wrapper), release);
-        assert_eq!(wrapped, alone, "{program}: {}", case.job);
-
-        let alerts = tocsin.json(&path).await;
-        let summary = alerts[0]["annotations"]["summary"].as_str();
-        let expected = case.summary.map(|end| format!("The job exited with status {end}"));
-        assert_eq!(summary, expected.as_deref(), "{program}: {}", case.job);
-        if summary.is_some() {
-            assert_eq!(alerts[0]["labels"], json!({ "alertname": name, "instance": host.trim() }));
+    for (number, &(line, job, summaries)) in OUTPUT_CASES.iter().enumerate() {
+        for (stream, summary) in ["1", "2"].into_iter().zip(summaries) {
+            let (line, job) = (line.replace("FD", stream), job.replace("FD", stream));
+            let case = Case { line: &line, job: &job, summary };
+            check(&tocsin, program, &format!("Output{number}To{stream}"), &case).await;
         }
     }
 }
 
 #[tokio::test]
-#[ignore = "needs busybox"]
 async fn the_wrapper_changes_nothing_and_reports_each_end() {
     tokio::join!(
         run_cases("tocsin alert-on-failure"),
-        run_cases("dash ./shim"),
+        run_cases("sh ./shim"),
         run_cases("bash --posix ./shim"),
-        run_cases("busybox sh ./shim"),
     );
+}
+
+#[tokio::test]
+#[ignore = "needs busybox"]
+async fn the_shim_changes_nothing_under_busybox() {
+    run_cases("busybox sh ./shim").await;
+}
+
+/// The stream is full before the job starts, and is read only after the push.
+async fn run_with_slow_reader(stream: u8, is_non_blocking: bool) {
+    let (tocsin, server) = (TocsinBuilder::new(ROUTING).build(), Sink::start().await);
+    let (mut reader, writer) = UnixStream::pair().expect("a socket");
+    let mut writer = writer.into_std().expect("a socket");
+    while writer.write_all(b".").is_ok() {}
+    writer.set_nonblocking(is_non_blocking).expect("a socket");
+
+    let mut command =
+        wrapper(&tocsin, &["Export", "--", "sh", "-c", &format!("echo rows >&{stream}")]);
+    command.env("TOCSIN_URL", format!("http://{}", server.address()));
+    match stream {
+        1 => command.stdout(OwnedFd::from(writer)),
+        _ => command.stderr(OwnedFd::from(writer)),
+    };
+    let mut child = command.spawn().expect("the wrapper");
+    drop(command);
+
+    server.wait_for(1).await;
+    let mut output = String::new();
+    reader.read_to_string(&mut output).await.expect("the output");
+    assert_eq!(output.trim_start_matches('.'), "rows\n", "stream {stream}");
+    assert!(child.wait().await.expect("the wrapper").success());
+    let alerts = server.accepted();
+    assert!(
+        alerts.len() == 1 && alerts[0]["endsAt"].as_str() < Some(ago(0).as_str()),
+        "{alerts:?}"
+    );
+}
+
+#[tokio::test]
+async fn a_slow_reader_gets_all_output_and_causes_no_page() {
+    tokio::join!(
+        run_with_slow_reader(1, false),
+        run_with_slow_reader(1, true),
+        run_with_slow_reader(2, false),
+        run_with_slow_reader(2, true),
+    );
+}
+
+/// With a new PATH, starting the job takes two more descriptors.
+#[tokio::test]
+async fn too_few_file_descriptors_do_not_stop_the_job() {
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    let line =
+        r#"ulimit -n $0; exec tocsin alert-on-failure Limit$0 -- $1 sh -c 'echo ran; exit 3'"#;
+
+    for limit in 6..=20 {
+        for variable in ["", "PATH=/usr/bin:/bin"] {
+            let mut command = job_command(&tocsin, "bash");
+            command.args(["-c", line, &limit.to_string(), variable]).stdin(Stdio::null());
+            let output = command.output().await.expect("a shell");
+
+            let has_panicked = String::from_utf8_lossy(&output.stderr).contains("panicked");
+            let result = (output.status.code(), &output.stdout[..], has_panicked);
+            assert_eq!(result, (Some(3), &b"ran\n"[..], false), "{limit}: {output:?}");
+        }
+    }
+    assert!(tocsin.firing("alertname").await.contains(&"Limit20".to_owned()));
 }
 
 #[tokio::test]
