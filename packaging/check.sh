@@ -107,9 +107,7 @@ install() {
 start() {
   local unit=/usr/lib/systemd/system/tocsin.service user command
   user=$(sed -n 's/^User=//p' $unit)
-  # shellcheck disable=SC1091
-  . /etc/default/tocsin
-  read -ra command < <(sed -n "s|^ExecStart=||; s|\$ARGS|$ARGS|p" $unit)
+  read -ra command < <(sh -euc "$(sed -n 's/^Environment=//p' $unit); . /etc/default/tocsin; echo $(sed -n 's/^ExecStart=//p' $unit)")
   setpriv --reuid="$user" --regid="$user" --init-groups systemd-socket-activate --listen=$listen "${command[@]}" &
   service=$!
   await "$listen" tocsin
@@ -123,17 +121,17 @@ stop() {
 installed() {
   local url=--alertmanager.url=http://$listen service
   install "$1" 1
-  ls /usr/share/doc/tocsin/{copyright,NOTICE,THIRD-PARTY-LICENSES} >/dev/null
+  ls /usr/share/doc/tocsin/{copyright,NOTICE,THIRD-PARTY-LICENSES,runbooks.md} >/dev/null
   ls /usr/share/tocsin/schemas/{tocsin.schema,tests.schema,openapi}.json >/dev/null
   systemd-analyze verify --man=no /usr/lib/systemd/system/tocsin.{service,socket}
-  tocsin check-config /etc/tocsin/{prometheus,jobs}.yml
+  tocsin check-config /etc/tocsin/{prometheus,jobs,routes}.yml
   tocsin demo --write /tmp/demo >/dev/null
   rm -f /tmp/demo/{fallback,tocsin}.yml
   cp -r /tmp/demo/. /etc/tocsin
-  [ "$(stat -c %a:%U /etc/tocsin/fallback.yml)" = 600:tocsin ]
-  echo '# edited' | tee -a /etc/tocsin/{fallback,jobs}.yml
-  sed -i 's|^ARGS="|&--config.file=/etc/tocsin/alertmanager.yml --delivery.local=always --log.level=error |' \
-    /etc/default/tocsin
+  [ "$(stat -c %a:%U /etc/tocsin/{fallback,routes}.yml | uniq)" = 600:tocsin ]
+  echo '# edited' | tee -a /etc/tocsin/*.yml
+  echo 'LOCAL_ROUTES="--config.file=/etc/tocsin/alertmanager.yml --delivery.local=always --log.level=error"' >>/etc/default/tocsin
+  sha256sum /etc/default/tocsin /etc/tocsin/*.yml >/tmp/edited
   start
   tocsin demo --stand-ins </dev/null
   tocsin silence add alertname=Kept --comment=kept "$url"
@@ -144,8 +142,7 @@ installed() {
   tocsin silence query "$url" | grep Kept
   stop
 
-  grep -q '# edited' /etc/tocsin/fallback.yml
-  grep -q '# edited' /etc/tocsin/jobs.yml
+  sha256sum --check --quiet /tmp/edited
 
   case $1 in
     deb) dpkg -r tocsin ;;
@@ -155,7 +152,7 @@ installed() {
   [ -n "$(ls /var/lib/tocsin)" ]
   if [ "$1" = deb ]; then
     dpkg -P tocsin
-    for path in /var/lib/tocsin /etc/tocsin/{prometheus,fallback,jobs}.yml; do [ ! -e "$path" ]; done
+    for path in /var/lib/tocsin /etc/default/tocsin /etc/tocsin/{alertmanagers,fallback,jobs,prometheus,routes}.yml; do [ ! -e "$path" ]; done
     ! getent passwd tocsin
   fi
 }

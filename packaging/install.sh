@@ -14,7 +14,7 @@ fail() {
 
 [ $# = 1 ] || fail "Usage: sudo $0 PATH-OF-THE-TOCSIN-BINARY"
 [ "$(id -u)" = 0 ] || fail "Installing the service needs root. Run this script with sudo."
-[ -d /run/systemd/system ] || fail "This host does not run systemd. See docs/deploying.md for Docker Compose."
+[ -d /run/systemd/system ] || fail "This host does not run systemd. See docs/install.md for Docker Compose."
 binary=$(realpath "$1")
 "$binary" --version || fail "Cannot run $1. Pass the path of the tocsin binary."
 
@@ -25,9 +25,7 @@ is_upgrade=false
 install -m 755 "$binary" /usr/bin/tocsin.new
 mv /usr/bin/tocsin.new /usr/bin/tocsin
 install -m 755 "$here/../examples/alert-on-failure" /usr/bin/alert-on-failure
-"$here/setup.sh" "$here/../examples/compose/tocsin"
-[ -e /etc/tocsin/prometheus.yml ] || install -m 644 "$here/prometheus.yml" /etc/tocsin/prometheus.yml
-[ -e /etc/default/tocsin ] || install -D -m 644 "$here/default" /etc/default/tocsin
+"$here/setup.sh" "$here/templates"
 for unit in tocsin.service tocsin.socket; do
   install -D -m 644 "$here/$unit" $units/$unit
   if [ -e /etc/systemd/system/$unit ]; then

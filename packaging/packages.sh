@@ -27,10 +27,9 @@ put 755 "$packages/tocsin" usr/bin/tocsin
 put 755 examples/alert-on-failure usr/bin/alert-on-failure
 put 644 packaging/tocsin.service usr/lib/systemd/system/tocsin.service
 put 644 packaging/tocsin.socket usr/lib/systemd/system/tocsin.socket
-put 644 packaging/default etc/default/tocsin
-put 644 packaging/prometheus.yml etc/tocsin/prometheus.yml
+install -d "$root/etc/tocsin"
 put 755 packaging/setup.sh usr/share/tocsin/setup.sh
-for template in examples/compose/tocsin/*; do
+for template in packaging/templates/*; do
   put 644 "$template" "usr/share/tocsin/templates/$(basename "$template")"
 done
 put 644 "$work/manual/tocsin.bash" usr/share/bash-completion/completions/tocsin
@@ -38,6 +37,7 @@ put 644 "$work/manual/tocsin.fish" usr/share/fish/vendor_completions.d/tocsin.fi
 put 644 LICENSE usr/share/doc/tocsin/copyright
 put 644 NOTICE usr/share/doc/tocsin/NOTICE
 put 644 "$packages/THIRD-PARTY-LICENSES" usr/share/doc/tocsin/THIRD-PARTY-LICENSES
+put 644 docs/runbooks.md usr/share/doc/tocsin/runbooks.md
 put 644 prometheus.yml.example usr/share/doc/tocsin/prometheus.yml.example
 for schema in schemas/*.json src/api/v1/openapi.json; do
   put 644 "$schema" "usr/share/tocsin/schemas/$(basename "$schema")"
@@ -57,7 +57,6 @@ install -D -m 644 "$work/manual/_tocsin" "$root/usr/share/zsh/site-functions/_to
 
 mkdir "$work/deb/DEBIAN"
 install -m 755 packaging/deb/{postinst,prerm,postrm} "$work/deb/DEBIAN/"
-printf '/etc/default/tocsin\n/etc/tocsin/prometheus.yml\n' >"$work/deb/DEBIAN/conffiles"
 sed -e "s/@VERSION@/$version-$revision/" -e "s/@ARCHITECTURE@/$(dpkg --print-architecture)/" \
   -e "s/@MAINTAINER@/${maintainer//\//\\/}/" -e "s/@SIZE@/$(du -sk "$root" | cut -f 1)/" packaging/deb/control >"$work/deb/DEBIAN/control"
 dpkg-deb --root-owner-group -Zxz -z3 --build "$work/deb" "$packages"

@@ -13,8 +13,8 @@ packaging/packages.sh 1
 mkdir -p "$artifacts"
 cp "$packages/tocsin_$version-1_$architecture.deb" "$packages/tocsin-$version-1.$(uname -m).rpm" "$artifacts"
 cp "$packages/sbom.cdx.json" "$artifacts/$name.cdx.json"
-tar --create --gzip --file="$artifacts/$name.tar.gz" --owner=0 --group=0 --numeric-owner \
+tar --create --gzip --file="$artifacts/$name.tar.gz" --owner=0 --group=0 --numeric-owner --dereference \
   --transform='s|^src/api/v1/|schemas/|' --transform="s|^|$name/|" \
-  packaging/{install.sh,setup.sh,default,prometheus.yml,tocsin.service,tocsin.socket} examples/{alert-on-failure,compose/tocsin} \
+  packaging/{install.sh,setup.sh,templates,tocsin.service,tocsin.socket} examples/alert-on-failure docs/runbooks.md \
   LICENSE NOTICE schemas src/api/v1/openapi.json --directory="$packages" THIRD-PARTY-LICENSES tocsin
 packaging/checksums.sh

@@ -1,8 +1,15 @@
 #!/bin/sh
-# Creates the service's user, its data directory and the files in /etc/tocsin that are missing. The packages and install.sh run it.
+# Creates the service's user, its data directory and the files in /etc that are missing. The packages and install.sh run it.
+# No package lists these files as its configuration, or dpkg would stop an upgrade with a question about an edited one.
 #
 #   setup.sh TEMPLATE-DIRECTORY
 set -eu
+templates=$1
+
+exists() { [ -e "$1" ] || [ -L "$1" ]; }
+
+# create FILE TEMPLATE MODE OWNER
+create() { exists "$1" || install -D -m "$3" -o "$4" -g root "$templates/$2" "$1"; }
 
 getent group tocsin >/dev/null || groupadd --system tocsin
 getent passwd tocsin >/dev/null ||
@@ -10,21 +17,14 @@ getent passwd tocsin >/dev/null ||
 install -d -m 700 -o tocsin -g tocsin /var/lib/tocsin
 
 # The group tocsin is for users who push to the socket, so it must not read the secrets.
-for name in fallback.yml heartbeat.url tocsin.yml; do
-  file=/etc/tocsin/$name
-  [ -e "$file" ] || [ -L "$file" ] || install -D -m 600 -o tocsin -g root "$1/$name" "$file"
+for name in fallback.yml heartbeat.url routes.yml tocsin.yml; do
+  create /etc/tocsin/$name $name 600 tocsin
 done
+create /etc/default/tocsin default 644 root
+create /etc/tocsin/jobs.yml jobs.yml 644 root
 
-# It is no package's configuration file, because a user's own jobs.yml would then stop an upgrade with a question.
-jobs=/etc/tocsin/jobs.yml
-if [ ! -e $jobs ] && [ ! -L $jobs ]; then
-  cat >$jobs <<'END'
-# The jobs that must keep running. tocsin reloads this file when it changes.
-expected_alerts:
-#  - name: export
-#    matchers: [alertname=ExportFailed]
-#    count_resolved: true
-#    within: 27h
-END
-  chmod 644 $jobs
+# An existing prometheus.yml may not read the discovery file. Editing that file would then do nothing.
+if ! exists /etc/tocsin/prometheus.yml; then
+  create /etc/tocsin/alertmanagers.yml alertmanagers.yml 644 root
+  create /etc/tocsin/prometheus.yml prometheus.yml 644 root
 fi

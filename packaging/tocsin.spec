@@ -45,8 +45,9 @@ fi
 
 %files
 %defattr(-,root,root,-)
-%config(noreplace) /etc/default/tocsin
-%config(noreplace) /etc/tocsin/prometheus.yml
+# setup.sh creates these two. Older packages contain them, so an upgrade would remove them if they were not listed.
+%ghost %config(noreplace) %attr(644,root,root) /etc/default/tocsin
+%ghost %config(noreplace) %attr(644,root,root) /etc/tocsin/prometheus.yml
 %attr(700,tocsin,tocsin) %dir /var/lib/tocsin
 %dir /etc/tocsin
 %doc /usr/share/doc/tocsin

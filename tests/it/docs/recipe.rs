@@ -14,14 +14,23 @@ fn flags_in(text: &str) -> String {
     format!("--{}", words.join(" "))
 }
 
+/// What the installation and the backup's recipe append to the service's flags.
+fn service_recipe() -> String {
+    let pages = ["docs/install.md", "docs/backup/README.md"];
+    let texts = pages.into_iter().flat_map(|page| Page::read(page).blocks).map(|block| block.text);
+    texts.filter(|text| text.starts_with("# /etc/default/tocsin")).collect()
+}
+
 #[test]
 fn the_short_help_and_the_service_have_the_flags_of_the_readme() {
     let readme = read("README.md");
     let (_, steps) = readme.split_once("## Page a backup").expect("the recipe");
     let recipe = flags_in(steps);
     assert_eq!(flags_in(&read("src/cli/help.rs").replace(r"\\", r"\")), recipe);
+
+    let service = service_recipe();
     for flag in recipe.replace("=fallback.yml", "=/etc/tocsin/fallback.yml").split(' ') {
-        assert!(read("packaging/default").contains(flag), "packaging/default lacks {flag}");
+        assert!(service.contains(flag), "the service's recipe lacks {flag}");
     }
 }
 
@@ -33,14 +42,10 @@ fn the_help_and_the_readme_start_with_the_demo() {
 
 #[test]
 fn every_example_has_the_flags_of_the_permanent_recipe() {
-    let page = Page::read("docs/backup/README.md");
-    let default = page.blocks.iter().find(|block| block.text.starts_with("# /etc/default/tocsin"));
-    let recipe = &default.expect("the systemd recipe").text;
-    let commented: Vec<_> = recipe.lines().skip(1).map(|line| format!("#{line}")).collect();
-    assert!(read("packaging/default").contains(&commented.join("\n")), "{commented:?}");
+    let recipe = service_recipe();
 
-    // Each platform has its own addresses, and only the installed service has a `jobs.yml`.
-    let words = recipe.split(['"', ' ', '\n']).filter(|word| !word.ends_with("/jobs.yml"));
+    // Each platform has its own addresses.
+    let words = recipe.split(['"', ' ', '\n']);
     let flags: Vec<_> =
         words.filter(|word| word.starts_with("--") && !word.contains("url=")).collect();
     assert!(flags.contains(&"--delivery.pagers=pagerduty"), "{flags:?}");

@@ -71,6 +71,10 @@ save() {
     sed -e '/^  routes:$/r '<(grep '^    - ' <<<"$2") -e '/^receivers:$/r '<(grep '^  - ' <<<"$2") before.yml >paging.yml
     return
   fi
+  if [ "$1" = '/etc/default/tocsin, additions' ]; then
+    printf %s "$2" >>/etc/default/tocsin
+    return
+  fi
   mkdir -p "$(dirname "$1")"
   printf %s "$2" >"$1"
   # The guides show only the part of a running Prometheus's file that changes.
@@ -108,12 +112,13 @@ unit_value() { sed -n "s/^$1=//p" /usr/lib/systemd/system/tocsin.{service,socket
 
 # Runs the installed unit's command as its user and on its sockets. systemd's own parser reads /etc/default/tocsin.
 start_tocsin_service() {
-  local arguments start addresses
-  install -D /etc/default/tocsin "$work/.config/environment.d/tocsin.conf"
-  arguments=$(XDG_CONFIG_HOME=$work/.config /usr/lib/systemd/user-environment-generators/30-systemd-environment-d-generator |
-    sed -n 's/^ARGS=//p' | tr -d '"')
-  [[ $arguments != *--delivery.pagers* ]] || arguments+=" $SHORT_TIMERS"
-  read -ra start < <(unit_value ExecStart | sed "s|\$ARGS|$arguments|")
+  local variables start addresses
+  mkdir -p "$work/.config/environment.d"
+  # Unlike a unit, this generator ignores an empty value.
+  sed 's/^\w*=$/&" "/' /etc/default/tocsin >"$work/.config/environment.d/tocsin.conf"
+  variables=$(XDG_CONFIG_HOME=$work/.config /usr/lib/systemd/user-environment-generators/30-systemd-environment-d-generator)
+  read -ra start < <(sh -euc "$(unit_value Environment); $variables; echo $(unit_value ExecStart)")
+  [[ ${start[*]} != *--delivery.pagers* ]] || read -ra start <<<"${start[*]} $SHORT_TIMERS"
   mapfile -t addresses < <(unit_value ListenStream)
 
   [ -z "$tocsin_pid" ] || stop "$tocsin_pid"
@@ -355,6 +360,8 @@ after_permanent() {
   cd "$work" || return
   sed -i 's/^route: {/&group_wait: 0s, /' /etc/tocsin/fallback.yml
   sed -i s/27h/1s/ /etc/tocsin/jobs.yml
+  # The backup gets its Alertmanagers from Prometheus.
+  save /etc/tocsin/alertmanagers.yml '- targets: ["127.0.0.1:1"]'
   sha256sum /etc/tocsin/* /etc/default/tocsin >edited
   sudo packaging/install.sh .cargo/bin/tocsin
   sha256sum --check edited

@@ -107,6 +107,7 @@ async fn the_trial_and_the_rehearsal_work() {
 #[ignore = "needs real peers"]
 async fn every_deployment_works() {
     let sections = [
+        "docs/install.md#list-your-alertmanagers",
         "docs/notifier/README.md#forward-for-prometheus",
         "docs/backup/other-setups.md#list-the-alertmanagers-yourself",
         "docs/backup/other-setups.md#alertmanagers-with-a-password",
@@ -130,7 +131,15 @@ async fn the_rust_rule_engine_fires_and_resolves_over_the_socket() {
 #[tokio::test]
 #[ignore = "needs real peers and systemd"]
 async fn the_notifier_works_as_a_service_with_the_python_rule_engine() {
-    follow("service", &["docs/notifier/README.md#run-it-as-a-service"]).await;
+    let sections = [
+        "docs/install.md#install-the-service",
+        "docs/install.md#list-your-alertmanagers",
+        "docs/notifier/README.md#run-it-as-a-service",
+        "docs/notifier/README.md#add-local-routes",
+        // This must undo neither the discovery file nor the local routes.
+        "docs/scripts.md#watch-a-cron-job",
+    ];
+    follow("service", &sections).await;
 }
 
 /// `.ci/run` runs the README's demo and test commands.
@@ -146,6 +155,8 @@ async fn the_readme_works() {
 #[ignore = "needs real peers, systemd and docker-compose"]
 async fn the_systemd_and_compose_recipes_work() {
     let sections = [
+        "docs/install.md#install-the-service",
+        "docs/install.md#list-your-alertmanagers",
         "docs/scripts.md",
         "docs/backup/README.md#name-your-pagers",
         "docs/backup/README.md#page-a-backup-with-systemd",

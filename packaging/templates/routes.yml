@@ -1,0 +1,9 @@
+# Local routes, in the format of alertmanager.yml. They apply once /etc/default/tocsin sets LOCAL_ROUTES.
+route:
+  receiver: local
+  group_by: [alertname]
+  routes:
+    - {matchers: [severity!=critical], receiver: discard}
+receivers:
+  - {name: local, webhook_configs: [{url: "http://hooks.example.org/local"}]}
+  - {name: discard}
