@@ -52,21 +52,49 @@ revoke_the_pagers_key() {
 
 start_alertmanager() {
   sudo cp /share/checkout/examples/compose/alertmanager/alertmanager.yml /etc/prometheus
+  resume_alertmanager
+}
+
+# Starts an Alertmanager with short timers. Without the recipe's route, all jobs would share a group.
+start_fast_alertmanager() {
+  save /etc/prometheus/alertmanager.yml '
+route:
+  receiver: chat
+  group_by: [team]
+  group_wait: 5s
+  group_interval: 15s
+  routes:
+    - {matchers: [severity=critical], receiver: on-call}
+receivers:
+  - {name: chat}
+  - {name: on-call, webhook_configs: [{url: "http://hooks.example.org/pager"}]}'
+  resume_alertmanager
+}
+
+resume_alertmanager() {
   sudo systemctl start prometheus-alertmanager
   retry curl -fsS localhost:9093/-/ready
+}
+
+# Starts Prometheus with the rules of `rules 0`. It sends only to Alertmanager.
+start_prometheus() {
+  save /etc/prometheus/rules.yml "$(rules 0)"
+  save /etc/prometheus/prometheus.yml $'alerting: {alertmanagers: [{static_configs: [{targets: ["alertmanager-0:9093"]}]}]}\n'
+  sudo systemctl restart prometheus
+  retry curl -fsS localhost:9090/-/ready
+}
+
+# Provides what the recipes expect: the binary from `cargo install`, and a job.
+prepare_host() {
+  mkdir -p .cargo/bin
+  ln -s /share/tocsin .cargo/bin
+  sudo install /share/checkout/tests/deployment/job.sh /usr/local/bin/export-orders
 }
 
 # Edits the file $1 as the guide says, so that it contains $2.
 save() {
   case $1 in
-    /etc/default/tocsin)
-      if [[ $2 == *--delivery.pagers* ]]; then
-        sudo sed -i '/^#ARGS=/,$s/^#//' "$1"
-      else
-        sudo sed -i -e '/^ARGS=/{r /dev/stdin' -e 'd}' "$1" <<<"$2"
-      fi
-      prints "${2%$'\n'}" cat "$1"
-      ;;
+    '/etc/default/tocsin, additions') sudo tee -a /etc/default/tocsin <<<"$2" ;;
     'alertmanager.yml, additions')
       grep '^    - ' <<<"$2" | sudo sed -i '/^  routes:$/r /dev/stdin' /etc/prometheus/alertmanager.yml
       sed -n '/^  - /p' <<<"$2" | sudo sed -i '/^receivers:$/r /dev/stdin' /etc/prometheus/alertmanager.yml

@@ -12,7 +12,8 @@ def command(language: str, text: str) -> str:
         case "yaml" | "ini":
             return f"save {shlex.quote(first.removeprefix('# '))} {shlex.quote(rest)}\n"
         case "console":
-            return f"retry prints {shlex.quote(rest.splitlines()[0])} {first.removeprefix('$ ')}\n"
+            expected = rest.splitlines()[0].strip("…")
+            return f"retry prints {shlex.quote(expected)} {first.removeprefix('$ ')}\n"
         case "sh" | "text":
             return ":\n"
     raise ValueError(f"No rule for a {language} block:\n{text}")

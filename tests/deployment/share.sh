@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Fills DIRECTORY/share, which the guest mounts at /share: the static binary and both debs from target/packages, a part of the checkout, and
 # stand-ins for the images that the guest cannot pull. Needs TOCSIN_PEERS, and a guest from build_guest.sh.
+# TOCSIN_OLD_DEB can name the deb of 0.12.0. Otherwise the upgrade starts from the current deb, repacked in that release's layout.
 #
 #   tests/deployment/share.sh DIRECTORY [PROGRAM...]    the programs become /share/bin
 set -euo pipefail
@@ -49,6 +50,18 @@ JSON
   rm -r "$image"
 }
 
+# Until 0.12.0, the deb had two conffiles.
+repack_as_old_deb() {
+  local root=$work/old-deb
+  dpkg-deb --raw-extract "$share/tocsin-1.deb" "$root"
+  install -D -m 644 packaging/templates/prometheus.yml "$root/etc/tocsin/prometheus.yml"
+  install -D -m 644 packaging/templates/default "$root/etc/default/tocsin"
+  printf '%s\n' /etc/default/tocsin /etc/tocsin/prometheus.yml >"$root/DEBIAN/conffiles"
+  sed -i 's/^Version: .*/Version: 0.12.0-1/' "$root/DEBIAN/control"
+  dpkg-deb --root-owner-group -Znone --build "$root" "$share/tocsin-old.deb"
+  rm -r "$root"
+}
+
 newest_peer() { printf '%s\n' "$TOCSIN_PEERS/$1"_*/usr/bin/"$1" | sort -V | tail -n 1; }
 tag_of() { grep -o "prom/$1:.*" examples/compose/compose.yml; }
 
@@ -62,6 +75,7 @@ cp target/packages/tocsin "$share"
 for revision in 1 2; do
   cp "target/packages/tocsin_$(packaging/version.sh)-${revision}_amd64.deb" "$share/tocsin-$revision.deb"
 done
+if [ -n "${TOCSIN_OLD_DEB:-}" ]; then cp "$TOCSIN_OLD_DEB" "$share/tocsin-old.deb"; else repack_as_old_deb; fi
 for program in "${@:2}"; do
   cp "$(command -v "$program")" "$share/bin"
 done

@@ -2,24 +2,11 @@
 # The recipe for scripts, under cron and a timer, and how systemd supervises the service.
 
 step_the_recipe_works() {
-  start_alertmanager
-  # Without the recipe's route, all jobs would share a group.
-  save /etc/prometheus/alertmanager.yml '
-route:
-  receiver: chat
-  group_by: [team]
-  group_wait: 5s
-  group_interval: 15s
-  routes:
-    - {matchers: [severity=critical], receiver: on-call}
-receivers:
-  - {name: chat}
-  - {name: on-call, webhook_configs: [{url: "http://hooks.example.org/pager"}]}'
-  mkdir -p .cargo/bin
-  ln -s /share/tocsin .cargo/bin
-  sudo install /share/checkout/tests/deployment/job.sh /usr/local/bin/export-orders
+  start_fast_alertmanager
+  prepare_host
 
-  guide_forward_alerts_with_systemd
+  guide_install_the_service
+  guide_list_your_alertmanagers
   guide_watch_a_cron_job
   guide_use_a_systemd_timer
   guide_push_with_curl
@@ -142,6 +129,21 @@ step_an_upgrade_restarts_tocsin_and_keeps_its_files() {
   sudo /share/checkout/packaging/install.sh .cargo/bin/tocsin
   sudo sha256sum --check edited
   [ "$(service_property MainPID)" != "$before" ]
+}
+
+# Alertmanager is down, so only tocsin can carry the alert across the reboot.
+step_a_timers_job_is_running() {
+  sudo systemctl stop prometheus-alertmanager
+  sudo rm /var/tmp/repaired
+  save /etc/systemd/system/export.timer $'[Timer]\nOnActiveSec=1\nAccuracySec=1s'
+  sudo systemctl start export.timer
+  retry test -e /tmp/export.lock
+}
+
+step_after_a_reboot_the_interrupted_job_pages() {
+  resume_alertmanager
+  retry received 1 '/pager firing:ExportFailed$'
+  prints 'Cleaning up' curl -fsS localhost:9093/api/v2/alerts
 }
 
 step_tocsin_accepts_alerts_while_alertmanager_is_down() {

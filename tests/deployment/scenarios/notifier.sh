@@ -2,22 +2,23 @@
 # The notifier's recipe: the Python rule engine pushes over the socket, with a discovery file and local routes.
 
 step_the_recipe_works() {
-  start_alertmanager
-  save /etc/prometheus/alertmanager.yml '
-route:
-  receiver: on-call
-  group_wait: 5s
-  group_interval: 15s
-  routes:
-    - {matchers: [severity=critical], receiver: on-call}
-receivers:
-  - {name: on-call, webhook_configs: [{url: "http://hooks.example.org/pager"}]}'
-  mkdir -p .cargo/bin
-  ln -s /share/tocsin .cargo/bin
+  start_fast_alertmanager
+  # Every alert pages, unless the recipe discards it.
+  sudo sed -i 's/^  receiver: chat/  receiver: on-call/' /etc/prometheus/alertmanager.yml
+  prepare_host
   sudo mount -t tmpfs -o size=1m none /srv
 
+  guide_install_the_service
+  guide_list_your_alertmanagers
   guide_run_it_as_a_service
+  guide_add_local_routes
   retry is_forwarded Watchdog
+}
+
+# The later steps show that the local routes and the discovery file still apply.
+step_the_recipe_for_cron_adds_to_it() {
+  guide_watch_a_cron_job
+  sudo rm /etc/cron.d/export
 }
 
 step_the_heartbeat_starts() { retry grep /ping/TOKEN /run/requests; }
@@ -27,7 +28,7 @@ step_a_new_discovery_file_needs_no_reload() {
   prints alertmanager-1 tocsin queues
   save /etc/tocsin/new.yml '- targets: ["alertmanager-0:9093"]'
   sudo mv /etc/tocsin/{new,alertmanagers}.yml
-  retry prints '1 of 1 accept' tocsin check --forwarding
+  retry prints '1 of 1 accept' tocsin check
 }
 
 # Succeeds if each path has one notification of DiskAlmostFull for each given status, and nothing else.
@@ -56,7 +57,25 @@ step_only_the_group_can_push_and_it_cannot_read_the_routes() {
   sudo -u www-data test -e /etc/tocsin/routes.yml -a ! -r /etc/tocsin/routes.yml
 }
 
+# tocsin waits for three validities of a Watchdog, so a shorter one shortens the next step.
 step_after_a_reboot_the_rule_engine_pushes_again() {
-  start_alertmanager
+  resume_alertmanager
   retry prints 'Senders        last pushed' tocsin check
+
+  sudo sed -i 's/^VALIDITY = .*/VALIDITY = timedelta(seconds=40)/' /usr/local/bin/rule_engine.py
+  sudo systemctl restart rule-engine
+  retry sudo jq -e '.. | objects | select(.validity) | .validity.secs <= 40' /var/lib/tocsin/watchdogs.json
+  sudo systemctl disable rule-engine
+}
+
+has_paged_on_both_paths() { received 1 "/local $1" && received 1 "/pager $1"; }
+
+step_after_a_reboot_a_missing_rule_engine_pages() {
+  resume_alertmanager
+  retry has_paged_on_both_paths firing:RuleEngineSilent
+  fails tocsin check
+
+  sudo systemctl start rule-engine
+  retry has_paged_on_both_paths resolved:RuleEngineSilent
+  retry tocsin check
 }

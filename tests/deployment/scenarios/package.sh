@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The backup's recipe with the deb, beside Debian's Prometheus and Alertmanager.
 
-# The package replaces the recipe's first step.
+# The package replaces the installer.
 sudo() {
   [ "$1" != packaging/install.sh ] || set -- dpkg -i /share/tocsin-1.deb
   command sudo "$@"
@@ -13,15 +13,15 @@ set_missed() {
 }
 
 step_prometheus_and_alertmanager_start() {
-  save /etc/prometheus/rules.yml "$(rules 0)"
-  save /etc/prometheus/prometheus.yml $'alerting: {alertmanagers: [{static_configs: [{targets: ["alertmanager-0:9093"]}]}]}\n'
   sudo systemctl add-wants multi-user.target prometheus prometheus-alertmanager
   start_alertmanager
-  sudo systemctl start prometheus
-  retry curl -fsS localhost:9090/-/ready
+  start_prometheus
 }
 
+# The backup gets its Alertmanagers from Prometheus, so a wrong list does no harm.
 step_the_recipe_works() {
+  guide_install_the_service
+  save /etc/tocsin/alertmanagers.yml '- targets: ["127.0.0.1:1"]'
   guide_page_a_backup_with_systemd
   received 1 '/backup firing:TocsinTestNotification'
   retry grep /ping/TOKEN /run/requests
