@@ -412,6 +412,8 @@ fn every_shard_scrapes_its_sidecar() {
     let in_secret: Value =
         reinterpret(secret["stringData"]["scrape.yml"].as_str().expect("a file").to_owned());
     for jobs in [&values["prometheus"]["prometheusSpec"]["additionalScrapeConfigs"], &in_secret] {
-        assert_eq!(jobs[0]["static_configs"][0]["labels"]["__tmp_disable_sharding"], "true");
+        let labels = &jobs[0]["static_configs"][0]["labels"];
+        assert_eq!(labels["__tmp_disable_sharding"], "true");
+        assert_eq!(labels["__tmp_topology"], "any");
     }
 }

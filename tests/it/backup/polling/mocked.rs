@@ -331,6 +331,41 @@ async fn polling_thanos_query_fails_the_check() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
+async fn the_backups_incident_stays_open_while_its_rule_fails() {
+    let (mock, sink) = (Mock::start().await, Sink::start().await);
+    let alertmanager = start_alertmanager().await;
+    mock.change(|facts| (facts.listed, facts.rules) = (vec![alertmanager.address()], vec!["err"]));
+    let tocsin = start_tocsin(&mock.server, &sink).await;
+    wait_for_finding(&tocsin, "1 of 1 accept alerts").await;
+    drop(alertmanager);
+
+    let push = async |names: &[&str]| {
+        let alert = |name: &&str| {
+            let labels = json!({ "alertname": name, "severity": "critical" });
+            json!({ "labels": labels, "endsAt": ago(-3), "generatorURL": "http://p:9090/graph" })
+        };
+        assert_eq!(tocsin.push(&names.iter().map(alert).collect()).await, Ok(200));
+    };
+    let push_until = async |names: &[&str], page: &str| {
+        eventually(page, || async {
+            push(names).await;
+            pages(&sink, "/fallback").iter().any(|it| it.contains(page)).then_some(())
+        })
+        .await;
+    };
+    push_until(&["A"], "+A").await;
+
+    // `Removed` has no rule, so its resolve shows when pushes alone would have resolved `A`.
+    push_until(&["Watchdog", "Removed"], "+Removed").await;
+    push_until(&["Watchdog"], "-Removed").await;
+    assert!(pages(&sink, "/fallback").iter().all(|it| !it.contains("-A")));
+
+    mock.change(|facts| facts.rules = vec!["ok"]);
+    push_until(&["Watchdog"], "-A").await;
+}
+
+#[tokio::test]
 async fn blocked_metrics_are_a_warning() {
     let (mock, sink) = (Mock::start().await, Sink::start().await);
     mock.change(|facts| facts.denies_metrics = true);
