@@ -4,6 +4,25 @@ use super::warning::WarningCode;
 use super::yaml::Value;
 use crate::model::{name_invisible, truncate_for_display};
 
+/// Returns the entries of a map of labels. In `{source:cron}`, YAML reads one key without a value,
+/// and an empty label is no label, so that gets a warning.
+pub(crate) fn label_entries<'a>(map: &Value<'a>) -> Vec<(&'a str, Value<'a>)> {
+    let entries = map.entries();
+    for (key, value) in entries.iter().filter(|(_, value)| value.is_null()) {
+        let key = truncate_for_display(key);
+        if let Some((name, text)) = key.split_once([':', '='])
+            && !name.is_empty()
+            && !text.is_empty()
+        {
+            let message = format!(
+                "this is read as a label name without a value; write `{name}: {text}`, with a space"
+            );
+            value.warn(WarningCode::LabelNameTypo, message);
+        }
+    }
+    entries
+}
+
 /// Checks an item of a list of label names. Any UTF-8 string is a valid name, so a typo loads, and
 /// the label that it names is empty on every alert.
 pub(super) fn check(item: &Value<'_>, name: &str) {

@@ -13,7 +13,7 @@ pub(crate) mod glob;
 mod hash;
 mod http;
 mod kind;
-mod label_name;
+pub(crate) mod label_name;
 mod pager_list;
 mod paths;
 mod position;

@@ -10,6 +10,7 @@ use std::time::Duration;
 use super::alerting::AlertingConfig;
 use super::error::ConfigError;
 use super::expand::expand;
+use super::label_name::label_entries;
 use super::suggest::nearest;
 use super::warning::{Remarks, WarningCode};
 use super::yaml::{Decode, Fields, Input, Value, read_with_remarks};
@@ -101,7 +102,7 @@ fn external_labels(
     names: NameValidation,
     environment: &dyn Fn(&str) -> Option<String>,
 ) -> LabelSet {
-    let labels = value.entries().into_iter().filter_map(|(name, value)| {
+    let labels = label_entries(value).into_iter().filter_map(|(name, value)| {
         if !names.is_label_name(name) {
             value.key_error(format!("{name:?} is not a valid label name"));
         }

@@ -4,6 +4,7 @@ use std::path::Path;
 use serde::Deserialize;
 use serde::de::{Deserializer, Error as _, IgnoredAny, MapAccess, Visitor};
 
+use crate::config::label_name::label_entries;
 use crate::config::yaml::{self, Value};
 use crate::model::{LabelSet, LabelSetBuilder};
 
@@ -115,7 +116,7 @@ fn yaml_group(value: &Value<'_>) -> Option<TargetGroup> {
         let targets: Vec<String> = fields.get_or_default("targets");
         let labels = fields.value_of("labels").map(|value| {
             let mut labels = Vec::new();
-            for (name, value) in value.entries() {
+            for (name, value) in label_entries(&value) {
                 if name.is_empty() {
                     value.key_error("\"\" is not a valid label name");
                 }

@@ -10,7 +10,7 @@ use super::integration::{Integration, IntegrationContext, IntegrationKind, KINDS
 use crate::config::hash::ConfigHash;
 use crate::config::http::HttpClientConfig;
 use crate::config::position::Position;
-use crate::config::yaml::{Always, Fields, Value};
+use crate::config::yaml::{Always, Decode as _, Fields, Value};
 
 /// A receiver. One without integrations discards notifications, which counts as success.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -105,7 +105,10 @@ impl ReceiverConfig {
         if name.is_empty() {
             fields.value().error("missing name in receiver");
         }
-        let mut labels: BTreeMap<String, String> = fields.get_or_default("labels");
+        let labels = fields.labels("labels").into_iter();
+        let mut labels: BTreeMap<String, String> = labels
+            .filter_map(|(name, value)| Some((name.to_owned(), String::decode(&value)?)))
+            .collect();
         let label = labels.insert("name".to_owned(), name.clone());
         if let Some(label) = label.filter(|label| *label != name) {
             let message = format!(

@@ -207,7 +207,7 @@ fn not_zero(fields: &mut Fields<'_>, key: &'static str) -> Option<Duration> {
 }
 
 fn decode_labels(fields: &mut Fields<'_>, mode: MatcherMode) -> BTreeMap<String, String> {
-    let labels = fields.entries("labels").into_iter().filter_map(|(name, value)| {
+    let labels = fields.labels("labels").into_iter().filter_map(|(name, value)| {
         if !mode.is_label_name(name) {
             value.key_error(format!("invalid label name {name:?} in route labels"));
         }

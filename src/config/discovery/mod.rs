@@ -223,7 +223,7 @@ impl StaticConfig {
 
 /// Decodes a label mapping. Any non-empty name is valid.
 fn decode_labels(fields: &mut Fields<'_>) -> LabelSet {
-    let entries = fields.entries("labels").into_iter().filter_map(|(name, value)| {
+    let entries = fields.labels("labels").into_iter().filter_map(|(name, value)| {
         if name.is_empty() {
             value.key_error("\"\" is not a valid label name");
         }

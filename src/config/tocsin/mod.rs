@@ -157,7 +157,7 @@ fn decode_labels(
     mode: MatcherMode,
     (reserved, reason): (&str, &str),
 ) -> LabelSet {
-    let labels = fields.entries("labels").into_iter().filter_map(|(name, value)| {
+    let labels = fields.labels("labels").into_iter().filter_map(|(name, value)| {
         if !mode.is_label_name(name) {
             value.key_error(format!("invalid label name {name:?}"));
         } else if name == reserved {

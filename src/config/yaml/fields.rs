@@ -4,6 +4,7 @@ use std::path::Path;
 
 use super::decode::Decode;
 use super::value::{Value, read};
+use crate::config::label_name::label_entries;
 use crate::config::position::Position;
 use crate::config::suggest::nearest;
 
@@ -95,6 +96,11 @@ impl<'a> Fields<'a> {
     /// Returns the entries of a mapping. Empty if the key is missing or null.
     pub fn entries(&mut self, key: &'static str) -> Vec<(&'a str, Value<'a>)> {
         self.value_of(key).map(|value| value.entries()).unwrap_or_default()
+    }
+
+    /// Like [`Self::entries`], for a map of labels.
+    pub(crate) fn labels(&mut self, key: &'static str) -> Vec<(&'a str, Value<'a>)> {
+        self.value_of(key).map(|value| label_entries(&value)).unwrap_or_default()
     }
 
     /// Like [`Self::items`], but reports `message` at each null element and skips it.

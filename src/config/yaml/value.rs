@@ -22,7 +22,7 @@ use crate::model::RegexBudget;
 /// Parses `text` and decodes its root with `decode`. The error lists all diagnostics in file order.
 ///
 /// `file` names the input in errors, and relative paths are resolved against its directory.
-/// An ignored second document is logged.
+/// An ignored second document and a mistyped label are logged.
 pub fn read<T>(
     file: &Path,
     text: &str,
@@ -30,7 +30,8 @@ pub fn read<T>(
 ) -> Result<T, ConfigError> {
     let (value, remarks) = read_with_remarks(file, text.into(), None, decode)?;
     // The other warnings may advise flags that do not apply to this file.
-    for warning in remarks.warnings.iter().filter(|it| it.code == WarningCode::IgnoredDocument) {
+    let logged = [WarningCode::IgnoredDocument, WarningCode::LabelNameTypo];
+    for warning in remarks.warnings.iter().filter(|it| logged.contains(&it.code)) {
         tracing::warn!(component = "configuration", "{warning}");
     }
     Ok(value)
