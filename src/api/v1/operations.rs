@@ -109,7 +109,7 @@ pub(crate) async fn queues(daemon: &Handle, drops: &RelabelDrops, query: Option<
 fn job_json(job: &JobStatus) -> Value {
     json!({
         "name": job.name,
-        "matchers": job.matchers,
+        "matchers": job.matchers.to_string(),
         "lastRunAt": job.last_run_at.map(Timestamp::to_rfc3339_millis),
         "failed": job.has_failed,
         "dueAt": job.due_at.to_rfc3339_millis(),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::config::ExpectedAlertConfig;
-use crate::model::{Alert, LabelSet, Timestamp, format_duration, utc};
+use crate::model::{Alert, LabelSet, Matchers, Timestamp, format_duration, utc};
 
 /// After a startup or a clock gap, senders get this long to push again.
 const MAX_GRACE: Duration = Duration::from_mins(5);
@@ -64,7 +64,9 @@ impl State {
 #[derive(Debug)]
 pub(crate) struct JobStatus {
     pub(crate) name: String,
-    pub(crate) matchers: String,
+    pub(crate) matchers: Matchers,
+    /// False without `count_resolved`: the entry then expects an alert that always fires.
+    pub(crate) is_job: bool,
     pub(crate) last_run_at: Option<Timestamp>,
     /// `None` if that is unknown, or if only firing alerts count.
     pub(crate) has_failed: Option<bool>,
@@ -103,7 +105,8 @@ impl Monitor {
             };
             Some(JobStatus {
                 name: entry.name.clone(),
-                matchers: entry.matchers.to_string(),
+                matchers: entry.matchers.clone(),
+                is_job: entry.count_resolved,
                 last_run_at: state.last_received.map(|seconds| Timestamp::from_unix(seconds, 0)),
                 has_failed: state.last_failed,
                 due_at,

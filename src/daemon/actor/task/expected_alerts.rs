@@ -1,6 +1,7 @@
 //! Connects the monitor of expected alerts to the engine.
 
 use super::EngineTask;
+use crate::daemon::expected_alerts::monitor::States;
 use crate::model::{Alert, Timestamp};
 
 impl EngineTask {
@@ -23,9 +24,25 @@ impl EngineTask {
         self.deps.expected_alert_states.send_if_modified(|known| {
             let has_changed = known != states;
             if has_changed {
+                log_overdue(known, states);
                 known.clone_from(states);
             }
             has_changed
         });
+    }
+}
+
+/// Logs the entries that have become overdue.
+fn log_overdue(before: &States, states: &States) {
+    for (name, state) in states {
+        if state.missing && before.get(name).is_none_or(|before| !before.missing) {
+            tracing::warn!(
+                component = "expected_alerts",
+                name,
+                since = %state.waiting_since().to_rfc3339_millis(),
+                "An entry of expected_alerts is overdue. Check that its sender runs and can reach \
+                 tocsin"
+            );
+        }
     }
 }

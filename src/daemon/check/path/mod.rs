@@ -97,7 +97,9 @@ fn headline(verdict: &Verdict, facts: &Facts, worst: Option<&Part>) -> (&'static
         };
     }
 
-    let has_failed = worst.is_some_and(|part| part.status == LinkStatus::Failed);
+    // The backup cannot replace a dead sender.
+    let has_failed =
+        worst.is_some_and(|part| part.status == LinkStatus::Failed && part.id != PartId::Senders);
     if !verdict.protected {
         ("Not protected", LinkStatus::Failed)
     } else if has_failed && facts.backup().is_some() {

@@ -47,7 +47,9 @@ impl Shown {
                     continue;
                 }
                 Subject::Normal => finding.status = LinkStatus::Ok,
-                Subject::FailingPager(_) => finding.status = LinkStatus::Failed,
+                Subject::FailingPager(_) | Subject::DeadSender => {
+                    finding.status = LinkStatus::Failed
+                }
                 Subject::Alertmanager { ref url, .. } => {
                     finding.message = finding.message.replace(url, ui_url(url));
                 }

@@ -64,6 +64,9 @@ pub(crate) enum Subject {
     Note(&'static str),
     /// Its cause lies in this part, and not in the part of its link.
     Part(PartId),
+    /// It is shown as failed, but passes: `ExpectedAlertMissing` pages for it, and a stopped
+    /// heartbeat would page again.
+    DeadSender,
     /// Firing alerts that Alertmanager has not paged for.
     Lapse,
     /// The Alertmanagers, pagers or receivers that have no problem.
