@@ -31,6 +31,7 @@ pub(crate) async fn get(
     mode: MatcherMode,
 ) -> Response {
     let forwarding_errors = daemon.last_push_errors().await;
+    let overdue = daemon.jobs().await.into_iter().filter(|job| job.is_job && job.is_overdue);
     let Some(live) = daemon.live().await else { return *shutting_down() };
     let sources = Sources {
         now: clock::now().max(live.at),
@@ -48,6 +49,7 @@ pub(crate) async fn get(
         targets_dropped_by: daemon.targets_dropped_by(),
         discovery_errors: daemon.discovery_errors().iter().map(ToString::to_string).collect(),
         forwarding_errors,
+        overdue_jobs: Vec::from_iter(overdue.map(|job| (job.name, job.matchers))),
         has_peers: has_peers(daemon),
         has_failed_peers: daemon.has_failed_peers(),
     };

@@ -71,6 +71,8 @@ pub(crate) fn gather(
     let silences = sources.live.delivery.iter().flat_map(|view| view.silences().iter());
     let period = (evidence.began, evidence.ended().unwrap_or(evidence.at));
     near_misses::add(&mut evidence.near_misses, silences.map(|(one, _)| one), &labels, period);
+    let overdue = sources.overdue_jobs.iter().find(|(_, matchers)| matchers.matches(&labels));
+    evidence.overdue_job = overdue.filter(|_| question.at.is_none()).map(|(name, _)| name.clone());
     evidence.backup_trigger = backup_trigger(sources, &evidence)?;
     evidence.alertmanagers.inhibitors = past_inhibitors(sources, &evidence)?;
     if evidence.facts.is_none() {
@@ -245,6 +247,7 @@ fn of_alert(
         disagreement: (live.disagreements.iter())
             .rfind(|found| question.at.is_none() && found.labels == *labels)
             .cloned(),
+        overdue_job: None,
         backup_trigger: None,
         near_misses: Vec::new(),
         other_evidence: Vec::new(),

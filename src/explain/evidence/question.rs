@@ -51,6 +51,8 @@ pub(crate) struct Sources {
     pub(crate) discovery_errors: Vec<String>,
     /// The last error of each Alertmanager whose last request failed, by push URL.
     pub(crate) forwarding_errors: HashMap<String, String>,
+    /// The name and the matchers of each job in `expected_alerts` that is overdue.
+    pub(crate) overdue_jobs: Vec<(String, Matchers)>,
     pub(crate) has_peers: bool,
     pub(crate) has_failed_peers: bool,
 }

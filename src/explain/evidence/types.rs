@@ -49,6 +49,8 @@ pub(crate) struct AlertEvidence {
     pub(crate) is_resolve_held: bool,
     /// Set if rule engines have recently disagreed on whether the alert fires.
     pub(crate) disagreement: Option<Disagreement>,
+    /// The name of the job that pushes this alert, if it is overdue and the question is about now.
+    pub(crate) overdue_job: Option<String>,
     /// The name of an alert that matched `--delivery.fallback-on` when it mattered for this one.
     pub(crate) backup_trigger: Option<String>,
     pub(crate) near_misses: Vec<NearMiss>,

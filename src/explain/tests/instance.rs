@@ -313,6 +313,7 @@ impl Instance {
             drops: Vec::new(),
             last_push_at: self.last_push_at,
             forwarding_errors: self.forwarding_errors.clone(),
+            overdue_jobs: Vec::new(),
             has_peers: self.has_peers,
             has_failed_peers: false,
         }

@@ -112,9 +112,13 @@ impl Sentences<'_> {
     /// The statements for a resolve without a firing.
     pub(super) fn resolve_only(&self) -> Vec<String> {
         let arrived = self.evidence.firing().map_or(self.evidence.at, |it| it.accepted_at);
+        let job = match &self.evidence.overdue_job {
+            Some(name) => format!("The job {name} is overdue: see `tocsin check`."),
+            None => "A healthy job sends one after each run.".to_owned(),
+        };
         let mut parts = vec![format!(
-            "A resolve arrived at {}, while the alert was not firing. A healthy job sends one \
-             after each run. Repeats of a recent resolve are not recorded.",
+            "A resolve arrived at {}, while the alert was not firing. {job} Repeats of a recent \
+             resolve are not recorded.",
             self.zone.date_time(arrived)
         )];
         parts.extend(self.verdict.caveats.iter().map(|caveat| self.caveat(caveat)));

@@ -91,6 +91,7 @@ impl Views {
             targets_dropped_by: Vec::new(),
             discovery_errors: Vec::new(),
             forwarding_errors: HashMap::new(),
+            overdue_jobs: Vec::new(),
             has_peers: false,
             has_failed_peers: false,
         };
