@@ -41,6 +41,18 @@ impl IntakeRules {
         dropped_by
     }
 
+    /// Labels an alert that tocsin raises itself. Relabelling may change it, but never loses it: a
+    /// `keep` rule that was written for other alerts must not drop the page about their dead sender.
+    pub(crate) fn label_own_alert<'a>(
+        &self,
+        labels: impl IntoIterator<Item = (&'a str, &'a str)>,
+    ) -> LabelSet {
+        let own: LabelSet = labels.into_iter().filter(|(_, value)| !value.is_empty()).collect();
+        let mut relabelled = own.clone();
+        self.relabel(&mut relabelled);
+        if relabelled.is_empty() { own } else { relabelled }
+    }
+
     pub(crate) fn changes_labels(&self) -> bool {
         !self.external_labels.is_empty() || !self.relabel.is_empty()
     }

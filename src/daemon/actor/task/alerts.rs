@@ -46,11 +46,10 @@ impl EngineTask {
         PushResult { position, rejected: handled.rejected, is_stale: false }
     }
 
-    /// Accepts an alert that tocsin raised itself. It is relabelled like a pushed alert.
-    pub(super) fn raise_alert(&mut self, now: Timestamp, mut alert: Alert) {
-        if self.deps.rules.borrow().relabel(&mut alert.labels).is_none()
-            && let Some(alert) = self.deps.engine.raised(now, alert)
-        {
+    /// Labels and accepts an alert that tocsin raises itself.
+    pub(super) fn raise_alert(&mut self, now: Timestamp, alert: Alert) {
+        let labels = self.deps.rules.borrow().label_own_alert(&alert.labels);
+        if let Some(alert) = self.deps.engine.raised(now, Alert { labels, ..alert }) {
             self.push(now, vec![alert], None, &PushOrigin::from_sender("tocsin itself"));
         }
     }

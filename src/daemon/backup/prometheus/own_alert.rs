@@ -24,8 +24,6 @@ pub(crate) fn silent_labels(rule_engine: &str, rules: &IntakeRules) -> LabelSet 
     labels(RULE_ENGINE_SILENT, "critical", rule_engine, rules)
 }
 
-/// Labels an alert as Prometheus would, and keeps the labels from before a rule that would drop it.
-///
 /// The replicas of a pair may share their external URL and their external labels. Without the host,
 /// the return of one replica would resolve the other's alert.
 pub(super) fn labels(
@@ -34,15 +32,12 @@ pub(super) fn labels(
     rule_engine: &str,
     rules: &IntakeRules,
 ) -> LabelSet {
-    let own = [
+    rules.label_own_alert([
         ("alertname", name),
         ("rule_engine", rule_engine),
         ("severity", severity),
         ("tocsin_host", HOST.as_str()),
-    ];
-    let mut labels: LabelSet = own.into_iter().filter(|(_, value)| !value.is_empty()).collect();
-    rules.relabel(&mut labels);
-    labels
+    ])
 }
 
 /// A firing alert. This is a stored format.
