@@ -19,6 +19,7 @@ mod start;
 mod storage;
 mod telemetry;
 mod ui_folder;
+mod watchdogs;
 
 pub(crate) use audit::{AuditOptions, AuditReport, AuditedSetup};
 #[cfg(feature = "internals")]
@@ -38,6 +39,7 @@ pub use options::{
     BOOLEAN_FLAGS, COMMAND_USER_AGENT, DeliveryMode, JOB_USER_AGENT, Options, SIDECAR_ADDRESS,
     UiMode,
 };
+pub(crate) use options::{EXPIRE_USER_AGENT, is_alert_expire};
 pub use reload::check::{CheckedConfig, check};
 pub(crate) use reload::delivery::ESCALATION_IN_BACKUP;
 pub use reload::intake_rules::IntakeRules;

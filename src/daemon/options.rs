@@ -36,6 +36,14 @@ pub const SIDECAR_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOC
 pub const COMMAND_USER_AGENT: &str = concat!("tocsin/", env!("CARGO_PKG_VERSION"), " (command)");
 /// The `User-Agent` of `tocsin alert-on-failure`.
 pub const JOB_USER_AGENT: &str = concat!("tocsin/", env!("CARGO_PKG_VERSION"), " (job)");
+/// The `User-Agent` of `tocsin alert expire`. It starts with that of the other commands.
+pub(crate) const EXPIRE_USER_AGENT: &str =
+    concat!("tocsin/", env!("CARGO_PKG_VERSION"), " (command) (expire)");
+
+/// Returns true if the client of a push is `tocsin alert expire`, of any version.
+pub(crate) fn is_alert_expire(client: &str) -> bool {
+    client.starts_with("tocsin/") && client.contains(" (expire)")
+}
 
 /// Boolean flags, which can be negated as `--no-FLAG`.
 pub const BOOLEAN_FLAGS: [&str; 12] = [

@@ -1,6 +1,7 @@
 //! Startup and shutdown of everything behind the HTTP server.
 
 use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -21,7 +22,6 @@ use super::backup::prometheus::{PrometheusTask, Pushes, is_implied};
 use super::check::CheckTask;
 use super::cluster::ClusterPeer;
 use super::expected_alerts::monitor::{Monitor, States};
-use super::expected_alerts::state_file;
 use super::handle::{Handle, Scrapes};
 use super::host::allocator::release_freed_memory;
 use super::host::systemd;
@@ -37,7 +37,8 @@ use super::storage::state_files::SharedState;
 use super::storage::unreadable::UnreadableFiles;
 use super::telemetry::delivery_metrics::DeliveryMetrics;
 use super::telemetry::discovery_log;
-use super::{DeliveryMode, Options, clock};
+use super::watchdogs::{self, Record, Watchdogs};
+use super::{DeliveryMode, Options, clock, expected_alerts};
 use crate::discovery::{ManagerTask, TargetSets};
 use crate::engine::{Cluster, DeliveryInput, Engine, Input, WorkBudget};
 use crate::event_recorder::Recorder;
@@ -62,7 +63,7 @@ pub struct Daemon {
     handle: Arc<Handle>,
     maintenance: Maintenance,
     forwarding: JoinHandle<()>,
-    saving_expected_alerts: JoinHandle<()>,
+    saving_senders: JoinHandle<()>,
     tests: ReceiverTests,
     discovering: CancellationToken,
     /// Tasks that are aborted at shutdown.
@@ -96,7 +97,7 @@ impl Daemon {
             parts.engine,
             parts.state_files,
             runner,
-            parts.expected_alert_states,
+            parts.senders,
             options.log_silences,
             parts.commands,
         );
@@ -150,7 +151,7 @@ impl Daemon {
             handle,
             maintenance,
             forwarding,
-            saving_expected_alerts: parts.saving_expected_alerts,
+            saving_senders: parts.saving_senders,
             tests,
             discovering,
             background,
@@ -206,7 +207,7 @@ impl Daemon {
             }
         }
 
-        drop(tokio::time::timeout(STATE_FILE_TIMEOUT, self.saving_expected_alerts).await);
+        drop(tokio::time::timeout(STATE_FILE_TIMEOUT, self.saving_senders).await);
         if let Some(history) = self.handle.history.clone() {
             // `stop` returns within a few seconds, even if the disk hangs.
             drop(tokio::task::spawn_blocking(move || history.stop()).await);
@@ -224,13 +225,37 @@ struct Components {
     commands: Mailbox,
     state_files: SharedState,
     merged: Vec<SetAside>,
-    expected_alert_states: watch::Sender<States>,
-    saving_expected_alerts: JoinHandle<()>,
+    senders: SenderStates,
+    saving_senders: JoinHandle<()>,
     confirm: Option<ConfirmTask>,
     prometheus: Option<(PrometheusTask, Arc<DeliverySwitch>)>,
     check: CheckTask,
     discovery: ManagerTask,
     targets: mpsc::Receiver<TargetSets>,
+}
+
+/// What tocsin expects of its senders. The engine task publishes it here.
+struct SenderStates {
+    expected_alerts: watch::Sender<States>,
+    watchdogs: watch::Sender<Vec<Record>>,
+}
+
+impl SenderStates {
+    /// Reads the files. The returned task keeps them up to date.
+    async fn load(storage: &Path) -> (Self, JoinHandle<()>) {
+        let (states, records) = tokio::join!(
+            expected_alerts::state_file::load(storage),
+            watchdogs::state_file::load(storage)
+        );
+        let (states, records) = (watch::Sender::new(states), watch::Sender::new(records));
+
+        let save_states = expected_alerts::state_file::save_changes(storage, states.subscribe());
+        let save_records = watchdogs::state_file::save_changes(storage, records.subscribe());
+        let saving = tokio::spawn(async {
+            tokio::join!(save_states, save_records);
+        });
+        (Self { expected_alerts: states, watchdogs: records }, saving)
+    }
 }
 
 /// Loads the configuration, recovers the stored state and builds the handle. Sends no alerts.
@@ -267,10 +292,7 @@ async fn assemble(
     let comes_last = wiring.delivery.borrow().comes_last();
     let cluster = ClusterPeer::start(options, comes_last, registry).await?;
     let history = start_history(options, &wiring.delivery.borrow(), history_is_behind);
-    let (expected_alert_states, expected_alerts) =
-        watch::channel(state_file::load(&options.storage_path).await);
-    let saving_expected_alerts =
-        tokio::spawn(state_file::save_changes(&options.storage_path, expected_alerts.clone()));
+    let (senders, saving_senders) = SenderStates::load(&options.storage_path).await;
     let handle = Arc::new(Handle {
         id: wiring.id,
         rules: wiring.rules,
@@ -289,7 +311,7 @@ async fn assemble(
         engine,
         live: LiveCache::new(),
         unreadable: UnreadableFiles::watch(&options.storage_path)?,
-        expected_alerts,
+        expected_alerts: senders.expected_alerts.subscribe(),
         journal,
         history,
         events: options
@@ -307,8 +329,8 @@ async fn assemble(
         commands,
         state_files,
         merged,
-        expected_alert_states,
-        saving_expected_alerts,
+        senders,
+        saving_senders,
         confirm,
         prometheus: prometheus.map(|task| (task, wiring.delivery_switch)),
         check,
@@ -346,7 +368,7 @@ fn start_engine(
     mut engine: Engine,
     files: SharedState,
     runner: Runner,
-    expected_alert_states: watch::Sender<States>,
+    senders: SenderStates,
     log_silences: bool,
     commands: Mailbox,
 ) -> Option<AbortOnDropHandle<()>> {
@@ -356,7 +378,8 @@ fn start_engine(
     engine.set_budget(WorkBudget::timed(move || began.elapsed()));
 
     let (cluster, position_task) = handle.cluster.as_ref().map(ClusterPeer::watch_position).unzip();
-    let expected_alerts = Monitor::new(expected_alert_states.borrow().clone());
+    let expected_alerts = Monitor::new(senders.expected_alerts.borrow().clone());
+    let watchdogs = Watchdogs::new(engine.limits().switches.clone(), &senders.watchdogs.borrow());
     let deps = task::Dependencies {
         engine,
         journal: handle.journal.clone(),
@@ -369,7 +392,9 @@ fn start_engine(
         broadcaster: handle.cluster.as_ref().map(ClusterPeer::broadcaster),
         cluster: cluster.unwrap_or_else(|| watch::channel(Cluster::default()).1),
         expected_alerts,
-        expected_alert_states,
+        expected_alert_states: senders.expected_alerts,
+        watchdogs,
+        watchdog_records: senders.watchdogs,
         log_silences,
         history: handle.history.clone(),
         events: handle.events.clone(),

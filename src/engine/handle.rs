@@ -101,12 +101,8 @@ impl Engine {
                 let is_known = self.reject(now, &destination, id, &reason);
                 is_known.then(|| record::rejected(now, &destination, id, &reason))
             }
-            Input::SwitchRequired(names) => {
-                self.rule_engines.require_switch(names);
-                None
-            }
-            Input::PolledSender { name } => {
-                self.rule_engines.set_polled(name);
+            Input::PolledSender { .. } => {
+                self.rule_engines.stop_watching();
                 None
             }
             Input::PlanApplied(plan) => {

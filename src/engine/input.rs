@@ -75,13 +75,11 @@ pub enum Input {
         id: AlertId,
         reason: String,
     },
-    /// The sender that `--prometheus.url` polls. The daemon decides when that one is silent, so the
-    /// engine does not.
+    /// `--prometheus.url` polls a rule engine, with this name if it is known. From here on, only the
+    /// daemon decides which rule engines are silent.
     PolledSender {
         name: Option<Box<str>>,
     },
-    /// From here on, a sender is silent only if a dead man's switch with one of these names times out.
-    SwitchRequired(Vec<String>),
     /// An `alertmanager.yml` was loaded.
     PlanApplied(Arc<Plan>),
     /// The `alertmanager.yml` was removed, which ends local delivery. Silences and the notification

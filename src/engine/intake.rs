@@ -124,14 +124,27 @@ impl Engine {
         Some(Alert { ends_at: now, ..Alert::clone(&stored.alert) })
     }
 
-    /// Logs each rule engine that has stopped pushing, and raises an alert for it if there is a
-    /// plan. A shadow raises none: it would forward the alert, and page, when its trial ends.
+    /// Returns true if a dead rule engine causes `RuleEngineSilent`, which needs a plan. A shadow
+    /// raises none: it would forward the alert, and page, when its trial ends.
+    pub(crate) fn raises_silent_alerts(&self) -> bool {
+        self.delivery.plan.as_ref().is_some_and(|plan| !plan.options().shadow)
+    }
+
+    /// The rule engines whose alerts have timed out, but that are not silent yet. Each has the time
+    /// of its last push.
+    pub(crate) fn late_rule_engines(&self) -> impl Iterator<Item = (&str, Timestamp)> {
+        self.rule_engines.late()
+    }
+
+    /// Logs each rule engine that has stopped pushing, and raises an alert for it.
     pub(super) fn check_rule_engines(&mut self, now: Timestamp) {
         if self.rule_engines.next_check().is_none_or(|at| at > now) {
             return;
         }
-        for silent in self.rule_engines.check(now, self.delivery.grace.started_at, &self.alerts) {
-            if self.delivery.plan.as_ref().is_some_and(|plan| !plan.options().shadow) {
+        let started_at = self.delivery.grace.started_at;
+        for silent in self.rule_engines.check(now, started_at, &self.alerts, &self.limits.switches)
+        {
+            if self.raises_silent_alerts() {
                 let alert = rule_engines::silent_alert(&silent, now);
                 self.delivery.outbox.push(Action::Raise(Box::new(alert)));
             }

@@ -80,6 +80,7 @@ pub use store::direct_path::DirectPath;
 pub use store::disagreements::Disagreement;
 pub use store::limits::StoreLimits;
 pub(crate) use store::origin::links_to_rule;
+pub(crate) use store::rule_engines::{MAX_SILENT_DURATION, SILENT_AFTER_PERIODS};
 pub use store::rule_engines::{RULE_ENGINE_SILENT, SilentRuleEngine};
 pub use view::delivery::{AlertView, DeliveryView, GroupView};
 pub use view::escalation::NextEscalation;

@@ -19,7 +19,7 @@ use crate::api::http::request_body::BodyLimits;
 use crate::api::http::response::{self, Response};
 use crate::api::metrics::ApiMetrics;
 use crate::blocking::run_sized;
-use crate::daemon::{Handle, IntakeRules, PushOutcome, clock};
+use crate::daemon::{Handle, IntakeRules, PushOutcome, clock, is_alert_expire};
 use crate::explain::RelabelDrops;
 use crate::forward::{leads_through, tocsin_path};
 use crate::history::PushOrigin;
@@ -251,6 +251,8 @@ fn accept(
         first_unlabeled: posted.iter().position(|alert| !alert.has_labels_field),
     };
     let resolve_timeout = daemon.resolve_timeout();
+    // `alert expire` pushes stored labels. Relabelling them again could drop or rename the resolve.
+    let is_relabelled = is_alert_expire(client);
     let mut firing = 0;
     let mut resolved = 0;
     for posted in posted {
@@ -268,7 +270,8 @@ fn accept(
             }
         };
 
-        match rules.relabel(&mut alert.labels) {
+        let dropped_by = if is_relabelled { None } else { rules.relabel(&mut alert.labels) };
+        match dropped_by {
             None => {
                 batch.push.relabelled(before, &alert.labels);
                 batch.alerts.push(alert);

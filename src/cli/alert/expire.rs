@@ -9,6 +9,7 @@ use crate::cli::amtool::Amtool;
 use crate::cli::hints;
 use crate::cli::selector::{filters, selector_in};
 use crate::client::{AlertQuery, ApiTime, PostableAlert};
+use crate::daemon::EXPIRE_USER_AGENT;
 use crate::net::now;
 
 const MAX_BATCH_ALERTS: usize = 1_000;
@@ -30,7 +31,7 @@ impl Expire {
         }
 
         let query = AlertQuery { filter: filters(&matchers), ..AlertQuery::all() };
-        self.amtool.run(async |client| {
+        self.amtool.run_as(EXPIRE_USER_AGENT, async |client| {
             let now = ApiTime::utc(now());
             let resolved: Vec<PostableAlert> = client
                 .alerts_with_kept_events(&query)

@@ -94,9 +94,20 @@ impl Amtool {
     where
         F: Future<Output = anyhow::Result<ExitCode>>,
     {
+        self.run_as(COMMAND_USER_AGENT, command)
+    }
+
+    pub(super) fn run_as<F>(
+        &self,
+        user_agent: &str,
+        command: impl FnOnce(ApiV2) -> F,
+    ) -> anyhow::Result<ExitCode>
+    where
+        F: Future<Output = anyhow::Result<ExitCode>>,
+    {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         runtime.block_on(async {
-            let client = self.client()?;
+            let client = self.client(user_agent)?;
             self.check_version(&client).await;
             command(client).await.map_err(|error| self.name_socket(error))
         })
@@ -119,7 +130,7 @@ impl Amtool {
         error
     }
 
-    fn client(&self) -> anyhow::Result<ApiV2> {
+    fn client(&self, user_agent: &str) -> anyhow::Result<ApiV2> {
         let Some(text) = &self.url else { bail!("required flag --alertmanager.url not provided") };
         // An empty URL means `localhost:9093`, as in amtool.
         let text = if text.is_empty() { "http://localhost:9093" } else { text.as_str() };
@@ -132,7 +143,7 @@ impl Amtool {
             println!("using Alertmanager at {text}");
         }
         let endpoint = Endpoint::parse(&text).context("--alertmanager.url")?;
-        let http = http_client(&endpoint, login, file)?;
+        let http = http_client_as(user_agent, &endpoint, login, file)?;
         Ok(ApiV2::new(client::HttpClient(http), endpoint, Instant::now() + self.timeout))
     }
 

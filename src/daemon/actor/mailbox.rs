@@ -12,9 +12,9 @@ use crate::daemon::receiver_tests::ReceiverUpdate;
 use crate::daemon::storage::state_files::SharedState;
 use crate::daemon::telemetry::queues::ForwardingView;
 use crate::daemon::telemetry::stats::{EngineStats, TaskCounters};
+use crate::daemon::watchdogs::StoppedEngine;
 use crate::engine::{
     DeliveryInput, DeliveryRole, DeliveryView, Engine, Input, Report, SilenceError,
-    SilentRuleEngine,
 };
 use crate::history::PushOrigin;
 use crate::journal::{Durability, Position};
@@ -108,7 +108,7 @@ pub(crate) struct EngineHandle {
     mailbox: mpsc::Sender<Command>,
     /// The active Alertmanagers, as the manager last reported them.
     active: watch::Sender<Vec<Destination>>,
-    silent: watch::Receiver<Vec<SilentRuleEngine>>,
+    stopped: watch::Receiver<Vec<StoppedEngine>>,
     notifying: watch::Receiver<DeliveryRole>,
     changes: Arc<AtomicU64>,
 }
@@ -117,24 +117,24 @@ impl EngineHandle {
     /// Returns the handle and the task's end of the mailbox.
     pub(crate) fn new() -> (Self, Mailbox) {
         let (mailbox, commands) = mpsc::channel(MAILBOX_CAPACITY);
-        let (publish, silent) = watch::channel(Vec::new());
+        let (publish, stopped) = watch::channel(Vec::new());
         let (publish_notifying, notifying) = watch::channel(DeliveryRole::default());
         let changes = Arc::<AtomicU64>::default();
         (
             Self {
                 mailbox,
                 active: watch::Sender::new(Vec::new()),
-                silent,
+                stopped,
                 notifying,
                 changes: Arc::clone(&changes),
             },
-            Mailbox { commands, silent: publish, notifying: publish_notifying, changes },
+            Mailbox { commands, stopped: publish, notifying: publish_notifying, changes },
         )
     }
 
-    /// The rule engines that stopped sending while their alerts were firing.
-    pub(crate) fn silent_rule_engines(&self) -> Vec<SilentRuleEngine> {
-        self.silent.borrow().clone()
+    /// The rule engines that are late or silent, apart from the polled one.
+    pub(crate) fn stopped_rule_engines(&self) -> Vec<StoppedEngine> {
+        self.stopped.borrow().clone()
     }
 
     /// Whether tocsin currently notifies receivers itself.
@@ -278,7 +278,7 @@ impl EngineHandle {
 #[derive(Debug)]
 pub(crate) struct Mailbox {
     pub(crate) commands: mpsc::Receiver<Command>,
-    pub(crate) silent: watch::Sender<Vec<SilentRuleEngine>>,
+    pub(crate) stopped: watch::Sender<Vec<StoppedEngine>>,
     pub(crate) notifying: watch::Sender<DeliveryRole>,
     pub(crate) changes: Arc<AtomicU64>,
 }

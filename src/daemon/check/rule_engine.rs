@@ -7,6 +7,7 @@ use super::verdict::{Finding, Subject, ago};
 use crate::daemon::Handle;
 use crate::daemon::backup::prometheus::{List, Observation, OwnTarget, PUSH_PERIOD, error_of_all};
 use crate::daemon::backup::timers::scaled;
+use crate::daemon::watchdogs::StoppedEngine;
 use crate::model::Timestamp;
 use crate::net::host_name;
 
@@ -20,18 +21,39 @@ const NO_LIST: &str =
 const NO_TCP: &str = "tocsin listens only on a Unix socket, and Prometheus needs a TCP address. \
                       Also pass --web.listen-address=127.0.0.1:9095, and add that address to \
                       Prometheus's alerting.alertmanagers.";
-const WATCHDOG: &str = "Add a rule named Watchdog with `expr: vector(1)`, and route it to an empty \
-                        receiver in Alertmanager.";
+/// `vector(1)` reads no data, so it keeps firing while a ruler can evaluate no real rule. With an
+/// equality matcher, the alert would get that label, match its own `ALERTS` series, and flap.
+const WATCHDOG: &str = "Add a rule named Watchdog with \
+                        `expr: absent_over_time({no_such_label=~\".+\"}[1m])`, and route it to an \
+                        empty receiver in Alertmanager.";
 
-/// The rule engines that have stopped pushing.
+/// The rule engines that are late or silent, apart from the polled one.
 pub(super) fn silent(daemon: &Handle, now: Timestamp) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    for engine in daemon.engine.silent_rule_engines() {
-        let last = ago(now, engine.last_push_at);
-        let message = format!("{} is silent, and last pushed {last}", engine.name);
-        findings.push(Finding::failed(message, "Check that it runs and can reach tocsin."));
+    let prepared = daemon.prepared.borrow();
+    let raises_alerts = prepared.plan.is_some() && !prepared.is_shadow();
+    let engines = daemon.engine.stopped_rule_engines();
+    engines.iter().map(|engine| stopped(engine, raises_alerts, now)).collect()
+}
+
+fn stopped(engine: &StoppedEngine, raises_alerts: bool, now: Timestamp) -> Finding {
+    let name = if engine.name.is_empty() { "a rule engine" } else { &*engine.name };
+    let last = match (&engine.watchdog, ago(now, engine.last_push_at)) {
+        (Some(watchdog), ago) => format!("last pushed {watchdog} at least {ago}"),
+        (None, ago) => format!("last pushed {ago}"),
+    };
+    let check = "Check that it runs and can reach tocsin.";
+    if engine.left_firing.is_none() {
+        return Finding::warning(format!("{name} is late, and {last}"), check);
     }
-    findings
+
+    let forget = match engine.watchdog {
+        None => "",
+        Some(_) if raises_alerts => {
+            " If you removed it, run `tocsin alert expire RuleEngineSilent`."
+        }
+        Some(_) => " If you removed it, run `tocsin alert add --end=-1m` with these labels.",
+    };
+    Finding::failed(format!("{name} is silent, and {last}"), &format!("{check}{forget}"))
 }
 
 /// For the rule engine at `--prometheus.url`. `address` is where tocsin listens.
@@ -203,4 +225,21 @@ fn idle(observed: &Observation, target: &OwnTarget<'_>) -> Finding {
         );
     }
     Finding::warning("lists tocsin, but has had no alert to push yet", "").about(Subject::Normal)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::super::verdict::LinkStatus;
+    use super::*;
+
+    #[test]
+    fn a_late_rule_engine_is_a_warning() {
+        let last_push_at = Timestamp::from_unix(1_800_000_000, 0);
+        let engine = StoppedEngine::late("http://a", last_push_at);
+        let finding = stopped(&engine, true, last_push_at + Duration::from_mins(5));
+        assert_eq!(finding.status, LinkStatus::Warning);
+        assert_eq!(finding.message, "http://a is late, and last pushed 5m ago");
+    }
 }

@@ -1,4 +1,4 @@
-//! Detects rule engines that have stopped pushing.
+//! Detects rule engines without a Watchdog that have stopped pushing.
 //!
 //! A rule engine resends firing alerts until they resolve. If all of its alerts time out instead,
 //! it is down or cannot reach tocsin, and the alerts may well still be real. It gets a few more
@@ -8,8 +8,9 @@
 //! A rule engine is identified by [`Alert::sender`]. These senders are not watched:
 //!
 //! - those that omit `generatorURL` or `endsAt`, and so need not resend;
-//! - the one that `--prometheus.url` polls, for which the daemon has better evidence;
-//! - beside a polled one, those without a dead man's switch, which may just have restarted;
+//! - those with a dead man's switch alert, which the daemon watches by its labels;
+//! - all, once `--prometheus.url` polls one: the daemon has better evidence about that one, and the
+//!   others may just have restarted;
 //! - those that have pushed only once;
 //! - senders of events, which may stop pushing because their job has recovered;
 //! - those whose alerts another sender has taken over, as a replaced pod does.
@@ -20,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::alerts::{Alerts, StoredAlert};
+use super::alerts::Alerts;
 use crate::model::{Alert, Change, LabelSet, Timestamp};
 
 /// The name of tocsin's alert about a dead rule engine.
@@ -30,12 +31,12 @@ pub(in crate::engine) const MAX_RULE_ENGINES: usize = 100;
 /// The characters that end the host of a URL.
 const AFTER_HOST: [char; 3] = ['/', '?', '#'];
 /// After this long, a silent rule engine is assumed to have been removed.
-pub(in crate::engine) const MAX_SILENT_DURATION: Duration = Duration::from_hours(24);
+pub(crate) const MAX_SILENT_DURATION: Duration = Duration::from_hours(24);
 
 /// A rule engine is silent after this many validity periods without a push. For Prometheus that is
 /// 12m. After a restart, it resends alerts with a `for` of 10m or more at once, and lets the others
 /// start over.
-pub(in crate::engine) const SILENT_AFTER_PERIODS: u32 = 3;
+pub(crate) const SILENT_AFTER_PERIODS: u32 = 3;
 
 /// A rule engine that has stopped pushing.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,10 +53,8 @@ pub struct SilentRuleEngine {
 #[derive(Debug, Default)]
 pub(crate) struct RuleEngines {
     known: BTreeMap<Box<str>, RuleEngine>,
-    /// The one that never counts as silent here.
-    polled: Option<Box<str>>,
-    /// Once one is polled: the names of the dead man's switches.
-    switches: Option<Vec<String>>,
+    /// Whether `--prometheus.url` polls a rule engine.
+    is_polling: bool,
 }
 
 #[derive(Debug)]
@@ -75,12 +74,8 @@ struct RuleEngine {
 }
 
 impl RuleEngines {
-    pub(crate) fn set_polled(&mut self, name: Option<Box<str>>) {
-        self.polled = name;
-    }
-
-    pub(crate) fn require_switch(&mut self, names: Vec<String>) {
-        self.switches = Some(names);
+    pub(crate) fn stop_watching(&mut self) {
+        self.is_polling = true;
     }
 
     /// Records a push. Returns the senders that were silent or unknown, whose `RuleEngineSilent`
@@ -151,39 +146,36 @@ impl RuleEngines {
     }
 
     /// Checks the rule engines that have not pushed for a validity period. Returns those that have
-    /// just gone silent.
+    /// just gone silent. `switches` are the names of the dead man's switches.
     pub(crate) fn check(
         &mut self,
         now: Timestamp,
         started_at: Timestamp,
         alerts: &Alerts,
+        switches: &[String],
     ) -> Vec<SilentRuleEngine> {
         let is_due = |known: &&RuleEngine| known.check_at <= now && known.left_firing == 0;
         let mut fired: BTreeMap<&str, (usize, Timestamp)> = BTreeMap::new();
-        let firing = alerts.iter().filter(|stored| {
-            stored.phase == Change::Firing
-                && stored.alert.updated_at >= started_at
-                && is_resent(&stored.alert)
-        });
-        let mut watched = BTreeSet::new();
-        for stored in firing {
+        let (mut watched, mut with_switch) = (BTreeSet::new(), BTreeSet::new());
+        for stored in alerts.iter().filter(|it| it.phase == Change::Firing && is_resent(&it.alert))
+        {
             let Some(name) = name(&stored.alert) else { continue };
             let valid_until = stored.valid_until();
-            if self
-                .known
-                .get(name)
-                .filter(is_due)
-                .is_some_and(|known| valid_until > known.last_push_at)
-            {
+            let known = self.known.get(name).filter(is_due);
+            if known.is_none_or(|known| valid_until <= known.last_push_at) {
+                continue;
+            }
+
+            if switches.iter().any(|switch| switch == stored.alert.name()) {
+                with_switch.insert(name);
+            } else if stored.alert.updated_at >= started_at {
                 let (count, last) = fired.entry(name).or_insert((0, Timestamp::ZERO));
                 *count += 1;
                 *last = valid_until.max(*last);
-                if self.is_watched_by(stored) {
-                    watched.insert(name);
-                }
+                watched.extend((!stored.is_event()).then_some(name));
             }
         }
-        fired.retain(|name, _| watched.contains(name));
+        fired.retain(|name, _| watched.contains(name) && !with_switch.contains(name));
 
         let mut silent = Vec::new();
         self.known.retain(|name, known| {
@@ -197,7 +189,7 @@ impl RuleEngines {
                 || known.timed_out == 0
                 || !known.has_resent
                 || known.is_replaced
-                || self.polled.as_ref() == Some(name)
+                || self.is_polling
             {
                 return false;
             }
@@ -218,12 +210,11 @@ impl RuleEngines {
         silent
     }
 
-    /// Returns true if the timeout of this alert can mean that its sender has died.
-    fn is_watched_by(&self, stored: &StoredAlert) -> bool {
-        match &self.switches {
-            Some(names) => names.iter().any(|name| name == stored.alert.name()),
-            None => !stored.is_event(),
-        }
+    /// The rule engines that become silent unless they push soon, with the time of their last push.
+    pub(crate) fn late(&self) -> impl Iterator<Item = (&str, Timestamp)> {
+        let is_late = |it: &RuleEngine| it.timed_out > 0 && it.left_firing == 0 && !it.is_replaced;
+        let late = self.known.iter().filter(move |(_, known)| is_late(known));
+        late.map(|(name, known)| (&**name, known.last_push_at))
     }
 
     /// The silent rule engines, sorted by name.

@@ -15,7 +15,7 @@ fn push(sim: &mut Sim, url: &str, names: &[&str]) {
         let (name, is_resolved) =
             name.strip_prefix('-').map_or((*name, false), |name| (name, true));
         Alert {
-            labels: labels(&[(if name == "Watchdog" { "alertname" } else { "name" }, name)]),
+            labels: labels(&[(if name == "DeadMansSwitch" { "alertname" } else { "name" }, name)]),
             annotations: labels(&[]),
             starts_at: START,
             ends_at: if is_resolved { sim.now } else { sim.now + secs(240) },
@@ -72,10 +72,16 @@ fn a_silent_rule_engine_is_notified_and_resolved_when_it_returns() {
     repeat(&mut sim, ONE, &["a", "b", "-c"], 10);
     // The last push was at 540s, so the alerts time out at 780s. tocsin waits longer, because a
     // restarted rule engine may hold alerts back.
-    sim.advance(secs(659));
+    sim.advance(secs(179));
+    assert_eq!(sim.engine.late_rule_engines().count(), 0);
+    sim.advance(secs(1));
+    let late = Vec::from_iter(sim.engine.late_rule_engines());
+    assert_eq!(late, [("http://one:9090", START + secs(540))]);
+    sim.advance(secs(479));
     assert_eq!(silent(&sim), []);
     sim.advance(secs(1));
     assert_eq!(silent(&sim), [("http://one:9090".to_owned(), 2)]);
+    assert_eq!(sim.engine.late_rule_engines().count(), 0);
     assert!(matches!(&sim.notices[..], [Notice::RuleEngineSilent(silent)] if silent.alerts == 2));
     sim.advance(secs(120));
     assert_eq!(notified(&mut sim), [(1290, "http://one:9090".to_owned(), false)]);
@@ -86,13 +92,13 @@ fn a_silent_rule_engine_is_notified_and_resolved_when_it_returns() {
 }
 
 #[test]
-fn the_polled_sender_is_left_to_the_daemon() {
+fn with_a_polled_sender_all_are_left_to_the_daemon() {
     let mut sim = sim();
     sim.handle(Input::PolledSender { name: Some("http://one:9090".into()) });
     repeat(&mut sim, ONE, &["a"], 3);
     repeat(&mut sim, OTHER, &["b"], 3);
     sim.advance(secs(1800));
-    assert_eq!(silent(&sim), [("http://other:9090".to_owned(), 1)]);
+    assert_eq!(silent(&sim), []);
 }
 
 #[test]
@@ -230,11 +236,11 @@ fn invalid_generator_urls_and_those_with_passwords_are_not_watched() {
 }
 
 #[test]
-fn beside_a_polled_sender_only_one_with_a_dead_mans_switch_can_be_silent() {
+fn a_sender_with_a_dead_mans_switch_is_left_to_the_daemon() {
     let mut sim = sim();
-    sim.handle(Input::SwitchRequired(vec!["Watchdog".to_owned()]));
+    sim.engine.limits.switches = vec!["DeadMansSwitch".to_owned()];
     repeat(&mut sim, OTHER, &["a"], 3);
-    repeat(&mut sim, "/explore?left=up", &["b", "Watchdog"], 3);
+    repeat(&mut sim, "/explore?left=up", &["b", "DeadMansSwitch"], 3);
     sim.advance(secs(1800));
-    assert_eq!(silent(&sim), [("/explore".to_owned(), 2)]);
+    assert_eq!(silent(&sim), [("http://other:9090".to_owned(), 1)]);
 }

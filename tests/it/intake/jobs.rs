@@ -39,7 +39,9 @@ async fn the_check_names_the_jobs_that_are_overdue_or_have_matched_nothing() {
     report_run(&tocsin, "stopped", false).await;
 
     let line = "! Jobs           3 watched; overdue: stopped; no run seen yet: mistyped\n";
-    wait_for_check(&tocsin, 1, &[line, "Forwarding works, with warnings"]).await;
+    let parts = [line, "Forwarding works, with warnings", "! Senders", "see Jobs", "cron line"];
+    wait_for_check(&tocsin, 1, &parts).await;
+    tocsin.wait_for_log(&["expected_alerts is overdue", "stopped"]).await;
     let output = tocsin.command(&["check", "--forwarding"]).await;
     assert!(output.status.success(), "{output:?}");
     assert!(String::from_utf8_lossy(&output.stdout).contains(line), "{output:?}");
@@ -56,6 +58,52 @@ async fn the_check_names_the_jobs_that_are_overdue_or_have_matched_nothing() {
     let text = tocsin.printed(&["check", "--forwarding"]).await;
     assert!(text.starts_with("Forwarding works\n"), "{text}");
     assert!(text.contains("✓ Jobs           1 watched, none overdue\n"), "{text}");
+}
+
+#[tokio::test]
+async fn a_missing_alert_marks_senders_as_failed_and_gets_no_advice_about_cron() {
+    let alertmanager = Sink::start().await;
+    let entry = "expected_alerts: [{name: eu, matchers: [alertname=Watchdog], within: 1s}]";
+    let tocsin = forwarder(&alertmanager, &[]).file("jobs.yml", entry).start().await;
+
+    let parts = ["✗ Senders", "overdue: eu; not arrived yet: eu", "sender runs"];
+    let text = wait_for_check(&tocsin, 1, &parts).await;
+    assert!(!text.contains("cron") && !text.contains(" job"), "{text}");
+    let output = tocsin.command(&["check", "--forwarding"]).await;
+    assert!(output.status.success(), "{output:?}");
+}
+
+#[tokio::test]
+async fn expiring_a_jobs_alert_is_no_run_but_adding_its_resolve_is() {
+    let alertmanager = Sink::start().await;
+    let tocsin = forwarder(&alertmanager, &[("export", "27h")]).start().await;
+    report_run(&tocsin, "export", true).await;
+    let failed = listed(&tocsin).await;
+
+    assert_eq!(tocsin.printed(&["alert", "expire", "export"]).await, "1 alerts resolved\n");
+    assert_eq!(listed(&tocsin).await, failed);
+
+    tocsin.printed(&["alert", "add", "export", "--end=-1m"]).await;
+    assert_eq!(listed(&tocsin).await[0]["failed"], false);
+}
+
+#[tokio::test]
+async fn explain_says_that_a_job_is_overdue() {
+    let alertmanager = Sink::start().await;
+    let tocsin = forwarder(&alertmanager, &[("export", "27h"), ("prune", "1s")]).start().await;
+    let explain = async |name| {
+        Vec::from_iter(tocsin.printed(&["explain", name]).await.split_whitespace()).join(" ")
+    };
+    for name in ["export", "prune"] {
+        report_run(&tocsin, name, false).await;
+    }
+
+    let text = eventually("the job is overdue", || async {
+        Some(explain("prune").await).filter(|text| text.contains("The job prune is overdue"))
+    })
+    .await;
+    assert!(!text.contains("healthy"), "{text}");
+    assert!(explain("export").await.contains("A healthy job"));
 }
 
 #[tokio::test]

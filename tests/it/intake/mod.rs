@@ -8,3 +8,4 @@ mod limits;
 pub(crate) mod odd_input;
 mod pushes;
 pub(crate) mod scripts;
+mod watchdogs;

@@ -65,10 +65,7 @@ impl EngineTask {
         notices::log_missed(&missed);
 
         self.publish_changes();
-        self.silent.send_if_modified(|known| {
-            let silent: Vec<_> = self.deps.engine.silent_rule_engines().collect();
-            std::mem::replace(known, silent) != *known
-        });
+        self.publish_stopped_engines(now);
         let notifying = self.deps.engine.delivery().role();
         self.notifying.send_if_modified(|known| std::mem::replace(known, notifying) != notifying);
 

@@ -4,15 +4,38 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use super::EngineTask;
+use super::{Dependencies, EngineTask};
 use crate::daemon::actor::mailbox::PushResult;
+use crate::daemon::is_alert_expire;
 use crate::daemon::telemetry::debug_log;
 use crate::engine::Input;
 use crate::history::PushOrigin;
 use crate::model::{Alert, Timestamp};
 
 impl EngineTask {
-    pub(super) fn push(
+    /// Accepts a push, and resolves tocsin's alerts about the senders that it shows to be alive.
+    pub(super) fn receive(
+        &mut self,
+        now: Timestamp,
+        alerts: Vec<Alert>,
+        path: Option<Arc<str>>,
+        push: &PushOrigin,
+    ) -> PushResult {
+        let Dependencies { expected_alerts, watchdogs, .. } = &mut self.deps;
+        let (missing, silent) = if is_alert_expire(&push.sender) {
+            // A person who clears a job's alert has not run the job.
+            (Vec::new(), alerts.iter().filter_map(|alert| watchdogs.forget(now, alert)).collect())
+        } else {
+            (expected_alerts.receive(now, &alerts), watchdogs.receive(now, &alerts))
+        };
+
+        let result = self.push(now, alerts, path, push);
+        self.raise_missing_alerts(now, missing);
+        self.raise_silent_alerts(now, silent);
+        result
+    }
+
+    fn push(
         &mut self,
         now: Timestamp,
         alerts: Vec<Alert>,
@@ -49,7 +72,12 @@ impl EngineTask {
     /// Labels and accepts an alert that tocsin raises itself.
     pub(super) fn raise_alert(&mut self, now: Timestamp, alert: Alert) {
         let labels = self.deps.rules.borrow().label_own_alert(&alert.labels);
-        if let Some(alert) = self.deps.engine.raised(now, Alert { labels, ..alert }) {
+        self.push_own_alert(now, Alert { labels, ..alert });
+    }
+
+    /// Like [`Self::raise_alert`], for an alert that has its final labels.
+    pub(super) fn push_own_alert(&mut self, now: Timestamp, alert: Alert) {
+        if let Some(alert) = self.deps.engine.raised(now, alert) {
             self.push(now, vec![alert], None, &PushOrigin::from_sender("tocsin itself"));
         }
     }

@@ -8,6 +8,7 @@ mod expected_alerts;
 mod receivers;
 mod silences;
 mod time;
+mod watchdogs;
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -28,9 +29,9 @@ use crate::daemon::storage::state_files::SharedState;
 use crate::daemon::telemetry::late_resends::LateResendLog;
 use crate::daemon::telemetry::stats::TaskCounters;
 use crate::daemon::telemetry::{debug_log, notices};
+use crate::daemon::watchdogs::{Record, StoppedEngine, Watchdogs};
 use crate::engine::{
     Cluster, DeliveryInput, DeliveryRole, Engine, Handled, Input, Report, ReportLevel,
-    SilentRuleEngine,
 };
 use crate::event_recorder::Recorder;
 use crate::forward::Manager;
@@ -68,6 +69,9 @@ pub(crate) struct Dependencies {
     pub(crate) expected_alerts: Monitor,
     /// Publishes the state of `expected_alerts` to its file and to readers.
     pub(crate) expected_alert_states: watch::Sender<States>,
+    pub(crate) watchdogs: Watchdogs,
+    /// Publishes the state of `watchdogs` to its file.
+    pub(crate) watchdog_records: watch::Sender<Vec<Record>>,
     /// `--log.silences`
     pub(crate) log_silences: bool,
     pub(crate) history: Option<History>,
@@ -87,7 +91,7 @@ pub(crate) fn start(deps: Dependencies, mailbox: Mailbox) {
         snapshot_at: Timestamp::ZERO,
         counters: TaskCounters::default(),
         drained: None,
-        silent: mailbox.silent,
+        stopped: mailbox.stopped,
         notifying: mailbox.notifying,
         is_backup: false,
         receipts: Vec::new(),
@@ -120,7 +124,7 @@ struct EngineTask {
     counters: TaskCounters,
     /// During shutdown, signalled once no notification is in flight.
     drained: Option<oneshot::Sender<()>>,
-    silent: watch::Sender<Vec<SilentRuleEngine>>,
+    stopped: watch::Sender<Vec<StoppedEngine>>,
     notifying: watch::Sender<DeliveryRole>,
     /// Whether the start of the backup has been logged.
     is_backup: bool,
@@ -145,6 +149,7 @@ impl EngineTask {
         let mut timer = pin!(tokio::time::sleep_until(Instant::now()));
         loop {
             self.poll_expected_alerts();
+            self.poll_watchdogs();
             self.run_actions();
             if self.is_snapshot_due() {
                 self.snapshot();
@@ -231,6 +236,7 @@ impl EngineTask {
         let stopped_at = self.deps.engine.ran_until();
         self.handle_at(now, Input::Delivery(DeliveryInput::Started { cluster, stopped_at }));
         self.deps.expected_alerts.resume(now);
+        self.deps.watchdogs.resume(now);
         self.apply(now);
         if let Some(events) = &self.deps.events {
             events.started(now, env!("CARGO_PKG_VERSION"));
@@ -255,14 +261,16 @@ impl EngineTask {
                 let result = if may_be_old && self.deps.engine.will_be_resent(now, &alerts) {
                     PushResult { position: None, rejected: 0, is_stale: true }
                 } else {
-                    let resolved = self.deps.expected_alerts.receive(now, &alerts);
-                    let result = self.push(now, alerts, path, &push);
-                    self.raise_missing_alerts(now, resolved);
-                    result
+                    self.receive(now, alerts, path, &push)
                 };
                 let _gone = reply.send(result);
             }
-            Command::Input(input) => self.handle_at(now, input),
+            Command::Input(input) => {
+                if let Input::PolledSender { name } = &input {
+                    self.deps.watchdogs.set_polled(name.clone());
+                }
+                self.handle_at(now, input);
+            }
             Command::SetSilence { silence, reply } => {
                 let _gone = reply.send(self.set_silence(now, silence));
             }

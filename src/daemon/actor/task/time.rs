@@ -37,6 +37,7 @@ impl EngineTask {
                 ),
             }
             deps.expected_alerts.resume(now);
+            deps.watchdogs.resume(now);
             record(&deps.journal, deps.engine.handle(now, Input::Delivery(step)));
         });
 

@@ -7,6 +7,7 @@ use tokio::time::timeout;
 
 use super::own_alert;
 use super::rules::Rule;
+use crate::daemon::watchdogs::StoppedEngine;
 use crate::daemon::{Handle, clock};
 use crate::engine::SilentRuleEngine;
 use crate::model::{LabelSet, Timestamp};
@@ -56,7 +57,8 @@ impl Handle {
 
     /// The rule engines that have stopped sending, including the polled one.
     pub(crate) fn silent_rule_engines(&self) -> Vec<SilentRuleEngine> {
-        let mut silent = self.engine.silent_rule_engines();
+        let stopped = self.engine.stopped_rule_engines();
+        let mut silent = Vec::from_iter(stopped.iter().filter_map(StoppedEngine::to_silent));
         if let Some(prometheus) = &self.prometheus {
             silent.extend(prometheus.observed.borrow().silent.clone());
         }

@@ -75,9 +75,7 @@ pub(crate) struct PrometheusTask {
     file: JsonFile,
     /// What forwarding and the engine were last told.
     sent_groups: Option<Vec<TargetGroup>>,
-    sent_sender: Option<Box<str>>,
-    /// The names of the dead man's switches, until the engine has them.
-    switches: Option<Vec<String>>,
+    sent_sender: Option<Option<Box<str>>>,
     observed: watch::Sender<Observation>,
     own_rules: watch::Sender<Arc<IntakeRules>>,
     wake: Arc<Notify>,
@@ -112,7 +110,6 @@ impl PrometheusTask {
             file,
             sent_groups: None,
             sent_sender: None,
-            switches: Some(options.paging_flags().switch_names().map(str::to_owned).collect()),
             own_rules: watch::Sender::default(),
             wake: Arc::default(),
         }))
@@ -243,15 +240,13 @@ impl PrometheusTask {
         let Some(suffix) = &observed.state.origin_suffix else { return };
         let pushes = daemon.pushes.matching(suffix);
         observed.record_pushes(&pushes);
-        let is_watched = observed.state.ready_url == observed.url;
+
         // With a wrong URL, timeouts are the only evidence about Prometheus too.
-        if is_watched && let Some(names) = self.switches.take() {
-            daemon.engine.send_input(Input::SwitchRequired(names)).await;
-        }
-        let sender = if is_watched { observed.sender().map(Box::from) } else { None };
-        if sender != self.sent_sender {
-            self.sent_sender.clone_from(&sender);
-            daemon.engine.send_input(Input::PolledSender { name: sender }).await;
+        let is_watched = observed.state.ready_url == observed.url;
+        let name = observed.sender().map(Box::from);
+        if is_watched && self.sent_sender.as_ref() != Some(&name) {
+            self.sent_sender = Some(name.clone());
+            daemon.engine.send_input(Input::PolledSender { name }).await;
         }
     }
 
