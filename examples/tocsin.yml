@@ -26,7 +26,7 @@ escalations:
 expected_alerts:
   - name: prometheus-eu
     matchers: ['alertname="Watchdog"', 'cluster="eu1"']
-    within: 5m
+    within: 12m
     labels: {team: sre}
 
 # Sends a real test notification on a schedule, which can page. See docs/reference/receivers.md.
