@@ -157,7 +157,8 @@ impl Link<'_> {
                 format!("tocsin uses an earlier copy of Prometheus's {}", error.message),
                 &settings_fix(error),
             ))
-        } else if observed.list == List::Unsupported {
+        } else if matches!(observed.list, List::Unsupported | List::Unreadable(_)) {
+            // A server without a list has no settings either, and one that is down may be of that kind.
             None
         } else {
             Some(Finding::warning(

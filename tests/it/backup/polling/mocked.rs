@@ -231,6 +231,23 @@ async fn a_rule_engine_is_silent_while_all_its_rules_fail() {
 }
 
 #[tokio::test]
+async fn a_ruler_that_is_down_is_not_asked_for_prometheus_settings() {
+    let (mock, alertmanager) = (Mock::start().await, start_alertmanager().await);
+    mock.change(|facts| facts.has_no_list = true);
+    let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()])
+        .flag(format!("--prometheus.url=http://{}", mock.server.address()))
+        .flag("--prometheus.poll-interval=50ms")
+        .start()
+        .await;
+    mock.wait_for_polls(3).await;
+    assert!(mock.reads(CONFIG) > 0);
+
+    drop(mock);
+    let printed = wait_for_check(&tocsin, 1, &["is not ready"]).await;
+    assert!(!printed.contains(CONFIG), "{printed}");
+}
+
+#[tokio::test]
 #[ignore = "slow"]
 async fn a_ruler_that_rarely_resends_is_silent_only_once_its_alert_times_out() {
     let (mock, sink) = (Mock::start().await, Sink::start().await);
