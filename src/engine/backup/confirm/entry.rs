@@ -34,6 +34,7 @@ use super::listing::copied_mutes::CopiedInhibitors;
 use super::logs::Logs;
 use super::pagers::{PagerRouting, ReadFailure, Routing};
 use super::round::Round;
+use super::skipped::SkippedFirings;
 use super::source::{Reading, Source};
 use super::unknown::{NoLog, UnknownReason};
 use crate::engine::backup::failing::entry::EntryHealth;
@@ -50,6 +51,7 @@ pub(super) struct Entry {
     /// The entry's Alertmanagers, by push URL.
     pub(super) sources: BTreeMap<Arc<str>, Source>,
     pub(super) alerts: BTreeMap<AlertId, Box<ForwardedFiring>>,
+    pub(super) skipped: SkippedFirings,
     /// The distinct configurations of the Alertmanagers. They differ during a rollout.
     plans: Vec<Arc<Plan>>,
     /// The distinct destinations and timers of the alerts, which they share to save memory.
@@ -73,6 +75,7 @@ impl Entry {
             rules,
             sources: BTreeMap::new(),
             alerts: BTreeMap::new(),
+            skipped: SkippedFirings::default(),
             plans: Vec::new(),
             expectations: Expectations::new(),
             logs: Logs::default(),
@@ -117,6 +120,7 @@ impl Entry {
             alerts.push((firing.forwarded.id, firing));
         }
         self.alerts = BTreeMap::from_iter(alerts);
+        self.skipped.begin(forwarded.skipped, &self.rules);
     }
 
     /// Takes one Alertmanager's status, log and counters, or the reason why they cannot be read.
@@ -216,8 +220,10 @@ impl Entry {
 
         // Without any log, the entries that confirm alerts would seem to have been replaced.
         if round.has_any_log() {
+            // `Logs::apply` consumes the entries.
+            self.notifications = self.skipped.apply(&self.logs, &self.plans);
             let firings = self.alerts.values_mut().map(Box::as_mut).collect();
-            self.notifications = self.logs.apply(firings, &self.plans, pagers.paging, &round);
+            self.notifications.extend(self.logs.apply(firings, &self.plans, pagers.paging, &round));
         }
 
         // The logs come first, so that a delivery counts before the failures that preceded it.

@@ -60,6 +60,8 @@ pub(super) struct ForwardedEntry {
     /// The push URLs, each with the time at which it last accepted a request.
     pub(super) alertmanagers: Vec<(Arc<str>, Option<Timestamp>)>,
     pub(super) alerts: Vec<ForwardedAlert>,
+    /// The firing alerts that none of them has accepted, because tocsin left them to Prometheus.
+    pub(super) skipped: Vec<(AlertId, Arc<Alert>)>,
 }
 
 #[derive(Debug)]
@@ -179,6 +181,7 @@ impl Engine {
             .collect();
 
         let mut alerts = Vec::with_capacity(self.alerts.len());
+        let mut skipped = Vec::new();
         for (slot, stored) in self.alerts.slots() {
             // Only the ledger remembers an acceptance from before tocsin's startup.
             let acceptance = entry.acceptance(slot, stored);
@@ -189,6 +192,9 @@ impl Engine {
             // until it fires again decides whether an old log entry can confirm it.
             let has_ended = self.has_ended(stored, now);
             if !is_accepted && !has_ended {
+                if alertmanagers.iter().any(|state| state.progress(slot).is_skipped()) {
+                    skipped.push((stored.id, Arc::clone(&stored.alert)));
+                }
                 continue;
             }
 
@@ -220,6 +226,7 @@ impl Engine {
                 .map(|url| (Arc::clone(url), entry.requests.get(url).copied()))
                 .collect(),
             alerts,
+            skipped,
         }
     }
 }

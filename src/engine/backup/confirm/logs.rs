@@ -67,6 +67,11 @@ impl Logs {
         }
     }
 
+    /// This round's log entries, each with the push URL of an Alertmanager that had it.
+    pub(super) fn entries(&self) -> impl Iterator<Item = (&Arc<str>, &LogKey, &LogEntry)> {
+        self.read.iter().map(|((key, _), (url, entry))| (url, key, entry))
+    }
+
     /// The hashes of the alerts that this round's entries list as firing.
     pub(super) fn listed_as_firing(&self) -> impl Iterator<Item = u64> {
         self.read.values().flat_map(|(_, entry)| entry.firing.iter().copied())
@@ -147,7 +152,7 @@ impl Logs {
     }
 }
 
-fn sends_resolved(plans: &[Arc<Plan>], integration: &IntegrationId) -> bool {
+pub(super) fn sends_resolved(plans: &[Arc<Plan>], integration: &IntegrationId) -> bool {
     let receivers = plans.iter().filter_map(|plan| plan.receiver(&integration.receiver));
     receivers.flat_map(|it| &it.integrations).any(|(id, sends)| id == integration && *sends)
 }

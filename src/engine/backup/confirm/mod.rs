@@ -34,6 +34,7 @@
 //! | Do the Alertmanagers list the alert as muted? | `listing` |
 //! | Is the alert still firing? | `liveness` |
 //! | What outlasts an outage or a restart? | `last_seen`, `stale_entries`, `configs` |
+//! | Did Alertmanager page for a firing that tocsin left to Prometheus? | `skipped` |
 //! | Which states does the history get? | `firing::reports` |
 //! | Which facts does the firing's outcome rest on? | `facts` |
 
@@ -57,6 +58,7 @@ mod log_evidence;
 mod logs;
 mod pagers;
 mod round;
+mod skipped;
 mod source;
 mod stale_entries;
 mod state;

@@ -106,7 +106,7 @@ impl Progress {
         self.has_any(AWAITED)
     }
 
-    pub(super) fn is_skipped(self) -> bool {
+    pub(crate) fn is_skipped(self) -> bool {
         self.has_any(SKIPPED)
     }
 

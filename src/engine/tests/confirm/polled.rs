@@ -54,6 +54,27 @@ fn a_rule_that_runs_every_five_minutes_is_left_to_prometheus_after_a_restart() {
 }
 
 #[test]
+fn the_page_of_an_alert_that_tocsin_left_to_prometheus_is_shown() {
+    let mut world = site(Setup::Log, &config("slack"), Answer::Ok);
+    world.poll_prometheus();
+    let mut views = Views::attach(&mut world);
+    world.prometheus.intervals.insert("a", 5 * MINUTE);
+    world.run(1);
+    world.alertmanagers.iter_mut().for_each(|it| it.broken.extend([Link::Push]));
+    world.restart_alertmanagers();
+    world.fire("a");
+    world.wait(10);
+    world.repair_links();
+    world.run_to_second(4 * MINUTE);
+
+    let explained = views.explain(&mut world, "a", None);
+    assert!(!explained.to_string().contains("Sent to"), "{explained}");
+    assert_eq!(explained["verdict"]["pageOutcome"], "paged", "{explained}");
+    assert_eq!(explained["verdict"]["notified"], true, "{explained}");
+    assert_eq!(world.pages(), NOTHING);
+}
+
+#[test]
 fn a_restart_of_100_seconds_pages_no_backup_but_a_longer_one_does() {
     for (outage, pages) in [(100, vec![]), (200, vec!["2:00 a"])] {
         let mut world = polled();

@@ -138,7 +138,11 @@ impl PagerRead<'_> {
 
     /// Returns true if a log entry shows that the pager got this firing.
     pub(super) fn is_logged(&self) -> bool {
-        let Some(delivery) = self.delivery else { return false };
+        let Some(delivery) = self.delivery else {
+            let was_notified = |pager| self.entry.entry.skipped.was_notified(self.id, pager);
+            return self.refired_at.is_none()
+                && self.old.pager.integration().is_some_and(was_notified);
+        };
         let Some(logged) = delivery.confirmation(&self.entry.round) else { return false };
 
         // A page from before the firing covers it while that incident is open. Only a successful
