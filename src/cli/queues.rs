@@ -104,6 +104,7 @@ fn notice(queues: &daemon::Queues) -> Option<String> {
 fn queue_lines(view: &AlertmanagerView) -> Vec<String> {
     let queue = &view.queue;
     let mut lines = vec![queue.alertmanager.clone()];
+    lines.extend(view.entry.iter().map(|position| format!("  entry      {position}")));
     let behind = if queue.behind { ", more pending in the store" } else { "" };
     lines.push(format!(
         "  queued     {} of {}, {} in flight{behind}",

@@ -112,9 +112,6 @@ impl ForwardError {
         if let Some(redirect) = &response.redirect {
             // The body may repeat the target with its secrets.
             message = format!("{message} to {}", redirect.target);
-        } else if response.status == 404 {
-            // Its body, like a proxy's error page, only repeats the status.
-            message.push_str("; if the Alertmanager has a route prefix, set path_prefix to it");
         } else if !response.is_web_page && !response.body.trim().is_empty() {
             message.push_str(": ");
             message.extend(response.body.trim().chars().take(500));

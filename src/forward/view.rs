@@ -12,7 +12,7 @@ use super::alertmanager::Alertmanager;
 use super::chain::{PeerInfo, leads_through};
 use super::health::LastResponse;
 use crate::discovery::Failure;
-use crate::model::Timestamp;
+use crate::model::{Destination, Timestamp};
 
 /// The push URLs of all Alertmanagers, ordered by set and then by URL.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -75,6 +75,9 @@ impl Discovered {
 pub struct QueueView {
     /// The push URL.
     pub alertmanager: String,
+    /// The hash of its entry. Two entries can have the same URL, as for two tenants.
+    #[serde(skip)]
+    pub set: [u8; 16],
     /// The number of queued alerts.
     pub length: usize,
     pub capacity: usize,
@@ -101,11 +104,21 @@ pub struct QueueView {
 }
 
 impl QueueView {
+    pub(crate) fn leads_to(&self, destination: &Destination) -> bool {
+        self.set == destination.set && *self.alertmanager == *destination.url
+    }
+
+    /// Whether one of `all` has the same URL, but another entry.
+    pub(crate) fn shares_url(&self, all: &[Self]) -> bool {
+        all.iter().any(|other| other.alertmanager == self.alertmanager && other.set != self.set)
+    }
+
     pub(super) fn of(alertmanager: &Alertmanager, instant: Instant, now: Timestamp) -> Self {
         let back_off_until =
             alertmanager.health.backoff(instant).map(|until| now + (until - instant));
         Self {
             alertmanager: alertmanager.destination.url.to_string(),
+            set: alertmanager.destination.set,
             length: alertmanager.len(),
             capacity: alertmanager.queue.capacity(),
             in_flight: alertmanager.in_flight.map_or(0, |in_flight| in_flight.count),

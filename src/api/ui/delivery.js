@@ -126,7 +126,7 @@ function alertmanagerRow(one) {
   const usual = lastAnswer ? { status: 'ok', message: 'Up' } : { status: 'unknown', message: 'Not used yet' };
   return html`
     <tr>
-      <th scope="row">${new URL(one.alertmanager).host} ${one.tocsin && html`<small>tocsin</small>`}</th>
+      <th scope="row">${new URL(one.alertmanager).host} ${one.tocsin && html`<small>tocsin</small>`} ${one.entry && html`<small>${one.entry}</small>`}</th>
       <td data-name="State">${state(one.findings, one.failing ? { status: 'failed', message: lastAnswer?.error || 'No response' } : usual)}</td>
       <td data-name="Last attempt" class="one-line"><div>${last}${retry}</div></td>
       <td data-name="Pending" class="number">${number(one.outcomes.pending)}</td>
@@ -194,7 +194,7 @@ function receiverRow(one) {
 
 /** Gives each member the findings that name its `key`. */
 function problemsFirst(members, key, findings) {
-  const rows = members.map(one => ({ ...one, findings: findings.filter(({ member }) => member === one[key]) }));
+  const rows = members.map(one => ({ ...one, findings: findings.filter(({ member, entry }) => member === one[key] && entry === one.entry) }));
   return rows.toSorted((a, b) => b.findings.length - a.findings.length);
 }
 

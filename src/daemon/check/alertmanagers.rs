@@ -171,9 +171,8 @@ impl Link<'_> {
     fn entry(&self, entry: &AlertmanagerConfig) -> Vec<Finding> {
         let Forwarding { active, queues, .. } = self.forwarding;
         let set = *entry.hash().as_bytes();
-        let is_member = |queue: &&QueueView| {
-            active.iter().any(|it| it.set == set && *it.url == *queue.alertmanager)
-        };
+        let is_member =
+            |queue: &&QueueView| queue.set == set && active.iter().any(|it| queue.leads_to(it));
         let members: Vec<&QueueView> = queues.iter().filter(is_member).collect();
         if members.is_empty() {
             return vec![self.none_discovered(entry)];
@@ -186,9 +185,11 @@ impl Link<'_> {
         let mut findings = Vec::new();
         for queue in &members {
             if let Some(error) = self.forwarding.error(queue) {
-                let finding = self.failing(queue, error, accepting, is_locked_out);
+                let entry = queue.shares_url(queues).then(|| entry.position.to_string());
+                let finding =
+                    self.failing(queue, entry.as_deref(), error, accepting, is_locked_out);
                 let (url, error) = (queue.alertmanager.clone(), error.to_owned());
-                findings.push(finding.about(Subject::Alertmanager { url, error }));
+                findings.push(finding.about(Subject::Alertmanager { url, entry, error }));
             }
         }
 
@@ -236,20 +237,24 @@ impl Link<'_> {
         is_lost.then(|| common::redirected(url, redirect))
     }
 
-    /// `accepting` counts the other Alertmanagers of its entry that accept alerts. `is_locked_out`
-    /// means that Prometheus still delivers to the entry.
+    /// `entry` is its entry's position, if the URL is ambiguous. `accepting` counts the other
+    /// Alertmanagers of its entry that accept alerts. `is_locked_out` means that Prometheus still
+    /// delivers to the entry.
     fn failing(
         &self,
         queue: &QueueView,
+        entry: Option<&str>,
         error: &str,
         accepting: usize,
         is_locked_out: bool,
     ) -> Finding {
         let is_unproven = accepting == 0 && self.followed.is_some_and(|it| !it.is_proven);
+        let entry =
+            entry.map(|position| format!(" from the entry at {position}")).unwrap_or_default();
         let (message, fix) = match self.redirected(queue) {
             Some(redirected) => (redirected.message, redirected.fix),
             None => (
-                format!("{} accepts no alerts: {error}", queue.alertmanager),
+                format!("{} accepts no alerts{entry}: {error}", queue.alertmanager),
                 self.fix(queue, is_unproven, is_locked_out).to_owned(),
             ),
         };
@@ -283,7 +288,7 @@ impl Link<'_> {
         } else if is_locked_out {
             "Give tocsin the same network access and credentials as Prometheus."
         } else {
-            "Check that it runs at this address, with this scheme and these credentials."
+            "Check that it runs at this address, with this scheme, path_prefix and credentials."
         }
     }
 }

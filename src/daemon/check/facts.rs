@@ -110,8 +110,9 @@ impl Traffic {
     async fn collect(daemon: &Handle, forwarding: &Forwarding, senders: &Senders) -> Option<Self> {
         let view = daemon.engine.forwarding().await?;
         let accepting = forwarding.queues.iter().filter(|queue| forwarding.is_accepting(queue));
-        let accepting = Vec::from_iter(accepting.map(|queue| queue.alertmanager.as_str()));
-        let blocked = view.balances.iter().filter(|(to, _)| !accepting.contains(&&*to.url));
+        let accepting = Vec::from_iter(accepting);
+        let blocked =
+            view.balances.iter().filter(|(to, _)| !accepting.iter().any(|it| it.leads_to(to)));
         Some(Self {
             last_push_at: senders.last_push_at,
             has_direct_path: daemon

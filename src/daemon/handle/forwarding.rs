@@ -9,6 +9,7 @@ use crate::daemon::backup::alertmanagers::UpstreamStatus;
 use crate::daemon::telemetry::queues::{ClusterMembers, JournalView, Queues};
 use crate::discovery::Failure;
 use crate::engine::{DeliveryRole, PendingChange};
+use crate::forward::QueueView;
 use crate::model::{LabelSet, Silence};
 
 /// How many dropped targets are listed. A Kubernetes cluster can have thousands.
@@ -117,10 +118,14 @@ impl Handle {
         let waiting = view.balances.iter().filter(|(to, _)| !is_discovered(&to.url));
         let undiscovered = waiting.map(|(_, balance)| balance.pending).sum();
 
+        let complete = |queue: &QueueView| {
+            let entry = queue.shares_url(&queues).then(|| self.entry_position(queue.set));
+            view.complete(queue.clone(), entry.flatten())
+        };
         let reload = self.reloader.status();
         let dropped = &self.manager.alertmanagers().dropped;
         Queues {
-            alertmanagers: queues.into_iter().map(|queue| view.complete(queue)).collect(),
+            alertmanagers: queues.iter().map(complete).collect(),
             confirmation: self.confirmation().map(|summary| summary.view()),
             discovery_errors: self.discovery_errors(),
             dropped_targets: dropped.iter().take(MAX_DROPPED).map(ToString::to_string).collect(),
@@ -142,6 +147,13 @@ impl Handle {
                 members: cluster.members.iter().map(|(name, _)| name.to_string()).collect(),
             }),
         }
+    }
+
+    /// Where the entry of `alerting.alertmanagers` with this hash is written.
+    fn entry_position(&self, set: [u8; 16]) -> Option<String> {
+        let file = self.prepared.borrow().config.prometheus.clone()?;
+        let entry = file.alerting.alertmanagers.iter().find(|it| *it.hash().as_bytes() == set)?;
+        Some(entry.position.to_string())
     }
 
     /// Up to `limit` of the changes that wait for an Alertmanager.

@@ -177,6 +177,9 @@ pub(crate) struct LogView {
 pub(crate) struct AlertmanagerView {
     #[serde(flatten)]
     pub(crate) queue: QueueView,
+    /// Its entry's position, if another entry has the same URL.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) entry: Option<String>,
     /// Changes accepted for this Alertmanager.
     accepted: u64,
     /// Those changes by outcome.
@@ -317,10 +320,14 @@ impl ForwardingView {
             .then(|| if failing.is_empty() { none() } else { failing.join("; ") })
     }
 
-    /// Combines a queue with the engine's counts for its Alertmanager.
-    pub(crate) fn complete(&self, queue: QueueView) -> AlertmanagerView {
+    /// Combines a queue with the engine's counts for its Alertmanager. `entry` is set if its URL is
+    /// ambiguous.
+    pub(crate) fn complete(&self, queue: QueueView, entry: Option<String>) -> AlertmanagerView {
         let mut sum = Balance::default();
-        let is_this_one = |to: &Destination| *to.url == *queue.alertmanager;
+        // Where the URL suffices, it also finds the rejections from before a change of the entry.
+        let is_this_one = |to: &Destination| {
+            if entry.is_some() { queue.leads_to(to) } else { *to.url == *queue.alertmanager }
+        };
         self.balances
             .iter()
             .filter(|(to, _)| is_this_one(to))
@@ -342,6 +349,7 @@ impl ForwardingView {
 
         AlertmanagerView {
             queue,
+            entry,
             accepted: sum.accepted,
             outcomes,
             rejected_alias: rejected.clone(),

@@ -8,5 +8,6 @@ mod kubernetes;
 mod real_peers;
 mod sending;
 mod sigv4;
+mod tenants;
 pub(crate) mod transport;
 mod twin;

@@ -31,10 +31,10 @@ pub(super) fn by_part(
 
 impl PartFinding {
     pub(super) fn new(finding: &Finding, link: &Link, verdict: &Verdict) -> Self {
-        let member = match &finding.subject {
-            Subject::Alertmanager { url, .. } => Some(url.clone()),
-            Subject::FailingPager(name) | Subject::Receiver(name) => Some(name.clone()),
-            _ => None,
+        let (member, entry) = match &finding.subject {
+            Subject::Alertmanager { url, entry, .. } => (Some(url.clone()), entry.clone()),
+            Subject::FailingPager(name) | Subject::Receiver(name) => (Some(name.clone()), None),
+            _ => (None, None),
         };
         // A script may have nothing to push for months.
         let is_idle = verdict.only_forwards()
@@ -47,6 +47,7 @@ impl PartFinding {
             message: finding.message.clone(),
             fix: finding.fix.clone(),
             member,
+            entry,
             link: (!matches!(finding.subject, Subject::Lapse)).then(|| link.id.clone()),
             is_problem: finding.status != LinkStatus::Ok && !is_idle,
             repeats_table: matches!(finding.subject, Subject::WorkingMembers),

@@ -28,11 +28,14 @@ impl Printed {
 fn merge_replicas(findings: Vec<Finding>) -> Vec<Finding> {
     let mut groups: Vec<(Finding, Vec<String>)> = Vec::new();
     for finding in findings {
-        if let Subject::Alertmanager { url, .. } = &finding.subject
+        if let Subject::Alertmanager { url, entry, .. } = &finding.subject
             && let Some((_, others)) =
                 groups.iter_mut().find(|(first, _)| cause(first) == cause(&finding))
         {
-            others.push(ui_url(url).to_owned());
+            others.push(match entry {
+                Some(position) => format!("{} from the entry at {position}", ui_url(url)),
+                None => ui_url(url).to_owned(),
+            });
         } else {
             groups.push((finding, Vec::new()));
         }

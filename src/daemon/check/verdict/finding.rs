@@ -74,6 +74,8 @@ pub(crate) enum Subject {
     /// Its push URL, and why it accepts no alerts.
     Alertmanager {
         url: String,
+        /// Its entry's position, if another entry has the same URL.
+        entry: Option<String>,
         error: String,
     },
     FailingPager(String),

@@ -66,6 +66,9 @@ pub(crate) struct PartFinding {
     pub(crate) fix: String,
     /// The push URL, pager or receiver that it is about.
     pub(crate) member: Option<String>,
+    /// The position of the member's entry, if another entry has the same URL.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) entry: Option<String>,
     /// `None` if it comes from the firing alerts.
     #[serde(skip)]
     pub(crate) link: Option<LinkId>,

@@ -107,25 +107,23 @@ async fn a_rejected_push_is_logged_counted_and_explained() {
 }
 
 #[tokio::test]
-async fn a_404_from_the_alertmanager_suggests_path_prefix() {
+async fn a_404_from_the_alertmanager_is_shown_with_its_body() {
+    const ERROR: &str = "404 Not Found: 404 page not found";
     let alertmanager =
         MockServer::start(|_| (404, Vec::new(), "404 page not found".to_owned())).await;
     let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
     tocsin.push(&firing("Disk")).await.expect("a response");
     eventually("explain has the response", || async {
-        explain(&tocsin, "Disk").await["verdict"]["text"]
-            .as_str()?
-            .contains("404 Not Found; if")
-            .then_some(())
+        explain(&tocsin, "Disk").await["verdict"]["text"].as_str()?.contains(ERROR).then_some(())
     })
     .await;
     let (text, code) = wait_for_headline(&tocsin, "Disk", "WAITING").await;
     assert!(
-        text.contains("path_prefix") && text.contains("The sender may have") && code == Some(3),
+        text.contains(ERROR) && text.contains("The sender may have") && code == Some(3),
         "{text}"
     );
-    assert!(tocsin.printed(&["queues"]).await.contains("path_prefix"));
-    tocsin.wait_for_log(&["404", "path_prefix"]).await;
+    assert!(tocsin.printed(&["queues"]).await.contains(ERROR));
+    tocsin.wait_for_log(&[ERROR]).await;
 }
 
 #[tokio::test]

@@ -96,8 +96,9 @@ async fn a_forwarding_error_is_shown_until_a_request_succeeds() {
     sink.set_reply(Reply::Status(404));
     let tocsin = TocsinBuilder::forwarding_to(&[sink.address().to_string()]).start().await;
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
-    wait_for_error(&tocsin, "404 Not Found; if the Alertmanager has a route prefix").await;
-    tocsin.wait_for_log(&["404 Not Found", "path_prefix"]).await;
+    wait_for_error(&tocsin, "404 Not Found").await;
+    tocsin.wait_for_log(&["404 Not Found"]).await;
+    wait_for_check(&tocsin, 1, &["404 Not Found", "path_prefix"]).await;
     sink.set_reply(Reply::Ok);
     wait_for_no_error(&tocsin).await;
 }
