@@ -82,6 +82,7 @@ impl Intake {
         let path = tocsin_path(request.headers());
         let not_acceptable = response::check_accept(request.headers());
         let waited = request.extensions().get::<Arc<Waited>>().cloned();
+        daemon.note_tenant(request.headers());
 
         let body = match limits.read(request).await {
             Ok(body) => body,

@@ -204,6 +204,12 @@ impl Facts {
     /// Adds what has to be read from a disk. This blocks.
     pub(super) fn read_files(&mut self, daemon: &Handle, options: &Options) {
         self.observed.storage = storage::findings(daemon, &options.storage_path);
+        match daemon.check.tenants.finding(&self.prepared.config, self.now) {
+            Some(warning) if warning.status.passes() => self.observed.pushes.push(warning),
+            // Only this link fails `--forwarding` too, and stops a forwarder's heartbeat.
+            failure => self.observed.alertmanagers.extend(failure),
+        }
+
         if !self.notifies() {
             return;
         }

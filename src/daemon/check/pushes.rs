@@ -1,6 +1,8 @@
 //! The Pushes link: warns of recently rejected pushes, because many scripts ignore the response,
 //! and of accepted events that have reached no Alertmanager.
 
+pub(super) mod tenants;
+
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;

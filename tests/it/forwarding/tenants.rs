@@ -1,5 +1,6 @@
 //! A multi-tenant Alertmanager, such as Cortex's, which takes the tenant from `X-Scope-OrgID`.
 
+use reqwest::Method;
 use serde_json::json;
 
 use crate::harness::{MockServer, Tocsin, TocsinBuilder, eventually, firing, ok, wait_for_check};
@@ -53,4 +54,36 @@ async fn an_entry_that_fails_is_not_hidden_by_another_with_the_same_url() {
     .await;
     let queues = tocsin.printed(&["queues"]).await;
     assert!(queues.contains("\n  entry      prometheus.yml:4"), "{queues}");
+}
+
+async fn push_as(tocsin: &Tocsin, tenant: &str) {
+    let request = tocsin.request(Method::POST, "/api/v2/alerts").header("X-Scope-OrgID", tenant);
+    assert_eq!(request.json(&firing(0..1)).send().await.expect("a response").status(), 200);
+}
+
+#[tokio::test]
+async fn the_check_fails_for_a_second_tenant_that_no_entry_sends() {
+    let alertmanager = start_alertmanager().await;
+    let headers = ["X-Scope-OrgID: {secrets: [a]}", "x-scope-orgid: {files: [tenant]}"];
+    let tocsin = with_entries(&alertmanager, &headers).file("tenant", "b\n").start().await;
+    for tenant in ["a", "b"] {
+        push_as(&tocsin, tenant).await;
+    }
+    eventually("forwarding works", || async { is_forwarding(&tocsin).await.then_some(()) }).await;
+
+    push_as(&tocsin, "c").await;
+    wait_for_check(&tocsin, 1, &["Forwarding fails: no entry sends the tenant \"c\","]).await;
+    assert!(!is_forwarding(&tocsin).await);
+}
+
+#[tokio::test]
+async fn two_tenants_are_a_warning_if_no_entry_sends_any() {
+    let alertmanager = start_alertmanager().await;
+    let tocsin = with_entries(&alertmanager, &[""]).start().await;
+    for tenant in ["a", "b"] {
+        push_as(&tocsin, tenant).await;
+    }
+    let warning = "! Pushes         tocsin merges the alerts of the tenants \"a\", \"b\"";
+    wait_for_check(&tocsin, 1, &["Forwarding works, with warnings", warning]).await;
+    assert!(is_forwarding(&tocsin).await);
 }
