@@ -1,4 +1,10 @@
 //! Finds what decided whether a receiver was notified.
+//!
+//! Several things can be true of one alert: tocsin's copy of a silence mutes it, one Alertmanager
+//! has accepted it, and another has rejected it. `explain` leads with one *cause*, and a wrong
+//! choice sends the reader to the wrong place. So `causes` tries them in a fixed order: first what
+//! shows a notification, then what lies with the Alertmanagers, and then what kept tocsin from
+//! sending.
 
 use smol_str::SmolStr;
 
@@ -12,46 +18,46 @@ use crate::history::{NotificationOutcome, NotificationRecord, Rule};
 use crate::model::{ChangeOutcome, Suppression, Timestamp, UpstreamMute};
 
 /// Returns the cause and, if that lies with the Alertmanagers, why tocsin did not notify itself.
-/// The first of these that applies is the cause:
-///
-/// 1. tocsin or a peer delivered the alert.
-/// 2. A shadow withheld it. If the Alertmanagers' logs are conclusive, they come first.
-/// 3. tocsin's copy of a silence mutes it, and no Alertmanager responds.
-/// 4. An Alertmanager accepted it.
-/// 5. tocsin attempted or decided something, or no Alertmanager accepted it. The latter comes first
-///    while the backup leaves the alert to them.
-/// 6. Nothing was attempted.
 pub(super) fn causes<'a>(
     evidence: &'a AlertEvidence,
     failures: &[Failure<'_>],
 ) -> (Cause<'a>, Option<Cause<'a>>) {
-    if let Some(delivery) = delivery(evidence, false) {
+    // 1. tocsin or a peer has delivered the alert.
+    if let Some(delivery) = delivery(evidence, Sent::Really) {
         return (Cause::Delivered(delivery), confirmation::shadow_mute(evidence));
     }
 
+    // 2. A shadow would have. If the Alertmanagers' logs are conclusive, they come first.
     let upstream = confirmation::kind(evidence);
-    if let Some(delivery) = delivery(evidence, true) {
+    if let Some(delivery) = delivery(evidence, Sent::ByShadow) {
         return match upstream.filter(|kind| confirmation::is_conclusive(*kind)) {
             Some(kind) => (Cause::Upstream(kind), Some(Cause::Withheld(delivery))),
             None => (Cause::Withheld(delivery), None),
         };
     }
 
+    // 3. What stops tocsin stops the Alertmanagers too, such as a silence that it has copied.
     let mut local = local(evidence, failures);
     if let Some(cause) = local.take_if(|local| speaks_for_alertmanagers(evidence, local, upstream))
     {
         return (cause, None);
     }
+
+    // 4. An Alertmanager has accepted the alert.
     if let Some(forwarded) = at_alertmanagers(evidence, upstream) {
         return (forwarded, local_beside_alertmanagers(evidence, local, upstream));
     }
 
+    // 5. tocsin has attempted or decided something, or no Alertmanager has accepted the alert. The
+    //    latter comes first while the backup leaves the alert to them.
     let is_covered = evidence.current.as_ref().is_some_and(|current| current.is_covered);
     let cause = if is_covered {
         not_forwarded(evidence).or(local)
     } else {
         local.or_else(|| not_forwarded(evidence))
     };
+
+    // 6. Nothing was attempted.
     (cause.unwrap_or_else(|| unattempted(evidence)), None)
 }
 
@@ -94,25 +100,34 @@ fn local_beside_alertmanagers<'a>(
     })
 }
 
-/// Returns the integrations that were notified or, if `is_shadow`, would have been.
-fn delivery(evidence: &AlertEvidence, is_shadow: bool) -> Option<Delivery<'_>> {
-    let counts = |record: &&NotificationRecord| {
-        if is_shadow {
-            record.outcome == NotificationOutcome::Withheld
-        } else {
-            record.was_delivered()
-        }
+#[derive(Clone, Copy)]
+enum Sent {
+    Really,
+    /// A shadow decided to notify, and sent nothing.
+    ByShadow,
+}
+
+/// Returns the integrations that were notified, or would have been.
+fn delivery(evidence: &AlertEvidence, sent: Sent) -> Option<Delivery<'_>> {
+    let counts = |record: &&NotificationRecord| match sent {
+        Sent::Really => record.was_delivered(),
+        Sent::ByShadow => record.outcome == NotificationOutcome::Withheld,
     };
     let recorded = || evidence.while_firing().rev().filter(counts);
+
+    // The notification log fills the gaps of the history.
     let statuses = evidence.current.iter().flat_map(|current| &current.statuses);
-    let logged = statuses.filter(|found| match found.status {
-        NotifyStatus::Notified { at, .. } => !is_shadow && may_be_unrecorded(evidence, found, at),
+    let logged = statuses.filter(|found| match (sent, &found.status) {
+        (Sent::Really, NotifyStatus::Notified { at, .. })
+        | (Sent::ByShadow, NotifyStatus::Withheld { at, .. }) => {
+            may_be_unrecorded(evidence, found, *at)
+        }
         // Without an earlier firing, the log entry was imported or came from a peer.
-        NotifyStatus::NotifiedBefore { .. } => !is_shadow && evidence.past.firings.len() == 1,
-        NotifyStatus::Withheld { at, .. } => is_shadow && may_be_unrecorded(evidence, found, at),
+        (Sent::Really, NotifyStatus::NotifiedBefore { .. }) => evidence.past.firings.len() == 1,
         _ => false,
     });
     let logged = logged.map(|found| (&*found.receiver, &*found.integration));
+
     let targets = distinct(recorded().map(NotificationRecord::target).chain(logged));
     let firsts =
         targets.iter().filter_map(|target| recorded().find(|record| record.target() == *target));
@@ -141,11 +156,13 @@ fn local<'a>(evidence: &'a AlertEvidence, failures: &[Failure<'_>]) -> Option<Ca
         let excluded = excluded(evidence, receiver).map(Cause::NotEscalated);
         return excluded.or(Some(Cause::NotRouted(receiver)));
     }
+
     let mute = evidence.last_mute();
     // A failure before the mute counts more. One that only concerns the alert's group does not.
     if failures.iter().any(|failure| failure.record.is_some() || mute.is_none()) {
         return Some(Cause::Failed);
     }
+
     let is_pending = |record: &&NotificationRecord| record.outcome == NotificationOutcome::Pending;
     if let Some(record) = evidence.while_firing().find(is_pending) {
         return Some(Cause::Sending(record));
@@ -168,28 +185,47 @@ fn escalation(evidence: &AlertEvidence) -> Option<Cause<'_>> {
     rules.min_by_key(|found| !matches!(found.why, Hold::NotDue(_))).map(Cause::NotEscalated)
 }
 
+/// How far a notification is from being sent. The nearest comes first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Distance {
+    AwaitsPeers,
+    Queued,
+    FlushAt(Timestamp),
+    UnscheduledFlush,
+    /// Only a repeat is to come.
+    AlreadyNotified,
+}
+
 /// Returns the wait that ends first, with the receivers that share it.
-fn waiting<'a>(current: &'a CurrentState) -> Option<Cause<'a>> {
-    let wait = |found: &'a IntegrationStatus| {
-        let (rank, reason, until) = match found.status {
-            NotifyStatus::PeersFirst { .. } => (0, DecisionReason::Peers, None),
-            NotifyStatus::Queued => (1, DecisionReason::SendQueue, None),
-            NotifyStatus::Pending { next } => (2 + u8::from(next.is_none()), found.wait, next),
-            NotifyStatus::NotifiedBefore { .. } | NotifyStatus::Notified { .. } => {
-                (4, DecisionReason::AlreadyNotified, None)
-            }
-            _ => return None,
-        };
-        Some(((rank, until), Wait { reason, until, options: &found.options }))
-    };
-    let (order, first) =
-        current.statuses.iter().filter_map(wait).min_by_key(|(order, _)| *order)?;
+fn waiting(current: &CurrentState) -> Option<Cause<'_>> {
+    let waits = current.statuses.iter().filter_map(wait_of);
+    let (nearest, first) = waits.min_by_key(|(distance, _)| *distance)?;
+
     let same = current.statuses.iter().filter(|found| {
-        wait(found).is_some_and(|(other, wait)| other == order && wait.reason == first.reason)
+        wait_of(found)
+            .is_some_and(|(distance, wait)| distance == nearest && wait.reason == first.reason)
     });
     let mut receivers: Vec<&str> = same.map(|found| &*found.receiver).collect();
     receivers.dedup();
     Some(Cause::Waiting { receivers, wait: first })
+}
+
+/// `None` if the integration waits for nothing.
+fn wait_of(found: &IntegrationStatus) -> Option<(Distance, Wait<'_>)> {
+    let wait = |reason, until| Wait { reason, until, options: &found.options };
+    Some(match found.status {
+        NotifyStatus::PeersFirst { .. } => {
+            (Distance::AwaitsPeers, wait(DecisionReason::Peers, None))
+        }
+        NotifyStatus::Queued => (Distance::Queued, wait(DecisionReason::SendQueue, None)),
+        NotifyStatus::Pending { next } => {
+            (next.map_or(Distance::UnscheduledFlush, Distance::FlushAt), wait(found.wait, next))
+        }
+        NotifyStatus::NotifiedBefore { .. } | NotifyStatus::Notified { .. } => {
+            (Distance::AlreadyNotified, wait(DecisionReason::AlreadyNotified, None))
+        }
+        _ => return None,
+    })
 }
 
 fn no_integrations(evidence: &AlertEvidence) -> Option<Cause<'_>> {
@@ -221,17 +257,24 @@ fn forwarded(evidence: &AlertEvidence) -> Option<Cause<'_>> {
     if urls.is_empty() {
         return None;
     }
+
+    // A mute is the cause only if every Alertmanager has it.
     let statuses = &evidence.alertmanagers.statuses;
-    let mutes: Option<Vec<_>> =
-        statuses.iter().map(|found| Some((&*found.url, upstream_mute(found)?))).collect();
-    let mute = mutes.and_then(|mutes| mutes.into_iter().next());
+    let mute =
+        first_if_all(statuses.iter().map(|found| Some((&*found.url, upstream_mute(found)?))));
+
     // The rule engine may push to an Alertmanager that tocsin cannot reach.
     let others = evidence.alertmanagers.discovered.iter().map(|url| &**url);
     let all = urls.iter().copied().chain(others.filter(|url| !evidence.is_dropped_for(url)));
-    let silenced: Option<Vec<_>> = all.map(|url| silenced_throughout(evidence, url)).collect();
-    let silenced = silenced.and_then(|silenced| silenced.into_iter().next());
+    let silenced = first_if_all(all.map(|url| silenced_throughout(evidence, url)));
+
     let ended_unread = evidence.confirmations.is_enabled && evidence.ended().is_some();
     Some(silenced.unwrap_or(Cause::Forwarded { urls, mute, ended_unread }))
+}
+
+/// The first value, if none is missing.
+fn first_if_all<T>(values: impl Iterator<Item = Option<T>>) -> Option<T> {
+    values.collect::<Option<Vec<T>>>()?.into_iter().next()
 }
 
 /// Only a silence has a start time. An inhibition may have begun after a notification.
@@ -371,6 +414,7 @@ fn unattempted(evidence: &AlertEvidence) -> Cause<'_> {
     if timed_out && evidence.missing.was_down_at(end) {
         return Cause::ExpiredDuringDowntime(after);
     }
+
     let mut records = evidence.past.notifications.iter();
     match records.find(|record| !record.firing && record.was_delivered()) {
         // A resolve in a message with firing alerts may be of an alert that was never sent.
