@@ -7,8 +7,9 @@
 
 use std::collections::BTreeMap;
 
-use super::counters::{CounterHistory, Series};
+use super::counters::Series;
 use super::health::{IntegrationHealth, SeriesMembers};
+use super::history::CounterHistory;
 use super::reads::{Reads, RoutedIntegration};
 use super::summary::{FailingPager, FailingSeries};
 use crate::model::IntegrationId;

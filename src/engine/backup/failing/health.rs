@@ -33,8 +33,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::counters::{Series, SeriesFailure};
+use super::counters::Series;
 use super::reads::{Reads, RoutedIntegration};
+use super::series::SeriesFailure;
 use super::summary::FailingPager;
 use crate::model::{IntegrationId, Timestamp};
 

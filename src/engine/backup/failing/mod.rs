@@ -9,7 +9,9 @@
 //!
 //! | Question | Module |
 //! |---|---|
-//! | When is an increase of a counter a failure? | `counters` |
+//! | What does Alertmanager count? | `counters` |
+//! | What do its restarts and reloads do to that? | `history` |
+//! | When is an increase of a counter a failure? | `series` |
 //! | When do the counters belong to several processes? | `balancer` |
 //! | What do the replicas show together? | `reads` |
 //! | Which integrations share their counters? | `entry` |
@@ -21,6 +23,8 @@ pub(super) mod balancer;
 pub(in crate::engine) mod counters;
 pub(super) mod entry;
 pub(super) mod health;
+pub(super) mod history;
 pub(super) mod reads;
+mod series;
 pub(in crate::engine) mod summary;
 pub(in crate::engine) mod without_log;

@@ -8,7 +8,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::counters::{CounterHistory, SeriesFailure};
+use super::history::CounterHistory;
+use super::series::SeriesFailure;
 use crate::engine::backup::basis::Basis;
 use crate::engine::backup::margins::Margins;
 use crate::model::{IntegrationId, Timestamp};

@@ -32,6 +32,7 @@ pub(super) fn reason_to_withhold(
     non_paging: &[EntryHash],
     now: Timestamp,
 ) -> Option<Withheld> {
+    // The Alertmanagers that would page for the alert, and that Prometheus sends it to.
     let direct = needs.alertmanagers.iter().filter(|(to, _)| {
         path.carries(stored, to)
             && !non_paging.contains(&to.set)
@@ -45,8 +46,11 @@ pub(super) fn reason_to_withhold(
     let previous = needs.withheld.get(stored.id);
     let is_any_up = direct.iter().any(|(_, is_up)| *is_up);
     if let Some(too_old_at) = needs.unaccepted_push(stored.id) {
-        // A restarted tocsin has yet to see the counters move.
+        // A delivery that was seen once keeps counting, because a restarted tocsin has yet to see
+        // the counters move.
         let was_delivered = previous == Some(&Withheld::LockedOut { until: None });
+
+        // `unreached` has those that only Prometheus reaches, each with its last delivery.
         let unreached = direct.iter().filter_map(|(to, _)| path.unreached.get(&to.url));
         if let Some(delivered_at) = unreached.max() {
             // `too_old_at - policy.after` is when the unaccepted push arrived.
@@ -57,9 +61,11 @@ pub(super) fn reason_to_withhold(
                 return Some(Withheld::LockedOut { until: Some(too_old_at) });
             }
         } else if was_delivered && is_any_up && policy.behavior().catches_up_after_lockout {
+            // The lockout has just ended.
             return Some(Withheld::AwaitsResend { until: Some(now + policy.after) });
         }
     } else if !path.is_ready || is_any_up {
+        // Every push was accepted, so only Alertmanagers that are new lack the alert.
         return Some(Withheld::AwaitsResend { until: None });
     }
 

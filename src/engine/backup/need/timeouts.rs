@@ -94,7 +94,7 @@ impl Timeouts {
     pub(in crate::engine::backup) fn is_left_out(&self, stored: &StoredAlert) -> bool {
         self.senders.iter().any(|sender| {
             has_name(&stored.alert, &sender.name)
-                && sender.pushed_for(stored.alert.updated_at, validity(stored))
+                && sender.pushed_for(stored.alert.updated_at, stored.validity())
                     >= absence_needed(stored)
         })
     }
@@ -109,6 +109,7 @@ impl Timeouts {
         alerts: &Alerts,
         polled: Option<&DirectPath>,
     ) {
+        // A new or resumed firing may need a scan sooner than the others.
         if self.confirmed.remove(&stored.id) || change == Some(Change::Firing) {
             self.scan_at = self.scan_at.min(now + absence_needed(stored));
         }
@@ -119,6 +120,7 @@ impl Timeouts {
         if self.senders.first().is_some_and(is_recorded) {
             return;
         }
+
         let Some(name) = name(&stored.alert) else { return };
         self.record_sender(now, name);
         if self.scan_at <= now {
@@ -150,6 +152,7 @@ impl Timeouts {
         }
     }
 
+    /// Notes a push, and moves its rule engine to the front.
     fn record_sender(&mut self, now: Timestamp, name: &str) {
         if let Some(index) = self.senders.iter().position(|sender| *sender.name == *name) {
             self.senders[index].record_push(now);
@@ -171,6 +174,7 @@ impl Timeouts {
     /// Confirms the alerts that have been absent for long enough, and schedules the next scan.
     fn scan(&mut self, now: Timestamp, alerts: &Alerts, polled: Option<&DirectPath>) {
         self.confirmed.retain(|id| alerts.get_by_id(*id).is_some());
+
         let mut wait = MAX_SCAN_INTERVAL;
         let is_watched =
             |stored: &&StoredAlert| stored.phase == Change::Firing && is_resent(&stored.alert);
@@ -181,7 +185,8 @@ impl Timeouts {
             if left.is_zero() && (self.confirmed.contains(&stored.id) || has_ended()) {
                 self.confirmed.insert(stored.id);
             } else {
-                wait = wait.min(left.max(validity(stored) / 4));
+                // An alert whose time is up is checked again four times per validity.
+                wait = wait.min(left.max(stored.validity() / 4));
             }
         }
         self.scan_at = now + wait.max(MIN_SCAN_INTERVAL);
@@ -194,11 +199,7 @@ impl Timeouts {
     }
 }
 
-/// The validity that the rule engine gave the alert, without `--alerts.timeout-grace`.
-fn validity(stored: &StoredAlert) -> Duration {
-    stored.valid_until().since(stored.alert.updated_at)
-}
-
+/// How long its rule engine must push without the alert.
 fn absence_needed(stored: &StoredAlert) -> Duration {
-    validity(stored).saturating_mul(SILENT_AFTER_PERIODS)
+    stored.validity().saturating_mul(SILENT_AFTER_PERIODS)
 }

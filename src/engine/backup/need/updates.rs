@@ -62,6 +62,7 @@ impl Engine {
         let consults_rules = policy.is_some_and(|it| it.behavior().consults_polled_rules);
         let polled = consults_rules.then_some(&self.delivery.direct);
         needs.timeouts.record_push(now, stored, put.change, &self.alerts, polled);
+
         if stored.is_event() && behavior.trusts_event_timeouts {
             needs.timeouts.record_event(stored);
         }
@@ -86,6 +87,8 @@ impl Engine {
         if stored.origin == Origin::Backup {
             return self.decide(now, [put.slot]);
         }
+
+        // A resent resolve changes nothing.
         let is_firing = stored.phase == Change::Firing;
         if !is_firing && put.change.is_none() {
             return;
