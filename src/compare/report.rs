@@ -92,7 +92,8 @@ fn is_difference(finding: &Finding<'_>) -> bool {
 /// The longest that the shadow's routes can delay an alert's first notification.
 fn longest_wait(sources: &Sources, labels: &LabelSet) -> Duration {
     let Some(plan) = sources.rules.plan() else { return Duration::ZERO };
-    let routes = plan.routes.matching(labels).into_iter().filter_map(|at| plan.routes.get(at));
+    let routes =
+        plan.routes.matching(labels).into_iter().filter_map(|route| plan.routes.get(route));
     let waits = routes.map(|route| {
         route.options.group_wait + route.options.group_wait.max(route.options.group_interval)
     });

@@ -77,10 +77,10 @@ pub(crate) fn matches(pattern: &str, name: &str) -> bool {
         }
 
         match retry {
-            Some((after_star, at)) if at < name.len() => {
-                retry = Some((after_star, at + 1));
+            Some((after_star, offset)) if offset < name.len() => {
+                retry = Some((after_star, offset + 1));
                 p = after_star;
-                n = at + 1;
+                n = offset + 1;
             }
             _ => return false,
         }
@@ -104,30 +104,30 @@ fn match_element(pattern: &[char], c: char) -> Option<(bool, usize)> {
 /// Like [`match_element`], for the character class after a `[`.
 fn match_class(pattern: &[char], c: char) -> Option<(bool, usize)> {
     let negated = pattern.first() == Some(&'^');
-    let mut at = usize::from(negated);
+    let mut offset = usize::from(negated);
     let mut hit = false;
     let mut first = true;
     loop {
-        if pattern.get(at) == Some(&']') && !first {
-            return Some((hit != negated, at + 1));
+        if pattern.get(offset) == Some(&']') && !first {
+            return Some((hit != negated, offset + 1));
         }
-        let (low, next) = class_char(pattern, at)?;
+        let (low, next) = class_char(pattern, offset)?;
         let (high, next) = if pattern.get(next) == Some(&'-') {
             class_char(pattern, next + 1)?
         } else {
             (low, next)
         };
         hit = hit || (low..=high).contains(&c);
-        at = next;
+        offset = next;
         first = false;
     }
 }
 
-fn class_char(pattern: &[char], at: usize) -> Option<(char, usize)> {
-    match *pattern.get(at)? {
+fn class_char(pattern: &[char], offset: usize) -> Option<(char, usize)> {
+    match *pattern.get(offset)? {
         '-' | ']' => None,
-        '\\' => Some((*pattern.get(at + 1)?, at + 2)),
-        c => Some((c, at + 1)),
+        '\\' => Some((*pattern.get(offset + 1)?, offset + 2)),
+        c => Some((c, offset + 1)),
     }
 }
 

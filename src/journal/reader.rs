@@ -21,9 +21,9 @@ pub(super) struct Reader {
     /// The position in the file's name.
     file: u64,
     end: u64,
-    at: u64,
+    offset: u64,
     window: Vec<u8>,
-    window_at: u64,
+    window_offset: u64,
     read_errors: u32,
 }
 
@@ -33,9 +33,9 @@ pub(super) enum Step {
     /// A valid frame. Pass the range to [`Reader::payload`] before the next step.
     Frame { kind: FrameKind, position: u64, payload: Range<usize> },
     /// Invalid bytes, followed by a valid frame at `next`.
-    Broken { at: u64, next: u64 },
+    Broken { offset: u64, next: u64 },
     /// Invalid bytes up to the end of the file.
-    BrokenEnd { at: u64 },
+    BrokenEnd { offset: u64 },
     /// The end of the file.
     End,
 }
@@ -55,9 +55,9 @@ impl Reader {
             input.read_exact_at(&mut bytes, 0)?;
             read_file_header(&bytes, kind, file)
         };
-        let at = if header == FileHeader::Damaged { 0 } else { FILE_HEADER_BYTES as u64 };
+        let offset = if header == FileHeader::Damaged { 0 } else { FILE_HEADER_BYTES as u64 };
         let window = Vec::new();
-        Ok((Self { input, file, end, at, window, window_at: 0, read_errors: 0 }, header))
+        Ok((Self { input, file, end, offset, window, window_offset: 0, read_errors: 0 }, header))
     }
 
     /// The file's length.
@@ -66,8 +66,8 @@ impl Reader {
     }
 
     /// The offset of the next step.
-    pub(super) const fn at(&self) -> u64 {
-        self.at
+    pub(super) const fn offset(&self) -> u64 {
+        self.offset
     }
 
     /// The payload of the frame from the last step.
@@ -76,29 +76,29 @@ impl Reader {
     }
 
     pub(super) fn step(&mut self) -> Step {
-        let at = self.at;
-        if at >= self.end {
+        let offset = self.offset;
+        if offset >= self.end {
             return Step::End;
         }
-        if let Some((header, payload)) = self.frame(at) {
-            self.at = at + (FRAME_HEADER_BYTES + header.length) as u64;
+        if let Some((header, payload)) = self.frame(offset) {
+            self.offset = offset + (FRAME_HEADER_BYTES + header.length) as u64;
             return Step::Frame { kind: header.kind, position: header.position, payload };
         }
-        match self.find_frame(at + 1) {
+        match self.find_frame(offset + 1) {
             Some(next) => {
-                self.at = next;
-                Step::Broken { at, next }
+                self.offset = next;
+                Step::Broken { offset, next }
             }
             None => {
-                self.at = self.end;
-                Step::BrokenEnd { at }
+                self.offset = self.end;
+                Step::BrokenEnd { offset }
             }
         }
     }
 
     /// Whether a commit starts at or after the current offset. Does not advance the reader.
     pub(super) fn commit_follows(&mut self) -> bool {
-        let at = self.at;
+        let offset = self.offset;
         let found = loop {
             match self.step() {
                 Step::Frame { kind: FrameKind::Commit, .. } => break true,
@@ -106,31 +106,31 @@ impl Reader {
                 Step::BrokenEnd { .. } | Step::End => break false,
             }
         };
-        self.at = at;
+        self.offset = offset;
         found
     }
 
-    /// The valid frame at offset `at`, if any.
-    fn frame(&mut self, at: u64) -> Option<(FrameHeader, Range<usize>)> {
-        let range = self.readable(at, FRAME_HEADER_BYTES)?;
+    /// The valid frame at `offset`, if any.
+    fn frame(&mut self, offset: u64) -> Option<(FrameHeader, Range<usize>)> {
+        let range = self.readable(offset, FRAME_HEADER_BYTES)?;
         let mut bytes = [0; FRAME_HEADER_BYTES];
         bytes.copy_from_slice(&self.window[range]);
         let header = FrameHeader::read(&bytes, self.file)?;
-        let payload = self.readable(at, FRAME_HEADER_BYTES + header.length)?;
+        let payload = self.readable(offset, FRAME_HEADER_BYTES + header.length)?;
         let payload = payload.start + FRAME_HEADER_BYTES..payload.end;
         header.matches(&self.window[payload.clone()]).then_some((header, payload))
     }
 
     /// The offset of the first valid frame at or after `from`.
     fn find_frame(&mut self, from: u64) -> Option<u64> {
-        let mut at = from;
-        while at < self.end && self.read_errors < MAX_READ_ERRORS {
-            let rest = usize::try_from(self.end - at).unwrap_or(usize::MAX);
+        let mut offset = from;
+        while offset < self.end && self.read_errors < MAX_READ_ERRORS {
+            let rest = usize::try_from(self.end - offset).unwrap_or(usize::MAX);
             // After an I/O error, use small reads to find the readable parts.
             let size = if self.read_errors == 0 { READ_CHUNK_BYTES } else { ERROR_SKIP_BYTES };
-            let Ok(Some(range)) = self.bytes(at, rest.min(size)) else {
+            let Ok(Some(range)) = self.bytes(offset, rest.min(size)) else {
                 if size == ERROR_SKIP_BYTES {
-                    at += ERROR_SKIP_BYTES as u64;
+                    offset += ERROR_SKIP_BYTES as u64;
                 }
                 self.read_errors += 1;
                 continue;
@@ -139,35 +139,35 @@ impl Reader {
             let length = range.len();
             match memchr::memmem::find(&self.window[range], &MARK) {
                 Some(found) => {
-                    at += found as u64;
-                    if self.frame(at).is_some() {
-                        return Some(at);
+                    offset += found as u64;
+                    if self.frame(offset).is_some() {
+                        return Some(offset);
                     }
-                    at += 1;
+                    offset += 1;
                 }
                 None if length == rest => return None,
                 // The mark may straddle the end of this chunk.
-                None => at += (length + 1 - MARK.len()) as u64,
+                None => offset += (length + 1 - MARK.len()) as u64,
             }
         }
         None
     }
 
     /// Like [`Self::bytes`], but returns `None` on an I/O error too.
-    fn readable(&mut self, at: u64, length: usize) -> Option<Range<usize>> {
-        self.bytes(at, length).unwrap_or(None)
+    fn readable(&mut self, offset: u64, length: usize) -> Option<Range<usize>> {
+        self.bytes(offset, length).unwrap_or(None)
     }
 
-    /// Loads `length` bytes at offset `at`, and returns their range in the window. Returns `None`
+    /// Loads `length` bytes at `offset`, and returns their range in the window. Returns `None`
     /// if the file is too short.
-    fn bytes(&mut self, at: u64, length: usize) -> io::Result<Option<Range<usize>>> {
-        let rest = self.end.saturating_sub(at);
+    fn bytes(&mut self, offset: u64, length: usize) -> io::Result<Option<Range<usize>>> {
+        let rest = self.end.saturating_sub(offset);
         if length as u64 > rest {
             return Ok(None);
         }
 
-        let in_window = at
-            .checked_sub(self.window_at)
+        let in_window = offset
+            .checked_sub(self.window_offset)
             .and_then(|start| usize::try_from(start).ok())
             .filter(|start| start.checked_add(length).is_some_and(|end| end <= self.window.len()));
         if let Some(start) = in_window {
@@ -177,11 +177,11 @@ impl Reader {
         let size = usize::try_from(rest).unwrap_or(usize::MAX).min(length.max(READ_CHUNK_BYTES));
         self.window.clear();
         self.window.resize(size, 0);
-        self.window_at = at;
-        if let Err(err) = self.input.read_exact_at(&mut self.window, at) {
+        self.window_offset = offset;
+        if let Err(err) = self.input.read_exact_at(&mut self.window, offset) {
             // The error may be in the read-ahead, so retry without it.
             self.window.truncate(length);
-            if size == length || self.input.read_exact_at(&mut self.window, at).is_err() {
+            if size == length || self.input.read_exact_at(&mut self.window, offset).is_err() {
                 self.window.clear();
                 return Err(err);
             }

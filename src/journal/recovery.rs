@@ -323,10 +323,10 @@ impl Recovery {
                 continue;
             };
 
-            let (first, at) = (*first, reader.at());
+            let (first, offset) = (*first, reader.offset());
             match reader.step() {
                 Step::Frame { kind: FrameKind::Commit | FrameKind::Record, position, payload } => {
-                    self.log_bytes += reader.at() - at;
+                    self.log_bytes += reader.offset() - offset;
                     if position > self.last {
                         self.skip_to(position, Some(first));
                         self.last = position;
@@ -335,24 +335,24 @@ impl Recovery {
                     }
                 }
                 Step::Frame { .. } => {}
-                Step::Broken { at, .. } => {
+                Step::Broken { offset, .. } => {
                     // A crash can tear only the last commit of the newest segment. A broken frame
                     // anywhere else is damage.
                     if self.next == self.segments.len() && !reader.commit_follows() {
-                        self.cut(first, at);
+                        self.cut(first, offset);
                     } else {
                         tracing::warn!(
                             component = "journal",
                             file = FileKind::Log.name(first),
-                            at,
+                            at = offset,
                             "A segment is damaged"
                         );
                         self.damaged.insert(FileKind::Log.name(first));
                     }
                 }
-                Step::BrokenEnd { at } => {
+                Step::BrokenEnd { offset } => {
                     if self.next == self.segments.len() {
-                        self.cut(first, at);
+                        self.cut(first, offset);
                     } else {
                         self.broken_end = Some(first);
                         self.current = None;
@@ -408,18 +408,18 @@ impl Recovery {
     }
 
     /// Truncates an unfinished commit from the newest segment. Nothing is lost if that fails.
-    fn cut(&mut self, first: u64, at: u64) {
+    fn cut(&mut self, first: u64, offset: u64) {
         let name = FileKind::Log.name(first);
-        let bytes = self.current.take().map_or(0, |(_, reader)| reader.end() - at);
+        let bytes = self.current.take().map_or(0, |(_, reader)| reader.end() - offset);
         self.report.cut_bytes += bytes;
 
-        let cut: io::Result<()> = self.files.truncate(&name, at);
+        let cut: io::Result<()> = self.files.truncate(&name, offset);
         match cut {
             Ok(()) => {
                 tracing::info!(
                     component = "journal",
                     file = name,
-                    at,
+                    at = offset,
                     bytes,
                     "Truncated the segment after its last complete commit"
                 )
@@ -428,7 +428,7 @@ impl Recovery {
                 tracing::warn!(
                     component = "journal",
                     file = name,
-                    at,
+                    at = offset,
                     bytes,
                     %err,
                     "Cannot truncate an unfinished commit; skipping it"

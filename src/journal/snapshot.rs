@@ -142,7 +142,7 @@ impl SnapshotReader {
 
     /// Advances to the next block. Returns false at the end.
     fn next_block(&mut self) -> io::Result<bool> {
-        let at = self.reader.at();
+        let offset = self.reader.offset();
         match self.reader.step() {
             Step::Frame { kind: FrameKind::Block, position, payload }
                 if position == self.number =>
@@ -152,14 +152,14 @@ impl SnapshotReader {
                 Ok(true)
             }
             Step::Frame { kind: FrameKind::End, position, .. } if position == self.number => {
-                if self.reader.at() != self.reader.end() {
+                if self.reader.offset() != self.reader.end() {
                     return Err(damaged("it has trailing data"));
                 }
                 self.ended = true;
                 Ok(false)
             }
             Step::End => Err(damaged("its end is missing")),
-            _ => Err(damaged(&format!("block {} at byte {at} is corrupt", self.number))),
+            _ => Err(damaged(&format!("block {} at byte {offset} is corrupt", self.number))),
         }
     }
 }

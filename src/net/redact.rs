@@ -98,10 +98,10 @@ impl Redactor {
             }
         }
         let mut redacted = String::with_capacity(text.len());
-        for (at, character) in text.char_indices() {
-            if !is_secret[at] {
+        for (offset, character) in text.char_indices() {
+            if !is_secret[offset] {
                 redacted.push(character);
-            } else if at == 0 || !is_secret[at - 1] {
+            } else if offset == 0 || !is_secret[offset - 1] {
                 redacted.push_str("<redacted>");
             }
         }
@@ -112,7 +112,7 @@ impl Redactor {
 /// The byte ranges where `secret` occurs in `text`.
 fn match_ranges<'a>(text: &'a [u8], secret: &'a [u8]) -> impl Iterator<Item = (usize, usize)> + 'a {
     let found = (secret.len() >= MIN_SECRET_BYTES).then(|| memmem::find_iter(text, secret));
-    found.into_iter().flatten().map(|at| (at, at + secret.len()))
+    found.into_iter().flatten().map(|offset| (offset, offset + secret.len()))
 }
 
 /// The parts of a URL that a service might echo.
@@ -165,8 +165,8 @@ struct Unescaped {
 impl Unescaped {
     fn of(text: &str) -> Self {
         let mut plain = Self::default();
-        for (at, byte) in text.bytes().enumerate() {
-            plain.push(&[byte], at);
+        for (offset, byte) in text.bytes().enumerate() {
+            plain.push(&[byte], offset);
             while let Some((length, decoded)) = last_escape(&plain.bytes) {
                 let before = plain.bytes.len() - length;
                 let start = plain.starts[before];

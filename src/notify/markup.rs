@@ -40,23 +40,25 @@ impl Markup {
         let mut escaped = String::new();
         let mut copied = 0;
         let mut url = Url::default();
-        for (at, byte) in text.bytes().enumerate().filter(|(_, byte)| byte.is_ascii_punctuation()) {
-            let (before, after) = (&text[..at], &text[at + 1..]);
-            if byte == b':' && at >= url.span.end {
-                url = Url::at(text, at).unwrap_or_default();
+        for (offset, byte) in
+            text.bytes().enumerate().filter(|(_, byte)| byte.is_ascii_punctuation())
+        {
+            let (before, after) = (&text[..offset], &text[offset + 1..]);
+            if byte == b':' && offset >= url.span.end {
+                url = Url::at(text, offset).unwrap_or_default();
             }
 
             let is_special = self.is_special(before, byte, after);
             let splits = self.needs_split(before, byte, after);
             let is_in_url =
-                url.span.contains(&at) && !(is_special && self.is_escaped_in_urls(byte));
-            let is_harmless = is_in_url && (b"_~".contains(&byte) || at < url.brackets_end);
+                url.span.contains(&offset) && !(is_special && self.is_escaped_in_urls(byte));
+            let is_harmless = is_in_url && (b"_~".contains(&byte) || offset < url.brackets_end);
             if is_harmless || !(is_special || splits) {
                 continue;
             }
 
-            escaped.push_str(&text[copied..at]);
-            copied = at + 1;
+            escaped.push_str(&text[copied..offset]);
+            copied = offset + 1;
             if is_in_url {
                 // Writing to a `String` cannot fail.
                 write!(escaped, "%{byte:02X}").ok();

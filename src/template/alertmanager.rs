@@ -82,7 +82,7 @@ pub(super) fn trim_space(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, S
     let text = text(args, 0);
     let mut visible = runes(text).filter(|(_, c, _)| !c.is_whitespace());
     let Some((start, _, len)) = visible.next() else { return Ok(Value::string(Text::new())) };
-    let end = visible.last().map_or(start + len, |(at, _, len)| at + len);
+    let end = visible.last().map_or(start + len, |(offset, _, len)| offset + len);
     Ok(Value::string(text.slice(start, end)))
 }
 
@@ -228,8 +228,8 @@ pub(super) fn base64_decode(machine: &mut Machine<'_>, args: &[Value]) -> Result
     let encoded: Vec<u8> =
         text(args, 0).iter().copied().filter(|b| !matches!(b, b'\r' | b'\n')).collect();
     let decoded = BASE64.decode(&encoded).map_err(|error| match error {
-        base64::DecodeError::InvalidByte(at, _) => {
-            format!("illegal base64 data at input byte {at}")
+        base64::DecodeError::InvalidByte(offset, _) => {
+            format!("illegal base64 data at input byte {offset}")
         }
         // The input is truncated, so its last group of four is the invalid one.
         _ => format!("illegal base64 data at input byte {}", encoded.len() / 4 * 4),

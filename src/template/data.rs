@@ -51,8 +51,8 @@ impl Kv {
         if others.len() <= MAX_LINEAR_SEARCH {
             return others.iter().find(|pair| pair.name.as_ref() == name).map(|pair| &pair.value);
         }
-        let at = others.binary_search_by(|pair| pair.name.as_ref().cmp(name)).ok()?;
-        others.get(at).map(|pair| &pair.value)
+        let index = others.binary_search_by(|pair| pair.name.as_ref().cmp(name)).ok()?;
+        others.get(index).map(|pair| &pair.value)
     }
 
     /// The pairs, sorted strictly by name.

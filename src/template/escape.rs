@@ -51,14 +51,14 @@ pub fn escape_html(text: &[u8]) -> Vec<u8> {
 
 fn escape_js(text: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(text.len() + 16);
-    for (at, c, len) in runes(text) {
+    for (offset, c, len) in runes(text) {
         match c {
             '\\' | '\'' | '"' => out.extend_from_slice(&[b'\\', c as u8]),
             '<' | '>' | '&' | '=' | '\0'..='\x1f' => {
                 out.extend_from_slice(format!("\\u{:04X}", u32::from(c)).as_bytes());
             }
             c if c.is_ascii() || is_print(c) => {
-                out.extend_from_slice(text.get(at..at + len).unwrap_or_default());
+                out.extend_from_slice(text.get(offset..offset + len).unwrap_or_default());
             }
             c => out.extend_from_slice(format!("\\u{:04X}", u32::from(c)).as_bytes()),
         }
@@ -69,24 +69,25 @@ fn escape_js(text: &[u8]) -> Vec<u8> {
 /// Decodes a URL query component.
 pub(super) fn unescape_query(text: &[u8]) -> Result<Vec<u8>, String> {
     let mut out = Vec::with_capacity(text.len());
-    let mut at = 0;
-    while let Some(byte) = text.get(at) {
+    let mut offset = 0;
+    while let Some(byte) = text.get(offset) {
         match byte {
             b'+' => out.push(b' '),
             b'%' => {
-                let digits =
-                    text.get(at + 1..at + 3).and_then(|digits| std::str::from_utf8(digits).ok());
+                let digits = text
+                    .get(offset + 1..offset + 3)
+                    .and_then(|digits| std::str::from_utf8(digits).ok());
                 let hex = digits.filter(|digits| digits.bytes().all(|b| b.is_ascii_hexdigit()));
                 let Some(code) = hex.and_then(|hex| u8::from_str_radix(hex, 16).ok()) else {
-                    let bad = text.get(at..text.len().min(at + 3)).unwrap_or_default();
+                    let bad = text.get(offset..text.len().min(offset + 3)).unwrap_or_default();
                     return Err(format!("invalid URL escape {}", quote(bad)));
                 };
                 out.push(code);
-                at += 2;
+                offset += 2;
             }
             byte => out.push(*byte),
         }
-        at += 1;
+        offset += 1;
     }
     Ok(out)
 }

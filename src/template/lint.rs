@@ -39,9 +39,9 @@ pub enum WarningKind {
 }
 
 impl Warning {
-    fn new(kind: WarningKind, (definition, at): Place<'_>, message: String) -> Self {
+    fn new(kind: WarningKind, (definition, offset): Place<'_>, message: String) -> Self {
         let source = &definition.source;
-        Self { file: source.name.clone(), line: source.line(at), kind, message }
+        Self { file: source.name.clone(), line: source.line(offset), kind, message }
     }
 }
 
@@ -58,13 +58,13 @@ pub(super) fn replacement(earlier: &Definition, later: &Definition) -> Option<Wa
     if is_harmless {
         return None;
     }
-    let place = |d: &Definition| format!("{}:{}", d.source.name, d.source.line(d.at));
+    let place = |d: &Definition| format!("{}:{}", d.source.name, d.source.line(d.offset));
     let (name, first, second) = (quote(&*later.name), place(earlier), place(later));
     let message = format!(
         "template {name} is defined in both {first} and {second}. All receivers get the one in \
          {second}, which is loaded last. Rename or remove one of them."
     );
-    Some(Warning::new(WarningKind::DuplicateDefinition, (later, later.at), message))
+    Some(Warning::new(WarningKind::DuplicateDefinition, (later, later.offset), message))
 }
 
 /// Checks a program whose root is rendered with the notification data.
@@ -110,7 +110,7 @@ struct Visit<'p> {
 
 impl<'p> Visit<'p> {
     fn place(&self, site: Site) -> Place<'p> {
-        self.included_at.unwrap_or((&self.unit.definition, site.at))
+        self.included_at.unwrap_or((&self.unit.definition, site.offset))
     }
 
     fn bind(&mut self, slot: usize, value: Type) {

@@ -67,7 +67,7 @@ impl Unit {
     }
 
     fn error_quoting(&self, site: Site, node: String, message: String) -> Error {
-        let location = self.definition.source.location(site.at);
+        let location = self.definition.source.location(site.offset);
         Error::Execute { location, template: quote(&*self.definition.name), node, message }
     }
 }

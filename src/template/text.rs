@@ -131,11 +131,11 @@ pub(super) fn decode_rune(bytes: &[u8]) -> Option<(char, usize)> {
 
 /// Iterates over `(offset, character, length)`, decoding as [`decode_rune`] does.
 pub(super) fn runes(bytes: &[u8]) -> impl Iterator<Item = (usize, char, usize)> + '_ {
-    let mut at = 0;
+    let mut offset = 0;
     std::iter::from_fn(move || {
-        let (c, len) = decode_rune(bytes.get(at..)?)?;
-        let start = at;
-        at += len;
+        let (c, len) = decode_rune(bytes.get(offset..)?)?;
+        let start = offset;
+        offset += len;
         Some((start, c, len))
     })
 }

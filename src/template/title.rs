@@ -16,14 +16,14 @@ static WORD_PART: LazyLock<Option<Regex>> = LazyLock::new(|| {
 pub(super) fn title(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let (mut has_capital, mut after_joiner) = (false, false);
-    for (at, c) in text.char_indices() {
+    for (offset, c) in text.char_indices() {
         if !is_cased(c) {
             has_capital &= if is_joiner(c) { !after_joiner } else { is_word_part(c) };
             out.push(c);
         } else if !has_capital {
             has_capital = true;
             push_title_case(c, &mut out);
-        } else if c == 'Σ' && ends_word(&text[at + c.len_utf8()..]) {
+        } else if c == 'Σ' && ends_word(&text[offset + c.len_utf8()..]) {
             out.push('ς');
         } else {
             out.extend(c.to_lowercase());

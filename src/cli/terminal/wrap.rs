@@ -37,25 +37,25 @@ pub(in crate::cli) fn wrap(first: &str, rest: &str, text: &str, columns: usize) 
 fn line_end(text: &str, columns: usize) -> usize {
     let (mut space, mut comma) = (None, None);
     let (mut used, mut code_end) = (0, 0);
-    for (at, character) in text.char_indices() {
-        if at >= code_end && character == ' ' {
-            space = Some(at);
-        } else if at >= code_end && character == '`' {
-            code_end = text[at + 1..].find('`').map_or(0, |length| at + length + 2);
+    for (offset, character) in text.char_indices() {
+        if offset >= code_end && character == ' ' {
+            space = Some(offset);
+        } else if offset >= code_end && character == '`' {
+            code_end = text[offset + 1..].find('`').map_or(0, |length| offset + length + 2);
         }
 
         used += char_width(character);
-        if used > columns && at > 0 {
+        if used > columns && offset > 0 {
             return match space {
                 Some(space) => space,
-                None if at <= code_end => {
+                None if offset <= code_end => {
                     text[code_end..].find(' ').map_or(text.len(), |length| code_end + length)
                 }
-                None => comma.unwrap_or(at),
+                None => comma.unwrap_or(offset),
             };
         }
-        if at >= code_end && character == ',' {
-            comma = Some(at + 1);
+        if offset >= code_end && character == ',' {
+            comma = Some(offset + 1);
         }
     }
     text.len()

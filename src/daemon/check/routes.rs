@@ -61,15 +61,15 @@ impl<'a> Class<'a> {
         let mut stopped = None;
         let mut continuing = None;
         let mut may_match_none = true;
-        for &at in &plan.routes.get(index)?.children {
-            let Some(child) = plan.routes.get(at) else { continue };
+        for &child_index in &plan.routes.get(index)?.children {
+            let Some(child) = plan.routes.get(child_index) else { continue };
             let is_certain = match self.matches(&child.matchers) {
                 Some(false) => continue,
                 Some(true) => true,
                 None => false,
             };
 
-            let mut miss = self.search(plan, at, is_wanted, routes);
+            let mut miss = self.search(plan, child_index, is_wanted, routes);
             if !may_match_none && continuing.is_none() {
                 // Every alert that gets here has been served already.
                 miss = None;

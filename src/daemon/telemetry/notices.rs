@@ -60,7 +60,7 @@ pub(crate) fn log(notice: &Notice) {
     }
 }
 
-/// Logs what the check's lines omit when the backup starts or ends: they need a firing alert.
+/// Logs what the check's lines omit when the backup becomes active or idle: they need a firing alert.
 pub(crate) fn log_backup(is_active: bool, engine: &Engine) {
     let num_alerts = engine.held_resolves();
     if is_active && engine.delivery().stranded() == 0 {

@@ -296,13 +296,13 @@ impl StatusView {
         let accepted = alert.accepted;
         self.alertmanagers.iter().enumerate().map(move |(index, url)| {
             let rejection = || self.rejections.get(&(id, index));
-            let at = match (pending >> index & 1, accepted >> index & 1) {
+            let status = match (pending >> index & 1, accepted >> index & 1) {
                 (1, _) => ForwardStatus::Pending,
                 (_, 1) => ForwardStatus::Accepted,
                 _ => rejection()
                     .map_or(ForwardStatus::NotSent, |reason| ForwardStatus::Rejected(reason)),
             };
-            (url, at)
+            (url, status)
         })
     }
 

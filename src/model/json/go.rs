@@ -104,9 +104,9 @@ impl Formatter for Go {
         fragment: &str,
     ) -> io::Result<()> {
         let mut rest = fragment.as_bytes();
-        while let Some(at) = position(rest, needs_html_escape) {
-            writer.write_all(&rest[..at])?;
-            let (written, length): (&[u8], usize) = match rest[at..] {
+        while let Some(offset) = position(rest, needs_html_escape) {
+            writer.write_all(&rest[..offset])?;
+            let (written, length): (&[u8], usize) = match rest[offset..] {
                 [b'<', ..] => (br"\u003c", 1),
                 [b'>', ..] => (br"\u003e", 1),
                 [b'&', ..] => (br"\u0026", 1),
@@ -115,7 +115,7 @@ impl Formatter for Go {
                 _ => (&[0xe2], 1),
             };
             writer.write_all(written)?;
-            rest = &rest[at + length..];
+            rest = &rest[offset + length..];
         }
         writer.write_all(rest)
     }

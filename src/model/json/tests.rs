@@ -198,14 +198,14 @@ fn validation_matches_alertmanager() {
         let posted = decode_one(body);
         posted.validate(now, Duration::from_secs(300), mode).map_err(|error| error.to_string())
     };
-    let backup = |body| accept(body, MatcherMode::Fallback);
+    let fallback = |body| accept(body, MatcherMode::Fallback);
 
-    let open = backup(r#"[{"labels":{"a":"b"}}]"#).unwrap();
+    let open = fallback(r#"[{"labels":{"a":"b"}}]"#).unwrap();
     assert_eq!(
         (open.starts_at, open.ends_at, open.timeout),
         (now, time("2026-08-21T10:05:00Z"), true)
     );
-    let ended = backup(r#"[{"labels":{"a":"b"},"endsAt":"2026-08-21T09:00:00Z"}]"#).unwrap();
+    let ended = fallback(r#"[{"labels":{"a":"b"},"endsAt":"2026-08-21T09:00:00Z"}]"#).unwrap();
     assert_eq!(
         (ended.starts_at, ended.ends_at, ended.timeout),
         (ended.ends_at, ended.ends_at, false)
@@ -213,7 +213,7 @@ fn validation_matches_alertmanager() {
     assert!(
         !decode_one(r#"[{"labels":{"a":"b"},"endsAt":"2026-08-21T09:00:00Z"}]"#).is_firing_at(now)
     );
-    assert!(backup(r#"[{"labels":{"a.b":"c"},"annotations":{"d.e":""}}]"#).is_ok());
+    assert!(fallback(r#"[{"labels":{"a.b":"c"},"annotations":{"d.e":""}}]"#).is_ok());
 
     let cases = [
         (

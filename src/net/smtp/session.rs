@@ -265,7 +265,8 @@ fn closed(command: &'static str) -> SmtpError {
 fn dot_stuff(message: &[u8]) -> Vec<u8> {
     let mut data = Vec::with_capacity(message.len() + 64);
     let mut copied = 0;
-    for dot in memchr::memchr_iter(b'.', message).filter(|at| *at == 0 || message[at - 1] == b'\n')
+    for dot in memchr::memchr_iter(b'.', message)
+        .filter(|offset| *offset == 0 || message[offset - 1] == b'\n')
     {
         data.extend_from_slice(&message[copied..=dot]);
         copied = dot;

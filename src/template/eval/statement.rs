@@ -28,7 +28,7 @@ pub(in crate::template) fn render(
     let mut output = Output { program, bytes: Vec::with_capacity(capacity), limit };
     let (root, data) = (&program.units[0], Value::Data(Arc::clone(data)));
     let (dot, start, mut arguments) =
-        (View::of(&data), Site { start: 0, end: 0, at: 0 }, Vec::new());
+        (View::of(&data), Site { start: 0, end: 0, offset: 0 }, Vec::new());
     Frame::new(machine, &mut arguments, root, dot)
         .map_err(|message| root.error(start, message))?
         .nested(&start, |frame| output.nodes(frame, &root.definition.body, dot))

@@ -69,7 +69,10 @@ struct Draft<'p> {
 
 impl Draft<'_> {
     fn error(&self, site: Site, message: &str) -> String {
-        format!("html/template:{}: {message}", self.original.definition.source.location(site.at))
+        format!(
+            "html/template:{}: {message}",
+            self.original.definition.source.location(site.offset)
+        )
     }
 
     /// Merges the contexts of two paths. `None` is a path that has jumped elsewhere.
@@ -108,7 +111,8 @@ impl<'p> Analysis<'p> {
             .insert(key.clone(), Variant { unit, end: start.clone(), is_recursive: false });
 
         let original = &self.program.units[original];
-        let Definition { name, source, at, body, slots, reassigned, .. } = &*original.definition;
+        let Definition { name, source, offset, body, slots, reassigned, .. } =
+            &*original.definition;
         let mut draft =
             Draft { original, targets: Vec::new(), includes: Vec::new(), jumps: Vec::new() };
         let (body, end) = self.nodes(&mut draft, body, start.clone())?;
@@ -126,7 +130,7 @@ impl<'p> Analysis<'p> {
         let definition = Definition {
             name,
             source,
-            at: *at,
+            offset: *offset,
             body,
             slots: *slots,
             reassigned: reassigned.clone(),
@@ -232,7 +236,7 @@ fn leaf(
     let kind = match &node.kind {
         NodeKind::Text(text) => {
             let text = tokenizer::advance(&mut context, text).map_err(|problem| {
-                let location = draft.original.definition.source.location(node.site.at);
+                let location = draft.original.definition.source.location(node.site.offset);
                 format!("html/template: in the text at {location}: {problem}")
             })?;
             NodeKind::Text(text.into())

@@ -32,7 +32,7 @@ impl Css {
                 Mode::Url(quote) => self.quoted(text, quote, out)?,
                 Mode::BlockComment => {
                     out.push(' ');
-                    self.leave_at(text.find("*/").map(|at| at + 2), text)
+                    self.leave_at(text.find("*/").map(|offset| offset + 2), text)
                 }
                 Mode::LineComment => self.leave_at(text.find(['\n', '\x0c', '\r']), text),
             };
@@ -47,20 +47,20 @@ impl Css {
 
     /// Consumes code up to and including the start of a string, URL or comment.
     fn code(&mut self, text: &str, out: &mut String) -> usize {
-        for (at, c) in text.char_indices() {
-            let after = &text[at + c.len_utf8()..];
+        for (offset, c) in text.char_indices() {
+            let after = &text[offset + c.len_utf8()..];
             let rest = match c {
                 '/' if after.starts_with(['*', '/']) => {
                     self.mode =
                         if after.starts_with('*') { Mode::BlockComment } else { Mode::LineComment };
-                    out.push_str(&text[..at]);
-                    return at + 2;
+                    out.push_str(&text[..offset]);
+                    return offset + 2;
                 }
                 '"' | '\'' => {
                     self.mode = Mode::String(c);
                     after
                 }
-                '(' if ends_with_url(text[..at].trim_ascii_end()) => {
+                '(' if ends_with_url(text[..offset].trim_ascii_end()) => {
                     let argument = after.trim_ascii_start();
                     let quote = argument.chars().next().filter(|c| matches!(c, '"' | '\''));
                     self.mode = Mode::Url(quote);
@@ -85,11 +85,11 @@ impl Css {
     ) -> Result<usize, &'static str> {
         let ends = |c: char| quote.map_or_else(|| c == ')' || c.is_ascii_whitespace(), |q| c == q);
         let mut chars = text.char_indices();
-        while let Some((at, c)) = chars.next() {
+        while let Some((offset, c)) = chars.next() {
             if ends(c) {
                 self.mode = Mode::Code;
-                out.push_str(&text[..=at]);
-                return Ok(at + 1);
+                out.push_str(&text[..=offset]);
+                return Ok(offset + 1);
             }
             if c == '\\' && chars.next().is_none() {
                 return Err("a CSS escape sequence is unfinished; remove or double the backslash");
@@ -114,13 +114,14 @@ fn ends_with_url(code: &str) -> bool {
 /// Encodes text for a CSS string.
 pub(super) fn encode_string(text: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(text.len());
-    for (at, &byte) in text.iter().enumerate() {
+    for (offset, &byte) in text.iter().enumerate() {
         if byte == b'\\' {
             out.extend_from_slice(br"\\");
         } else if b"\0\t\n\x0c\r\"&'()+/:;<>{}".contains(&byte) {
             out.extend(format!("\\{byte:x}").bytes());
             // A space ends the escape where the next character could be taken as part of it.
-            if text.get(at + 1).is_none_or(|b| b.is_ascii_hexdigit() || b.is_ascii_whitespace()) {
+            if text.get(offset + 1).is_none_or(|b| b.is_ascii_hexdigit() || b.is_ascii_whitespace())
+            {
                 out.push(b' ');
             }
         } else {

@@ -34,18 +34,18 @@ const IS_SPECIAL: [bool; 256] = {
 /// references are kept.
 #[inline]
 pub(super) fn push_text(mut text: &[u8], is_html: bool, out: &mut Vec<u8>) {
-    while let Some(at) = text.iter().position(|byte| IS_SPECIAL[usize::from(*byte)]) {
-        out.extend_from_slice(&text[..at]);
-        let encoded = reference(text[at]).filter(|_| !(is_html && text[at] == b'&'));
-        out.extend_from_slice(encoded.map_or_else(|| &text[at..=at], str::as_bytes));
-        text = &text[at + 1..];
+    while let Some(offset) = text.iter().position(|byte| IS_SPECIAL[usize::from(*byte)]) {
+        out.extend_from_slice(&text[..offset]);
+        let encoded = reference(text[offset]).filter(|_| !(is_html && text[offset] == b'&'));
+        out.extend_from_slice(encoded.map_or_else(|| &text[offset..=offset], str::as_bytes));
+        text = &text[offset + 1..];
     }
     out.extend_from_slice(text);
 }
 
 /// Appends text for an unquoted attribute, which white space would end.
 pub(super) fn push_unquoted(text: &[u8], is_html: bool, out: &mut Vec<u8>) {
-    for (at, c, len) in runes(text) {
+    for (offset, c, len) in runes(text) {
         let code = u32::from(c);
         match c {
             '\0' => out.extend_from_slice(b"&#xfffd;"),
@@ -53,7 +53,7 @@ pub(super) fn push_unquoted(text: &[u8], is_html: bool, out: &mut Vec<u8>) {
             '\u{fdd0}'..='\u{fdef}' | '\u{fff0}'..='\u{ffff}' => {
                 out.extend(format!("&#x{code:x};").bytes());
             }
-            _ => push_text(&text[at..at + len], is_html, out),
+            _ => push_text(&text[offset..offset + len], is_html, out),
         }
     }
 }

@@ -46,22 +46,22 @@ impl Js {
         ends_script: fn(&str) -> bool,
         out: &mut String,
     ) -> Result<usize, &'static str> {
-        let mut at = 0;
-        while at < text.len() {
-            let rest = &text[at..];
-            at += match self.mode {
+        let mut offset = 0;
+        while offset < text.len() {
+            let rest = &text[offset..];
+            offset += match self.mode {
                 Mode::Code if ends_script(rest) => break,
                 Mode::Code => match comment_opener(rest) {
                     Some((mode, len)) => {
                         self.mode = mode;
                         len
                     }
-                    None => {
-                        self.token(&text[..at], rest).inspect(|len| out.push_str(&rest[..*len]))?
-                    }
+                    None => self
+                        .token(&text[..offset], rest)
+                        .inspect(|len| out.push_str(&rest[..*len]))?,
                 },
                 Mode::BlockComment => {
-                    let len = self.leave_at(rest.find("*/").map(|at| at + 2), rest);
+                    let len = self.leave_at(rest.find("*/").map(|offset| offset + 2), rest);
                     // A line break inside a comment can end a statement.
                     out.push(if rest[..len].contains(LINE_TERMINATORS) { '\n' } else { ' ' });
                     len
@@ -70,7 +70,7 @@ impl Js {
                 _ => self.literal(rest).inspect(|len| copy_literal(&rest[..*len], out))?,
             };
         }
-        Ok(at)
+        Ok(offset)
     }
 
     fn leave_at(&mut self, end: Option<usize>, text: &str) -> usize {
@@ -128,7 +128,7 @@ impl Js {
     fn literal(&mut self, text: &str) -> Result<usize, &'static str> {
         let mut in_class = false;
         let mut chars = text.char_indices();
-        while let Some((at, c)) = chars.next() {
+        while let Some((offset, c)) = chars.next() {
             match (self.mode, c) {
                 (_, '\\') if chars.next().is_none() => {
                     return Err(
@@ -138,19 +138,19 @@ impl Js {
                 }
                 (Mode::Regex, '[' | ']') => in_class = c == '[',
                 // The slash of `</script` is kept in the literal, where it is made harmless.
-                (Mode::Regex, '/') if in_class || starts_end_tag(text, at) => {}
-                (Mode::Template, '$') if text[at + 1..].starts_with('{') => {
+                (Mode::Regex, '/') if in_class || starts_end_tag(text, offset) => {}
+                (Mode::Template, '$') if text[offset + 1..].starts_with('{') => {
                     if self.substitutions.len() == MAX_SUBSTITUTIONS {
                         return Err("JavaScript template literals are nested too deeply");
                     }
                     self.substitutions.push(0);
                     (self.mode, self.slash) = (Mode::Code, Slash::Regex);
-                    return Ok(at + 2);
+                    return Ok(offset + 2);
                 }
-                (Mode::Template, '`') => return Ok(self.leave_at(Some(at + 1), text)),
+                (Mode::Template, '`') => return Ok(self.leave_at(Some(offset + 1), text)),
                 (Mode::Regex, '/') | (Mode::String('"'), '"') | (Mode::String('\''), '\'') => {
                     self.slash = Slash::Division;
-                    return Ok(self.leave_at(Some(at + 1), text));
+                    return Ok(self.leave_at(Some(offset + 1), text));
                 }
                 _ => {}
             }
@@ -227,7 +227,7 @@ pub(super) fn encode_literal(text: &[u8], mode: Mode) -> Vec<u8> {
     };
 
     let mut out = Vec::with_capacity(text.len());
-    for (at, c, len) in runes(text) {
+    for (offset, c, len) in runes(text) {
         match c {
             '\t' => out.extend(br"\t"),
             '\n' => out.extend(br"\n"),
@@ -239,7 +239,7 @@ pub(super) fn encode_literal(text: &[u8], mode: Mode) -> Vec<u8> {
             _ if c < ' ' || "\"&'+<>\u{2028}\u{2029}".contains(c) || by_code.contains(c) => {
                 out.extend(format!("\\u{:04x}", u32::from(c)).bytes());
             }
-            _ => out.extend_from_slice(&text[at..at + len]),
+            _ => out.extend_from_slice(&text[offset..offset + len]),
         }
     }
     out

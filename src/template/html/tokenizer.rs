@@ -40,7 +40,7 @@ fn step(context: &mut Context, text: &str, out: &mut String) -> Result<Step, Str
             (start + len, Some(next))
         }
         Context::Comment => {
-            text.find("-->").map_or((text.len(), None), |at| (at + 3, Some(Context::Data)))
+            text.find("-->").map_or((text.len(), None), |offset| (offset + 3, Some(Context::Data)))
         }
         Context::Tag(element, position) => {
             tag(*element, *position, text).inspect(|(len, _)| out.push_str(&text[..*len]))?
@@ -93,11 +93,12 @@ fn find_markup(text: &str) -> Option<(usize, usize, Context)> {
 fn tag_name(text: &str) -> Option<&str> {
     let bytes = text.as_bytes();
     bytes.first().filter(|first| first.is_ascii_alphabetic())?;
-    let is_alphanumeric = |at: usize| bytes.get(at).is_some_and(u8::is_ascii_alphanumeric);
-    let continues = |at: usize| {
-        is_alphanumeric(at) || (matches!(bytes[at], b'-' | b':') && is_alphanumeric(at + 1))
+    let is_alphanumeric = |offset: usize| bytes.get(offset).is_some_and(u8::is_ascii_alphanumeric);
+    let continues = |offset: usize| {
+        is_alphanumeric(offset)
+            || (matches!(bytes[offset], b'-' | b':') && is_alphanumeric(offset + 1))
     };
-    Some(&text[..(1..bytes.len()).find(|at| !continues(*at)).unwrap_or(bytes.len())])
+    Some(&text[..(1..bytes.len()).find(|offset| !continues(*offset)).unwrap_or(bytes.len())])
 }
 
 fn is_end_tag(text: &str, element: Element) -> bool {
@@ -109,8 +110,8 @@ fn is_end_tag(text: &str, element: Element) -> bool {
 
 /// The length of the text before the element's end tag.
 fn content_len(text: &str, element: Element) -> usize {
-    let mut starts = text.match_indices('<').map(|(at, _)| at);
-    starts.find(|at| is_end_tag(&text[*at..], element)).unwrap_or(text.len())
+    let mut starts = text.match_indices('<').map(|(offset, _)| offset);
+    starts.find(|offset| is_end_tag(&text[*offset..], element)).unwrap_or(text.len())
 }
 
 fn tag(element: Element, position: InTag, text: &str) -> Result<Step, String> {

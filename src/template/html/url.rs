@@ -65,14 +65,14 @@ pub(super) fn encode_component(text: &[u8]) -> Cow<'_, [u8]> {
 /// `keep` gets each reserved byte, and the text after it.
 fn percent_encode(text: &[u8], keep: impl Fn(u8, &[u8]) -> bool) -> Cow<'_, [u8]> {
     let (mut out, mut copied) = (Vec::new(), 0);
-    for (at, &byte) in text.iter().enumerate() {
+    for (offset, &byte) in text.iter().enumerate() {
         let is_unreserved =
             byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_' | b'~');
-        if !is_unreserved && !keep(byte, &text[at + 1..]) {
-            out.extend_from_slice(&text[copied..at]);
+        if !is_unreserved && !keep(byte, &text[offset + 1..]) {
+            out.extend_from_slice(&text[copied..offset]);
             out.push(b'%');
             out.extend([byte >> 4, byte & 15].map(|half| b"0123456789abcdef"[usize::from(half)]));
-            copied = at + 1;
+            copied = offset + 1;
         }
     }
     if copied == 0 {

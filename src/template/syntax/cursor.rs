@@ -76,7 +76,7 @@ impl<'s> Cursor<'s> {
     pub(super) fn literal_text(&mut self) -> &'s str {
         let rest = self.rest();
         let mut braces = memchr::memchr_iter(b'{', rest.as_bytes());
-        let len = braces.find(|at| rest[at + 1..].starts_with('{')).unwrap_or(rest.len());
+        let len = braces.find(|offset| rest[offset + 1..].starts_with('{')).unwrap_or(rest.len());
         self.position += len;
         if self.at_trimming_open() { rest[..len].trim_end_matches(SPACE) } else { &rest[..len] }
     }
@@ -179,14 +179,14 @@ impl<'s> Cursor<'s> {
     }
 
     /// An error inside a lexeme. It names the action's first line too, where the cause often is.
-    fn malformed(&self, at: usize, message: String) -> Box<Error> {
+    fn malformed(&self, offset: usize, message: String) -> Box<Error> {
         let first_line = self.source.line(self.action_start);
-        if first_line == self.source.line(at) {
-            return self.source.error(at, message);
+        if first_line == self.source.line(offset) {
+            return self.source.error(offset, message);
         }
         let subject = if message.ends_with(" action") { "" } else { " in action" };
         let name = &self.source.name;
-        self.source.error(at, format!("{message}{subject} started at {name}:{first_line}"))
+        self.source.error(offset, format!("{message}{subject} started at {name}:{first_line}"))
     }
 
     pub(super) fn unexpected(&self, lexeme: Lexeme<'_>, context: &str) -> Box<Error> {

@@ -194,13 +194,13 @@ impl<'s> Parser<'s> {
 
         // Go reports a path at its second part, if it has one.
         let end = self.cursor.position;
-        let at = if receiver.site.end < end { receiver.site.end } else { first.start };
-        receiver.site.at = if first.kind == Kind::Variable { at } else { first.start };
+        let offset = if receiver.site.end < end { receiver.site.end } else { first.start };
+        receiver.site.offset = if first.kind == Kind::Variable { offset } else { first.start };
 
         let path = Path { receiver, names, args: Vec::new() };
         Ok(Expr {
             kind: ExprKind::Path(Box::new(path)),
-            site: Site { start: first.start, end, at },
+            site: Site { start: first.start, end, offset },
         })
     }
 

@@ -57,9 +57,9 @@ fn split_radix(text: &str) -> (u32, &str) {
 /// Removes underscores. Each must be between two digits, or between a radix prefix and a digit.
 fn without_underscores(digits: &str, radix: u32) -> Option<String> {
     let is_digit = |c: char| c.is_digit(radix);
-    let is_valid = digits.match_indices('_').all(|(at, _)| {
-        let follows_digit = digits[..at].ends_with(is_digit) || (at == 0 && radix != 10);
-        follows_digit && digits[at + 1..].starts_with(is_digit)
+    let is_valid = digits.match_indices('_').all(|(offset, _)| {
+        let follows_digit = digits[..offset].ends_with(is_digit) || (offset == 0 && radix != 10);
+        follows_digit && digits[offset + 1..].starts_with(is_digit)
     });
     is_valid.then(|| digits.replace('_', ""))
 }

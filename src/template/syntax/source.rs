@@ -20,29 +20,29 @@ pub(in crate::template) struct Source {
 pub(in crate::template) struct Site {
     pub(in crate::template) start: usize,
     pub(in crate::template) end: usize,
-    pub(in crate::template) at: usize,
+    pub(in crate::template) offset: usize,
 }
 
 impl Site {
     pub(super) fn new(start: usize, end: usize) -> Self {
-        Self { start, end, at: start }
+        Self { start, end, offset: start }
     }
 }
 
 impl Source {
     /// The line of a byte offset, counted from 1.
-    pub(in crate::template) fn line(&self, at: usize) -> usize {
-        1 + memchr::memchr_iter(b'\n', &self.text.as_bytes()[..at]).count()
+    pub(in crate::template) fn line(&self, offset: usize) -> usize {
+        1 + memchr::memchr_iter(b'\n', &self.text.as_bytes()[..offset]).count()
     }
 
     /// `NAME:LINE:COLUMN`, where the column counts bytes from 0.
-    pub(in crate::template) fn location(&self, at: usize) -> String {
-        let line_start = self.text[..at].rfind('\n').map_or(0, |newline| newline + 1);
-        format!("{}:{}:{}", self.name, self.line(at), at - line_start)
+    pub(in crate::template) fn location(&self, offset: usize) -> String {
+        let line_start = self.text[..offset].rfind('\n').map_or(0, |newline| newline + 1);
+        format!("{}:{}:{}", self.name, self.line(offset), offset - line_start)
     }
 
-    pub(super) fn error(&self, at: usize, message: impl Into<String>) -> Box<Error> {
-        let (name, line) = (self.name.clone(), self.line(at));
+    pub(super) fn error(&self, offset: usize, message: impl Into<String>) -> Box<Error> {
+        let (name, line) = (self.name.clone(), self.line(offset));
         Box::new(Error::Parse { name, line, message: message.into() })
     }
 

@@ -74,7 +74,7 @@ impl<'s> File<'s> {
         let definition = Definition {
             name,
             source: Arc::clone(self.source),
-            at: clause.map_or(0, |(_, at)| at),
+            offset: clause.map_or(0, |(_, offset)| offset),
             body,
             slots: scope.slots(),
             reassigned: scope.reassigned,
@@ -200,7 +200,7 @@ impl<'s> File<'s> {
         const CLAUSE: &str = "define clause";
         let (name, site) = self.template_name(keyword, CLAUSE)?;
         self.parser.cursor.expect(Kind::Close, CLAUSE)?;
-        self.nested_definition(name, CLAUSE, site.at)
+        self.nested_definition(name, CLAUSE, site.offset)
     }
 
     /// Parses `template`, or `block`, which also defines the template that it includes.
@@ -217,15 +217,15 @@ impl<'s> File<'s> {
             Some(data)
         };
         if is_block {
-            self.nested_definition(Arc::clone(&name), clause, site.at)?;
+            self.nested_definition(Arc::clone(&name), clause, site.offset)?;
         }
         self.includes.push((name, site));
         Ok(Node { kind: NodeKind::Include(self.includes.len() - 1, data), site })
     }
 
-    fn nested_definition(&mut self, name: Arc<str>, clause: &str, at: usize) -> Parsed<()> {
+    fn nested_definition(&mut self, name: Arc<str>, clause: &str, offset: usize) -> Parsed<()> {
         self.parser.descend()?;
-        self.definition(name, Some((clause, at)))?;
+        self.definition(name, Some((clause, offset)))?;
         self.parser.nesting -= 1;
         Ok(())
     }

@@ -11,7 +11,7 @@ pub(in crate::template) struct Definition {
     pub(in crate::template) name: Arc<str>,
     pub(in crate::template) source: Arc<Source>,
     /// The offset in the source at which it is defined.
-    pub(in crate::template) at: usize,
+    pub(in crate::template) offset: usize,
     pub(in crate::template) body: Vec<Node>,
     /// The number of variable slots. `$` is slot 0. Zero if the body mentions no variable.
     pub(in crate::template) slots: usize,

@@ -1,4 +1,4 @@
-//! The silence edits that this tocsin made during a backup, in `handover.json` in the data
+//! The silence edits that this tocsin made during an outage, in `handover.json` in the data
 //! directory.
 //!
 //! Gossip gives every peer the same silences. This file is how a tocsin knows after a restart which

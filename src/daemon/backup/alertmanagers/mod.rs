@@ -1,5 +1,5 @@
 //! Everything that tocsin requests from Alertmanagers besides forwarding alerts: reading their
-//! status and logs, copying their silences, handing over silences edited during a backup, and
+//! status and logs, copying their silences, handing over silences edited during an outage, and
 //! asking what mutes an alert.
 
 mod alert_status;

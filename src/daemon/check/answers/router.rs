@@ -109,7 +109,9 @@ impl<'a> Router<'a> {
     pub(crate) fn shadowed_routes(&self) -> BTreeMap<String, BTreeSet<String>> {
         let mut routes: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         for tree in self.trees.iter().flatten() {
-            let name = |at: usize| format!("{} to {}", describe(tree.plan, at), tree.receivers[at]);
+            let name = |route: usize| {
+                format!("{} to {}", describe(tree.plan, route), tree.receivers[route])
+            };
             for (route, earlier) in tree.shadowed_routes() {
                 routes.entry(name(earlier)).or_default().insert(name(route));
             }

@@ -96,9 +96,9 @@ fn parse_sample(text: &str) -> Option<(BTreeMap<&str, String>, f64)> {
 /// The length of the quoted string at the start of `text`.
 fn quoted_length(text: &str) -> Option<usize> {
     let mut is_escaped = false;
-    for (at, byte) in text.bytes().enumerate().skip(1) {
+    for (offset, byte) in text.bytes().enumerate().skip(1) {
         if byte == b'"' && !is_escaped {
-            return Some(at + 1);
+            return Some(offset + 1);
         }
         is_escaped = byte == b'\\' && !is_escaped;
     }
