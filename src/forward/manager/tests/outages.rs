@@ -202,12 +202,12 @@ async fn each_latest_state_arrives_once_after_a_minute_of_errors() {
 }
 
 /// `a` has fired. During an outage it resolves, and then `firing` begin.
-async fn outage_with_a_resolve(firing: &[&str], batch_size: usize) -> Rig {
+async fn outage_with_a_resolve(outage: Behavior, firing: &[&str], batch_size: usize) -> Rig {
     let rig = Rig::with(&["am"], |options| options.max_batch_size = batch_size).await;
     rig.push(rig.firing(["a".to_owned()]));
     rig.settle().await;
 
-    rig.network.set("am", Behavior::Down);
+    rig.network.set("am", outage);
     rig.push(rig.resolved(["a".to_owned()]));
     tokio::time::sleep(Duration::from_secs(10)).await;
     rig.push(rig.firing(firing.iter().map(|name| (*name).to_owned())));
@@ -215,12 +215,28 @@ async fn outage_with_a_resolve(firing: &[&str], batch_size: usize) -> Rig {
     rig
 }
 
+/// These failures may be the batch's fault, so its alerts are retried ahead of the queue.
+#[tokio::test(start_paused = true)]
+async fn a_resolve_follows_the_firing_alerts_after_any_kind_of_failure() {
+    for outage in [400, 401, 500, 502].map(Behavior::Status) {
+        for batch_size in [1, 256] {
+            let rig = outage_with_a_resolve(outage.clone(), &["b", "c"], batch_size).await;
+            rig.network.set("am", Behavior::Up);
+            tokio::time::sleep(Duration::from_secs(20)).await;
+
+            let mut names = rig.network.names("am");
+            names[1..3].sort();
+            assert_eq!(names, ["a", "b", "c", "a"], "{outage:?}, batches of {batch_size}");
+        }
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn after_an_outage_resolves_follow_the_firing_alerts_in_a_later_request() {
     for (batch_size, behavior) in
         [(256, Behavior::Up), (1, Behavior::Up), (1, Behavior::RejectsProbes)]
     {
-        let rig = outage_with_a_resolve(&["b", "c"], batch_size).await;
+        let rig = outage_with_a_resolve(Behavior::Down, &["b", "c"], batch_size).await;
         rig.network.set("am", behavior.clone());
         while rig.network.names("am").len() < 3 {
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -242,7 +258,7 @@ async fn after_an_outage_resolves_follow_the_firing_alerts_in_a_later_request() 
 
 #[tokio::test(start_paused = true)]
 async fn a_firing_alert_that_keeps_failing_delays_resolves_for_25s() {
-    let rig = outage_with_a_resolve(&["bad"], 256).await;
+    let rig = outage_with_a_resolve(Behavior::Down, &["bad"], 256).await;
     rig.network.set("am", Behavior::FailsOn("bad", 500));
     tokio::time::sleep(Duration::from_secs(24)).await;
     assert_eq!(rig.network.names("am"), ["a"]);
