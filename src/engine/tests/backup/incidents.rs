@@ -136,7 +136,7 @@ fn an_incident_under_a_shared_key_stays_open_while_anything_fires_in_it() {
 fn a_peer_resolves_what_a_dead_peer_has_paged_even_under_a_silence() {
     let mut world = pair(["cluster", "cluster"]);
     world.cluster();
-    world.alertmanagers[0].conditions[0] = Some(Condition::Unavailable);
+    world.alertmanagers[0].conditions[0] = Some(Condition::Blocked(Response::Status(503)));
     world.fire("a");
     world.run(3);
     assert_eq!(world.pages(), ["2:00 a"]);
@@ -155,7 +155,7 @@ fn a_wait_for_peers_starts_over_when_the_backup_starts() {
     // The second peer's wait runs from 5:30 to 5:45. It finds the Alertmanager down at 5:40, the
     // first at 5:50.
     world.run_to_second(3 * MINUTE + 40);
-    world.alertmanagers[0].conditions[1] = Some(Condition::Unavailable);
+    world.alertmanagers[0].conditions[1] = Some(Condition::Blocked(Response::Status(503)));
     world.run_to_second(3 * MINUTE + 50);
     world.kill_alertmanagers();
     world.run(10);

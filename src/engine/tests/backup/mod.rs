@@ -12,7 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::sim::{START, plan, root, secs};
 use super::world::{
-    Alertmanager, Condition, MINUTE, NOTHING, World, relabel_rule, selectors, transcript, upstream,
+    Alertmanager, Condition, MINUTE, NOTHING, Response, World, relabel_rule, selectors, transcript,
+    upstream,
 };
 use crate::engine::{Input, PlanDefinition};
 use crate::model::{ChangeOutcome, RelabelAction, RelabelConfig};

@@ -6,13 +6,11 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::observed::{Message, Observed};
-use super::script::{Fault, Script};
+use super::script::Script;
 use super::sender::{DAY, Firing, Mute, Sender};
 use super::site::{posted, world};
-use crate::engine::Input;
-use crate::engine::tests::sim::{Answer, START, Sent, Sim, labels, secs};
-use crate::engine::tests::simulation::notifier::Downtime;
-use crate::engine::tests::world::{CUT, Condition, STEP, World, alert};
+use crate::engine::tests::sim::{START, Sent, Sim, labels, secs};
+use crate::engine::tests::world::{Pusher, STEP, World, alert};
 use crate::model::{Alert, Timestamp};
 
 /// Prometheus pushes between two steps, so that no event ties with a flush that it has caused.
@@ -20,15 +18,14 @@ const PROMETHEUS_OFFSET: Duration = Duration::from_millis(2345);
 
 pub(super) fn observe(script: &Script) -> Observed {
     let pager = |world: &World| messages(world.alertmanagers.iter().map(|it| &it.sim));
-    let world = Run::new(script, Setup::Tocsin).play();
-    let now = world.now();
+    let Run { world, backup, .. } = Run::new(script, Setup::Tocsin).play();
     Observed {
-        reference: pager(&Run::new(script, Setup::Reference).play()),
-        without_tocsin: pager(&Run::new(script, Setup::WithoutTocsin).play()),
+        reference: pager(&Run::new(script, Setup::Reference).play().world),
+        without_tocsin: pager(&Run::new(script, Setup::WithoutTocsin).play().world),
         pager: pager(&world),
-        backup: messages([&*world.sidecar]),
-        firing_in_tocsin: firing(&world.sidecar, now),
-        firing_in_replicas: world.alertmanagers.iter().map(|it| firing(&it.sim, now)).collect(),
+        backup,
+        firing_in_tocsin: firing(&world.sidecar),
+        firing_in_replicas: world.alertmanagers.iter().map(|it| firing(&it.sim)).collect(),
     }
 }
 
@@ -37,15 +34,16 @@ fn name(alert: &Alert) -> String {
 }
 
 fn messages<'a>(programs: impl IntoIterator<Item = &'a Sim>) -> Vec<Message> {
-    let mut all = Vec::from_iter(programs.into_iter().flat_map(|it| &it.sent));
-    all.retain(|sent| sent.is_confirmed);
-    all.sort_by_key(|sent| sent.at);
+    let of = |it: &'a Sim| it.sent.iter().map(|sent| (sent, it.clock_offset));
+    let mut all = Vec::from_iter(programs.into_iter().flat_map(of));
+    all.retain(|(sent, _)| sent.is_confirmed);
+    all.sort_by_key(|(sent, _)| sent.at);
 
-    let message = |Sent { at, notification, .. }: &Sent| {
+    let message = |(Sent { at, notification, .. }, clock_offset): (&Sent, Duration)| {
         let alerts = notification.alerts.iter();
         Message {
-            at: at.since(START).as_secs(),
-            flushed_at: notification.at.since(START).as_secs(),
+            at: (*at + clock_offset).since(START).as_secs(),
+            flushed_at: (notification.at + clock_offset).since(START).as_secs(),
             group: notification.alerts[0].name().to_owned(),
             alerts: alerts.map(|it| (name(it), !notification.is_resolved(it))).collect(),
         }
@@ -53,8 +51,8 @@ fn messages<'a>(programs: impl IntoIterator<Item = &'a Sim>) -> Vec<Message> {
     all.into_iter().map(message).collect()
 }
 
-fn firing(sim: &Sim, now: Timestamp) -> BTreeSet<String> {
-    let firing = sim.engine.alerts().iter().filter(|it| it.is_firing_at(now));
+fn firing(sim: &Sim) -> BTreeSet<String> {
+    let firing = sim.engine.alerts().iter().filter(|it| it.is_firing_at(sim.now));
     firing.map(|it| name(&it.alert)).collect()
 }
 
@@ -100,6 +98,8 @@ struct Run<'a> {
     world: World,
     /// How often each sender has pushed.
     turns: BTreeMap<&'a str, usize>,
+    /// Collected at each step, because tocsin's clock may be set back.
+    backup: Vec<Message>,
 }
 
 impl<'a> Run<'a> {
@@ -108,37 +108,31 @@ impl<'a> Run<'a> {
         let mut world = world(script.has_backup && setup == Setup::Tocsin, replicas);
         world.alertmanagers[0].is_clustered = script.has_log;
         if setup != Setup::Tocsin {
-            world.sidecar.go_down(Downtime::Kill);
+            world.remove_sidecar();
         } else if script.senders.iter().any(|it| it.alternates) {
             world.add_peer("us");
             world.start();
         }
-        Self { script, setup, world, turns: BTreeMap::new() }
+        Self { script, setup, world, turns: BTreeMap::new(), backup: Vec::new() }
     }
 
-    fn play(mut self) -> World {
+    fn play(mut self) -> Self {
         let script = self.script;
         let faults = if self.setup == Setup::Reference { &[] } else { &script.faults[..] };
         script.senders.iter().for_each(|sender| self.mute(sender));
 
         for second in (0..script.end).step_by(STEP as usize) {
-            for (fault, period) in faults {
-                if period.start == second {
-                    self.begin(*fault);
-                } else if period.end == second {
-                    self.repair(*fault, second - period.start);
-                }
-            }
+            self.world.disturb(faults);
             script.senders.iter().for_each(|sender| self.send(sender, second));
 
             self.advance_to(START + secs(second + STEP));
-            if self.world.sidecar.down.is_none() {
-                self.world.finish_step();
-            }
+            self.world.finish_step();
+            self.backup.extend(messages([&*self.world.sidecar]));
+            self.world.sidecar.sent.clear();
         }
 
         self.world.run_to_second(script.end);
-        self.world
+        self
     }
 
     fn advance_to(&mut self, time: Timestamp) {
@@ -158,7 +152,11 @@ impl<'a> Run<'a> {
     fn push_source(&mut self, sender: &Sender, until: u64) {
         let labels = labels(&[("alertname", "Maintenance"), ("job", &sender.name)]);
         let period = (START, START + secs(until));
-        self.push(0, vec![Alert { labels, ..alert("", "", period, self.world.now()) }]);
+        self.push(
+            0,
+            Pusher::Script,
+            vec![Alert { labels, ..alert("", "", period, self.world.now()) }],
+        );
     }
 
     fn send(&mut self, sender: &'a Sender, second: u64) {
@@ -191,76 +189,25 @@ impl<'a> Run<'a> {
         // The world's second tocsin does not confirm, so it could not page the backup.
         let needs_first = self.script.has_backup && matches!(push, Push::Firing(_));
         let sidecar = usize::from(sender.alternates && !needs_first && turn.is_multiple_of(2));
-        self.push(sidecar, alerts(sender, push, self.world.now()));
+        let pusher = if sender.is_rule_engine() { Pusher::RuleEngine } else { Pusher::Script };
+        self.push(sidecar, pusher, alerts(sender, push, self.world.now()));
     }
 
-    fn push(&mut self, sidecar: usize, alerts: Vec<Alert>) {
-        let link = self.world.alertmanagers[0].conditions[0];
+    fn push(&mut self, sidecar: usize, pusher: Pusher, alerts: Vec<Alert>) {
+        let now = self.world.now();
         if self.setup == Setup::Tocsin {
-            self.world.sidecar_at(sidecar).handle(Input::Alerts { alerts, path: None });
+            self.world.sidecar_at(sidecar).receive(alerts, pusher, now);
             self.world.forward();
-        } else if matches!(link, None | Some(Condition::LosesResponses)) {
-            self.push_directly(&alerts);
+        } else {
+            self.world.alertmanagers.iter_mut().for_each(|it| it.push_over_link(&alerts, now));
         }
     }
 
     fn push_directly(&mut self, alerts: &[Alert]) {
         let now = self.world.now();
-        for alertmanager in &mut self.world.alertmanagers {
-            if alertmanager.started_at.is_some() && !alertmanager.is_frozen {
-                alertmanager.receive(alerts.to_vec(), now);
-            }
-        }
-    }
-
-    fn begin(&mut self, fault: Fault) {
-        let world = &mut self.world;
-        match fault {
-            Fault::Outage | Fault::Move => world.kill_alertmanagers(),
-            Fault::OneReplica => world.alertmanagers[0].started_at = None,
-            Fault::Freeze => {
-                world.cut_off();
-                world.alertmanagers.iter_mut().for_each(|it| it.is_frozen = true);
-            }
-            Fault::Link(condition) => {
-                for alertmanager in &mut world.alertmanagers {
-                    alertmanager.broken.extend(&CUT[1..]);
-                    alertmanager.conditions = [Some(condition); 2];
-                }
-            }
-            Fault::TocsinStops => world.sidecar.go_down(Downtime::Stop),
-            Fault::TocsinCrashes => world.sidecar.go_down(Downtime::Kill),
-            Fault::Reboot => {
-                world.kill_alertmanagers();
-                world.sidecar.go_down(Downtime::Kill);
-            }
-            Fault::Pager(answer) => world.answer("team", answer),
-        }
-    }
-
-    fn repair(&mut self, fault: Fault, length: u64) {
-        let (now, world) = (self.world.now(), &mut self.world);
-        if fault.stops_tocsin() && self.setup == Setup::Tocsin {
-            world.sidecar.come_up(now);
-            world.start();
-        }
-
-        match fault {
-            Fault::Outage | Fault::Reboot => world.restart_alertmanagers(),
-            Fault::OneReplica => world.alertmanagers[0].restart(now),
-            Fault::Move => {
-                (0..world.alertmanagers.len()).for_each(|it| world.move_alertmanager(it))
-            }
-            Fault::Freeze => {
-                world.repair_links();
-                world.alertmanagers.iter_mut().for_each(|it| it.thaw(secs(length)));
-            }
-            Fault::Link(_) => {
-                world.repair_links();
-                world.alertmanagers.iter_mut().for_each(|it| it.conditions = [None; 2]);
-            }
-            Fault::TocsinStops | Fault::TocsinCrashes => {}
-            Fault::Pager(_) => world.answer("team", Answer::Ok),
+        for alertmanager in self.world.alertmanagers.iter_mut().filter(|it| it.started_at.is_some())
+        {
+            alertmanager.post(alerts, now, Duration::ZERO);
         }
     }
 }

@@ -163,8 +163,8 @@ fn a_clock_that_is_set_back_hides_no_missed_page() {
     world.push(vec![with_link(&world, "a", DAY)]);
     world.wait(35);
 
-    world.sidecar.set_clock_back(secs(2 * MINUTE));
-    world.push(vec![ending(&world, "a", world.sidecar.now)]);
+    world.set_clock_back(secs(2 * MINUTE));
+    world.push(vec![ending(&world, "a", world.now())]);
     world.run(12);
     assert_eq!(world.pages(), NOTHING);
     assert_eq!(world.sidecar.pages_missed.len(), 1);

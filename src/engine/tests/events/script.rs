@@ -1,59 +1,50 @@
 //! What happens in a run: the senders and the faults that a seed chooses.
 
-use std::ops::Range;
-
 use fastrand::Rng;
 
 use super::sender::{Sender, time};
-use crate::engine::tests::sim::Answer;
-use crate::engine::tests::world::{Condition, MINUTE};
+use crate::engine::tests::world::{Condition, Disturbance, Episode, MINUTE, Part};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Fault {
-    /// Every Alertmanager stops.
-    Outage,
-    /// The first replica stops.
-    OneReplica,
-    /// The Alertmanagers stop, and return at other addresses.
-    Move,
-    /// They are suspended, and keep their alerts.
-    Freeze,
-    /// Only tocsin cannot reach them.
-    Link(Condition),
-    TocsinStops,
-    TocsinCrashes,
-    /// tocsin and the Alertmanagers stop.
-    Reboot,
-    Pager(Answer),
-}
-
-impl Fault {
-    pub(super) fn restarts_alertmanager(self) -> bool {
-        matches!(self, Self::Outage | Self::OneReplica | Self::Move | Self::Reboot)
-    }
-
-    pub(super) fn stops_tocsin(self) -> bool {
-        matches!(self, Self::TocsinStops | Self::TocsinCrashes | Self::Reboot)
+fn is_excluded(disturbance: Disturbance, has_backup: bool) -> bool {
+    match disturbance {
+        // The checker allows no duplicate from a replica that is on its own. `partitions` counts them.
+        Disturbance::Partition(_) => true,
+        // Only a backup covers a broken pager, and reads the log and the counters.
+        _ => {
+            !has_backup && (disturbance.part() == Part::Pager || disturbance.only_hides_evidence())
+        }
     }
 }
 
-/// Only a backup can cover the last three.
-const FAULTS: [Fault; 14] = [
-    Fault::Outage,
-    Fault::Outage,
-    Fault::OneReplica,
-    Fault::Move,
-    Fault::Freeze,
-    Fault::Link(Condition::Cut),
-    Fault::Link(Condition::Unavailable),
-    Fault::Link(Condition::LosesResponses),
-    Fault::TocsinStops,
-    Fault::TocsinCrashes,
-    Fault::Reboot,
-    Fault::Pager(Answer::Never),
-    Fault::Pager(Answer::Retry),
-    Fault::Pager(Answer::Refuse),
-];
+/// Up to three, in the order of their starts. One in three begins during the previous one.
+fn random_faults(has_backup: bool, replicas: u32, random: &mut Rng) -> Vec<Episode> {
+    let pool = Disturbance::all_except(|it| is_excluded(it, has_backup));
+    let mut faults = Vec::<Episode>::new();
+    for _ in 0..random.usize(..4) {
+        let from = match faults.last().map(|it| &it.period) {
+            Some(last) if random.u8(..3) == 0 => time(random, last.start, last.end + 5),
+            last => last.map_or(0, |it| it.end) + time(random, 30, 6 * MINUTE),
+        };
+        let longest = if random.bool() { MINUTE } else { 20 * MINUTE };
+        let until = from + time(random, 10, longest);
+
+        let disturbance = Disturbance::draw(random, &pool);
+        let may_spare_peer =
+            replicas > 1 && disturbance.restarts_alertmanager() && disturbance.downtime().is_none();
+        let replica = (may_spare_peer && random.u8(..3) == 0).then_some(0);
+        faults.push(Episode::new(disturbance, replica, from..until));
+    }
+    faults
+}
+
+/// Returns true if no Alertmanager accepts or keeps tocsin's alerts during this fault.
+pub(super) fn breaks_contact(fault: &Episode) -> bool {
+    let what = fault.disturbance;
+    let is_unreachable = what.condition().is_some_and(Condition::fails_pushes)
+        || matches!(what, Disturbance::Freeze(_) | Disturbance::NotDiscovered);
+    fault.replica.is_none()
+        && (is_unreachable || what.restarts_alertmanager() || what.downtime().is_some())
+}
 
 #[derive(Debug)]
 pub(super) struct Script {
@@ -62,7 +53,7 @@ pub(super) struct Script {
     pub(super) has_log: bool,
     pub(super) replicas: u32,
     pub(super) senders: Vec<Sender>,
-    pub(super) faults: Vec<(Fault, Range<u64>)>,
+    pub(super) faults: Vec<Episode>,
     pub(super) end: u64,
 }
 
@@ -73,25 +64,16 @@ impl Script {
         let mut senders =
             Vec::from_iter((0..4).map(|it| Sender::random(format!("job{it}"), random)));
 
-        let (mut faults, mut at, mut end) = (Vec::new(), 0, 20 * MINUTE);
-        for _ in 0..random.usize(..4) {
-            let fault = FAULTS[random.usize(..FAULTS.len() - if has_backup { 0 } else { 3 })];
-            let from = at + time(random, 30, 6 * MINUTE);
-            let longest = if random.bool() { MINUTE } else { 20 * MINUTE };
-            let until = from + time(random, 10, longest);
-            faults.push((fault, from..until));
-            // The next fault may begin while the pager is still broken.
-            at = if matches!(fault, Fault::Pager(_)) { from } else { until };
-            end = end.max(until);
-        }
+        let replicas = random.u32(1..3);
+        let faults = random_faults(has_backup, replicas, random);
 
+        let mut end = faults.iter().map(|it| it.period.end).fold(20 * MINUTE, u64::max);
         let pushes = senders.iter().flat_map(|it| &it.firings).flat_map(|it| &it.pushes);
         end = end.max(*pushes.max().unwrap()) + 25 * MINUTE;
         if random.u8(..3) == 0 {
             senders.push(Sender::rule_engine(end, random));
         }
 
-        let replicas = random.u32(1..3);
         let has_log = replicas > 1 || random.bool();
         senders.push(Sender::cron_job(random));
         for group in ["job0", "cron"] {
@@ -105,19 +87,10 @@ impl Script {
         script
     }
 
-    /// Returns true if tocsin reaches no Alertmanager during this fault.
-    pub(super) fn breaks_contact(&self, fault: Fault) -> bool {
-        match fault {
-            Fault::OneReplica => self.replicas == 1,
-            Fault::Pager(_) => false,
-            _ => true,
-        }
-    }
-
-    /// A sender retries its push until tocsin is back.
+    /// A sender retries its push until tocsin is back, unless the push can wait in the socket.
     fn retry_pushes(&mut self) {
-        for (fault, period) in &self.faults {
-            if !fault.stops_tocsin() {
+        for Episode { disturbance, period, .. } in &self.faults {
+            if disturbance.downtime().is_none() || *disturbance == Disturbance::FailsToStart {
                 continue;
             }
             for sender in self.senders.iter_mut().filter(|it| !it.is_direct) {

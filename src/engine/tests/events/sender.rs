@@ -6,6 +6,7 @@ use crate::engine::tests::sim::RULE_LINK;
 use crate::engine::tests::world::MINUTE;
 
 pub(super) const RESOLVE_TIMEOUT: u64 = 5 * MINUTE;
+const RULE_ENGINE: &str = "rule";
 pub(super) const DAY: u64 = 24 * 60 * MINUTE;
 
 #[derive(Debug, Clone, Copy)]
@@ -87,7 +88,7 @@ impl Sender {
             validity: Some(4 * MINUTE),
             alternates: false,
             firings: vec![Firing { pushes, resolve: None }],
-            ..Self::random("rule".to_owned(), random)
+            ..Self::random(RULE_ENGINE.to_owned(), random)
         }
     }
 
@@ -132,6 +133,10 @@ impl Sender {
             resolve_age: Some(if random.bool() { MINUTE } else { 0 }),
             ..Self::random("cron".to_owned(), random)
         }
+    }
+
+    pub(super) fn is_rule_engine(&self) -> bool {
+        self.name == RULE_ENGINE
     }
 
     pub(super) fn alert_names(&self) -> impl Iterator<Item = String> {

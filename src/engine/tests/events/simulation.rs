@@ -79,7 +79,7 @@ fn recorded_violations() -> BTreeMap<u64, String> {
 #[test]
 #[ignore = "long"]
 fn long_runs() {
-    let mut lines = recorded_violations();
+    let (mut lines, mut unknown) = (recorded_violations(), Vec::new());
     let mut counts = BTreeMap::<_, Counts>::new();
     for seed in selected_seeds_or(0..RECORDED_SEEDS).take(2000) {
         let script = Script::random(seed);
@@ -90,7 +90,7 @@ fn long_runs() {
         let mut kinds = Vec::new();
         for (kind, story) in check(&script, &observe(&script), counts) {
             println!("seed {seed}: {kind:?}: {story}\n");
-            assert!(KNOWN.contains(&kind), "seed {seed} has {kind:?}, which is no known limit");
+            unknown.extend((!KNOWN.contains(&kind)).then_some((seed, kind)));
             kinds.push(kind);
         }
 
@@ -103,6 +103,7 @@ fn long_runs() {
     for (setup, counts) in &counts {
         println!("{setup}\n  {}", table(counts).join("\n  "));
     }
+    assert!(unknown.is_empty(), "these are no known limits: {unknown:?}");
     let lines = Vec::from_iter(lines.into_values()).join("\n");
     insta::assert_snapshot!("violations", lines, "the violations in each seed");
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::run::{Path, notifications, play};
 use super::script::{Firing, INHIBITED, Script};
 use crate::engine::tests::sim::START;
+use crate::engine::tests::world::{BAD_ALERT, World};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Harm {
@@ -29,8 +30,12 @@ pub(super) struct Message {
 }
 
 pub(super) fn messages(script: &Script, path: Path) -> Vec<Message> {
-    let (world, mut messages) = (play(script, path), Vec::new());
-    for sent in notifications(&world) {
+    messages_of(&play(script, path))
+}
+
+pub(super) fn messages_of(world: &World) -> Vec<Message> {
+    let mut messages = Vec::new();
+    for sent in notifications(world).into_iter().filter(|it| it.is_confirmed) {
         let (resolved, firing): (BTreeSet<String>, BTreeSet<String>) =
             sent.names().into_iter().partition(|name| name.starts_with('-'));
         messages.push(Message {
@@ -40,6 +45,8 @@ pub(super) fn messages(script: &Script, path: Path) -> Vec<Message> {
             resolved: resolved.iter().map(|name| name[1..].to_owned()).collect(),
         });
     }
+
+    messages.retain(|it| it.group != BAD_ALERT);
     messages
 }
 

@@ -1,8 +1,9 @@
-//! tocsin is a rule engine's only path, and one replica of the Alertmanagers is cut off or frozen.
+//! tocsin is a rule engine's only path, and is compared with direct pushes.
 //!
 //! `script` describes a run, `run` plays it, and `checker` judges what the pager has received.
 
 mod checker;
+mod pairs;
 mod run;
 mod scenarios;
 mod script;

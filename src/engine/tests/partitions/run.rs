@@ -1,11 +1,8 @@
 //! Plays a script in the shared world.
 
-use super::script::{Fault, Firing, INHIBITED, INHIBITOR, Script};
-use crate::engine::tests::sim::{
-    Answer, RULE_LINK, START, Sent, labels, matcher, plan, root, secs,
-};
-use crate::engine::tests::simulation::notifier::Downtime;
-use crate::engine::tests::world::{Condition, Link, MINUTE, World, alert};
+use super::script::{Firing, INHIBITED, INHIBITOR, Script};
+use crate::engine::tests::sim::{RULE_LINK, START, Sent, labels, matcher, plan, root, secs};
+use crate::engine::tests::world::{MINUTE, World, alert};
 use crate::engine::{InhibitRuleDefinition, PlanDefinition};
 use crate::model::Alert;
 
@@ -24,9 +21,9 @@ pub(super) enum Path {
 /// Returns the world at the end of the script.
 pub(super) fn play(script: &Script, path: Path) -> World {
     let mut world = world(script, path);
-    for second in 0..script.end() {
+    for second in (0..script.end).step_by(script.step as usize) {
         if path != Path::Reference {
-            apply_faults(&mut world, script, second);
+            world.disturb(&script.episodes);
         }
 
         let due = script.firings.iter().filter_map(|firing| pushed(script, firing, second));
@@ -34,10 +31,10 @@ pub(super) fn play(script: &Script, path: Path) -> World {
         if !alerts.is_empty() {
             push(&mut world, alerts, path);
         }
-        world.advance(secs(1));
+        world.advance(secs(script.step));
     }
 
-    world.run_to_second(script.end());
+    world.run_to_second(script.end);
     world
 }
 
@@ -60,6 +57,7 @@ fn world(script: &Script, path: Path) -> World {
     let replicas = if path == Path::Reference { 1 } else { script.replicas };
     let mut world = World::with(&definition, replicas, |world| {
         world.has_backup = false;
+        world.rejoins_after = script.rejoins_after;
         for index in 0..world.alertmanagers.len() {
             world.alertmanagers[index].flushes_at_once = true;
             world.alertmanagers[index].is_clustered = script.is_clustered;
@@ -70,7 +68,7 @@ fn world(script: &Script, path: Path) -> World {
     });
 
     if path != Path::Tocsin {
-        world.sidecar.go_down(Downtime::Kill);
+        world.remove_sidecar();
     }
     world
 }
@@ -98,68 +96,5 @@ fn push(world: &mut World, alerts: Vec<Alert>, path: Path) {
     }
 
     let now = world.now();
-    for one in &mut world.alertmanagers {
-        if let Some(unread) = &mut one.unread {
-            unread.push(alerts.clone());
-        } else if one.has(Link::Push) && one.conditions[0].is_none() {
-            one.receive(alerts.clone(), now);
-        }
-    }
-}
-
-fn apply_faults(world: &mut World, script: &Script, second: u64) {
-    for outage in &script.outages {
-        if second == outage.start {
-            begin(world, script);
-        } else if second == outage.end {
-            repair(world, script, outage.end - outage.start);
-        }
-    }
-
-    let is_apart = |second: u64| {
-        let mut outages = script.outages.iter();
-        outages.any(|it| (it.start..it.end + script.rejoins_after).contains(&second))
-    };
-    if script.is_clustered && script.fault != Fault::ApiUnreachable {
-        match (is_apart(second.saturating_sub(1)), is_apart(second)) {
-            (false, true) => world.leave_cluster(script.replica),
-            (true, false) => world.rejoin_cluster(script.replica),
-            _ => {}
-        }
-    }
-
-    if script.peer_stops_at == Some(second) {
-        let peer = (script.replica + 1) % world.alertmanagers.len();
-        world.alertmanagers[peer].started_at = None;
-        world.leave_cluster(peer);
-    }
-}
-
-fn begin(world: &mut World, script: &Script) {
-    let replica = &mut world.alertmanagers[script.replica];
-    match script.fault {
-        Fault::Unreachable | Fault::ApiUnreachable => {
-            replica.broken.insert(Link::Push);
-        }
-        Fault::PacketLoss => replica.conditions[0] = Some(Condition::Cut),
-        Fault::Frozen => {
-            replica.is_frozen = true;
-            replica.unread = Some(Vec::new());
-        }
-    }
-
-    if !script.reaches_pager {
-        replica.sim.answers.insert("team".to_owned(), Answer::Retry);
-    }
-}
-
-fn repair(world: &mut World, script: &Script, length: u64) {
-    let replica = &mut world.alertmanagers[script.replica];
-    replica.broken.remove(&Link::Push);
-    replica.conditions[0] = None;
-    replica.sim.answers.clear();
-
-    if replica.is_frozen {
-        replica.thaw(secs(length));
-    }
+    world.alertmanagers.iter_mut().for_each(|it| it.push_over_link(&alerts, now));
 }

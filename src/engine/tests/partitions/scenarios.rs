@@ -2,11 +2,12 @@
 
 use super::checker::{Harm, harms, messages};
 use super::run::{Path, notifications, play};
-use super::script::{Fault, Firing, INHIBITED, INHIBITOR, Script};
+use super::script::{
+    FOREVER, Firing, INHIBITED, INHIBITOR, Script, is_excluded, loses_the_backlog,
+};
 use crate::engine::tests::sim::{START, Sent};
+use crate::engine::tests::world::{Condition, Disturbance, Episode, Order, Part, Response, STEP};
 use crate::seeds;
-
-const FOREVER: u64 = u64::MAX;
 
 fn has_harm(script: &Script, harm: Harm) -> bool {
     let found = harms(script, &messages(script, Path::Reference), &messages(script, Path::Tocsin));
@@ -25,24 +26,29 @@ fn accepted_at(script: &Script, name: &str) -> u64 {
 /// The last resend of db2 follows the resolve of db1.
 #[test]
 fn a_resolve_does_not_overtake_a_firing_of_its_group() {
-    for fault in [Fault::ApiUnreachable, Fault::Unreachable] {
-        let firings =
-            vec![Firing::new("Disk", "db1", 70..140), Firing::new("Disk", "db2", 80..FOREVER)];
-        let script = Script { fault, ..Script::partition(60..180, firings) };
-        assert!(!has_harm(&script, Harm::FalseResolve), "{fault:?}");
-    }
+    let firings = [Firing::new("Disk", "db1", 70..140), Firing::new("Disk", "db2", 80..FOREVER)];
+    let mut harmful = Disturbance::all_except(|it| is_excluded(it) || it.part() == Part::Pager);
+    harmful.retain(|it| !loses_the_backlog(*it));
+    harmful.retain(|disturbance| {
+        let episodes = vec![Episode::new(*disturbance, Some(0), 60..180)];
+        let partition = Script::partition(0..0, firings.to_vec());
+        has_harm(&Script { episodes, step: STEP, ..partition }, Harm::FalseResolve)
+    });
+    assert_eq!(harmful, []);
 }
 
 #[test]
 fn a_flapping_link_does_not_starve_the_replica() {
-    let outages = Vec::from_iter((0..20).map(|n| 60 + n * 15..67 + n * 15));
+    let partition = Disturbance::Partition(Response::Refused);
+    let episodes =
+        Vec::from_iter((0..20).map(|n| Episode::new(partition, Some(0), 60 + n * 15..67 + n * 15)));
     let mut firings = Vec::from_iter((0..15).map(|n| {
         // Their resends make tocsin notice each outage.
         Firing::new("Old", &format!("old{n}"), 1 + n * 3..FOREVER)
     }));
     firings.push(Firing::new("New", "new", 62..FOREVER));
 
-    let script = Script { outages, ..Script::partition(0..0, firings) };
+    let script = Script { episodes, ..Script::partition(0..0, firings) };
     assert!(accepted_at(&script, "new") < 120);
 }
 
@@ -86,8 +92,15 @@ fn a_firing_is_not_held_from_a_group_that_would_close_without_it() {
 /// In these seeds, even a hold that passes the scenarios above does harm.
 #[test]
 fn a_backlog_is_delivered_before_the_replica_has_rejoined() {
+    let pool = [
+        Disturbance::Partition(Response::Refused),
+        Disturbance::Partition(Response::Timeout),
+        Disturbance::Link(Condition::Blocked(Response::Refused)),
+        Disturbance::Freeze(Order::AsSent),
+    ];
     let cases = [(1011, Harm::FalseResolve), (1061, Harm::LostPage), (1156, Harm::LostPage)];
     for (seed, harm) in seeds::unless_sample(cases) {
-        assert!(!has_harm(&Script::random(seed), harm), "seed {seed}");
+        let script = Script::with_one_of(&pool, &mut fastrand::Rng::with_seed(seed));
+        assert!(!has_harm(&script, harm), "seed {seed}");
     }
 }

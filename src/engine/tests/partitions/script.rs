@@ -4,7 +4,10 @@ use std::ops::Range;
 
 use fastrand::Rng;
 
-use crate::engine::tests::world::MINUTE;
+use crate::engine::tests::sim::Answer;
+use crate::engine::tests::world::{Disturbance, Episode, MINUTE, Response};
+
+pub(super) const FOREVER: u64 = u64::MAX;
 
 /// The alerts of this group inhibit those of [`INHIBITED`].
 pub(super) const INHIBITOR: &str = "Maintenance";
@@ -24,16 +27,15 @@ impl Firing {
     }
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Fault {
-    /// Connections to the replica are refused, also those of its peers.
-    Unreachable,
-    /// Likewise, but they time out.
-    PacketLoss,
-    /// Only the connections to its API are refused.
-    ApiUnreachable,
-    /// Its process is suspended. It reads the requests of that time when it resumes.
-    Frozen,
+pub(super) fn is_excluded(disturbance: Disturbance) -> bool {
+    // A forwarder reads neither the log nor the counters.
+    disturbance.only_hides_evidence()
+}
+
+/// A replica that returns to discovery is a new target, so nothing is pending for it that its peers
+/// have accepted. As with direct pushes, it gets each alert with that alert's next resend.
+pub(super) fn loses_the_backlog(disturbance: Disturbance) -> bool {
+    disturbance == Disturbance::NotDiscovered
 }
 
 #[derive(Debug, Clone)]
@@ -41,17 +43,16 @@ pub(super) struct Script {
     pub(super) replicas: u32,
     pub(super) is_clustered: bool,
     pub(super) firings: Vec<Firing>,
-    /// The replica that has the fault, during each of `outages`.
-    pub(super) replica: usize,
-    pub(super) fault: Fault,
-    pub(super) outages: Vec<Range<u64>>,
-    /// Whether it can notify during an outage.
-    pub(super) reaches_pager: bool,
-    /// How long after an outage it rejoins its cluster.
+    pub(super) episodes: Vec<Episode>,
+    /// How long after a partition a replica rejoins its cluster.
     pub(super) rejoins_after: u64,
-    /// When the next replica stops, for the rest of the run.
-    pub(super) peer_stops_at: Option<u64>,
+    /// Every time in the script is a multiple of this.
+    pub(super) step: u64,
+    pub(super) end: u64,
 }
+
+/// Two flushes.
+const SETTLING_TIME: u64 = 11 * MINUTE;
 
 impl Script {
     /// The first replica of a pair is unreachable, and needs the longest time to rejoin.
@@ -60,49 +61,65 @@ impl Script {
             replicas: 2,
             is_clustered: true,
             firings,
-            replica: 0,
-            fault: Fault::Unreachable,
-            outages: vec![outage],
-            reaches_pager: true,
+            end: outage.end + SETTLING_TIME,
+            episodes: vec![Episode::new(
+                Disturbance::Partition(Response::Refused),
+                Some(0),
+                outage,
+            )],
             rejoins_after: 10,
-            peer_stops_at: None,
+            step: 1,
         }
     }
 
+    /// Up to two more disturbances overlap the first. Each touches the same replica, or all.
     pub(super) fn random(seed: u64) -> Self {
-        let random = &mut Rng::with_seed(seed);
-        let faults = [Fault::Unreachable, Fault::PacketLoss, Fault::ApiUnreachable, Fault::Frozen];
-        let (replicas, fault) = (random.u32(2..=3), random.choice(faults).unwrap());
+        let (random, pool) = (&mut Rng::with_seed(seed), Disturbance::all_except(is_excluded));
+        let mut script = Self::with_one_of(&pool, random);
 
-        let start = random.u64(6 * MINUTE..9 * MINUTE);
-        let longest = if random.bool() { 150 } else { 7 * MINUTE };
-        let mut end = start + random.u64(20..longest);
-        let mut outages = Vec::new();
-        outages.push(start..end);
-
-        let flaps = if random.u8(..5) == 0 { random.u8(1..6) } else { 0 };
-        for _ in 0..flaps {
-            let next = end + random.u64(3..25);
-            end = next + random.u64(5..30);
-            outages.push(next..end);
+        let Episode { replica, period, .. } = script.episodes[0].clone();
+        if random.u8(..3) == 0 {
+            script.episodes[0].replica = None;
         }
+        for _ in 0..random.u8(..3) {
+            let start = random.u64(period.start - 30..=period.end);
+            let period = start..start + random.u64(20..150);
+            script.end = script.end.max(period.end + SETTLING_TIME);
 
-        Self {
-            replicas,
-            is_clustered: true,
-            firings: random_firings(random, start..end),
-            replica: random.usize(..replicas as usize),
-            fault,
-            outages,
-            reaches_pager: fault == Fault::ApiUnreachable || random.bool(),
-            rejoins_after: random.u64(0..=10),
-            peer_stops_at: (random.u8(..6) == 0).then(|| random.u64(end - 20..end + 20)),
+            let replica = replica.filter(|_| random.u8(..3) != 0);
+            script.episodes.push(Episode::new(Disturbance::draw(random, &pool), replica, period));
         }
+        script
     }
 
-    /// Two flushes after the last outage.
-    pub(super) fn end(&self) -> u64 {
-        self.outages.last().unwrap().end + 11 * MINUTE
+    /// One replica has one disturbance, which may flap. Its peer may stop for the rest of the run.
+    pub(super) fn with_one_of(pool: &[Disturbance], random: &mut Rng) -> Self {
+        let (replicas, disturbance) = (random.u32(2..=3), *random.choice(pool).unwrap());
+        let periods = random_periods(random);
+        let (start, end) = (periods[0].start, periods[periods.len() - 1].end);
+        let firings = random_firings(random, start..end);
+
+        let replica = random.usize(..replicas as usize);
+        let episode = |what, period: &Range<u64>| Episode::new(what, Some(replica), period.clone());
+        let mut episodes = Vec::from_iter(periods.iter().map(|it| episode(disturbance, it)));
+        if disturbance.isolates() && !random.bool() {
+            episodes
+                .extend(periods.iter().map(|it| episode(Disturbance::Pager(Answer::Retry), it)));
+        }
+
+        let rejoins_after = random.u64(0..=10);
+        if random.u8(..6) == 0 {
+            let (peer, stops_at) =
+                ((replica + 1) % replicas as usize, random.u64(end - 20..end + 20));
+            episodes.push(Episode::new(Disturbance::Outage, Some(peer), stops_at..FOREVER));
+        }
+
+        let end = end + SETTLING_TIME;
+        Self { replicas, is_clustered: true, firings, episodes, rejoins_after, step: 1, end }
+    }
+
+    pub(super) fn stops_tocsin(&self) -> bool {
+        self.episodes.iter().any(|it| it.disturbance.downtime().is_some())
     }
 
     /// When the alert of `firing` fires the next time.
@@ -111,6 +128,22 @@ impl Script {
         let starts = same.map(|it| it.period.start);
         starts.filter(|start| *start > firing.period.start).min().unwrap_or(u64::MAX)
     }
+}
+
+fn random_periods(random: &mut Rng) -> Vec<Range<u64>> {
+    let start = random.u64(6 * MINUTE..9 * MINUTE);
+    let longest = if random.bool() { 150 } else { 7 * MINUTE };
+    let mut end = start + random.u64(20..longest);
+    let mut periods = Vec::new();
+    periods.push(start..end);
+
+    let flaps = if random.u8(..5) == 0 { random.u8(1..6) } else { 0 };
+    for _ in 0..flaps {
+        let next = end + random.u64(3..25);
+        end = next + random.u64(5..30);
+        periods.push(next..end);
+    }
+    periods
 }
 
 /// Half of the alerts begin during the outage, which often causes them.

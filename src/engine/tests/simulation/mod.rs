@@ -30,6 +30,7 @@ use self::notifier::Downtime;
 use self::world::World;
 use super::property;
 use super::sim::{Answer, matcher, plan, receiver, root, secs};
+use super::world::{Condition, Disturbance, Order, Part, Response};
 use crate::engine::{PlanDefinition, RouteDefinition};
 use crate::seeds;
 
@@ -91,41 +92,63 @@ enum Step {
         how: Downtime,
         seconds: u64,
     },
-    /// Sets how the upstream Alertmanager responds.
-    UpstreamResponse(Answer),
+    /// Sets the condition of the link to the upstream Alertmanager.
+    Link(Option<Condition>),
     Reload(u8),
 }
 
 /// Steps, each with the pause before it in seconds.
 type Scenario = Vec<(u64, Step)>;
 
+/// The step that begins a disturbance, unless that is excluded.
+fn step_of(disturbance: Disturbance, which: usize, seconds: u64) -> Option<Step> {
+    Some(match disturbance {
+        // Every alert is valid.
+        Disturbance::Link(Condition::FailsBadAlert(_)) => return None,
+        Disturbance::Link(condition) => Step::Link(Some(condition)),
+        // Never killed: what a kill loses is lost with or without tocsin.
+        Disturbance::Outage => Step::Alertmanager { how: Downtime::Stop, seconds },
+        Disturbance::Freeze(Order::AsSent) => Step::Alertmanager { how: Downtime::Frozen, seconds },
+        Disturbance::Tocsin(how) => Step::Notifier { which, how, seconds },
+        Disturbance::ClockSetBack => Step::ClockBack { seconds: seconds / 6 },
+        Disturbance::Pager(answer) => Step::Receiver { which, answer },
+        // Other steps have the same effect, since no script pushes here, and steps overlap.
+        Disturbance::FailsToStart | Disturbance::Reboot => return None,
+        // The upstream is one minimal Alertmanager at a fixed address. It has no proxy, peers or
+        // reloads, and reads its requests in order. No tocsin here confirms delivery.
+        Disturbance::Partition(_)
+        | Disturbance::NotDiscovered
+        | Disturbance::UnreadableLog
+        | Disturbance::UnreadableCounters
+        | Disturbance::OutageBehindProxy
+        | Disturbance::QuickRestart
+        | Disturbance::Move
+        | Disturbance::Failover(_)
+        | Disturbance::Freeze(Order::Reversed)
+        | Disturbance::Reload
+        | Disturbance::ChangedEntry => return None,
+    })
+}
+
 fn scenario() -> impl Strategy<Value = Scenario> {
-    let downtime =
-        || prop_oneof![Just(Downtime::Stop), Just(Downtime::Kill), Just(Downtime::Frozen)];
     // Ten seconds or less is not a clock gap.
     let length = || prop_oneof![12_u64..60, 60_u64..900, 900_u64..2400];
-    let answer = || {
-        prop_oneof![
-            3 => Just(Answer::Ok),
-            1 => Just(Answer::Retry),
-            1 => Just(Answer::Refuse),
-            1 => Just(Answer::Lost),
-            1 => Just(Answer::Never),
-        ]
+    let disturbance = |part: Part| {
+        let pool = Disturbance::all_except(|it| it.part() != part || step_of(it, 0, 0).is_none());
+        (prop::sample::select(pool), 0..2_usize, length())
+            .prop_map(|(it, which, seconds)| step_of(it, which, seconds).unwrap())
     };
+    let receiver = |answer| (0..2_usize).prop_map(move |which| Step::Receiver { which, answer });
+
     let step = prop_oneof![
         6 => (0..ALERTS).prop_map(Step::Fires),
         5 => (0..ALERTS).prop_map(Step::Resolves),
         1 => (0..2_usize, 60_u64..1200).prop_map(|(which, seconds)| Step::RuleEngine { which, seconds }),
-        3 => (0..2_usize, downtime(), length())
-            .prop_map(|(which, how, seconds)| Step::Notifier { which, how, seconds }),
+        4 => disturbance(Part::Tocsin),
         1 => length().prop_map(|seconds| Step::SuspendAll { seconds }),
-        1 => (2_u64..400).prop_map(|seconds| Step::ClockBack { seconds }),
-        // Never killed: what a kill loses is lost with or without tocsin.
-        1 => (prop_oneof![Just(Downtime::Stop), Just(Downtime::Frozen)], length())
-            .prop_map(|(how, seconds)| Step::Alertmanager { how, seconds }),
-        1 => answer().prop_map(Step::UpstreamResponse),
-        2 => (0..2_usize, answer()).prop_map(|(which, answer)| Step::Receiver { which, answer }),
+        1 => disturbance(Part::Alertmanager),
+        1 => prop_oneof![4 => disturbance(Part::Link), 3 => Just(Step::Link(None))],
+        2 => prop_oneof![4 => disturbance(Part::Pager), 3 => receiver(Answer::Ok)],
         1 => (0..4_u8).prop_map(Step::Reload),
     ];
     prop::collection::vec((prop_oneof![0_u64..60, 60_u64..900], step), 1..25)
@@ -306,9 +329,7 @@ simulations! {
 #[test]
 #[ignore = "slow"]
 fn rare_scenarios() {
-    use Step::{
-        Alertmanager, Fires, Notifier, Receiver, Reload, Resolves, SuspendAll, UpstreamResponse,
-    };
+    use Step::{Alertmanager, Fires, Link, Notifier, Receiver, Reload, Resolves, SuspendAll};
     let stop = |seconds| Notifier { which: 0, how: Downtime::Stop, seconds };
     let outage = |seconds| Alertmanager { how: Downtime::Stop, seconds };
     let (backup, pair) = (Setting { backup: true, ..SIDECAR }, |one| Setting {
@@ -341,7 +362,7 @@ fn rare_scenarios() {
     is_true(
         pair(backup),
         vec![
-            (4, UpstreamResponse(Answer::Retry)),
+            (4, Link(Some(Condition::Blocked(Response::Status(503))))),
             (0, Fires(1)),
             (1, stop(155)),
             (155, SuspendAll { seconds: 900 }),

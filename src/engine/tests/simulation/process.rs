@@ -72,12 +72,18 @@ pub(crate) struct Process {
     sim: Arc<Mutex<Sim>>,
     known_targets: watch::Sender<KnownTargets>,
     origin: Instant,
+    /// How far its clock is behind [`Self::now`].
+    clock_offset: Arc<Mutex<Duration>>,
     flag: Arc<RunningFlag>,
 }
 
 impl Process {
     pub(crate) fn now(&self) -> Timestamp {
         START + self.origin.elapsed()
+    }
+
+    fn clock(&self) -> Timestamp {
+        self.now() - *self.clock_offset.lock().unwrap()
     }
 
     /// Waits while the process is suspended, and forever once it has exited.
@@ -93,7 +99,7 @@ impl Process {
         Box::pin(async move {
             this.runs().await;
             let mut sim = this.sim.lock().unwrap();
-            advance(&mut sim, this.now());
+            advance(&mut sim, this.clock());
             call(&mut sim)
         })
     }
@@ -205,7 +211,8 @@ pub(crate) struct Daemon {
     known_targets: watch::Sender<KnownTargets>,
     time: Arc<Time>,
     discovery: Option<mpsc::Sender<TargetSets>>,
-    forwarder: Option<(Manager, JoinHandle<()>, Arc<RunningFlag>)>,
+    forwarder: Option<(Manager, JoinHandle<()>, Process)>,
+    clock_offset: Arc<Mutex<Duration>>,
     pub(super) queue_capacity: usize,
     pub(super) max_batch_size: usize,
 }
@@ -218,6 +225,7 @@ impl Daemon {
             time: Arc::clone(time),
             discovery: None,
             forwarder: None,
+            clock_offset: Arc::default(),
             queue_capacity: 10_000,
             max_batch_size: 256,
         }
@@ -242,7 +250,8 @@ impl Daemon {
             sim: Arc::clone(&self.sim),
             known_targets: self.known_targets.clone(),
             origin: self.time.origin,
-            flag: Arc::clone(&flag),
+            clock_offset: Arc::clone(&self.clock_offset),
+            flag,
         };
         let (mut sets, mut targets) = (Vec::new(), TargetSets::new());
         for (config, client, addresses) in entries(&process) {
@@ -257,18 +266,33 @@ impl Daemon {
             drain_timeout: secs(20),
             id: Arc::from("tocsin"),
             listeners: Vec::new(),
-            clock: Arc::new(move || clock.now()),
+            clock: Arc::new(move || clock.clock()),
             seed: 1,
         };
-        let manager =
-            Manager::new(options, Arc::new(process), Metrics::new(&Registry::new()).unwrap());
+        let manager = Manager::new(
+            options,
+            Arc::new(process.clone()),
+            Metrics::new(&Registry::new()).unwrap(),
+        );
         manager.apply_config(Prepared { sets });
         manager.set_probe_interval(fallback_after.map(probe_interval));
         let (sender, receiver) = mpsc::channel(1);
         self.discovery.insert(sender).try_send(targets).unwrap();
         let running = manager.clone();
         let task = tokio::spawn(async move { running.run(receiver).await });
-        self.forwarder = Some((manager, task, flag));
+        self.forwarder = Some((manager, task, process));
+    }
+
+    /// Applies other entries. [`Self::discover`] follows.
+    pub(crate) fn reload(&self, entries: impl FnOnce(&Process) -> Vec<Entry>) {
+        let _in_virtual_time = self.time.runtime.enter();
+        let (manager, _, process) = self.forwarder.as_ref().unwrap();
+        let sets = entries(process).into_iter().map(|(config, client, _)| (config, client));
+        manager.apply_config(Prepared { sets: sets.collect() });
+    }
+
+    pub(crate) fn set_clock_offset(&self, offset: Duration) {
+        *self.clock_offset.lock().unwrap() = offset;
     }
 
     pub(crate) fn manager(&self) -> Option<&Manager> {
@@ -299,7 +323,7 @@ impl Daemon {
 
     pub(crate) fn go_down(&mut self, how: Downtime) {
         self.sim().go_down(how);
-        self.forwarder.iter().for_each(|(.., flag)| flag.set(false));
+        self.forwarder.iter().for_each(|(.., process)| process.flag.set(false));
         if let Some((_, task, _)) = self.forwarder.take_if(|_| how != Downtime::Frozen) {
             task.abort();
         }
@@ -308,6 +332,6 @@ impl Daemon {
     /// Recovers or resumes the engine. [`Self::start`] follows.
     pub(crate) fn come_up(&self, how: Downtime, now: Timestamp) {
         self.sim().come_up(how, now);
-        self.forwarder.iter().for_each(|(.., flag)| flag.set(true));
+        self.forwarder.iter().for_each(|(.., process)| process.flag.set(true));
     }
 }

@@ -7,24 +7,28 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::super::sim::{Answer, START, Sim, secs};
+use super::super::world::{
+    Condition, LateRequests, Passage, Request, Response, STATUS_TIMEOUT, post_result, read_late,
+    status_result,
+};
 use super::alertmanager::Alertmanager;
 use super::definition;
 use super::notifier::{Downtime, Message, Notifier, name};
 use super::process::{Daemon, Process, Time, set_config};
 use crate::engine::{Cluster, Input, Options, PlanDefinition};
 use crate::forward::{
-    self, Api, BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, StatusResponse,
+    self, BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, StatusResponse,
 };
-use crate::model::{
-    Alert, FailureReason, LabelSet, LogEntry, LogKey, MatcherMode, Timestamp, decode_alerts,
-};
+use crate::model::{Alert, LabelSet, LogEntry, LogKey, MatcherMode, Timestamp, decode_alerts};
 
 /// The upstream Alertmanager, as seen from the network.
 pub(super) struct Upstream {
     pub(super) alertmanager: Alertmanager,
     started_at: Timestamp,
     pub(super) down: Option<(Downtime, Timestamp)>,
-    pub(super) answer: Answer,
+    pub(super) condition: Option<Condition>,
+    /// The requests that are on their way, or wait for the end of a freeze.
+    late: LateRequests,
     /// Whether each alert fires, by the last state that it accepted from any sender.
     pub(super) accepted: BTreeMap<String, bool>,
     /// How many of the accepted alerts had timed out before they arrived.
@@ -41,7 +45,8 @@ impl Upstream {
             alertmanager,
             started_at: START,
             down: None,
-            answer: Answer::Ok,
+            condition: None,
+            late: LateRequests::default(),
             accepted,
             timeouts: 0,
             connected,
@@ -61,9 +66,27 @@ impl Upstream {
         self.alertmanager.come_up(how, now);
         if how != Downtime::Frozen {
             self.connected.clear();
+            self.late = LateRequests::default();
             self.started_at = now;
         }
+        self.apply_late(now, now);
         true
+    }
+
+    pub(super) fn advance(&mut self, to: Timestamp) {
+        self.apply_late(Timestamp::ZERO, to);
+        self.alertmanager.advance(to);
+    }
+
+    /// Applies the requests that have arrived by `to`, but none before `from`.
+    fn apply_late(&mut self, from: Timestamp, to: Timestamp) {
+        for (at, alerts) in self.late.take_due(to) {
+            let at = at.max(from);
+            self.alertmanager.advance(at);
+            self.accepted
+                .extend(alerts.iter().map(|alert| (name(alert), !alert.is_resolved_at(at))));
+            self.alertmanager.push(read_late(alerts, at));
+        }
     }
 
     /// Closes the connection of a tocsin process.
@@ -73,25 +96,29 @@ impl Upstream {
 
     /// Whether it responds to requests with success.
     pub(super) fn is_responding(&self) -> bool {
-        self.down.is_none() && self.answer == Answer::Ok
+        self.down.is_none() && !self.condition.is_some_and(Condition::fails_pushes)
     }
 
-    /// Pushes alerts. Returns the status of the response, if there is one.
-    pub(super) fn push(&mut self, now: Timestamp, alerts: Vec<Alert>) -> Option<u16> {
-        if self.down.is_some() || self.answer == Answer::Never {
-            return None;
+    fn passage(&self, request: Request<'_>, now: Timestamp) -> Passage {
+        let passage = Passage::of(self.condition, request, now);
+        match self.down {
+            None => passage,
+            Some((Downtime::Frozen, _)) => Passage { response: Response::Timeout, ..passage },
+            Some(_) => Passage::blocked(Response::Refused),
         }
-        if matches!(self.answer, Answer::Retry | Answer::Refuse) {
-            return Some(503);
+    }
+
+    pub(super) fn push(&mut self, now: Timestamp, alerts: Vec<Alert>) -> Passage {
+        let passage = self.passage(Request::Post(&alerts), now);
+        let Some(delay) = passage.arrives_after else { return passage };
+
+        let has_timed_out = |it: &&Alert| it.is_resolved_at(now) && !it.annotations.is_empty();
+        self.timeouts += alerts.iter().filter(has_timed_out).count();
+        self.late.add(now + delay, alerts);
+        if self.down.is_none() {
+            self.advance(now);
         }
-        self.alertmanager.advance(now);
-        self.timeouts += alerts
-            .iter()
-            .filter(|alert| alert.is_resolved_at(now) && !alert.annotations.is_empty())
-            .count();
-        self.accepted.extend(alerts.iter().map(|alert| (name(alert), !alert.is_resolved_at(now))));
-        self.alertmanager.push(alerts);
-        (self.answer == Answer::Ok).then_some(200)
+        passage
     }
 }
 
@@ -107,6 +134,15 @@ impl Client {
     pub(super) fn new(number: usize, process: &Process, upstream: &Arc<Mutex<Upstream>>) -> Self {
         Self { number, process: process.clone(), upstream: Arc::clone(upstream) }
     }
+
+    async fn response(&self, passage: Passage, timeout: Duration) -> Response {
+        let (took, response) = passage.within(timeout);
+        if !took.is_zero() {
+            sleep(took).await;
+            self.process.runs().await;
+        }
+        response
+    }
 }
 
 impl Post for Client {
@@ -114,9 +150,8 @@ impl Post for Client {
         let this = self.clone();
         Box::pin(async move {
             this.process.runs().await;
-            let (status, is_reachable) = {
+            let passage = {
                 let mut upstream = this.upstream.lock().unwrap();
-                let is_reachable = upstream.down.is_none_or(|(how, _)| how == Downtime::Frozen);
                 if !request.may_connect && !upstream.connected.contains(&this.number) {
                     return Err(PostError::NoConnection);
                 }
@@ -126,24 +161,11 @@ impl Post for Client {
                         .validate(now, secs(300), MatcherMode::Utf8Strict)
                         .expect("tocsin sends valid alerts")
                 });
-                (upstream.push(now, alerts.collect()), is_reachable)
+                upstream.push(now, alerts.collect())
             };
-            if let Some(status) = status {
-                return Ok(forward::PostResponse {
-                    status,
-                    status_text: status.to_string(),
-                    ..Default::default()
-                });
-            }
-            if is_reachable {
-                sleep(request.timeout).await;
-                this.process.runs().await;
-            }
-            this.upstream.lock().unwrap().disconnect(this.number);
-            Err(PostError::Failed(ForwardError::new(
-                FailureReason::ContextDeadlineExceeded,
-                "no response",
-            )))
+
+            let result = post_result(this.response(passage, request.timeout).await);
+            result.inspect_err(|_| this.upstream.lock().unwrap().disconnect(this.number))
         })
     }
 
@@ -155,29 +177,25 @@ impl Post for Client {
         let this = self.clone();
         Box::pin(async move {
             this.process.runs().await;
-            let (is_silent, started_at) = {
+            let (passage, started_at) = {
                 let mut upstream = this.upstream.lock().unwrap();
-                if upstream.down.is_some_and(|(how, _)| how != Downtime::Frozen) {
-                    return Err(ForwardError::new(
-                        FailureReason::Unreachable,
-                        "connection refused",
-                    ));
+                let passage = upstream.passage(Request::Get, this.process.now());
+                if passage.response != Response::Refused {
+                    upstream.connected.insert(this.number);
                 }
-                upstream.connected.insert(this.number);
-                (upstream.down.is_some() || upstream.answer == Answer::Never, upstream.started_at)
+                (passage, upstream.started_at)
             };
-            if is_silent {
-                sleep(timeout.min(secs(3))).await;
-                this.process.runs().await;
-                return Ok(StatusResponse::default());
-            }
-            Ok(StatusResponse { api: Api::V2 { started_at }, ..StatusResponse::default() })
+
+            let response = this.response(passage, timeout.min(STATUS_TIMEOUT)).await;
+            status_result(response, Some(started_at))
         })
     }
 
     fn firing(&self, _url: Arc<str>, _timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>> {
         let upstream = self.upstream.lock().unwrap();
-        let firing = upstream.alertmanager.active().filter(|_| upstream.is_responding());
+        let is_readable =
+            upstream.down.is_none() && !upstream.condition.is_some_and(Condition::fails_reads);
+        let firing = upstream.alertmanager.active().filter(|_| is_readable);
         let firing = firing
             .map(|alert| {
                 (

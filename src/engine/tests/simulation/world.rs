@@ -181,7 +181,7 @@ impl World {
                 time.pass(at);
                 let mut upstream = upstream.lock().unwrap();
                 if upstream.down.is_none() {
-                    upstream.alertmanager.advance(at);
+                    upstream.advance(at);
                     self.messages.extend(upstream.alertmanager.messages());
                 }
             }
@@ -283,9 +283,9 @@ impl World {
                     upstream.go_down(*how, self.now + secs(*seconds));
                 }
             }
-            Step::UpstreamResponse(answer) => {
+            Step::Link(condition) => {
                 if let Some(mut upstream) = self.upstream() {
-                    upstream.answer = *answer;
+                    upstream.condition = *condition;
                 }
             }
             Step::Receiver { which, answer } => {
@@ -328,7 +328,7 @@ impl World {
     /// Ends every failure.
     pub(super) fn heal(&mut self) {
         self.heal_receivers();
-        self.step(&Step::UpstreamResponse(Answer::Ok));
+        self.step(&Step::Link(None));
         if let Some(mut upstream) = self.upstream()
             && let Some((_, until)) = &mut upstream.down
         {

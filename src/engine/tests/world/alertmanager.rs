@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::Condition;
+use super::link::{Condition, LateRequests, Passage, Request, Response, read_late};
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::engine::tests::sim::Sim;
 use crate::engine::{
@@ -48,6 +48,16 @@ pub(crate) struct Alertmanager {
     /// Set while a freeze stops its API too: the requests that wait in its sockets, even if their
     /// senders time out.
     pub(crate) unread: Option<Vec<Vec<Alert>>>,
+    late: LateRequests,
+    /// Whether a proxy is in front of it, whose connections outlive a restart.
+    pub(super) has_proxy: bool,
+    pub(super) is_discovered: bool,
+    /// The second in which it rejoins its cluster.
+    pub(super) rejoins_at: Option<u64>,
+    /// How far tocsin's clock is behind the world's time.
+    pub(super) clock_offset: Duration,
+    /// That offset at its startup. The start time that it reports never changes.
+    startup_offset: Duration,
     /// Whether an old alert's group is flushed before the next alert of the request arrives. In a
     /// real Alertmanager, that is a race.
     pub(crate) flushes_at_once: bool,
@@ -92,6 +102,12 @@ impl Alertmanager {
             started_at: Some(now),
             is_frozen: false,
             unread: None,
+            late: LateRequests::default(),
+            has_proxy: false,
+            is_discovered: true,
+            rejoins_at: None,
+            clock_offset: Duration::ZERO,
+            startup_offset: Duration::ZERO,
             flushes_at_once: false,
             broken: BTreeSet::new(),
             conditions: [None; 2],
@@ -118,6 +134,11 @@ impl Alertmanager {
     pub(crate) fn advance_to(&mut self, now: Timestamp) {
         if self.is_frozen {
             return;
+        }
+
+        for (at, alerts) in self.late.take_due(now) {
+            let at = at.max(self.sim.now);
+            self.receive(read_late(alerts, at), at);
         }
 
         // Otherwise an alert that arrives 15m after startup counts as new.
@@ -157,22 +178,55 @@ impl Alertmanager {
         }
         self.advance_to(now);
 
-        for mut alerts in self.unread.take().unwrap_or_default() {
-            alerts.iter_mut().for_each(|alert| alert.updated_at = now);
-            self.receive(alerts, now);
+        for alerts in self.unread.take().unwrap_or_default() {
+            self.receive(read_late(alerts, now), now);
         }
     }
 
-    /// Takes a forwarder's request, and returns the status of the response.
-    pub(super) fn post(&mut self, alerts: &[Alert], now: Timestamp) -> u16 {
+    /// What happens to a request over a sidecar's link.
+    pub(super) fn passage(&self, sidecar: usize, request: Request<'_>, now: Timestamp) -> Passage {
+        let passage = Passage::of(self.conditions[sidecar], request, now);
+        if passage.arrives_after.is_none() || self.has(Link::Push) {
+            passage
+        } else if self.has_proxy && self.started_at.is_none() {
+            Passage::blocked(Response::Status(502))
+        } else {
+            Passage::blocked(Response::Refused)
+        }
+    }
+
+    /// Takes a request that arrives after `delay`. Returns its status, unless it has to wait.
+    pub(crate) fn post(
+        &mut self,
+        alerts: &[Alert],
+        now: Timestamp,
+        delay: Duration,
+    ) -> Option<u16> {
         let rejection = alerts.iter().find_map(|it| self.rejects.get(it.labels.get("name")?));
         if let Some(status) = rejection {
-            return *status;
+            return Some(*status);
+        }
+
+        if !delay.is_zero() {
+            self.late.add(now + delay, alerts.to_vec());
+            return None;
+        }
+        if let Some(unread) = &mut self.unread {
+            unread.push(alerts.to_vec());
+            return None;
         }
         if !alerts.is_empty() {
             self.receive(alerts.to_vec(), now);
         }
-        200
+        Some(200)
+    }
+
+    /// A sender pushes once, over the link that tocsin would use.
+    pub(crate) fn push_over_link(&mut self, alerts: &[Alert], now: Timestamp) {
+        let passage = self.passage(0, Request::Post(alerts), now);
+        if let Some(delay) = passage.arrives_after.filter(|_| self.is_discovered) {
+            self.post(alerts, now, delay);
+        }
     }
 
     pub(crate) fn has(&self, link: Link) -> bool {
@@ -207,6 +261,24 @@ impl Alertmanager {
         self.advance_to(now);
     }
 
+    /// The requests that it has yet to read are lost.
+    pub(super) fn stop(&mut self) {
+        (self.started_at, self.is_frozen, self.unread) = (None, false, None);
+        self.late = LateRequests::default();
+    }
+
+    /// A process with the same log, and this start time, serves the next request.
+    pub(super) fn replace_behind_proxy(&mut self, started_at: Timestamp, now: Timestamp) {
+        self.stop();
+        self.restart(now);
+        (self.started_at, self.has_proxy) = (Some(started_at), true);
+    }
+
+    /// Its start time, by tocsin's clock.
+    pub(super) fn reported_start(&self) -> Option<Timestamp> {
+        self.started_at.map(|at| at - self.startup_offset)
+    }
+
     /// Starts with its log and silences. Alertmanager does not store alerts.
     pub(crate) fn restart(&mut self, now: Timestamp) {
         self.restart_with(self.state(), now);
@@ -229,7 +301,7 @@ impl Alertmanager {
         }
         self.interrupted = 0;
         self.reloads += 1;
-        self.started_at = Some(now);
+        (self.started_at, self.startup_offset) = (Some(now), self.clock_offset);
     }
 
     fn log(&self) -> Vec<(LogKey, LogEntry)> {
@@ -274,12 +346,14 @@ impl Alertmanager {
         let state = if !self.is_clustered {
             Err(NoLog::ClusteringOff("clustering is off".into()))
         } else if self.has(Link::ClusterPort) {
-            Ok(ClusterState { log: self.log(), silences: self.silences() })
+            let mut log = self.log();
+            log.iter_mut().for_each(|(_, it)| it.timestamp = it.timestamp - self.clock_offset);
+            Ok(ClusterState { log, silences: self.silences() })
         } else {
             Err(NoLog::Unreadable(unreachable))
         };
         Ok(Reading {
-            started_at: self.started_at.unwrap(),
+            started_at: self.reported_start().unwrap(),
             plan: Arc::clone(self.sim.engine.delivery().plan().unwrap()),
             reports_time_mutes: self.reports_time_mutes,
             state,
@@ -362,8 +436,8 @@ impl Alertmanager {
                 let time = by_time.map(|name| UpstreamMute::Time((**name).into()));
                 listed.push(ListedAlert {
                     hash: alert_hash(&alert.labels),
-                    starts_at: alert.starts_at,
-                    group_starts_at,
+                    starts_at: alert.starts_at - self.clock_offset,
+                    group_starts_at: group_starts_at - self.clock_offset,
                     group_receiver: Arc::clone(&group.options.receiver),
                     receivers: view.receivers(&alert.labels),
                     mute: silence.or_else(|| source.map(UpstreamMute::Inhibition)).or(time),

@@ -6,7 +6,10 @@
 //! | What does Prometheus push, and what do tocsin's polls show? | `prometheus` |
 //! | How is tocsin configured, started and stopped? | `sidecar` |
 //! | What must survive a crash? | `recovery` |
-//! | What happens to a request of the forwarder? | `network` |
+//! | What can go wrong? | `disturbance` |
+//! | How does that begin and end? | `episodes` |
+//! | What does a link do to a request? | `link` |
+//! | What does the forwarder's client see? | `network` |
 //! | What does an Alertmanager send, count and list? | `alertmanager` |
 //! | How does a replica leave and rejoin its cluster? | `cluster` |
 //! | When and how are the Alertmanagers read? | `rounds` |
@@ -17,6 +20,9 @@
 
 mod alertmanager;
 mod cluster;
+mod disturbance;
+mod episodes;
+mod link;
 mod network;
 mod prometheus;
 mod recovery;
@@ -29,13 +35,18 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 pub(super) use self::alertmanager::{Alertmanager, CUT, ENTRY, Lagging, Link};
-pub(super) use self::network::Condition;
+pub(super) use self::disturbance::{Disturbance, Episode, Order, Part};
+pub(super) use self::link::{
+    BAD_ALERT, Condition, LateRequests, Passage, Request, Response, read_late,
+};
+pub(super) use self::network::{STATUS_TIMEOUT, post_result, status_result};
 use self::prometheus::Prometheus;
 pub(super) use self::prometheus::{PROMETHEUS, alert, labels_of};
+pub(super) use self::sidecar::{Pusher, relabel_rule, selectors};
 use self::sidecar::{Sidecar, default_flags};
-pub(super) use self::sidecar::{relabel_rule, selectors};
 pub(super) use self::views::Views;
 use super::sim::{Answer, START, Sim, plan, root, secs};
+use super::simulation::notifier::Downtime;
 use super::simulation::process::Time;
 use super::stages::silence;
 use crate::daemon;
@@ -87,6 +98,17 @@ pub(super) struct World {
     /// What the Alertmanagers were asked.
     pub(super) questions: Vec<Question>,
 
+    /// The disturbances that have begun and not ended.
+    ongoing: Vec<Episode>,
+    /// How many seconds after a partition a replica rejoins its cluster.
+    pub(super) rejoins_after: u64,
+    /// See [`Self::remove_sidecar`].
+    has_sidecar: bool,
+    /// The hash of tocsin's first entry.
+    entry: [u8; 16],
+    /// What discovery has last found.
+    discovered: Vec<Destination>,
+
     /// See [`Self::now`].
     advanced_to: Timestamp,
     time: Arc<Time>,
@@ -136,6 +158,11 @@ impl World {
             reports: Vec::new(),
             recorded: None,
             questions: Vec::new(),
+            ongoing: Vec::new(),
+            rejoins_after: 0,
+            has_sidecar: true,
+            entry: ENTRY,
+            discovered: Vec::new(),
             advanced_to: START,
             time,
             network: Arc::default(),
@@ -147,7 +174,26 @@ impl World {
 
     /// A scenario may advance the sidecar's engine alone. The rest catches up at the next step.
     pub(super) fn now(&self) -> Timestamp {
-        self.advanced_to.max(self.sidecar.now)
+        self.advanced_to.max(self.sidecar.now + self.sidecar.clock_offset)
+    }
+
+    /// The time on tocsin's clock.
+    fn sidecar_time(&self) -> Timestamp {
+        self.now() - self.sidecar.clock_offset
+    }
+
+    /// Corrects the clock of tocsin and its senders, which was ahead. The world's own time runs on,
+    /// and is converted wherever tocsin exchanges a time with another program.
+    pub(super) fn set_clock_back(&mut self, by: Duration) {
+        self.sidecars().for_each(|it| it.correct_clock(by));
+        self.alertmanagers.iter_mut().for_each(|it| it.clock_offset += by);
+        self.read_at = self.read_at - by;
+    }
+
+    /// For a run without tocsin. No disturbance starts it again.
+    pub(super) fn remove_sidecar(&mut self) {
+        self.sidecar.go_down(Downtime::Kill);
+        self.has_sidecar = false;
     }
 
     pub(super) fn elapsed(&self) -> u64 {
@@ -156,13 +202,17 @@ impl World {
 
     /// Replaces an Alertmanager with one that has its data and another address.
     pub(super) fn move_alertmanager(&mut self, index: usize) {
-        let (url, now) = (format!("http://am{index}-{}/api/v2/alerts", self.elapsed()), self.now());
-        let alertmanager = &mut self.alertmanagers[index];
+        let (now, alertmanager) = (self.now(), &mut self.alertmanagers[index]);
         alertmanager.restart(now);
         alertmanager.broken.clear();
-        alertmanager.destination.url = url.into();
+        self.change_address(index);
         self.poll();
         self.discover(&self.destinations());
+    }
+
+    fn change_address(&mut self, index: usize) {
+        let url = format!("http://am{index}-{}/api/v2/alerts", self.elapsed());
+        self.alertmanagers[index].destination.url = url.into();
     }
 
     /// Adds a second entry with one Alertmanager.
@@ -175,7 +225,8 @@ impl World {
     }
 
     pub(super) fn destinations(&self) -> Vec<Destination> {
-        self.alertmanagers.iter().map(|it| it.destination.clone()).collect()
+        let discovered = self.alertmanagers.iter().filter(|it| it.is_discovered);
+        discovered.map(|it| it.destination.clone()).collect()
     }
 
     pub(super) fn kill_alertmanagers(&mut self) {
@@ -275,8 +326,10 @@ impl World {
 
     pub(super) fn finish_step(&mut self) {
         self.resend();
-        self.poll_if_due();
-        self.confirm_if_due();
+        if self.sidecar.down.is_none() {
+            self.poll_if_due();
+            self.confirm_if_due();
+        }
     }
 
     pub(super) fn wait(&mut self, seconds: u64) {

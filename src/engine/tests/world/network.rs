@@ -1,4 +1,4 @@
-//! The links from the forwarders to the Alertmanagers.
+//! The forwarders' HTTP client.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
+use super::link::{Passage, Request, Response};
 use super::{Alertmanager, Link};
 use crate::engine::tests::sim::secs;
 use crate::engine::tests::simulation::process::Process;
@@ -15,20 +16,8 @@ use crate::forward::{
 };
 use crate::model::{Alert, FailureReason, LabelSet, MatcherMode, Timestamp, decode_alerts};
 
-/// What is wrong with one sidecar's link.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Condition {
-    /// Requests time out.
-    Cut,
-    /// A proxy responds with 503.
-    Unavailable,
-    /// A proxy responds with 200 and its login page.
-    LoginPage,
-    /// Requests arrive, and then time out.
-    LosesResponses,
-    /// Responses take two seconds.
-    Slow,
-}
+/// The real client's limit for a GET.
+pub(crate) const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The HTTP client of one tocsin process.
 #[derive(Clone)]
@@ -47,8 +36,43 @@ fn refused() -> ForwardError {
     ForwardError::new(FailureReason::Unreachable, "connection refused")
 }
 
-fn timed_out() -> PostError {
-    PostError::Failed(ForwardError::new(FailureReason::ContextDeadlineExceeded, "timeout"))
+/// What the real client returns for a POST.
+pub(crate) fn post_result(response: Response) -> Result<PostResponse, PostError> {
+    let of = |status| PostResponse { status, ..PostResponse::default() };
+    let failed = |reason, message| Err(PostError::Failed(ForwardError::new(reason, message)));
+    match response {
+        Response::Original => Ok(of(200)),
+        Response::Status(status) => Ok(of(status)),
+        Response::RateLimited => Ok(PostResponse { retry_after: Some(secs(20)), ..of(429) }),
+        Response::LoginPage => Ok(PostResponse { is_web_page: true, ..of(200) }),
+        Response::Closed => failed(FailureReason::Other, "connection closed"),
+        Response::Refused => Err(PostError::Failed(refused())),
+        Response::Timeout => failed(FailureReason::ContextDeadlineExceeded, "timeout"),
+    }
+}
+
+/// What the real client returns for the status of a process with this start time.
+pub(crate) fn status_result(
+    response: Response,
+    started_at: Option<Timestamp>,
+) -> Result<StatusResponse, ForwardError> {
+    let api = match (response, started_at) {
+        (Response::Refused, _) => return Err(refused()),
+        (Response::Original, Some(started_at)) => Api::V2 { started_at },
+        (Response::LoginPage, _) => Api::Other,
+        (Response::Status(400), _) => Api::Missing,
+        _ => Api::Unknown,
+    };
+    Ok(StatusResponse { api, ..StatusResponse::default() })
+}
+
+pub(super) fn with_times(alert: Alert, convert: impl Fn(Timestamp) -> Timestamp) -> Alert {
+    Alert {
+        starts_at: convert(alert.starts_at),
+        ends_at: convert(alert.ends_at),
+        updated_at: convert(alert.updated_at),
+        ..alert
+    }
 }
 
 impl Client {
@@ -66,11 +90,15 @@ impl Client {
         all.iter_mut().find(|it| *it.destination.url == *url).map(call).unwrap_or_default()
     }
 
-    /// The condition of the link, and the Alertmanager's start time unless it refuses connections.
-    fn look_up(&self, url: &str) -> (Option<Condition>, Option<Timestamp>) {
-        self.at(url, |it| {
-            (it.conditions[self.sidecar], it.started_at.filter(|_| it.has(Link::Push)))
-        })
+    /// The Alertmanager's start time, unless it refuses connections.
+    fn listener(&self, url: &str) -> Option<Timestamp> {
+        self.at(url, |it| it.started_at.filter(|_| it.has(Link::Push)))
+    }
+
+    fn passage(&self, url: &str, request: Request<'_>) -> Passage {
+        let passage =
+            self.at(url, |it| Some(it.passage(self.sidecar, request, self.process.now())));
+        passage.unwrap_or_else(|| Passage::blocked(Response::Refused))
     }
 
     fn note_status(&self, url: Arc<str>, api: Api) {
@@ -91,57 +119,76 @@ impl Client {
         self.process.runs().await;
     }
 
-    /// Waits while the Alertmanager is frozen. Returns false if that outlasts `timeout`.
-    async fn thaws_within(&self, url: &str, timeout: Duration) -> bool {
-        for _ in 0..timeout.as_secs() {
-            if !self.at(url, |it| it.unread.is_some()) {
-                return true;
+    /// Waits for the response. `status` is set if the Alertmanager has already processed the request.
+    async fn response(
+        &self,
+        url: &str,
+        passage: Passage,
+        status: Option<u16>,
+        timeout: Duration,
+    ) -> Response {
+        let (process, (took, response)) = (self.listener(url), passage.within(timeout));
+        if !took.is_zero() {
+            self.wait(took).await;
+        }
+        if response != Response::Original {
+            return response;
+        }
+        if let Some(status) = status {
+            return Response::Status(status);
+        }
+
+        // The Alertmanager may be frozen, and may be killed meanwhile.
+        for _ in 0..(timeout - took).as_secs().max(1) {
+            if self.listener(url) != process {
+                return Response::Closed;
+            }
+            if self.at(url, |it| it.unread.is_none()) {
+                return Response::Original;
             }
             self.wait(secs(1)).await;
         }
-        false
+        Response::Timeout
+    }
+
+    async fn get(&self, url: &str, timeout: Duration) -> Response {
+        self.process.runs().await;
+        self.response(url, self.passage(url, Request::Get), None, timeout.min(STATUS_TIMEOUT)).await
+    }
+
+    /// The alerts of a request, with the world's times.
+    fn decode(&self, url: &str, body: &[u8]) -> Vec<Alert> {
+        let offset = self.at(url, |it| it.clock_offset);
+        let now = self.process.now() - offset;
+        let posted = decode_alerts(body).unwrap().into_iter();
+        let valid = posted.map(|it| it.validate(now, secs(300), MatcherMode::Utf8Strict).unwrap());
+        valid.map(|it| with_times(it, |at| at + offset)).collect()
     }
 
     async fn send(self, request: PostRequest) -> Result<PostResponse, PostError> {
         self.process.runs().await;
         let (url, now) = (request.url, self.process.now());
-        let (condition, started_at) = self.look_up(&url);
-        let connection = self.connections.lock().unwrap().remove(&url).flatten();
-        if !request.may_connect && (connection.is_none() || connection != started_at) {
+        let (listener, has_proxy) = (self.listener(&url), self.at(&url, |it| it.has_proxy));
+        let connection = self.connections.lock().unwrap().remove(&url);
+        let is_open = connection.is_some_and(|to| has_proxy || (to.is_some() && to == listener));
+        if !request.may_connect && !is_open {
             return Err(PostError::NoConnection);
         }
-        let alerts = decode_alerts(&request.body).unwrap().into_iter();
-        let alerts: Vec<Alert> = alerts
-            .map(|alert| alert.validate(now, secs(300), MatcherMode::Utf8Strict).unwrap())
-            .collect();
-        let status = match (condition, started_at) {
-            (Some(Condition::Cut), _) => None,
-            (Some(Condition::Unavailable), _) => Some(503),
-            (Some(Condition::LoginPage), _) => {
-                return Ok(PostResponse { status: 200, is_web_page: true, ..Default::default() });
-            }
-            (_, None) => return Err(PostError::Failed(refused())),
-            _ if self.at(&url, |it| it.unread.is_some()) => {
-                self.at(&url, |it| it.unread.get_or_insert_default().push(alerts.clone()));
-                if !self.thaws_within(&url, request.timeout).await {
-                    return Err(timed_out());
-                }
-                Some(200)
-            }
-            _ => Some(self.at(&url, |it| it.post(&alerts, now))),
-        };
-        let Some(status) = status.filter(|_| condition != Some(Condition::LosesResponses)) else {
-            self.wait(request.timeout).await;
-            return Err(timed_out());
-        };
-        if condition == Some(Condition::Slow) {
-            self.wait(secs(2)).await;
-        }
-        if status == 200 && !self.replaced.lock().unwrap().contains(&url) {
+
+        let alerts = self.decode(&url, &request.body);
+        let passage = self.passage(&url, Request::Post(&alerts));
+        let arrive = |delay| self.at(&url, |it| it.post(&alerts, now, delay));
+        let status = passage.arrives_after.and_then(arrive);
+        let response = post_result(self.response(&url, passage, status, request.timeout).await)?;
+
+        let is_replaced = response.is_web_page || self.replaced.lock().unwrap().contains(&url);
+        if response.status == 200 && !is_replaced {
             self.at(&url, |it| it.accepted.push((self.process.now(), self.sidecar, alerts)));
         }
-        self.connections.lock().unwrap().insert(url, started_at);
-        Ok(PostResponse { status, ..PostResponse::default() })
+        if !response.is_web_page {
+            self.connections.lock().unwrap().insert(url, listener);
+        }
+        Ok(response)
     }
 }
 
@@ -157,44 +204,35 @@ impl Post for Client {
     ) -> BoxFuture<Result<StatusResponse, ForwardError>> {
         let this = self.clone();
         Box::pin(async move {
-            this.process.runs().await;
-            let api = match this.look_up(&url) {
-                (Some(Condition::Cut | Condition::LosesResponses), _) => {
-                    this.wait(timeout).await;
-                    Api::Unknown
-                }
-                (Some(Condition::Unavailable), _) => Api::Unknown,
-                (Some(Condition::LoginPage), _) => Api::Other,
-                (_, None) => return Err(refused()),
-                (_, Some(started_at)) if this.thaws_within(&url, secs(3)).await => {
-                    Api::V2 { started_at }
-                }
-                _ => Api::Unknown,
-            };
-            this.note_status(url, api);
-            Ok(StatusResponse { api, ..StatusResponse::default() })
+            let response = this.get(&url, timeout).await;
+            let status = status_result(response, this.at(&url, |it| it.reported_start()))?;
+            this.note_status(url, status.api);
+            Ok(status)
         })
     }
 
-    fn firing(&self, url: Arc<str>, _timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>> {
-        let now = self.process.now();
-        let is_reachable = matches!(self.look_up(&url), (None, Some(_)));
-        let firing = self.at(&url, |it| {
-            let stored = it.sim.engine.alerts().iter();
-            let firing = stored.filter(|stored| is_reachable && stored.is_firing_at(now));
-            firing
-                .map(|it| {
-                    (
-                        it.alert.labels.clone(),
-                        Listed {
-                            starts_at: it.alert.starts_at,
-                            ends_at: it.alert.ends_at,
-                            updated_at: it.alert.updated_at,
-                        },
-                    )
-                })
-                .collect()
-        });
-        Box::pin(std::future::ready(firing))
+    fn firing(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>> {
+        let this = self.clone();
+        Box::pin(async move {
+            if this.get(&url, timeout).await != Response::Original {
+                return HashMap::new();
+            }
+            this.at(&url, |it| list_firing(it, this.process.now()))
+        })
     }
+}
+
+fn list_firing(alertmanager: &mut Alertmanager, now: Timestamp) -> HashMap<LabelSet, Listed> {
+    // This applies the late requests that have arrived.
+    alertmanager.advance_to(now);
+
+    let offset = alertmanager.clock_offset;
+    let firing = alertmanager.sim.engine.alerts().iter().filter(|it| it.is_firing_at(now));
+    let alerts = firing.map(|it| with_times(Alert::clone(&it.alert), |at| at - offset));
+    let listed = |it: &Alert| Listed {
+        starts_at: it.starts_at,
+        ends_at: it.ends_at,
+        updated_at: it.updated_at,
+    };
+    alerts.map(|it| (it.labels.clone(), listed(&it))).collect()
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Link, MINUTE, STEP, World};
+use super::{Link, MINUTE, Pusher, STEP, World};
 use crate::daemon::{PushCounters, SimulatedPolls};
 use crate::engine::tests::sim::{RULE_LINK, labels, secs};
 use crate::engine::{DeliveryInput, Input};
@@ -170,8 +170,8 @@ impl World {
 
     /// Pushes only to the sidecars, which forward at once.
     pub(crate) fn push(&mut self, alerts: Vec<Alert>) {
-        let event = Input::Alerts { alerts, path: None };
-        self.running().for_each(|it| drop(it.handle(event.clone())));
+        let now = self.now();
+        self.sidecars().for_each(|it| it.receive(alerts.clone(), Pusher::RuleEngine, now));
         self.forward();
     }
 }

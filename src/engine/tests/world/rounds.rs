@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{ENTRY, Link, MINUTE, STEP, World, clock, labels_of};
+use super::{Condition, ENTRY, Link, MINUTE, STEP, World, clock, labels_of};
 use crate::daemon;
 use crate::engine::tests::sim::{START, secs};
 use crate::engine::{ConfirmSettings, Confirmer, Input, Question, ReadConfig};
@@ -30,7 +30,7 @@ impl World {
             return;
         };
         let is_urgent = || {
-            self.confirmer.urgent_from().is_some_and(|at| at <= self.now())
+            self.confirmer.urgent_from().is_some_and(|at| at <= self.sidecar_time())
                 || self.sidecar.engine.needs_read(self.read_at, &self.confirmer.paging())
         };
         if since_read == 0 || (since_read % URGENT_INTERVAL < STEP && is_urgent()) {
@@ -40,12 +40,17 @@ impl World {
 
     /// The round that the forwarder asks for before it refills a restarted Alertmanager.
     pub(super) fn read_before_refill(&mut self) {
+        if self.sidecar.down.is_some() {
+            return;
+        }
+
         let mut has_restarted = false;
-        for one in self.alertmanagers.iter().filter(|it| it.has(Link::Push)) {
+        let all = self.alertmanagers.iter().filter(|it| it.has(Link::Push) && it.is_discovered);
+        for one in all.filter(|it| !it.conditions[0].is_some_and(Condition::fails_reads)) {
             let (url, started_at) = (Arc::clone(&one.destination.url), one.started_at.unwrap());
             has_restarted |= self.seen_startups.insert(url, started_at) != Some(started_at);
         }
-        if has_restarted && self.sidecar.engine.needs_logs_before_refill(self.now()) {
+        if has_restarted && self.sidecar.engine.needs_logs_before_refill(self.sidecar_time()) {
             self.confirm();
         }
     }
@@ -56,7 +61,7 @@ impl World {
 
     /// A round that has already begun when `change` happens.
     pub(crate) fn confirm_during(&mut self, change: impl FnOnce(&mut Self)) {
-        let now = self.now();
+        let now = self.sidecar_time();
         self.read_at = now;
         self.confirmer.begin(now, self.sidecar.engine.forwarded(now));
         change(self);

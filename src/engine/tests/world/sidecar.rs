@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, LazyLock};
+use std::time::Duration;
 
 use super::alertmanager::from_peer;
-use super::network::Client;
+use super::link::read_late;
+use super::network::{Client, with_times};
 use super::{ENTRY, World, rounds, upstream};
 use crate::daemon::{self, unproven_entry};
 use crate::engine::tests::sim::{Sim, matcher, secs};
@@ -17,7 +19,7 @@ use crate::engine::{
 };
 use crate::forward::{Post, QueueView, SetConfig};
 use crate::model::{
-    Destination, Matchers, NameValidation, NotifiedBy, Regex, RelabelAction, RelabelConfig,
+    Alert, Destination, Matchers, NameValidation, NotifiedBy, Regex, RelabelAction, RelabelConfig,
     Timestamp,
 };
 
@@ -41,6 +43,16 @@ pub(crate) fn relabel_rule(action: RelabelAction, names: &str) -> RelabelConfig 
     }
 }
 
+/// Who pushes. That decides whether a push counts after it has waited in the socket.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Pusher {
+    /// It gives up after [`PUSH_TIMEOUT`], and tocsin's API then ignores the push.
+    RuleEngine,
+    Script,
+}
+
+const PUSH_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// Scenarios use the engine directly, so the forwarder has it only while it runs.
 pub(in crate::engine::tests) struct Sidecar {
     sim: Sim,
@@ -48,6 +60,8 @@ pub(in crate::engine::tests) struct Sidecar {
     /// `--delivery.fallback-name`
     pub(crate) name: Arc<str>,
     pub(crate) down: Option<Downtime>,
+    /// Set while systemd keeps its socket open: the pushes that wait there.
+    pub(super) waiting: Option<Vec<(Timestamp, Pusher, Vec<Alert>)>>,
 }
 
 impl Deref for Sidecar {
@@ -69,7 +83,7 @@ impl Sidecar {
     pub(super) fn new(time: &Arc<Time>, name: &str, now: Timestamp) -> Self {
         let [mut sim, spare] = [(); 2].map(|()| Sim::starting(upstream(), Cluster::default(), now));
         sim.handle(Input::PlanRemoved);
-        Self { sim, daemon: Daemon::new(time, spare), name: name.into(), down: None }
+        Self { sim, daemon: Daemon::new(time, spare), name: name.into(), down: None, waiting: None }
     }
 
     fn swap_engine(&mut self) {
@@ -85,8 +99,37 @@ impl Sidecar {
         handled
     }
 
+    /// Takes a push, whose times are the world's.
+    pub(crate) fn receive(&mut self, alerts: Vec<Alert>, pusher: Pusher, now: Timestamp) {
+        if self.down.is_none() {
+            let offset = self.sim.clock_offset;
+            let alerts = alerts.into_iter().map(|it| with_times(it, |at| at - offset)).collect();
+            self.handle(Input::Alerts { alerts, path: None });
+        } else if let Some(waiting) = &mut self.waiting {
+            waiting.push((now, pusher, alerts));
+        }
+    }
+
+    fn read_waiting_pushes(&mut self, now: Timestamp) {
+        for (pushed_at, pusher, alerts) in self.waiting.take().unwrap_or_default() {
+            if pusher == Pusher::Script || now < pushed_at + PUSH_TIMEOUT {
+                self.receive(read_late(alerts, now), pusher, now);
+            }
+        }
+    }
+
+    /// How many Alertmanagers count as failing.
+    pub(crate) fn failing(&self) -> usize {
+        self.daemon.manager().unwrap().alertmanagers().failing()
+    }
+
+    pub(super) fn correct_clock(&mut self, by: Duration) {
+        self.sim.set_clock_back(by);
+        self.daemon.set_clock_offset(self.sim.clock_offset);
+    }
+
     pub(super) fn advance_to(&mut self, now: Timestamp) {
-        self.sim.advance(now.since(self.sim.now));
+        self.sim.advance(now.since(self.sim.now + self.sim.clock_offset));
     }
 
     pub(crate) fn go_down(&mut self, how: Downtime) {
@@ -137,7 +180,7 @@ impl World {
         if self.recorded.is_some() {
             self.sidecar.engine.set_report_level(ReportLevel::Changes);
         }
-        self.confirmer = rounds::confirmer(&self.flags, self.now());
+        self.confirmer = rounds::confirmer(&self.flags, self.sidecar_time());
         self.reconnect();
         self.restart_polls();
     }
@@ -145,6 +188,7 @@ impl World {
     /// Replaces the forwarders, so that they retry at once. A scenario's times then do not depend
     /// on the jitter of a backoff.
     pub(crate) fn reconnect(&mut self) {
+        self.discovered = self.destinations();
         self.running().for_each(Sidecar::stop_forwarder);
         self.run_forwarders(|_| ());
         for index in 0..self.sidecars().count() {
@@ -159,6 +203,41 @@ impl World {
         self.take_reports();
         self.sidecar.kill();
         self.start();
+    }
+
+    /// Starts or resumes the sidecar. Its peer is not touched.
+    pub(super) fn bring_sidecar_up(&mut self) {
+        let (now, has_exited) = (self.now(), self.sidecar.down != Some(Downtime::Frozen));
+        self.sidecar.come_up(now);
+        if has_exited {
+            self.confirmer = rounds::confirmer(&self.flags, self.sidecar_time());
+            self.start_sidecar(0);
+            self.restart_polls();
+        }
+
+        self.forward();
+        if !has_exited {
+            self.discover(&self.destinations());
+        }
+        self.sidecar.read_waiting_pushes(now);
+        self.forward();
+    }
+
+    /// Reloads the sidecars with another hash for their first entry, which discovers the same targets.
+    pub(super) fn change_entry(&mut self) {
+        let (old, new) = (self.entry, [self.entry[0] + 10; 16]);
+        self.entry = new;
+        let sets = self.alertmanagers.iter_mut().map(|it| &mut it.destination.set);
+        sets.filter(|set| **set == old).for_each(|set| *set = new);
+
+        for index in 0..self.sidecars().count() {
+            if self.has_backup {
+                self.configure_sidecar(index);
+            }
+            let entries = self.forwarder_entries(index);
+            self.sidecar_at(index).daemon.reload(entries);
+        }
+        self.discover(&self.destinations());
     }
 
     /// Stops the sidecar, and starts it `downtime` seconds later.
@@ -183,7 +262,7 @@ impl World {
 
     /// Each entry of `alertmanagers`, with its `alert_relabel_configs`.
     fn entries(&self) -> Vec<([u8; 16], Vec<RelabelConfig>)> {
-        let sets = self.alertmanagers.iter().map(|it| it.destination.set).chain([ENTRY]);
+        let sets = self.alertmanagers.iter().map(|it| it.destination.set).chain([self.entry]);
         let rules = |set| (set, self.entry_rules.get(&set).unwrap_or(&self.relabel).clone());
         BTreeSet::from_iter(sets).into_iter().map(rules).collect()
     }
@@ -218,24 +297,39 @@ impl World {
         if self.has_backup {
             self.configure_sidecar(index);
         }
-        let (entries, destinations) = (self.entries(), self.destinations());
-        let (network, timeout) = (Arc::clone(&self.network), self.timeout);
-        let entries = |process: &Process| {
-            let client: Arc<dyn Post> = Arc::new(Client::new(index, process.clone(), network));
-            let entry = |(set, rules): ([u8; 16], Vec<RelabelConfig>)| -> Entry {
-                let rules = rules.into_iter().map(|it| it.compile(NameValidation::Utf8).unwrap());
-                let alert_relabel_configs = rules.collect();
-                let config = SetConfig { timeout, alert_relabel_configs, ..set_config(set[0]) };
-                (config, Arc::clone(&client), addresses(&destinations, set))
-            };
-            entries.into_iter().map(entry).collect()
-        };
+        let entries = self.forwarder_entries(index);
         let after = self.has_backup.then_some(self.flags.fallback_after);
         self.sidecar_at(index).daemon.start(after, entries);
     }
 
+    fn forwarder_entries(&self, index: usize) -> impl FnOnce(&Process) -> Vec<Entry> + use<> {
+        let (entries, destinations, first) = (self.entries(), self.destinations(), self.entry);
+        let (network, timeout) = (Arc::clone(&self.network), self.timeout);
+        move |process: &Process| {
+            let client: Arc<dyn Post> = Arc::new(Client::new(index, process.clone(), network));
+            let entry = |(set, rules): ([u8; 16], Vec<RelabelConfig>)| -> Entry {
+                let rules = rules.into_iter().map(|it| it.compile(NameValidation::Utf8).unwrap());
+                let config = SetConfig {
+                    timeout,
+                    alert_relabel_configs: rules.collect(),
+                    discovery: set_config(if set == first { ENTRY[0] } else { set[0] }).discovery,
+                    ..set_config(set[0])
+                };
+                (config, Arc::clone(&client), addresses(&destinations, set))
+            };
+            entries.into_iter().map(entry).collect()
+        }
+    }
+
+    pub(super) fn discover_changes(&mut self) {
+        if self.discovered != self.destinations() {
+            self.discover(&self.destinations());
+        }
+    }
+
     /// Discovery finds these Alertmanagers.
     pub(crate) fn discover(&mut self, found: &[Destination]) {
+        self.discovered = found.to_vec();
         let sets = self.entries().into_iter();
         let sets = Vec::from_iter(sets.map(|(set, _)| (set[0], addresses(found, set))));
         self.running().for_each(|it| it.daemon.discover(&sets));

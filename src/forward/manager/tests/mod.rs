@@ -1,6 +1,5 @@
 //! Tests of the manager in virtual time, with mock Alertmanagers and the engine as the store.
 
-mod aftermath;
 mod identity;
 mod interruptions;
 mod outages;

@@ -5,40 +5,32 @@
 
 use std::fmt::Debug;
 
-use super::{Disturbance, fail_second_pager, reload, time_to_backup};
+use super::{Event, fail_second_pager, time_to_backup};
 use crate::engine::PlanDefinition;
 use crate::engine::tests::confirm::answers::told_names;
 use crate::engine::tests::confirm::must_page::route;
 use crate::engine::tests::confirm::pager_simulation::{cluster, two_pagers};
-use crate::engine::tests::sim::{Answer, matcher, secs};
-use crate::engine::tests::world::{DEADLINE, FAILING_DEADLINE, Link, MINUTE, World};
+use crate::engine::tests::sim::{Answer, matcher};
+use crate::engine::tests::world::{DEADLINE, Disturbance, FAILING_DEADLINE, MINUTE, World};
 use crate::seeds;
 
 /// A page can wait 15s for a read, and 30s for the backup's `group_wait`. That still leaves each
 /// limit below far short of the normal deadline.
 const SLACK: u64 = 45;
 
-/// Each lasts for 3m, unless it is over at once. A sample has only the first.
-const DISTURBANCES: [Disturbance; 19] = [
-    ("a reload", reload),
-    ("a restart", World::restart_alertmanagers),
-    ("an outage", World::kill_alertmanagers),
-    ("a new address", |it| it.move_alertmanager(0)),
-    ("a crash of tocsin", World::kill_sidecar),
-    ("a suspended tocsin", |it| it.sidecar.freeze(secs(2 * MINUTE))),
-    ("a lockout", World::cut_off),
-    ("an unreadable log", |it| it.alertmanagers[0].broken = [Link::ClusterPort].into()),
-    ("unreadable counters", |it| it.alertmanagers[0].has_metrics = false),
-    ("a rejection", |it| it.answer("team", Answer::Refuse)),
-    ("retries", |it| it.answer("team", Answer::Retry)),
-    ("a hang", |it| it.answer("team", Answer::Never)),
-    ("another pager's retries", |it| fail_second_pager(it, Answer::Retry)),
-    ("another pager's hang", |it| fail_second_pager(it, Answer::Never)),
-    ("a silence", |it| drop(it.copy_silence("a2", it.elapsed() + 3 * MINUTE))),
-    ("an inhibition", |it| it.fire("source")),
-    ("a chat on the pager's counters", |it| it.reload(&config("webhook"))),
-    ("a lost route", lose_route),
-    ("a missed page", miss_page),
+fn is_excluded(disturbance: Disturbance) -> bool {
+    // Every replica has the disturbance, so this is the same as a blocked link.
+    matches!(disturbance, Disturbance::Partition(_))
+}
+
+const CHANGES: [Event; 7] = [
+    Event::Change("another pager's retries", |it| fail_second_pager(it, Answer::Retry)),
+    Event::Change("another pager's hang", |it| fail_second_pager(it, Answer::Never)),
+    Event::Change("a silence", |it| drop(it.copy_silence("a2", it.elapsed() + 3 * MINUTE))),
+    Event::Change("an inhibition", |it| it.fire("source")),
+    Event::Change("a chat on the pager's counters", |it| it.reload(&config("webhook"))),
+    Event::Change("a lost route", lose_route),
+    Event::Change("a missed page", miss_page),
 ];
 
 /// `source` inhibits `a2`. As by default, the chat is sent no resolves.
@@ -63,18 +55,11 @@ fn miss_page(world: &mut World) {
 }
 
 fn repair(world: &mut World) {
-    if world.alertmanagers[0].started_at.is_none() {
-        world.restart_alertmanagers();
-    }
     if world.alertmanagers[0].definition() != config("slack") {
         world.reload(&config("slack"));
     }
 
-    world.repair_links();
-    for alertmanager in &mut world.alertmanagers {
-        alertmanager.has_metrics = true;
-        alertmanager.sim.answers.clear();
-    }
+    world.alertmanagers.iter_mut().for_each(|it| it.sim.answers.clear());
     if world.firing.contains_key("source") {
         world.resolve("source");
     }
@@ -102,21 +87,20 @@ fn with_open_group() -> World {
     world
 }
 
-/// `a2` and `b1` fire during the disturbance. Both have ended when `scenario` begins.
+/// `a2` and `b1` fire during an event of 3m. Both have ended when `scenario` begins.
 #[track_caller]
 fn assert_after_each<T: Debug>(
     site: fn() -> World,
     scenario: impl Fn(&mut World) -> T,
     is_expected: impl Fn(&T) -> bool,
 ) {
-    let mut differences = Vec::new();
-    for (name, disturb) in &DISTURBANCES[..seeds::count(DISTURBANCES.len() as u32) as usize] {
+    let (events, mut differences) = (Event::all(is_excluded, &CHANGES), Vec::new());
+    for event in &events[..seeds::count(events.len() as u32) as usize] {
         let mut world = site();
         world.wait(MINUTE);
         world.fire("a2");
         world.fire("b1");
-        disturb(&mut world);
-        world.wait(4 * MINUTE - world.elapsed());
+        event.last_until(4 * MINUTE, &mut world);
         repair(&mut world);
 
         world.wait(3 * MINUTE);
@@ -129,7 +113,7 @@ fn assert_after_each<T: Debug>(
 
         let found = scenario(&mut world);
         if !is_expected(&found) {
-            differences.push(format!("after {name}: {found:?}"));
+            differences.push(format!("after {}: {found:?}", event.name()));
         }
     }
     assert!(differences.is_empty(), "{differences:#?}");

@@ -5,14 +5,43 @@ mod orders;
 
 use super::failing_pagers::pages_for;
 use crate::engine::tests::sim::Answer;
-use crate::engine::tests::world::{DEADLINE, World};
+use crate::engine::tests::world::{DEADLINE, Disturbance, Episode, World};
 
-/// Its name, and how it begins.
-type Disturbance = (&'static str, fn(&mut World));
+#[derive(Clone, Copy)]
+enum Event {
+    Disturbance(Disturbance),
+    /// A change to the site's alerts, mutes or routes: its name, and how it begins.
+    Change(&'static str, fn(&mut World)),
+}
 
-fn reload(world: &mut World) {
-    let now = world.now();
-    world.alertmanagers.iter_mut().for_each(|it| it.reload_and_flush(now));
+impl Event {
+    /// Every disturbance that is not excluded, and then the changes.
+    fn all(is_excluded: fn(Disturbance) -> bool, changes: &[Self]) -> Vec<Self> {
+        let disturbances = Disturbance::all_except(is_excluded).into_iter();
+        disturbances.map(Self::Disturbance).chain(changes.iter().copied()).collect()
+    }
+
+    fn name(self) -> String {
+        match self {
+            Self::Disturbance(disturbance) => format!("{disturbance:?}"),
+            Self::Change(name, _) => name.to_owned(),
+        }
+    }
+
+    /// Begins it, and runs to `second`. A disturbance ends then.
+    fn last_until(self, second: u64, world: &mut World) {
+        let mut episodes = Vec::new();
+        match self {
+            Self::Disturbance(it) => episodes.push(Episode::new(it, None, world.elapsed()..second)),
+            Self::Change(_, begin) => begin(world),
+        }
+
+        world.disturb(&episodes);
+        if world.elapsed() < second {
+            world.wait(second - world.elapsed());
+            world.disturb(&episodes);
+        }
+    }
 }
 
 fn fail_second_pager(world: &mut World, answer: Answer) {

@@ -1,18 +1,24 @@
 //! A pager breaks, and a second event comes before the alert, before its flush, or after that.
 
-use super::{Disturbance, fail_second_pager, reload, time_to_backup};
+use super::{Event, fail_second_pager, time_to_backup};
 use crate::engine::tests::confirm::answers::told_names;
 use crate::engine::tests::confirm::pager_simulation::{cluster, two_pagers};
 use crate::engine::tests::sim::Answer;
-use crate::engine::tests::world::{MINUTE, World};
+use crate::engine::tests::world::{Disturbance, MINUTE, Part, World};
 
-const EVENTS: [Disturbance; 6] = [
-    ("a reload", reload),
-    ("a restart", World::restart_alertmanagers),
-    ("a crash of tocsin", World::kill_sidecar),
-    ("a silence of 5s", |it| drop(it.copy_silence("a2", it.elapsed() + 5))),
-    ("another pager's page", |it| it.fire("c1")),
-    ("another pager's failure", |it| fail_second_pager(it, Answer::Refuse)),
+/// Each event is over at once.
+fn is_excluded(disturbance: Disturbance) -> bool {
+    match disturbance {
+        // Without a duration, these have no effect, or that of another row.
+        Disturbance::Freeze(_) | Disturbance::OutageBehindProxy | Disturbance::FailsToStart => true,
+        _ => matches!(disturbance.part(), Part::Link | Part::Pager),
+    }
+}
+
+const CHANGES: [Event; 3] = [
+    Event::Change("a silence of 5s", |it| drop(it.copy_silence("a2", it.elapsed() + 5))),
+    Event::Change("another pager's page", |it| it.fire("c1")),
+    Event::Change("another pager's failure", |it| fail_second_pager(it, Answer::Refuse)),
 ];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,7 +29,7 @@ enum Group {
 }
 
 /// Runs until `a2` has fired for 1m. Undisturbed, it is flushed after 30s.
-fn play(group: Group, answer: Answer, (_, event): Disturbance, offset: i64) -> World {
+fn play(group: Group, answer: Answer, event: Event, offset: i64) -> World {
     let mut world = cluster(&two_pagers("slack"), 1);
     world.step();
     if group == Group::Open {
@@ -36,7 +42,7 @@ fn play(group: Group, answer: Answer, (_, event): Disturbance, offset: i64) -> W
             world.answer("team", answer);
             world.fire("a2");
         } else if second == offset {
-            event(&mut world);
+            event.last_until(world.elapsed(), &mut world);
         }
         world.step();
     }
@@ -52,9 +58,9 @@ fn table(group: Group, answer: Answer, result: impl Fn(World) -> String) -> Stri
     let offsets = [-15, 15, 50];
     let mut table =
         row(&format!("{group:?} group, {answer:?}"), offsets.map(|it| format!("{it:+}s")));
-    for event in EVENTS {
+    for event in Event::all(is_excluded, &CHANGES) {
         let cells = offsets.map(|offset| result(play(group, answer, event, offset)));
-        table += &row(&format!("  {}", event.0), cells);
+        table += &row(&format!("  {}", event.name()), cells);
     }
     table
 }

@@ -2,9 +2,9 @@
 
 use super::story::Story;
 use super::{GROUP_INTERVAL, GROUP_WAIT, PEER_WAIT, RECONNECT, RESEND_TIME};
-use crate::engine::tests::events::script::Fault;
+use crate::engine::tests::events::script::breaks_contact;
 use crate::engine::tests::sim::Answer;
-use crate::engine::tests::world::{DEADLINE, FALLBACK_AFTER, MINUTE};
+use crate::engine::tests::world::{DEADLINE, Disturbance, Episode, FALLBACK_AFTER, MINUTE, Part};
 
 impl Story<'_> {
     /// When a firing can first page.
@@ -31,23 +31,30 @@ impl Story<'_> {
         // From then on, a working Alertmanager has the firing, and does not mute it.
         let mut ready_at = None;
 
-        for (fault, period) in &self.script.faults {
+        // An earlier fault that still lasts can delay the recovery from a later one.
+        let faults = &self.script.faults;
+        for Episode { disturbance, replica, period } in faults.iter().flat_map(|_| faults) {
+            let is_link =
+                disturbance.part() == Part::Link || *disturbance == Disturbance::FailsToStart;
             let is_over = period.end + resend < pushed_at;
             let is_unsent = ready_at.is_some_and(|at| period.start <= at);
-            let touches = match fault {
+            let touches = match disturbance {
                 _ if period.start > ready_at.map_or(due_at, |at| at + wait) => false,
                 // Its last request still hangs.
-                Fault::Pager(Answer::Never) if may_join_group => {
+                Disturbance::Pager(Answer::Never) if may_join_group => {
                     period.end + GROUP_INTERVAL >= pushed_at
                 }
-                Fault::Pager(_) => period.end >= pushed_at,
-                Fault::TocsinStops | Fault::TocsinCrashes => is_unsent,
-                Fault::OneReplica if self.script.replicas > 1 => ready_at.is_some(),
-                Fault::Link(_) if !is_over => {
+                Disturbance::Pager(_) => period.end >= pushed_at,
+                Disturbance::UnreadableLog | Disturbance::UnreadableCounters => false,
+                Disturbance::Tocsin(_) | Disturbance::ChangedEntry | Disturbance::ClockSetBack => {
+                    is_unsent
+                }
+                _ if replica.is_some() => ready_at.is_some(),
+                _ if is_link && !is_over => {
                     is_unsent || period.start <= pushed_at || unmuted_at > pushed_at
                 }
                 // An earlier fault may have shifted the group's flushes.
-                Fault::Link(_) => {
+                _ if is_link => {
                     may_join_group
                         && (self.sender.is_direct
                             || self.shared_since().is_none_or(|at| at >= period.start))
@@ -56,7 +63,7 @@ impl Story<'_> {
             };
             if touches {
                 ready_at = ready_at.max(Some(unmuted_at.max(period.end + resend)));
-                if matches!(fault, Fault::Pager(_)) {
+                if disturbance.part() == Part::Pager {
                     wait = PEER_WAIT + GROUP_INTERVAL;
                 }
             }
@@ -71,10 +78,11 @@ impl Story<'_> {
             return None;
         }
 
-        let (fault, period) = self.faults(pushed_at, u64::MAX).next()?;
-        let deadline = if matches!(fault, Fault::Pager(_)) {
+        let fault @ Episode { disturbance, period, .. } =
+            self.faults(pushed_at, u64::MAX).next()?;
+        let deadline = if disturbance.part() == Part::Pager {
             pushed_at + DEADLINE + 2 * MINUTE
-        } else if self.script.breaks_contact(fault) && !fault.stops_tocsin() {
+        } else if breaks_contact(fault) && disturbance.downtime().is_none() {
             pushed_at.max(period.start + FALLBACK_AFTER) + MINUTE + 15
         } else {
             return None;

@@ -4,12 +4,17 @@ use std::collections::BTreeSet;
 
 use super::story::{Notice, Story};
 use super::{RECONNECT, RECOVERY, Verdict, Violation};
-use crate::engine::tests::events::script::Fault;
+use crate::engine::tests::events::script::breaks_contact;
 use crate::engine::tests::events::sender::{Mute, RESOLVE_TIMEOUT};
-use crate::engine::tests::world::{DEADLINE, MINUTE};
+use crate::engine::tests::world::{Condition, DEADLINE, Disturbance, Episode, MINUTE, Part};
 
 /// How long tocsin may take to read the evidence of a page.
 const READ_TIME: u64 = MINUTE + 15;
+
+fn hides_evidence(fault: &Episode) -> bool {
+    fault.disturbance.only_hides_evidence()
+        || fault.disturbance.condition().is_some_and(Condition::fails_reads)
+}
 
 impl Story<'_> {
     pub(super) fn judge_extra_pages(&self) -> Vec<Verdict> {
@@ -30,16 +35,16 @@ impl Story<'_> {
         let firing = &sender.firings[sender.firing_at(at)];
         if let Some(resolved_at) = firing.resolve.filter(|it| *it <= at) {
             let mut delays = self.interruptions(resolved_at, 0).into_iter();
-            if delays.any(|(fault, it)| {
-                matches!(fault, Fault::Link(_) | Fault::Freeze)
-                    && at <= it.end + RECONNECT
-                    && used_faults.insert(it.start)
+            if delays.any(|Episode { disturbance, period, .. }| {
+                (disturbance.part() == Part::Link || matches!(disturbance, Disturbance::Freeze(_)))
+                    && at <= period.end + RECONNECT
+                    && used_faults.insert(period.start)
             }) {
                 return Verdict::Exempt("paged while its resolve could not arrive");
             }
             let mut faults = self.faults(at.saturating_sub(RECOVERY), at);
             if sender.alternates
-                && faults.any(|(_, it)| it.end <= at && used_faults.insert(it.start))
+                && faults.any(|it| it.period.end <= at && used_faults.insert(it.period.start))
             {
                 return Verdict::Exempt("paged again, since only the other tocsin had the resolve");
             }
@@ -49,10 +54,10 @@ impl Story<'_> {
         let pushed_at = sender.last_push(at).unwrap_or(0);
         let mut faults = self.interruptions(pushed_at, RESOLVE_TIMEOUT + RECONNECT).into_iter();
         let was_resent = sender.validity.is_none()
-            && faults.any(|(fault, it)| {
-                self.script.breaks_contact(fault)
-                    && (it.end..=it.end + RECOVERY).contains(&at)
-                    && used_faults.insert(it.start)
+            && faults.any(|it| {
+                breaks_contact(it)
+                    && (it.period.end..=it.period.end + RECOVERY).contains(&at)
+                    && used_faults.insert(it.period.start)
             });
         if !was_resent {
             Verdict::Violated(Violation::PagedAfterTimeout)
@@ -75,7 +80,7 @@ impl Story<'_> {
             return Verdict::Exempt("paged after its mute, which a forwarder does not know");
         }
         let is_inhibited = matches!(self.sender.mute, Some((Mute::Inhibition, _)));
-        if is_inhibited && self.faults(0, MINUTE).any(|(it, _)| self.script.breaks_contact(it)) {
+        if is_inhibited && self.faults(0, MINUTE).any(breaks_contact) {
             return Verdict::Exempt("paged, since tocsin had never read the inhibition rules");
         }
         Verdict::Violated(Violation::PagedAlthoughMuted)
@@ -85,7 +90,7 @@ impl Story<'_> {
     fn may_still_be_failing(&self, at: u64) -> bool {
         let successes = self.observed.pager.iter().map(|it| it.at).filter(|it| it + READ_TIME < at);
         let mut faults = self.faults(successes.max().unwrap_or(0), at);
-        !self.script.has_log && faults.any(|(it, _)| matches!(it, Fault::Pager(_)))
+        !self.script.has_log && faults.any(|it| it.disturbance.part() == Part::Pager)
     }
 
     pub(super) fn judge_backup_pages(&self) -> Vec<Verdict> {
@@ -127,7 +132,7 @@ impl Story<'_> {
         let confirmed_at = if self.script.has_log { page.at + READ_TIME } else { at };
         let unconfirmed_until = confirmed_at.max(sender.last_push(at).unwrap_or(0));
         let mut faults = self.faults(at.saturating_sub(READ_TIME), unconfirmed_until.min(at));
-        if faults.any(|(it, _)| self.script.breaks_contact(it) || !self.script.has_log) {
+        if faults.any(|it| breaks_contact(it) || hides_evidence(it) || !self.script.has_log) {
             return Verdict::Exempt(
                 "backup page too, since a fault hid the page or stopped a repeat",
             );

@@ -2,7 +2,7 @@
 
 use super::story::{Notices, Story};
 use super::{GROUP_INTERVAL, PEER_WAIT, RECONNECT, Verdict, Violation};
-use crate::engine::tests::events::script::Fault;
+use crate::engine::tests::world::Part;
 
 /// A firing for which the reference has opened an incident.
 pub(super) struct DuePage {
@@ -75,7 +75,7 @@ impl Story<'_> {
             && unmuted_at > page.pushed_at
             && self
                 .faults(page.pushed_at.saturating_sub(RECONNECT), unmuted_at)
-                .any(|(_, it)| it.end < unmuted_at)
+                .any(|it| it.period.end < unmuted_at)
         {
             return Verdict::Exempt("no page, since a forwarder resent it during its mute");
         }
@@ -105,7 +105,7 @@ impl Story<'_> {
         let expiry = self.sender.expiry(&self.sender.firings[page.firing]);
         !self.script.has_log
             && Some(expiry) <= page.delayed_until
-            && self.faults(page.due_at, page.due_at).any(|(it, _)| matches!(it, Fault::Pager(_)))
+            && self.faults(page.due_at, page.due_at).any(|it| it.disturbance.part() == Part::Pager)
             && self
                 .observed
                 .pager

@@ -2,12 +2,13 @@
 
 use super::story::{Notice, Story};
 use super::{GROUP_INTERVAL, PEER_WAIT, RECONNECT, RECOVERY, RESEND_TIME, Verdict, Violation};
-use crate::engine::tests::events::script::Fault;
+use crate::engine::tests::events::script::breaks_contact;
 use crate::engine::tests::events::sender::{DAY, RESOLVE_TIMEOUT};
-use crate::engine::tests::world::{Condition, MINUTE};
+use crate::engine::tests::world::{Condition, Disturbance, Episode, MINUTE};
 
 /// How long tocsin repeats a resolve.
 const RESOLVE_WINDOW: u64 = 15 * MINUTE;
+const LOSES_RESPONSES: Disturbance = Disturbance::Link(Condition::LosesResponses);
 const OUTDATED_RESOLVE: Verdict =
     Verdict::Exempt("ended by an old resolve, which only the other tocsin had");
 
@@ -24,7 +25,7 @@ impl Story<'_> {
     pub(super) fn judge_false_resolves(&self) -> Vec<Verdict> {
         let judge = |closing: Notice| {
             let mut faults = self.faults(closing.flushed_at.saturating_sub(RECOVERY), closing.at);
-            let closes_anyway = faults.any(|(_, period)| {
+            let closes_anyway = faults.any(|Episode { period, .. }| {
                 let mut others = self.without_tocsin.closings();
                 others.any(|it| (period.start..=period.end + RECOVERY).contains(&it.flushed_at))
             });
@@ -46,7 +47,7 @@ impl Story<'_> {
         let (sender, at) = (self.sender, closing.flushed_at);
         let validity = sender.validity.unwrap_or(RESOLVE_TIMEOUT);
         let mut faults = self.faults(at.saturating_sub(RECONNECT), at.saturating_sub(validity));
-        !sender.is_direct && faults.any(|(it, _)| it == Fault::Link(Condition::LosesResponses))
+        !sender.is_direct && faults.any(|it| it.disturbance == LOSES_RESPONSES)
     }
 
     /// Without responses, a tocsin that has only the last resolve cannot see that the alert fires again.
@@ -57,9 +58,9 @@ impl Story<'_> {
         let Some(resolved_at) = resolves.next_back() else { return false };
         let mut delays = self.interruptions(resolved_at, RESEND_TIME).into_iter();
         sender.alternates
-            && delays.any(|(fault, it)| {
-                fault == Fault::Link(Condition::LosesResponses)
-                    && (it.start..=it.end + RECOVERY).contains(&at)
+            && delays.any(|Episode { disturbance, period, .. }| {
+                *disturbance == LOSES_RESPONSES
+                    && (period.start..=period.end + RECOVERY).contains(&at)
             })
     }
 
@@ -86,30 +87,31 @@ impl Story<'_> {
 
     fn judge_lost_resolve(&self, resolved_at: u64) -> Verdict {
         let faults = self.interruptions(resolved_at, GROUP_INTERVAL + PEER_WAIT);
-        for (fault, period) in faults.iter().cloned() {
-            if fault.restarts_alertmanager()
+        for Episode { disturbance, period, .. } in faults.iter().copied() {
+            if disturbance.restarts_alertmanager()
                 && period.start > resolved_at
                 && period.end + RECONNECT >= resolved_at + RESOLVE_WINDOW
             {
                 return Verdict::Exempt("left open by a restart over 15m after its resolve");
             }
-            if fault == Fault::Link(Condition::LosesResponses) && period.contains(&resolved_at) {
+            if *disturbance == LOSES_RESPONSES && period.contains(&resolved_at) {
                 return Verdict::Exempt("left open, since a late copy looked like a newer firing");
             }
         }
 
         let pushed_at = self.sender.firings[self.sender.firing_at(resolved_at)].pushes[0];
-        if let [(first, period), later @ ..] = &faults[..]
-            && self.script.breaks_contact(*first)
-            && period.start <= pushed_at
-            && later.iter().any(|(it, _)| it.restarts_alertmanager())
+        if let [first, later @ ..] = &faults[..]
+            && breaks_contact(first)
+            && first.period.start <= pushed_at
+            && later.iter().any(|it| it.disturbance.restarts_alertmanager())
             && self.pager.pages().all(|it| it.at < pushed_at)
         {
             return Verdict::Exempt("left open, since an unaccepted firing's resolve is sent once");
         }
 
         let is_reopened = self.pager.openings().any(|it| it.flushed_at > resolved_at);
-        let is_resent = is_reopened || faults.iter().any(|(it, _)| it.restarts_alertmanager());
+        let is_resent =
+            is_reopened || faults.iter().any(|it| it.disturbance.restarts_alertmanager());
         if self.sender.alternates && is_resent {
             return Verdict::Exempt("left open, since only the other tocsin had the resolve");
         }

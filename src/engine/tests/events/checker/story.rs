@@ -1,12 +1,12 @@
 //! All that a run shows about one alert.
 
 use std::fmt;
-use std::ops::Range;
 
 use super::RECONNECT;
 use crate::engine::tests::events::observed::{Message, Observed};
-use crate::engine::tests::events::script::{Fault, Script};
+use crate::engine::tests::events::script::Script;
 use crate::engine::tests::events::sender::Sender;
+use crate::engine::tests::world::Episode;
 
 /// What a [`Message`] says of the alert.
 #[derive(Clone, Copy)]
@@ -103,23 +103,19 @@ impl<'a> Story<'a> {
     }
 
     /// The faults that overlap a period, in the order in which they began.
-    pub(super) fn faults(
-        &self,
-        from: u64,
-        until: u64,
-    ) -> impl Iterator<Item = (Fault, Range<u64>)> {
-        let faults = self.script.faults.iter().cloned();
-        faults.filter(move |(_, period)| period.start <= until && period.end >= from)
+    pub(super) fn faults(&self, from: u64, until: u64) -> impl Iterator<Item = &Episode> {
+        let faults = self.script.faults.iter();
+        faults.filter(move |it| it.period.start <= until && it.period.end >= from)
     }
 
     /// The faults that kept something from settling that began at `from` and takes `length`. Each
     /// starts that time again.
-    pub(super) fn interruptions(&self, from: u64, length: u64) -> Vec<(Fault, Range<u64>)> {
+    pub(super) fn interruptions(&self, from: u64, length: u64) -> Vec<&Episode> {
         let (mut all, mut until) = (Vec::new(), from + length);
-        for (fault, period) in self.faults(from.saturating_sub(RECONNECT), u64::MAX) {
-            if period.start <= until {
-                until = until.max(period.end + RECONNECT + length);
-                all.push((fault, period));
+        for fault in self.faults(from.saturating_sub(RECONNECT), u64::MAX) {
+            if fault.period.start <= until {
+                until = until.max(fault.period.end + RECONNECT + length);
+                all.push(fault);
             }
         }
         all

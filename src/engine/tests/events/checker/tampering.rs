@@ -6,7 +6,7 @@ use super::Verdict;
 use super::story::{Notice, Notices, Story};
 use crate::engine::tests::events::observed::Observed;
 use crate::engine::tests::events::script::Script;
-use crate::engine::tests::world::MINUTE;
+use crate::engine::tests::world::{Episode, MINUTE};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Harm {
@@ -67,7 +67,7 @@ fn other_harms<'a>(story: &Story<'a>) -> Vec<(Harm, Story<'a>)> {
     let mut all = Vec::new();
 
     if story.sender.is_direct {
-        for (_, period) in &story.script.faults {
+        for Episode { period, .. } in &story.script.faults {
             if story.pager.is_open_at(period.end) {
                 all.push((
                     Harm::FalseResolve,

@@ -22,7 +22,7 @@ use super::super::sim::{Answer, START};
 use super::notifier::{Downtime, Message};
 use super::{ALERTS, NAMES, long_seeds};
 use crate::engine::tests::property;
-use crate::engine::tests::world::Condition;
+use crate::engine::tests::world::{Condition, Response};
 use crate::model::{Alert, Timestamp};
 use crate::seeds;
 
@@ -205,12 +205,13 @@ fn deployment() -> impl Strategy<Value = Deployment> {
 }
 
 fn scenario() -> impl Strategy<Value = Scenario> {
-    use Condition::{Cut, LoginPage, LosesResponses, Slow, Unavailable};
+    use Condition::{Blocked, LosesResponses, Slow};
+    let [cut, unavailable, login] =
+        [Response::Timeout, Response::Status(503), Response::LoginPage].map(Blocked);
     let some = || prop::option::weighted(0.4, 0..2_usize);
     let outage = || 1_u64..100;
     let downtime = prop::sample::select(vec![Downtime::Stop, Downtime::Kill, Downtime::Frozen]);
-    let condition =
-        prop::sample::select(vec![Cut, Cut, Unavailable, LoginPage, LosesResponses, Slow]);
+    let condition = prop::sample::select(vec![cut, cut, unavailable, login, LosesResponses, Slow]);
     let answer =
         prop::sample::select(vec![Answer::Retry, Answer::Refuse, Answer::Lost, Answer::Never]);
     let step = prop_oneof![
@@ -309,7 +310,7 @@ fn every_accepted_request_keeps_an_alertmanager_up() {
                 Step::Link {
                     sidecar: None,
                     alertmanager: None,
-                    condition: Condition::Cut,
+                    condition: Condition::Blocked(Response::Timeout),
                     seconds: 40,
                 },
             ),
