@@ -5,7 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::run::{Path, notifications, play};
 use super::script::{Firing, INHIBITED, Script};
 use crate::engine::tests::sim::START;
-use crate::engine::tests::world::{BAD_ALERT, World};
+use crate::engine::tests::world::{BAD_ALERT, MINUTE, World};
+
+/// `group_interval`, and the third replica's wait for its turn.
+const LONGEST_WAIT: u64 = 5 * MINUTE + 30;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Harm {
@@ -52,7 +55,9 @@ pub(super) fn messages_of(world: &World) -> Vec<Message> {
 
 pub(super) fn harms(script: &Script, reference: &[Message], received: &[Message]) -> Harms {
     let is_lost = |it: &&Firing| is_paged(script, it, reference) && !is_paged(script, it, received);
-    let lost = script.firings.iter().filter(is_lost);
+    // A later firing may wait for a flush that comes after the run.
+    let is_due = |it: &&Firing| it.period.start + LONGEST_WAIT < script.end;
+    let lost = script.firings.iter().filter(is_due).filter(is_lost);
     let mut harms = Vec::from_iter(lost.map(|it| (Harm::LostPage, it.name.clone())));
 
     // By group: what its last message listed as firing.

@@ -63,6 +63,10 @@ impl Story<'_> {
             }
         }
 
+        if self.has_missed_own_flush(page) {
+            return Verdict::Exempt("late page, since another alert of its push flushed the group");
+        }
+
         let Some(deadline) = page.delayed_until else {
             return Verdict::Violated(Violation::LostPage);
         };
@@ -85,14 +89,27 @@ impl Story<'_> {
         Verdict::Violated(Violation::LostPage)
     }
 
-    fn joins_open_incident(&self, page: &DuePage) -> bool {
-        let Some(closing) = self.reference.closings().filter(|it| it.at <= page.due_at).last()
-        else {
+    /// Alertmanager flushes an old alert's group at once, and may do so before it has read the rest
+    /// of the request. The other alerts of a delayed push then wait for the next flush.
+    fn has_missed_own_flush(&self, page: &DuePage) -> bool {
+        let Some(deadline) = page.delayed_until.filter(|_| self.sender.has_start) else {
             return false;
         };
+        let sibling = |name: String| Notices::new(&self.observed.pager, &self.sender.group, &name);
+        let next_flush = DuePage { delayed_until: Some(deadline + GROUP_INTERVAL), ..*page };
+        next_flush.is_in(&self.pager)
+            && self.sender.alert_names().any(|name| name != self.name && page.is_in(&sibling(name)))
+    }
+
+    fn joins_open_incident(&self, page: &DuePage) -> bool {
+        // Without a closing, the last firing was muted, and only a fault can have paged for it.
+        let closing = self.reference.closings().filter(|it| it.at <= page.due_at).last();
+        let last = closing.map(|it| self.sender.firing_at(it.at - 1));
+        let Some(last) = last.or_else(|| page.firing.checked_sub(1)) else { return false };
+
         let stays_open = |it: &Notices| it.is_open_at(page.pushed_at) && it.is_open_at(page.due_at);
         let has_fault = |from| self.faults(from, page.due_at).next().is_some();
-        let last_pushed_at = self.sender.firings[self.sender.firing_at(closing.at - 1)].pushes[0];
+        let last_pushed_at = self.sender.firings[last].pushes[0];
 
         let is_touched = page.delayed_until.is_some() || has_fault(last_pushed_at);
         (is_touched && stays_open(&self.pager))

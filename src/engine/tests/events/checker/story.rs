@@ -21,7 +21,7 @@ pub(super) struct Notice {
 pub(super) struct Notices(pub(super) Vec<Notice>);
 
 impl Notices {
-    fn new(messages: &[Message], group: &str, name: &str) -> Self {
+    pub(super) fn new(messages: &[Message], group: &str, name: &str) -> Self {
         let mut all = Vec::new();
         for message in messages.iter().filter(|it| it.group == group) {
             let Message { at, flushed_at, .. } = *message;
