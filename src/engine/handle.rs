@@ -25,9 +25,10 @@ impl Engine {
     /// Fires the timers that are due, then applies an input that happened at `now`.
     pub fn handle(&mut self, now: Timestamp, input: Input) -> Handled {
         self.delivery.firings.resume(self.polled_at);
-        let due = match &input {
-            Input::Delivery(input) => Self::due_before(now, input),
-            _ => Some(now),
+        let due = if let Input::Delivery(input) = &input {
+            Self::due_before(now, input)
+        } else {
+            Some(now)
         };
         if let Some(due) = due {
             self.poll(due);
@@ -68,7 +69,21 @@ impl Engine {
             DeliveryInput::Started { .. } => None,
             DeliveryInput::ClockSetBack(by) => Some(now + *by),
             DeliveryInput::Gap(length) => Some(now - *length),
-            _ => Some(now),
+            DeliveryInput::Finished { .. }
+            | DeliveryInput::PeerSilence { .. }
+            | DeliveryInput::PeerEntry { .. }
+            | DeliveryInput::ClusterChanged(_)
+            | DeliveryInput::ReceiversReloaded
+            | DeliveryInput::Stopping
+            | DeliveryInput::DirectPath(_)
+            | DeliveryInput::SilenceGone(_)
+            | DeliveryInput::SilenceOwners(_)
+            | DeliveryInput::Overdue(_)
+            | DeliveryInput::Evidence(_)
+            | DeliveryInput::FailingPagers(_)
+            | DeliveryInput::TimeoutsConfirmed(_)
+            | DeliveryInput::HasOutcomes(_)
+            | DeliveryInput::Facts(_) => Some(now),
         }
     }
 
@@ -191,7 +206,21 @@ impl Engine {
                 self.swept_at = self.swept_at.min(now);
                 self.polled_at = now;
             }
-            _ => self.backup_on_read(now, input),
+            DeliveryInput::DirectPath(_)
+            | DeliveryInput::Overdue(_)
+            | DeliveryInput::Evidence(_)
+            | DeliveryInput::FailingPagers(_)
+            | DeliveryInput::TimeoutsConfirmed(_)
+            | DeliveryInput::HasOutcomes(_)
+            | DeliveryInput::Facts(_) => self.backup_on_read(now, input),
+            DeliveryInput::Finished { .. }
+            | DeliveryInput::PeerSilence { .. }
+            | DeliveryInput::PeerEntry { .. }
+            | DeliveryInput::ClusterChanged(_)
+            | DeliveryInput::ReceiversReloaded
+            | DeliveryInput::Stopping
+            | DeliveryInput::SilenceGone(_)
+            | DeliveryInput::SilenceOwners(_) => {}
         }
     }
 

@@ -126,7 +126,7 @@ struct EngineTask {
     drained: Option<oneshot::Sender<()>>,
     stopped: watch::Sender<Vec<StoppedEngine>>,
     notifying: watch::Sender<DeliveryRole>,
-    /// Whether the start of the backup has been logged.
+    /// Whether it has been logged that the backup is active.
     is_backup: bool,
     /// The receivers' latest responses, until they are attached to the engine's reports.
     receipts: Vec<(DeliveryId, Receipt)>,
