@@ -8,6 +8,10 @@ and chat are both webhooks, so they share Alertmanager's counters.
 `log` runs two clustered Alertmanagers, and `counters` one with clustering off. With
 `none` for TOCSIN, there is no sidecar. The new DIRECTORY keeps each setup's logs,
 notifications and report. Needs root and TOCSIN_PEERS.
+Do not run it on an overloaded machine.
+
+No setup has Alertmanager's feature `receiver-name-in-metrics`. The silent chat comes
+closest to it, because only the pager then moves the counters.
 """
 
 import asyncio

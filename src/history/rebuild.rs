@@ -1,5 +1,8 @@
 //! Replays the journal through a separate engine. This rebuilds a lost history, and `tocsin replay`
 //! uses it for its self-check.
+//!
+//! A rebuilt history lacks the receivers' responses, client addresses, outages, relabeling results
+//! and older configurations' line numbers. An alert that a message left out counts as notified.
 
 use std::io::{self, BufReader};
 use std::ops::RangeInclusive;

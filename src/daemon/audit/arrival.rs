@@ -1,4 +1,7 @@
 //! Compares what fires with what the Alertmanagers have received.
+//!
+//! An alert that only a sidecar has forwarded counts as arrived too. `tocsin check` warns of
+//! Prometheus's own failing pushes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,4 +1,7 @@
 //! Warns of the Alertmanagers' failing pagers, and of their other failing notifications.
+//!
+//! Alertmanager counts requests by type, unless it has the feature `receiver-name-in-metrics`. So a
+//! pager's success also clears the warning of a chat of its type, until that fails again.
 
 use std::collections::BTreeSet;
 

@@ -51,6 +51,8 @@ impl RouteOptions {
         if let Some(own) = group_labels.get("tocsin") {
             labels.set("exported_tocsin", own);
         }
+        // A default title can lose a value through this label, because it lists the other common
+        // labels only if they outnumber the group labels.
         labels.set("tocsin", mark);
         labels.build()
     }

@@ -2,6 +2,10 @@
 //!
 //! Intake moves `endsAt`, so the groups and the Alertmanagers all see the later time. The store keeps
 //! each alert's [`Extension`], because the flag may differ after a restart.
+//!
+//! An Alertmanager keeps the later `endsAt`, so a new exception does not shorten an alert that is
+//! already extended. Alertmanager 0.33 can reorder two simultaneous pushes. If Prometheus also
+//! sends to it directly, an alert may then lack the grace until its first resend.
 
 use std::time::Duration;
 

@@ -1,4 +1,9 @@
 //! Records the notifications that cluster peers sent.
+//!
+//! At its own turn to send, tocsin sees only a peer's latest log entry. So it misses repeats, what
+//! was sent while it was down, and whether an alert that has since resolved was notified as firing.
+//! The entry does not show which alerts were new, nor which peer wrote it if that is an
+//! Alertmanager.
 
 use std::borrow::Cow;
 

@@ -1,6 +1,8 @@
 //! Copies the Alertmanagers' silences into the engine. They enter like a peer's, so the journal has
 //! the last copy when no Alertmanager responds. Each Alertmanager has its own task, so one that
 //! hangs delays no other.
+//!
+//! A silence that is expired at an unreachable Alertmanager therefore still applies in tocsin.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;

@@ -28,6 +28,7 @@ use crate::net::{ClientOptions, HttpClient, Redirect, Request, Response, SendErr
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Short, because a dead Alertmanager delays the list by this much.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
+// About 45,000 rules. Before 2.49, Prometheus also includes each rule's active alerts.
 const MAX_RESPONSE_BYTES: usize = 32 << 20;
 /// The last path segments of the web UIs' pages.
 const UI_PAGES: [&str; 12] = [

@@ -54,6 +54,7 @@ impl RuleLabels {
         }
 
         let mut may_be_dropped = self.may_be_dropped;
+        // A `labelmap` with a variable `replacement` is assumed to overwrite no static label.
         for (config, rule) in configs.configured().0.iter().zip(configs.rules()) {
             match config.action {
                 // Any label of a series may be copied to this name.
@@ -86,6 +87,8 @@ impl RuleLabels {
 /// Returns true if a label's template prints the sample's value. A condition on the value only
 /// chooses among a few strings, such as severities.
 pub(super) fn prints_value(template: &str) -> bool {
+    // This misses a value that passes through a template variable, and a series label that keeps
+    // changing.
     template.split("{{").skip(1).any(|rest| {
         let action = rest.split("}}").next().unwrap_or_default();
         let words =

@@ -76,6 +76,8 @@ impl Rule {
 
     /// Returns true if it is firing, and every entry of `alertmanagers` gets its alerts.
     pub(super) fn has_alerts_to_push(&self, settings: &Settings) -> bool {
+        // A `drop` or `keep` rule that reads a label of the series could drop any rule's alerts.
+        // With one, tocsin may not notice a Prometheus that stays ready while its pushes are lost.
         self.state == RuleState::Firing
             && self.labels.as_ref().is_some_and(|it| settings.sends_all(it))
     }

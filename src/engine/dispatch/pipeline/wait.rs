@@ -1,5 +1,8 @@
 //! Wait stage: gives the peers with a lower position time to notify and to gossip their log
 //! entries.
+//!
+//! As in Alertmanager, peers with overlapping downtime do not know what the others notified. A
+//! notification can then be repeated, or an alert can leave a group's messages without a resolve.
 
 use std::ops::ControlFlow;
 use std::time::Duration;

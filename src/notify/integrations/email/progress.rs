@@ -1,5 +1,7 @@
 //! Remembers who already has an email that the server deferred for others, so that retries go only
 //! to those.
+//!
+//! This is kept only in memory. So a restart, a reload or a peer can send the others a duplicate.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
