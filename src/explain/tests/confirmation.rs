@@ -254,7 +254,7 @@ fn an_unconfirmed_match_comes_before_a_newer_one() {
     let mut confirmer = Confirmer::new(settings, at(0));
     confirmer.begin(at(0), engine.forwarded(at(0)));
     confirmer.read(&am, Err("clustering is off".into()));
-    confirmer.questions();
+    confirmer.apply_logs_and_ask();
     confirmer.decide();
     tocsin.run_until(at(10));
     forward(&mut tocsin, "Disk node=new");

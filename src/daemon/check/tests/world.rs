@@ -326,7 +326,7 @@ impl World {
         } else {
             self.confirmer.read(&from, Err(UnknownReason::new("connection refused", "")));
         }
-        for (from, questions) in self.confirmer.questions() {
+        for (from, questions) in self.confirmer.apply_logs_and_ask() {
             for question in questions {
                 let listing = self.listing(&question);
                 self.confirmer.listed(&from, &question, Ok(listing));

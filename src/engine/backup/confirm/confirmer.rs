@@ -46,7 +46,8 @@ pub struct ConfirmSettings {
 ///
 /// 1. [`Self::begin`].
 /// 2. [`Self::configured`] and [`Self::read`] for each of [`Self::destinations`].
-/// 3. [`Self::listed`] for each of [`Self::questions`], and [`Self::decide`]. That settles all pages.
+/// 3. [`Self::listed`] for each question of [`Self::apply_logs_and_ask`], and [`Self::decide`]. That
+///    settles all pages.
 /// 4. [`Self::listed`] for each of [`Self::view_questions`], and [`Self::decide_views`].
 #[derive(Debug)]
 pub struct Confirmer {
@@ -203,7 +204,7 @@ impl Confirmer {
 
     /// Applies the logs. Returns which alerts each Alertmanager is to list, most urgent first.
     /// These are the unconfirmed alerts that can become overdue.
-    pub fn questions(&mut self) -> Vec<(Destination, Vec<Question>)> {
+    pub fn apply_logs_and_ask(&mut self) -> Vec<(Destination, Vec<Question>)> {
         let routings = self.entries.values_mut().map(|entry| entry.update_routing(self.clock));
         let before = std::mem::replace(&mut self.routings, routings.collect());
         let has_new_copy = self.update_paging();
@@ -224,7 +225,7 @@ impl Confirmer {
         self.ask(Purpose::Paging)
     }
 
-    /// As [`Self::questions`], for the unconfirmed alerts that cannot page.
+    /// The same questions, for the unconfirmed alerts that cannot page.
     pub fn view_questions(&mut self) -> Vec<(Destination, Vec<Question>)> {
         self.ask(Purpose::Views)
     }

@@ -72,6 +72,10 @@ pub(super) fn is_outdated(
 }
 
 /// What the logs have shown about one firing at one integration.
+///
+/// Each round calls [`Self::observe`] for every entry that lists the alert, and then
+/// [`Self::drop_if_replaced`]. `is_seen` lives only between those two, and `was_outdated` is fixed when
+/// the firing begins. So the state is the kind of `newest`.
 #[derive(Debug, Default)]
 pub(super) struct LogEvidence {
     /// The newest log entry that has listed the alert.
@@ -140,8 +144,10 @@ impl LogEvidence {
     ) {
         let Some(newest) = &mut self.newest else { return };
         let has_kept_firing = earliest_start <= newest.at;
-        // Another replica's earlier start shortens only the last pause, not one that had outdated
-        // the entry before.
+
+        // Suppose that the deadline is 7m30s, and this replica paused for 9m. A replica that fired
+        // again 1m30s sooner had no long pause. That excuses only the last pause, so it does not count
+        // if an earlier one outdated the entry, as it must have if the last one has no excess.
         let has_fired_sooner =
             !self.was_outdated && !excess.is_zero() && earliest_start + excess <= own_start;
         if newest.kind == MentionKind::Outdated && (has_kept_firing || has_fired_sooner) {

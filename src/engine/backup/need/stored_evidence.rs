@@ -7,7 +7,8 @@
 //! The `Confirmer` reads the Alertmanagers in *rounds*, and sends the changes of each round here.
 //!
 //! Records and snapshots store these types, so the order of their fields and the names of their
-//! variants are part of the journal format.
+//! variants are part of the journal format. A field that a later version has appended is marked
+//! `serde(default)`, because older records lack it. One marked `serde(skip)` is stored elsewhere.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

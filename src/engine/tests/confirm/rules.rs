@@ -74,7 +74,7 @@ fn an_entry_that_has_only_kept_an_alert_does_not_confirm_it() {
     entry.firing = entry.firing.repeat(2).into();
     world.confirmer.begin(now, world.sidecar.engine.forwarded(now));
     world.confirmer.read(&alertmanager.destination, Ok(reading));
-    let questions = world.confirmer.questions();
+    let questions = world.confirmer.apply_logs_and_ask();
     world.ask(questions);
     world.confirmer.decide();
     assert_eq!(world.states("a"), ["waiting until 7:30"]);
@@ -153,7 +153,7 @@ fn an_alert_with_other_receivers_is_unknown_and_an_unlisted_one_is_overdue() {
         let (now, alertmanager) = (START + secs(8 * 60), &world.alertmanagers[0]);
         world.confirmer.begin(now, world.sidecar.engine.forwarded(now));
         world.confirmer.read(&alertmanager.destination, alertmanager.read());
-        let (to, questions) = world.confirmer.questions().pop().unwrap();
+        let (to, questions) = world.confirmer.apply_logs_and_ask().pop().unwrap();
         world.confirmer.listed(&to, &questions[0], Ok(listed));
         let late = world.confirmer.decide().inputs;
         assert!(world.states("a")[0].starts_with(state), "{:?}", world.states("a"));

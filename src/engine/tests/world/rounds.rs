@@ -77,7 +77,7 @@ impl World {
             }
             self.confirmer.read(&destination, alertmanager.read());
         }
-        let questions = self.confirmer.questions();
+        let questions = self.confirmer.apply_logs_and_ask();
         self.ask(questions);
         let decision = self.confirmer.decide();
         self.reports.extend(decision.reports);

@@ -157,7 +157,7 @@ impl ConfirmTask {
         }
         let (questions, mut confirmer) = blocking(move || {
             readings.into_iter().for_each(|(from, reading)| confirmer.read(&from, reading));
-            (confirmer.questions(), confirmer)
+            (confirmer.apply_logs_and_ask(), confirmer)
         })
         .await?;
 

@@ -4,7 +4,8 @@
 //! at 10:00 and stays undelivered, with default timers and no counted failure. It is in `GroupWait`
 //! until 10:00:30, in `GroupInterval` until 10:05, then `Flushed`, and `Overdue` from 10:07:30.
 //!
-//! The first row that applies wins:
+//! A firing whose page the log has shown gets [`once_logged`]. Any other gets [`reached`], and then
+//! [`with_failures`] adds the row for `Failing`. Taken together, the first row that applies wins:
 //!
 //! | The read shows that | Stage |
 //! |---|---|
@@ -118,8 +119,9 @@ pub(super) fn with_failures(
         return reached;
     }
 
-    // The pager is failing, or no route leads to one.
-    let will_miss = delivery.has_failing_pager() || read.old.pager == ConfirmationSubject::Pager;
+    // That subject is a placeholder for the pager that a must-page alert lacks.
+    let has_no_route = read.old.pager == ConfirmationSubject::Pager;
+    let will_miss = delivery.has_failing_pager() || has_no_route;
     let has_failed =
         obstacle == Some(Obstacle::FailedRequests) && evidence != PageEvidence::Success;
     match confirmation.state {
@@ -143,12 +145,14 @@ fn overdue(read: &PagerRead<'_>) -> PageStage {
         PageStage::Overdue { is_certain, has_failures } => {
             (is_certain || round.has_logs(), has_failures)
         }
+        // Without the log, the counters correct this certainty below.
         _ => (true, false),
     };
     let (Some(delivery), Some(health)) = (read.delivery, read.health) else {
         return PageStage::Overdue { is_certain, has_failures };
     };
 
+    // `counted` returns `None` if the evidence is the log, which keeps the certainty from above.
     let has_own_failures = delivery.has_failing_pager() && !health.is_sharing;
     PageStage::Overdue {
         is_certain: round.basis.counted(has_own_failures).unwrap_or(is_certain),
