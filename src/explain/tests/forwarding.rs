@@ -87,6 +87,21 @@ fn an_event_waits_until_its_end_and_then_stays_lost() {
     }
 }
 
+/// A frozen Alertmanager pages for the timed-out request when it resumes.
+#[test]
+fn a_firing_that_was_never_accepted_may_still_have_paged() {
+    let mut tocsin = sidecar(&["frozen"]);
+    tocsin.fire("Export");
+    tocsin.run_until(at(60));
+    tocsin.resolve("Export", 0);
+    assert_verdict(
+        &tocsin.explain("Export"),
+        "unknown",
+        3,
+        "a request that tocsin had given up on",
+    );
+}
+
 /// Records that an Alertmanager has accepted the firing alert at this second.
 fn accept(tocsin: &mut Instance, second: u64, host: &str, state: &Accepted) {
     tocsin.run_until(at(second));

@@ -17,7 +17,10 @@ impl Sentences<'_> {
 
     pub(super) fn unless_direct(&self) -> String {
         let sender = self.sender();
-        format!("No one was notified, unless {sender} sent the alert to an Alertmanager directly.")
+        format!(
+            "No one was notified, unless {sender} sent the alert to an Alertmanager directly, or one \
+             processed a request that tocsin had given up on."
+        )
     }
 
     pub(super) fn doubt(&self, doubt: &Doubt<'_>) -> String {
