@@ -22,7 +22,8 @@ fn with_entries(alertmanager: &MockServer, headers: &[&str]) -> TocsinBuilder {
     let targets = json!([{ "targets": [alertmanager.address()] }]);
     let mut config = "alerting:\n  alertmanagers:\n".to_owned();
     for headers in headers {
-        config += &format!("    - {{static_configs: {targets}, http_headers: {{{headers}}}}}\n");
+        let entry = format!("    - {{static_configs: {targets}, http_headers: {{{headers}}}}}\n");
+        config.push_str(&entry);
     }
     TocsinBuilder::new(&config)
 }
