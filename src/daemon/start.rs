@@ -66,6 +66,8 @@ pub struct Daemon {
     saving_senders: JoinHandle<()>,
     tests: ReceiverTests,
     discovering: CancellationToken,
+    check: AbortOnDropHandle<()>,
+    checking: CancellationToken,
     /// Tasks that are aborted at shutdown.
     background: Vec<AbortOnDropHandle<()>>,
 }
@@ -146,7 +148,8 @@ impl Daemon {
         let (engine, prepared) = (handle.engine.clone(), handle.prepared.clone());
         let drilled = Arc::clone(&handle.check.drilled);
         let tests = ReceiverTests::start(&options.storage_path, engine, prepared, drilled).await?;
-        background.push(spawn(parts.check.run(Arc::clone(&handle))));
+        let checking = CancellationToken::new();
+        let check = spawn(parts.check.run(Arc::clone(&handle), checking.clone()));
         Ok(Self {
             handle,
             maintenance,
@@ -154,6 +157,8 @@ impl Daemon {
             saving_senders: parts.saving_senders,
             tests,
             discovering,
+            check,
+            checking,
             background,
         })
     }
@@ -188,8 +193,10 @@ impl Daemon {
             peer.leave().await;
         }
         self.background.clear();
+        self.checking.cancel();
 
-        drop(tokio::time::timeout(STATE_FILE_TIMEOUT, self.tests.stop()).await);
+        let stored = async { tokio::join!(self.tests.stop(), self.check) };
+        drop(tokio::time::timeout(STATE_FILE_TIMEOUT, stored).await);
         if tokio::time::timeout(STATE_FILE_TIMEOUT, self.maintenance.write()).await.is_err() {
             tracing::error!(component = "state", "Timed out writing the silences and nflog files");
         }

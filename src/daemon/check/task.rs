@@ -9,6 +9,7 @@ use prometheus::{IntGauge, IntGaugeVec, Registry};
 use tokio::sync::{Notify, Semaphore, mpsc, oneshot, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout};
+use tokio_util::sync::CancellationToken;
 
 use super::answers::TableCache;
 use super::checker::{CheckMemory, Checker};
@@ -143,15 +144,28 @@ impl CheckTask {
         ))
     }
 
-    /// Returns when the engine has stopped.
-    pub(crate) async fn run(mut self, daemon: Arc<Handle>) {
+    /// Returns once the evidence is stored after `stopping`.
+    pub(crate) async fn run(self, daemon: Arc<Handle>, stopping: CancellationToken) {
         let path = self.options.storage_path.join("check.json");
         let file = JsonFile::new(path, "check", "the evidence for `tocsin check`");
         let evidence: CheckMemory = file.load("a drill is needed again").await.unwrap_or_default();
-        let (stored, changes) = watch::channel(evidence.clone());
-        tokio::spawn(file.save_changes(changes));
+        let (stored, changes) = watch::channel(evidence);
+        let saving = tokio::spawn(file.save_changes(changes));
+        stopping.run_until_cancelled(self.keep_checking(&daemon, &stored)).await;
 
-        let mut checker = Checker::new(self.options.clone(), evidence);
+        // The first push may have come after the last verdict.
+        stored.send_if_modified(|evidence| {
+            let seen = evidence.senders;
+            evidence.senders.update(&daemon);
+            evidence.senders != seen
+        });
+        drop(stored);
+        drop(saving.await);
+    }
+
+    /// Returns when the engine has stopped.
+    async fn keep_checking(mut self, daemon: &Arc<Handle>, stored: &watch::Sender<CheckMemory>) {
+        let mut checker = Checker::new(self.options.clone(), stored.borrow().clone());
         let interval = self.options.prometheus_interval.min(self.options.confirm_interval);
         let interval = interval.clamp(MIN_INTERVAL, MAX_INTERVAL);
         let mut waiting = Vec::new();
@@ -159,7 +173,7 @@ impl CheckTask {
         let mut checked_at = Instant::now();
 
         loop {
-            let Some((mut verdict, returned)) = self.compute(&daemon, checker).await else {
+            let Some((mut verdict, returned)) = self.compute(daemon, checker).await else {
                 return daemon.check.gauge.set(0);
             };
             checker = returned;
@@ -177,7 +191,7 @@ impl CheckTask {
             // A suspended process was not running.
             let elapsed = checked_at.elapsed().min(interval * 2);
             checked_at = Instant::now();
-            checker.evidence.loss.update(&daemon, &self.options, &verdict, elapsed).await;
+            checker.evidence.loss.update(daemon, &self.options, &verdict, elapsed).await;
             let is_chore =
                 checker.evidence.loss.is_chore(&verdict, self.options.prometheus_interval);
             daemon.check.untested.set(is_chore.into());

@@ -59,6 +59,19 @@ async fn a_command_is_a_sender_until_tocsin_has_receivers() {
     wait_for_check(&tocsin, 0, &["✓ Senders"]).await;
 }
 
+#[tokio::test]
+async fn a_push_just_before_a_restart_still_counts() {
+    let alertmanager = Sink::start().await;
+    let mut tocsin =
+        TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
+    wait_for_check(&tocsin, 1, &["? Senders"]).await;
+    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+
+    tocsin.stop().await;
+    tocsin.start().await;
+    wait_for_check(&tocsin, 1, &["✓ Senders        has pushed before"]).await;
+}
+
 async fn run_a_job(tocsin: &Tocsin) {
     let mut command = Command::new(binary());
     command.args(["alert-on-failure", "Export", "true"]).env("TOCSIN_URL", tocsin.url(""));
