@@ -168,16 +168,20 @@ fn scan(connection: &Connection, alerts: &[u64], until: i64) -> rusqlite::Result
     collect(connection, decisions::TABLE, &mut all, until, |found, item, _| {
         found.add_decision(item)
     })?;
-    add_facts(connection, &mut all, earliest, until)?;
+    add_facts(connection, &mut all, until)?;
     Ok(all)
 }
 
 fn add_facts(
     connection: &Connection,
     all: &mut HashedMap<Found>,
-    since: i64,
     until: i64,
 ) -> rusqlite::Result<()> {
+    // Read the whole week even without an earlier firing in it. A clock that is set back dates a
+    // firing's last facts before its start.
+    let began = all.values().map(Found::since).min().unwrap_or(i64::MAX);
+    let since = began.saturating_sub(EARLIER_MILLIS);
+
     let spans = all.values().flat_map(|found| found.firings.iter().rev().take(MAX_RESULTS));
     let has_unended = spans.clone().any(|span| span.times.resolved_at.is_none());
     let firings = spans.map(|span| (span.alert, span.times.pushed_start()));

@@ -4,7 +4,9 @@ use super::sender::DAY;
 use super::site::{definition, ending, event, notified, with_link, world};
 use crate::engine::Input;
 use crate::engine::tests::sim::{Answer, START, Sim, labels, secs};
-use crate::engine::tests::world::{MINUTE, NOTHING, PROMETHEUS, alert, transcript, upstream};
+use crate::engine::tests::world::{
+    MINUTE, NOTHING, PROMETHEUS, Views, alert, transcript, upstream,
+};
 use crate::model::{Alert, Destination};
 
 #[test]
@@ -157,17 +159,22 @@ fn an_event_waits_for_a_failing_backup_after_the_clock_is_set_back() {
 
 #[test]
 fn a_clock_that_is_set_back_hides_no_missed_page() {
-    let mut world = world(true, 1);
-    world.answer("team", Answer::Refuse);
-    world.run_to_second(MINUTE + 5);
-    world.push(vec![with_link(&world, "a", DAY)]);
-    world.wait(35);
+    for step in [0, 2 * MINUTE] {
+        let mut world = world(true, 1);
+        let mut views = Views::attach(&mut world);
+        world.answer("team", Answer::Refuse);
+        world.run_to_second(5 * MINUTE + 5);
+        world.push(vec![with_link(&world, "a", DAY)]);
+        world.wait(35);
 
-    world.set_clock_back(secs(2 * MINUTE));
-    world.push(vec![ending(&world, "a", world.now())]);
-    world.run(12);
-    assert_eq!(world.pages(), NOTHING);
-    assert_eq!(world.sidecar.pages_missed.len(), 1);
+        world.set_clock_back(secs(step));
+        world.push(vec![ending(&world, "a", world.now())]);
+        world.run(16);
+        assert_eq!(world.pages(), NOTHING);
+        assert_eq!(world.sidecar.pages_missed.len(), 1);
+        let verdict = &views.explain(&mut world, "a", None)["verdict"];
+        assert_eq!(verdict["pageOutcome"], "missed", "{step}s: {verdict:#}");
+    }
 }
 
 #[test]
