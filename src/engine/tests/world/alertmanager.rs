@@ -50,7 +50,7 @@ pub(crate) struct Alertmanager {
     pub(crate) unread: Option<Vec<Vec<Alert>>>,
     late: LateRequests,
     /// Whether a proxy is in front of it, whose connections outlive a restart.
-    pub(super) has_proxy: bool,
+    pub(crate) has_proxy: bool,
     pub(super) is_discovered: bool,
     /// The second in which it rejoins its cluster.
     pub(super) rejoins_at: Option<u64>,

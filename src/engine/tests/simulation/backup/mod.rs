@@ -22,7 +22,7 @@ use super::super::sim::{Answer, START};
 use super::notifier::{Downtime, Message};
 use super::{ALERTS, NAMES, long_seeds};
 use crate::engine::tests::property;
-use crate::engine::tests::world::{Condition, Response};
+use crate::engine::tests::world::{Condition, Disturbance, Part, Response};
 use crate::model::{Alert, Timestamp};
 use crate::seeds;
 
@@ -112,6 +112,7 @@ enum Step {
     },
     AlertmanagerDown {
         alertmanager: Option<usize>,
+        has_proxy: bool,
         seconds: u64,
     },
     /// The Alertmanagers stay alive behind a broken link.
@@ -204,30 +205,63 @@ fn deployment() -> impl Strategy<Value = Deployment> {
     )
 }
 
-fn scenario() -> impl Strategy<Value = Scenario> {
-    use Condition::{Blocked, LosesResponses, Slow};
-    let [cut, unavailable, login] =
-        [Response::Timeout, Response::Status(503), Response::LoginPage].map(Blocked);
+/// The step that begins a disturbance, unless that is excluded.
+fn step_of(
+    disturbance: Disturbance,
+    [sidecar, alertmanager]: [Option<usize>; 2],
+    seconds: u64,
+) -> Option<Step> {
+    Some(match disturbance {
+        // `Step::Reject` does that to any of the alerts.
+        Disturbance::Link(Condition::FailsBadAlert(_)) => return None,
+        Disturbance::Link(condition) => Step::Link { sidecar, alertmanager, condition, seconds },
+        Disturbance::Outage | Disturbance::OutageBehindProxy => {
+            let has_proxy = disturbance == Disturbance::OutageBehindProxy;
+            Step::AlertmanagerDown { alertmanager, has_proxy, seconds }
+        }
+        Disturbance::Tocsin(how) => {
+            Step::SidecarDown { sidecar: sidecar.unwrap_or(0), how, seconds }
+        }
+        Disturbance::Pager(answer) => Step::Receivers { answer, seconds },
+        // Other steps have the same effect, since no script pushes here, and steps overlap.
+        Disturbance::FailsToStart | Disturbance::Reboot => return None,
+        // No tocsin here confirms delivery, so only the responses to pushes count. To those, these
+        // do no more than a link or an outage.
+        Disturbance::Partition(_)
+        | Disturbance::UnreadableLog
+        | Disturbance::UnreadableCounters
+        | Disturbance::QuickRestart
+        | Disturbance::Failover(_)
+        | Disturbance::Freeze(_)
+        | Disturbance::Reload => return None,
+        // The checker has one clock, and a fixed list of targets.
+        Disturbance::ClockSetBack
+        | Disturbance::NotDiscovered
+        | Disturbance::Move
+        | Disturbance::ChangedEntry => return None,
+    })
+}
+
+fn disturbance(part: Part, seconds: impl Strategy<Value = u64>) -> impl Strategy<Value = Step> {
     let some = || prop::option::weighted(0.4, 0..2_usize);
+    let pool =
+        Disturbance::all_except(|it| it.part() != part || step_of(it, [None; 2], 0).is_none());
+    (prop::sample::select(pool), [some(), some()], seconds)
+        .prop_map(|(it, targets, seconds)| step_of(it, targets, seconds).unwrap())
+}
+
+fn scenario() -> impl Strategy<Value = Scenario> {
     let outage = || 1_u64..100;
-    let downtime = prop::sample::select(vec![Downtime::Stop, Downtime::Kill, Downtime::Frozen]);
-    let condition = prop::sample::select(vec![cut, cut, unavailable, login, LosesResponses, Slow]);
-    let answer =
-        prop::sample::select(vec![Answer::Retry, Answer::Refuse, Answer::Lost, Answer::Never]);
     let step = prop_oneof![
         8 => (0..ALERTS).prop_map(Step::Fire),
         4 => (0..ALERTS).prop_map(Step::Resolve),
         3 => (0..2_usize, 1_u64..200).prop_map(|(group, seconds)| Step::RuleEngineDown { group, seconds }),
-        3 => (0..2_usize, downtime, prop_oneof![1_u64..5, 5_u64..60])
-            .prop_map(|(sidecar, how, seconds)| Step::SidecarDown { sidecar, how, seconds }),
-        2 => (some(), outage())
-            .prop_map(|(alertmanager, seconds)| Step::AlertmanagerDown { alertmanager, seconds }),
-        3 => (some(), some(), condition, outage()).prop_map(|(sidecar, alertmanager, condition, seconds)| {
-            Step::Link { sidecar, alertmanager, condition, seconds }
-        }),
+        3 => disturbance(Part::Tocsin, prop_oneof![1_u64..5, 5_u64..60]),
+        2 => disturbance(Part::Alertmanager, outage()),
+        3 => disturbance(Part::Link, outage()),
         2 => (0..ALERTS, prop::sample::select(vec![400_u16, 500, 503]), outage())
             .prop_map(|(alert, status, seconds)| Step::Reject { alert, status, seconds }),
-        1 => (answer, 1_u64..40).prop_map(|(answer, seconds)| Step::Receivers { answer, seconds }),
+        1 => disturbance(Part::Pager, 1_u64..40),
         1 => (0..ALERTS, 1_u64..60).prop_map(|(alert, seconds)| Step::Silence { alert, seconds }),
         2 => (0..4_u8).prop_map(Step::Reload),
     ];
@@ -296,33 +330,24 @@ fn simulate(seeds: Range<u64>) -> Exercised {
     total
 }
 
-/// After a failed request, the forwarder sends an empty list to find out whether the alerts are at
-/// fault. These requests are irregular and can be less than a second apart.
+/// After a failure or a rejection, the forwarder sends an empty list to find out whether the alerts
+/// are at fault. These requests are irregular, and the outage may begin just after one.
 #[test]
 fn every_accepted_request_keeps_an_alertmanager_up() {
-    for cut_at in 6..16 {
-        let scenario = vec![
-            (0, Step::Fire(0)),
-            (0, Step::Fire(5)),
-            (0, Step::Reject { alert: 5, status: 500, seconds: 60 }),
-            (
-                cut_at,
-                Step::Link {
-                    sidecar: None,
-                    alertmanager: None,
-                    condition: Condition::Blocked(Response::Timeout),
-                    seconds: 40,
-                },
-            ),
-        ];
-        run(SINGLE, &scenario).unwrap_or_else(|violation| panic!("{violation}"));
+    let link = |condition| Step::Link { sidecar: None, alertmanager: None, condition, seconds: 40 };
+    for (status, is_slow) in [(500, false), (400, true)] {
+        for cut_at in 6..26 {
+            // On a fast link, a probe coincides with the verification of a rejection.
+            let mut scenario = Vec::from_iter(is_slow.then(|| (0, link(Condition::Slow))));
+            scenario.extend([
+                (0, Step::Fire(0)),
+                (0, Step::Fire(5)),
+                (0, Step::Reject { alert: 5, status, seconds: 60 }),
+                (cut_at, link(Condition::Blocked(Response::Timeout))),
+            ]);
+            run(SINGLE, &scenario).unwrap_or_else(|violation| panic!("{violation}"));
+        }
     }
-}
-
-/// In this seed, an outage begins just after the empty list that verifies a rejection.
-#[test]
-fn verifying_a_rejection_keeps_an_alertmanager_up() {
-    simulate(368..369);
 }
 
 /// The Alertmanager restarts and rejects an alert that it had accepted. No rule engine resends it.
@@ -332,7 +357,7 @@ fn only_a_push_can_be_unaccepted() {
         (0, Step::Fire(3)),
         (16, Step::Reject { alert: 3, status: 400, seconds: 60 }),
         (0, Step::RuleEngineDown { group: 1, seconds: 60 }),
-        (0, Step::AlertmanagerDown { alertmanager: None, seconds: 2 }),
+        (0, Step::AlertmanagerDown { alertmanager: None, has_proxy: false, seconds: 2 }),
     ];
     run(SINGLE, &scenario).unwrap_or_else(|violation| panic!("{violation}"));
 }

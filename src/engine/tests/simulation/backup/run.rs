@@ -234,9 +234,10 @@ impl Run {
             Step::SidecarDown { sidecar, how, seconds } => {
                 self.stop(sidecar % sidecars, how, seconds);
             }
-            Step::AlertmanagerDown { alertmanager, seconds } => {
+            Step::AlertmanagerDown { alertmanager, has_proxy, seconds } => {
                 for index in selected(alertmanager, alertmanagers) {
                     self.world.alertmanagers[index].started_at = None;
+                    self.world.alertmanagers[index].has_proxy |= has_proxy;
                     self.begin(Fault::Alertmanager(index), seconds);
                 }
             }
