@@ -4,7 +4,9 @@ use super::story::Story;
 use super::{GROUP_INTERVAL, GROUP_WAIT, PEER_WAIT, RECONNECT, RESEND_TIME};
 use crate::engine::tests::events::script::breaks_contact;
 use crate::engine::tests::sim::Answer;
-use crate::engine::tests::world::{DEADLINE, Disturbance, Episode, FALLBACK_AFTER, MINUTE, Part};
+use crate::engine::tests::world::{
+    Condition, DEADLINE, Disturbance, Episode, FALLBACK_AFTER, MINUTE, Part,
+};
 
 impl Story<'_> {
     /// When a firing can first page.
@@ -82,6 +84,9 @@ impl Story<'_> {
             self.faults(pushed_at, u64::MAX).next()?;
         let deadline = if disturbance.part() == Part::Pager {
             pushed_at + DEADLINE + 2 * MINUTE
+        } else if *disturbance == Disturbance::Link(Condition::Delayed) {
+            // One request in four beats the timeout, so the Alertmanager may never count as down.
+            return None;
         } else if breaks_contact(fault) && disturbance.downtime().is_none() {
             pushed_at.max(period.start + FALLBACK_AFTER) + MINUTE + 15
         } else {
