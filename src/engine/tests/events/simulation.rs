@@ -25,14 +25,16 @@ const KNOWN: [Violation; 7] = [
     // An event ends at an Alertmanager that has yet to get Prometheus's alert of the same group. Or
     // the incident would never have opened without tocsin.
     Violation::FalseResolve,
-    // Only the other tocsin has the resolve.
+    // Only the other tocsin has the resolve, or tocsin restarts while Alertmanager is frozen. Or
+    // Alertmanager mutes the resolve of an alert that paged while it lacked the inhibitor.
     Violation::LostResolve,
-    // In these two, Alertmanager processes retries whose responses are lost.
+    // The resolve waits in the socket while tocsin is down.
     Violation::PagedAfterResolve,
+    // Alertmanager processes retries that have timed out, and each starts the event's timeout again.
     Violation::PagedAfterTimeout,
     // A delayed event outlasts its inhibition.
     Violation::PagedAlthoughMuted,
-    // tocsin has restarted, or a request to the pager has hung.
+    // tocsin has restarted, or the pager has failed shortly before.
     Violation::NeedlessBackupPage,
 ];
 
