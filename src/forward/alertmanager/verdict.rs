@@ -1,0 +1,152 @@
+//! What the result of a request does to an Alertmanager's queue, suspects and backoff.
+
+use tokio::time::Instant;
+
+use super::{Alertmanager, Batch};
+use crate::forward::post::{ForwardError, PostVerdict};
+use crate::forward::recovery::Recovery;
+use crate::forward::restart::Traffic;
+use crate::forward::unanswered;
+use crate::model::{AlertId, Sequence, Timestamp};
+
+/// After this many consecutive failures, including those of empty requests, bisecting stops and the
+/// suspects return to the queue. The Alertmanager is down, so no alert is to blame.
+const BISECT_RESET_FAILURES: u32 = 8;
+
+/// An alert that the Alertmanager rejected permanently in a request of its own.
+#[derive(Debug, PartialEq, Eq)]
+pub(in crate::forward) struct RejectedAlert {
+    pub(in crate::forward) id: AlertId,
+    /// The rejected state.
+    pub(in crate::forward) sequence: Sequence,
+    pub(in crate::forward) reason: String,
+    /// Whether the alert was rejected before, and so has been logged already.
+    pub(in crate::forward) is_repeat: bool,
+}
+
+impl Alertmanager {
+    /// Updates the queue, the suspects and the backoff after a request. Returns the alert that was
+    /// rejected permanently, if any.
+    pub(in crate::forward) fn handle_verdict(
+        &mut self,
+        batch: Batch,
+        verdict: PostVerdict,
+        jitter: f64,
+        now: Timestamp,
+        instant: Instant,
+    ) -> Option<RejectedAlert> {
+        let has_suspects = self.carries_suspects || self.bisector.waiting().next().is_some();
+        if verdict != PostVerdict::Delivered && !has_suspects {
+            self.suspects_since = self.queue.taken_since();
+        }
+
+        let is_timeout = verdict.is_timeout();
+        if !is_timeout {
+            self.end_timeouts();
+        }
+
+        match verdict {
+            PostVerdict::Delivered | PostVerdict::Looped => {
+                self.mark_accepted(&batch.ids, now, instant);
+                None
+            }
+            PostVerdict::Rejected { .. } if batch.is_unverified => {
+                self.bisector.record_unverified(batch.ids, instant);
+                None
+            }
+            PostVerdict::Rejected { error, permanent } => {
+                self.health.mark_healthy(now);
+                let rejected = self.bisector.record_failure(batch.ids, permanent, instant);
+                // It has accepted the empty list that followed.
+                let has_more = self.has_more();
+                self.recovery.on_accepted(has_more);
+
+                if permanent || rejected.is_some() {
+                    self.health.mark_unblocked();
+                } else {
+                    self.health.mark_blocked(&error, self.len(), now, instant);
+                }
+
+                let (id, is_repeat) = rejected?;
+                Some(RejectedAlert { id, sequence: batch.newest, reason: error.message, is_repeat })
+            }
+            PostVerdict::Failed { error, .. } if is_timeout => {
+                self.move_on(&batch.ids, &error, jitter, (now, instant));
+                None
+            }
+            PostVerdict::Failed { error, blames_server, retry_after } => {
+                self.recovery = Recovery::Away;
+                // The store puts the firing alerts first. Held resolves would otherwise block
+                // them at a target that fails every empty list.
+                self.needs_backlog |= batch.is_held;
+
+                if blames_server {
+                    self.put_back(batch.ids, now, instant);
+                } else if (self.health.failures() + 1).is_multiple_of(BISECT_RESET_FAILURES) {
+                    let mut waiting = batch.ids;
+                    waiting.extend(self.bisector.reset());
+                    self.queue.put_back(&waiting, now);
+                } else {
+                    // The failures of a distrusted Alertmanager reject no alert.
+                    self.bisector.distrust(instant);
+                    self.bisector.record_failure(batch.ids, false, instant);
+                }
+
+                let until = instant + self.health.next_backoff(retry_after, jitter);
+                self.health.mark_failed(now, until);
+                self.health.log_outage(&error.message, self.len(), instant);
+                None
+            }
+        }
+    }
+
+    /// Goes on with the next alerts after a timeout, without bisecting. `unanswered.rs` says
+    /// why.
+    fn move_on(
+        &mut self,
+        ids: &[AlertId],
+        error: &ForwardError,
+        jitter: f64,
+        (now, instant): (Timestamp, Instant),
+    ) {
+        self.recovery = Recovery::Away;
+        self.unanswered.begin_timeouts();
+
+        self.defer(ids, now);
+        self.bisector.distrust(instant);
+        let suspects = self.bisector.reset();
+        self.defer(&suspects, now);
+
+        // The wait for the response counts as backoff, so only a proxy's quick 504 adds more.
+        let backoff = self.health.next_backoff(None, jitter);
+        let until = self.requested_at.unwrap_or(instant) + backoff;
+        self.health.mark_failed(now, until.max(instant + unanswered::PAUSE));
+        self.health.log_outage(&error.message, self.len(), instant);
+    }
+
+    pub(super) fn end_timeouts(&mut self) {
+        if self.unanswered.end_timeouts() {
+            self.needs_backlog |= self.deferred.release(&mut self.queue);
+        }
+    }
+
+    fn mark_accepted(&mut self, ids: &[AlertId], now: Timestamp, instant: Instant) {
+        self.health.mark_healthy(now);
+        self.accepted_at = Some(instant);
+
+        let has_more = self.has_more();
+        self.recovery.on_accepted(has_more);
+        self.restart.on_accepted(if has_more { Traffic::Busy } else { Traffic::Idle });
+        self.unanswered.on_accepted(!has_more && !self.restart.holds_resolves(), instant);
+
+        // An accepted probe does not show that alerts get through.
+        if !ids.is_empty() {
+            self.health.mark_unblocked();
+            self.bisector.record_success(ids, instant);
+        }
+    }
+
+    fn has_more(&self) -> bool {
+        self.len() > 0 || self.queue.is_behind()
+    }
+}
