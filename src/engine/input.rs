@@ -75,7 +75,7 @@ pub enum Input {
         id: AlertId,
         reason: String,
     },
-    /// `--prometheus.url` polls a rule engine, with this name if it is known. From here on, only the
+    /// `--prometheus.url` polls a rule engine, with this name if it is known. Afterwards, only the
     /// daemon decides which rule engines are silent.
     PolledSender {
         name: Option<Box<str>>,

@@ -45,6 +45,19 @@ pub struct Alert {
 }
 
 impl Alert {
+    /// The resolve of one of tocsin's own alerts.
+    pub(crate) fn ended(labels: LabelSet, now: Timestamp) -> Self {
+        Self {
+            labels,
+            annotations: LabelSet::default(),
+            starts_at: now,
+            ends_at: now,
+            updated_at: now,
+            generator_url: "".into(),
+            timeout: false,
+        }
+    }
+
     /// The fingerprint of the labels.
     #[must_use]
     pub fn fingerprint(&self) -> Fingerprint {

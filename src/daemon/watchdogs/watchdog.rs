@@ -194,13 +194,13 @@ impl Watchdog {
         Some(Alert {
             annotations: LabelSet::from_iter([("summary", summary), ("description", description)]),
             ends_at: now + MAX_SILENT_DURATION,
-            ..ended_alert(raised.iter().collect(), now)
+            ..Alert::ended(raised.iter().collect(), now)
         })
     }
 
     /// Returns the resolve of its `RuleEngineSilent`, if that was raised.
     pub(super) fn resolve(&self, now: Timestamp) -> Option<Alert> {
-        Some(ended_alert(self.raised()?, now))
+        Some(Alert::ended(self.raised()?, now))
     }
 
     fn raised(&self) -> Option<LabelSet> {
@@ -232,16 +232,4 @@ impl Watchdog {
 
 fn to_map(labels: &LabelSet) -> BTreeMap<String, String> {
     labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
-}
-
-fn ended_alert(labels: LabelSet, now: Timestamp) -> Alert {
-    Alert {
-        labels,
-        annotations: LabelSet::default(),
-        starts_at: now,
-        ends_at: now,
-        updated_at: now,
-        generator_url: "".into(),
-        timeout: false,
-    }
 }

@@ -2,7 +2,7 @@
 //!
 //! The engine does no I/O. It queues each request, gossip message and report here, and the caller
 //! performs them once the journal has the input that caused them. A response names only its
-//! `DeliveryId`, which leads back to the group from here.
+//! `DeliveryId`, and this module finds the group for it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -255,15 +255,7 @@ pub(crate) fn silent_alert(silent: &SilentRuleEngine, now: Timestamp) -> Alert {
 
 /// The resolve of a rule engine's `RuleEngineSilent` alert.
 pub(crate) fn resolved_silent_alert(rule_engine: &str, now: Timestamp) -> Alert {
-    Alert {
-        labels: labels_of(rule_engine),
-        annotations: LabelSet::default(),
-        starts_at: now,
-        ends_at: now,
-        updated_at: now,
-        generator_url: "".into(),
-        timeout: false,
-    }
+    Alert::ended(labels_of(rule_engine), now)
 }
 
 fn labels_of(rule_engine: &str) -> LabelSet {

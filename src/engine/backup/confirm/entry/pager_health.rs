@@ -2,8 +2,8 @@
 //! work.
 //!
 //! Alertmanager's counters name only an integration's type, so `failing` cannot tell from them
-//! alone which receiver is broken. It gets two more things from here: which integrations have a
-//! route at all, and at which of them an alert is overdue.
+//! alone which receiver is broken. This module adds which integrations have a route at all, and at
+//! which of them an alert is overdue.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
