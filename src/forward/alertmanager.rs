@@ -274,6 +274,10 @@ impl Alertmanager {
         // While requests time out, new pushes go first. Retries and probes share the remaining turns,
         // one batch at a time, so that no push waits behind more.
         let is_timing_out = self.unanswered.is_timing_out();
+        if is_timing_out {
+            // Each batch takes a whole timeout, so a short firing could end behind the resends.
+            self.queue.put_new_firings_first();
+        }
         if is_timing_out && is_probe_due && self.was_probed && self.queue.is_empty() {
             self.queue.take_from(&mut self.deferred.queue, max);
         }

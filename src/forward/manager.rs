@@ -28,7 +28,7 @@ use super::post::StatusResponse;
 use super::store::{Options, Prepared, Store};
 use super::view::{Discovered, QueueView};
 use crate::discovery::TargetSets;
-use crate::model::{AlertId, Destination};
+use crate::model::{Accepted, AlertId, Change, Destination};
 
 /// How many alerts may wait for the manager's task, which never blocks on an Alertmanager. Any
 /// overflow is fetched from the store later.
@@ -58,6 +58,8 @@ struct Shared {
 #[derive(Debug, Default)]
 struct Inbox {
     alerts: Vec<AlertId>,
+    /// Those of `alerts` that have just begun to fire.
+    new_firings: Vec<AlertId>,
     overflowed: bool,
     config: Option<Prepared>,
     views: Vec<oneshot::Sender<Vec<QueueView>>>,
@@ -87,10 +89,24 @@ impl Manager {
         }))
     }
 
-    /// Queues alerts for every Alertmanager. Never blocks and loses nothing: alerts that do not fit
+    /// Queues a push for every Alertmanager. Never blocks and loses nothing: alerts that do not fit
     /// stay pending in the store.
-    pub fn send(&self, alerts: Vec<AlertId>) {
-        if alerts.is_empty() {
+    pub fn send(&self, states: &[Accepted]) {
+        let new_firings = states.iter().filter(|state| state.change == Some(Change::Firing));
+        self.enqueue(states.iter().map(|state| state.id), new_firings.map(|state| state.id));
+    }
+
+    /// Like [`Self::send`], for stored alerts.
+    pub fn resend(&self, alerts: Vec<AlertId>) {
+        self.enqueue(alerts.into_iter(), std::iter::empty());
+    }
+
+    fn enqueue(
+        &self,
+        alerts: impl ExactSizeIterator<Item = AlertId>,
+        new_firings: impl Iterator<Item = AlertId>,
+    ) {
+        if alerts.len() == 0 {
             return;
         }
         {
@@ -100,6 +116,7 @@ impl Manager {
                 self.0.metrics.inbox_overflows.inc();
             } else {
                 inbox.alerts.extend(alerts);
+                inbox.new_firings.extend(new_firings);
             }
         }
         self.set_more();
@@ -222,6 +239,7 @@ impl Manager {
         for alertmanager in state.active_mut().filter(|_| is_pushed) {
             let was_behind = alertmanager.queue.is_behind();
             let count = alertmanager.push(&inbox.alerts, now);
+            alertmanager.queue.mark_new_firings(&inbox.new_firings);
             if count > 0 && !was_behind {
                 warn!(
                     component = "notifier",

@@ -6,14 +6,21 @@
 //! is empty. Evicting the oldest, as Prometheus does, would evict the same alerts at every resend.
 
 use std::collections::VecDeque;
+use std::collections::hash_map::Entry;
 
 use crate::model::{AlertId, HashedMap, PendingAlerts, Timestamp};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Urgency {
+    NewFiring,
+    Other,
+}
 
 #[derive(Debug)]
 pub struct Queue {
     /// Each ID with the time when it was queued.
     ids: VecDeque<(AlertId, Timestamp)>,
-    queued: HashedMap<()>,
+    queued: HashedMap<Urgency>,
     /// When the oldest alert of the last batch was queued.
     taken_since: Option<Timestamp>,
     capacity: usize,
@@ -95,10 +102,23 @@ impl Queue {
         if self.ids.len() >= self.capacity {
             return false;
         }
-        if self.queued.insert(id.0, ()).is_none() {
+        if let Entry::Vacant(entry) = self.queued.entry(id.0) {
+            entry.insert(Urgency::Other);
             self.ids.push_back((id, since));
         }
         true
+    }
+
+    /// Notes which of the queued alerts have just begun to fire.
+    pub fn mark_new_firings(&mut self, ids: &[AlertId]) {
+        for id in ids {
+            self.queued.entry(id.0).and_modify(|urgency| *urgency = Urgency::NewFiring);
+        }
+    }
+
+    /// Moves the alerts that have just begun to fire to the front, in their order.
+    pub fn put_new_firings_first(&mut self) {
+        self.ids.make_contiguous().sort_by_key(|(id, _)| self.queued.get(&id.0));
     }
 
     /// Takes up to `max` alerts from the front.
@@ -118,7 +138,7 @@ impl Queue {
                 self.behind = true;
                 return;
             }
-            self.queued.insert(id.0, ());
+            self.queued.insert(id.0, Urgency::Other);
             self.ids.push_front((*id, since));
         }
     }

@@ -60,7 +60,7 @@ impl EngineTask {
         self.deps.engine.poll(now);
         let records = [handled.record, self.deps.engine.record_requests()].into_iter().flatten();
         let position = records.map(|record| self.deps.journal.append(record)).max();
-        self.deps.manager.send(handled.accepted.iter().map(|state| state.id).collect());
+        self.deps.manager.send(&handled.accepted);
 
         let changed = handled.accepted.iter().filter(|state| state.change.is_some());
         self.push = Some(Arc::new(push.restricted_to(changed.map(|state| &*state.alert))));

@@ -302,7 +302,7 @@ impl EngineTask {
             Command::RetryRejected { wanted, reply } => {
                 let retried = self.deps.engine.retry_rejected(now, &wanted);
                 let _gone = reply.send(retried.len());
-                self.deps.manager.send(retried);
+                self.deps.manager.resend(retried);
             }
             Command::Receivers(update) => self.update_receivers(now, update),
             Command::Drain { reply } => {

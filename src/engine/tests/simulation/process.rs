@@ -317,7 +317,7 @@ impl Daemon {
     pub(super) fn push(&self, alerts: Vec<Alert>) {
         let accepted = self.sim().handle(Input::Alerts { alerts, path: None }).accepted;
         if let Some((manager, ..)) = &self.forwarder {
-            manager.send(accepted.iter().map(|state| state.id).collect());
+            manager.send(&accepted);
         }
     }
 

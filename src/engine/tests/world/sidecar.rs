@@ -94,7 +94,7 @@ impl Sidecar {
     pub(crate) fn handle(&mut self, event: Input) -> Handled {
         let handled = self.sim.handle(event);
         if let Some(manager) = self.daemon.manager() {
-            manager.send(handled.accepted.iter().map(|state| state.id).collect());
+            manager.send(&handled.accepted);
         }
         handled
     }

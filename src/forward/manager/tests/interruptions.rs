@@ -38,7 +38,7 @@ async fn alerts_that_overflow_the_inbox_are_fetched_from_the_store() {
     let rig = idle().await;
     let event = Input::Alerts { alerts: rig.firing(numbered(0..1)), path: None };
     let id = rig.store.engine.lock().unwrap().handle((rig.clock)(), event).accepted[0].id;
-    rig.manager.send(vec![id; MAX_INBOX_ALERTS + 1]);
+    rig.manager.resend(vec![id; MAX_INBOX_ALERTS + 1]);
     wait(1).await;
     assert_eq!(rig.network.names("am"), numbered(0..1));
 }

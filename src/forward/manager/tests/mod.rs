@@ -510,14 +510,14 @@ impl Rig {
     fn push(&self, alerts: Vec<Alert>) {
         let mut engine = self.store.engine.lock().expect("lock is not poisoned");
         let handled = engine.handle((self.clock)(), Input::Alerts { alerts, path: None });
-        self.manager.send(handled.accepted.iter().map(|state| state.id).collect());
+        self.manager.send(&handled.accepted);
     }
 
     fn push_through(&self, path: &str, alerts: Vec<Alert>) {
         let mut engine = self.store.engine.lock().expect("lock is not poisoned");
         let handled =
             engine.handle((self.clock)(), Input::Alerts { alerts, path: Some(Arc::from(path)) });
-        self.manager.send(handled.accepted.iter().map(|state| state.id).collect());
+        self.manager.send(&handled.accepted);
     }
 
     /// Alerts whose `endsAt` is four minutes from now.

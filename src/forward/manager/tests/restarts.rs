@@ -111,7 +111,7 @@ async fn an_old_resolve_does_not_follow_a_newer_firing() {
         let event = Input::Alerts { alerts: alerts.collect(), path: None };
         let at = now - Duration::from_secs(before);
         let handled = rig.store.engine.lock().expect("lock is not poisoned").handle(at, event);
-        rig.manager.send(handled.accepted.iter().map(|state| state.id).collect());
+        rig.manager.send(&handled.accepted);
     }
     rig.network
         .firing

@@ -43,6 +43,21 @@ async fn a_new_alert_is_sent_while_every_request_times_out() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn new_alerts_overtake_resends_while_every_request_times_out() {
+    let rig = Rig::with(&["am"], |options| options.max_batch_size = 4).await;
+    rig.push(rig.firing(numbered(0..16)));
+    sleep(SECOND).await;
+    rig.network.set("am", Behavior::Late(None));
+    rig.push(rig.firing(numbered(0..16)));
+    rig.push(rig.firing(numbered(16..22)));
+    sleep(120 * SECOND).await;
+
+    // The first batch of resends was in flight before any request had timed out.
+    let expected = [0..4, 16..20, 4..6, 20..22, 6..16].into_iter().flat_map(numbered);
+    assert_eq!(rig.network.names("am")[16..38], Vec::from_iter(expected));
+}
+
+#[tokio::test(start_paused = true)]
 async fn only_another_senders_firing_supersedes_a_late_resolve() {
     for (is_own, expected) in [(true, Some(false)), (false, Some(true))] {
         let rig = Rig::with(&["am"], |_| {}).await;
