@@ -16,7 +16,7 @@
 //! | | `TimingOut` | A request ends in any other way | `Responding` |
 //! | A sent change | | Its request fails, and may be applied | Recent |
 //! | | Recent | The target accepts any request | Settling |
-//! | | Settling | [`REPEAT_DELAY`] passes | Gone; repeated if the event has changed since |
+//! | | Settling | [`REPEAT_DELAY`] passes | Gone; repeated if it would undo the event's state |
 //! | A sent `endsAt` | | Its request fails, and may be applied | Remembered |
 //! | | Remembered | Nothing is recent, settling or pending | Gone |
 //!
@@ -142,11 +142,17 @@ impl Unanswered {
     }
 
     /// The Alertmanager has accepted a request. It `is_idle` if nothing else is pending for it.
-    pub(super) fn on_accepted(&self, is_idle: bool, now: Instant) {
+    pub(super) fn on_accepted(&self, is_idle: bool, (now, instant): (Timestamp, Instant)) {
         let mut state = self.state();
         if !state.recent.is_empty() {
-            let recent = std::mem::take(&mut state.recent);
-            state.settling.push_back((now + REPEAT_DELAY, recent));
+            let mut recent = std::mem::take(&mut state.recent);
+            // A firing that is applied after its `endsAt` resolves the alert.
+            let expires =
+                |id| state.ends.get(id).is_some_and(|it| *it.start() <= now + REPEAT_DELAY);
+            let expired = recent.iter().filter(|(id, _)| expires(id));
+            let resolves = Vec::from_iter(expired.map(|(id, _)| (*id, Change::Resolved)));
+            recent.extend(resolves);
+            state.settling.push_back((instant + REPEAT_DELAY, recent));
         } else if is_idle && state.settling.is_empty() {
             state.ends = HashMap::new();
         }

@@ -137,7 +137,7 @@ impl Alertmanager {
         let has_more = self.has_more();
         self.recovery.on_accepted(has_more);
         self.restart.on_accepted(if has_more { Traffic::Busy } else { Traffic::Idle });
-        self.unanswered.on_accepted(!has_more && !self.restart.holds_resolves(), instant);
+        self.unanswered.on_accepted(!has_more && !self.restart.holds_resolves(), (now, instant));
 
         // An accepted probe does not show that alerts get through.
         if !ids.is_empty() {

@@ -104,6 +104,19 @@ async fn an_event_is_repeated_once_if_a_failed_request_may_still_undo_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_event_is_repeated_if_an_earlier_firing_has_expired_on_its_way() {
+    let rig = Rig::with(&["am"], |_| {}).await;
+    rig.network.set("am", Behavior::Hangs);
+    rig.push(job(&rig, 60 * SECOND));
+    sleep(90 * SECOND).await;
+
+    rig.push(job(&rig, 3600 * SECOND));
+    rig.network.set("am", Behavior::Up);
+    sleep(300 * SECOND).await;
+    assert_eq!(states_of_job(&rig), [true, true]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_event_that_has_not_changed_is_not_repeated() {
     let rig = Rig::with(&["am"], |_| {}).await;
     rig.network.set("am", Behavior::Statuses(vec![502]));
