@@ -1,10 +1,18 @@
 //! Publishes the manager's state to the API and the metrics.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::Manager;
 use super::state::State;
 use crate::forward::view::Discovered;
+
+#[derive(Default)]
+struct Gauges {
+    queue_length: usize,
+    is_behind: bool,
+    is_failing: bool,
+}
 
 impl Manager {
     /// Updates the list of discovered Alertmanagers and the queue gauges.
@@ -36,16 +44,24 @@ impl Manager {
             changed
         });
 
+        self.set_gauges(state);
+    }
+
+    /// Entries with one URL share their series, as those of two tenants do. Each shows the worst value.
+    fn set_gauges(&self, state: &State) {
+        let mut by_url = BTreeMap::<&str, Gauges>::new();
         for alertmanager in state.active() {
-            let label = &[&*alertmanager.destination.url];
-            metrics.queue_length.with_label_values(label).set(alertmanager.len() as f64);
-            metrics
-                .behind
-                .with_label_values(label)
-                .set(f64::from(u8::from(alertmanager.queue.is_behind())));
-            metrics.failing.with_label_values(label).set(f64::from(u8::from(
-                alertmanager.is_failing() || alertmanager.health.blocked.is_some(),
-            )));
+            let worst = by_url.entry(&alertmanager.destination.url).or_default();
+            worst.queue_length = worst.queue_length.max(alertmanager.len());
+            worst.is_behind |= alertmanager.queue.is_behind();
+            worst.is_failing |= alertmanager.is_failing() || alertmanager.health.blocked.is_some();
+        }
+
+        let metrics = &self.0.metrics;
+        for (url, worst) in by_url {
+            metrics.queue_length.with_label_values(&[url]).set(worst.queue_length as f64);
+            metrics.behind.with_label_values(&[url]).set(worst.is_behind.into());
+            metrics.failing.with_label_values(&[url]).set(worst.is_failing.into());
         }
     }
 }

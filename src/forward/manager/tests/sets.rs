@@ -191,6 +191,27 @@ async fn series_are_added_and_removed_with_their_alertmanager() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn entries_with_one_url_show_the_worst_of_their_gauges() {
+    for failing in ["a", "b"] {
+        let rig = Rig::new(|_| {});
+        let only = |number, name| SetConfig {
+            alert_relabel_configs: vec![rule(RelabelAction::Keep, "alertname", name, "", "$1")],
+            ..set(number)
+        };
+        rig.apply(vec![only(1, "a"), only(2, "b")]);
+        rig.discover(&[(1, &["am"]), (2, &["am"])]).await;
+        rig.settle().await;
+
+        rig.network.set("am", Behavior::Status(503));
+        rig.push(rig.firing([failing.to_owned()]));
+        rig.settle().await;
+        for name in ["tocsin_alertmanager_failing", "prometheus_notifications_queue_length"] {
+            assert_eq!(rig.metric(name, "am"), Some(1.0), "{name}, {failing}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_panic_while_an_alertmanager_is_removed_does_not_disable_its_url() {
     let rig = Rig::with(&["am"], |_| {}).await;
     rig.network.set("am", Behavior::Panics(Duration::from_secs(1)));
