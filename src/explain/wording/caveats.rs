@@ -136,7 +136,8 @@ impl Sentences<'_> {
                 "tocsin is holding back the backup's resolve, so the incident stays open at {names}. It \
                  sends the resolve once the sender has pushed for three of the alert's \
                  validities without it, or after a day. With --prometheus.url, a rule that is gone or \
-                 inactive for as long counts too; tocsin checks that every 5m."
+                 inactive for as long counts too; tocsin checks that every 5m. A rule that is \
+                 pending or failing keeps the incident open."
             ),
             UnsentResolve::Disabled => {
                 format!("No resolve is sent to {names} (send_resolved: false).")
