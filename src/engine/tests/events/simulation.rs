@@ -60,9 +60,10 @@ fn events_page_and_close_no_other_incident() {
     }
     let table = lines.join("\n");
     assert_eq!(tallies.len(), 5, "a kind of harm was never tried");
-    assert!(tallies.values().all(|it| it.excused * 2 <= it.tried), "{table}");
+    assert!(tallies.values().all(|it| it.excused < it.tried), "{table}");
 
     if !seeds::is_sample() {
+        assert!(tallies.values().all(|it| it.excused * 2 <= it.tried), "{table}");
         let pages = &tallies[&Harm::ErasedPage];
         assert!(pages.excused * 10 <= pages.tried, "{table}");
         insta::assert_snapshot!("verdicts", table, "verdict counts");
