@@ -67,7 +67,7 @@ step_the_health_check_passes_during_the_outage() {
 
 step_the_dockerfiles_example_runs_with_the_default_flags() {
   docker stop $container
-  install -D -m 644 -t config /share/checkout/packaging/prometheus.yml
+  install -D -m 644 -t config /share/checkout/packaging/templates/prometheus.yml
   sed -n 's/^# docker run/docker run --detach/p' /share/checkout/packaging/Dockerfile | bash
   retry prints $'\ntocsin_journal_durable 1' curl -fsS localhost:9095/metrics
 }
