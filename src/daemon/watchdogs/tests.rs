@@ -147,6 +147,14 @@ fn a_successor_replaces_a_watchdog_that_has_not_paged() {
 }
 
 #[test]
+fn a_watchdog_does_not_replace_one_that_began_with_it() {
+    let mut run = Run::with(&[]);
+    run.until(13, &[EU, US]);
+    run.until(60, &[US]);
+    assert_eq!(run.pages, ["24 +eu"]);
+}
+
+#[test]
 fn a_successor_replaces_only_the_most_similar_watchdog() {
     for (successor, dead) in [("http://z cluster=eu pod=z", "21 +us"), ("http://b dc=2", "21 +eu")]
     {

@@ -43,8 +43,9 @@ struct Silent {
 pub(super) struct Watchdog {
     pub(super) labels: LabelSet,
     record: Record,
-    /// A client that pushes only once is no rule engine.
-    is_resent: bool,
+    /// Its first resend, because a client that pushes only once is no rule engine. Zero if that was
+    /// before a startup or a clock step.
+    watched_since: Option<Timestamp>,
     /// A startup or a clock step counts as both the first and the last push.
     first_push_at: Timestamp,
     last_push_at: Timestamp,
@@ -55,7 +56,7 @@ impl Watchdog {
         Self {
             labels: record.labels.iter().collect(),
             record,
-            is_resent: true,
+            watched_since: Some(Timestamp::ZERO),
             first_push_at: Timestamp::ZERO,
             last_push_at: Timestamp::ZERO,
         }
@@ -70,12 +71,16 @@ impl Watchdog {
             silent: None,
         };
         let labels = alert.labels.clone();
-        Self { labels, record, is_resent: false, first_push_at: now, last_push_at: now }
+        Self { labels, record, watched_since: None, first_push_at: now, last_push_at: now }
     }
 
     /// `None` until it is watched.
     pub(super) fn record(&self) -> Option<&Record> {
-        self.is_resent.then_some(&self.record)
+        self.is_watched().then_some(&self.record)
+    }
+
+    fn is_watched(&self) -> bool {
+        self.watched_since.is_some()
     }
 
     pub(super) fn sender(&self) -> &str {
@@ -88,11 +93,14 @@ impl Watchdog {
 
     pub(super) fn resume(&mut self, now: Timestamp) {
         (self.first_push_at, self.last_push_at) = (now, now);
+        self.watched_since = self.watched_since.and(Some(Timestamp::ZERO));
     }
 
     /// Returns the resolve of its `RuleEngineSilent`.
     pub(super) fn record_push(&mut self, now: Timestamp, alert: &Alert) -> Option<Alert> {
-        self.is_resent |= self.last_push_at < now && !self.has_timed_out(now);
+        if self.last_push_at < now && !self.has_timed_out(now) {
+            self.watched_since.get_or_insert(now);
+        }
         self.last_push_at = now;
         alert.sender().unwrap_or_default().clone_into(&mut self.record.sender);
 
@@ -113,7 +121,7 @@ impl Watchdog {
     }
 
     pub(super) fn was_never_resent(&self, now: Timestamp) -> bool {
-        !self.is_resent && self.has_timed_out(now)
+        !self.is_watched() && self.has_timed_out(now)
     }
 
     /// Returns true a day after it became silent. Its rule engine has then probably been removed.
@@ -127,13 +135,16 @@ impl Watchdog {
     pub(super) fn take_over(&mut self, older: &[Self], now: Timestamp) -> Option<usize> {
         let age = now.since(self.first_push_at);
         self.record.is_new &= age < self.periods(NEW_FOR_PERIODS);
-        if !self.record.is_new || !self.is_resent {
+        if !self.record.is_new || !self.is_watched() {
             return None;
         }
 
         // Otherwise a new Watchdog that is valid for a day would hide a death on the next day.
         let is_replaceable = |old: &Self| old.is_late(now) && age < old.periods(NEW_FOR_PERIODS);
-        let late = older.iter().enumerate().filter(|(_, old)| is_replaceable(old));
+        // Two that a new tocsin meets together are two rule engines, even if one dies soon.
+        let came_before = |old: &Self| old.watched_since < Some(self.first_push_at);
+        let late =
+            older.iter().enumerate().filter(|(_, old)| is_replaceable(old) && came_before(old));
         let (index, _) = late.max_by_key(|(_, old)| self.similarity(old))?;
         self.record.is_new = false;
         Some(index)
@@ -212,7 +223,7 @@ impl Watchdog {
     }
 
     fn is_late(&self, now: Timestamp) -> bool {
-        self.is_resent && self.record.silent.is_none() && self.has_timed_out(now)
+        self.is_watched() && self.record.silent.is_none() && self.has_timed_out(now)
     }
 
     fn has_timed_out(&self, now: Timestamp) -> bool {
