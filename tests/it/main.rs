@@ -16,13 +16,9 @@ mod docs;
 mod forwarding;
 mod harness;
 mod intake;
-#[cfg(test)]
-#[path = "../library/src/client.rs"]
-mod library;
 #[path = "../../src/seeds.rs"]
 mod seeds;
 mod server;
 mod standalone;
 mod storage;
 mod structure;
-mod surface;

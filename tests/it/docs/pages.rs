@@ -117,10 +117,8 @@ fn pages_name_paths_that_exist() {
 
 #[test]
 fn sources_name_pages_that_exist() {
-    let mut sources =
+    let sources =
         ["rs", "js", "sh", "toml", "yml"].map(|extension| files(root(), extension)).concat();
-    // These are unchanged copies from earlier releases.
-    sources.retain(|file| !file.starts_with(root().join("tests/library/examples")));
     assert_none(&missing_paths(&sources, r#"(?:[\s`("]|\.\./|"/)(docs/[\w/-]+\.md)"#));
 }
 
