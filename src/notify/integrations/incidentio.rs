@@ -3,11 +3,9 @@
 use std::collections::BTreeMap;
 
 use ::http::{HeaderValue, Method, header};
-use serde::Deserialize;
 
 use crate::config::alertmanager::IncidentioConfig;
 use crate::config::{Secret, Source};
-use crate::net::Response;
 use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
@@ -34,8 +32,7 @@ impl Incidentio {
         config: &IncidentioConfig,
         build: &mut Build<'_>,
     ) -> Result<Self, BuildError> {
-        let policy = ResponsePolicy { details, ..ResponsePolicy::default() };
-        let mut service = build.service_with(policy, config.timeout)?;
+        let mut service = build.service_with(ResponsePolicy::default(), config.timeout)?;
         service.name = "incident.io";
         let url = match &config.url {
             Source::Inline(url) => Source::Inline(Secret::new(build.url("url", url)?.as_str())),
@@ -89,21 +86,6 @@ fn bearer(token: &Secret) -> Result<HeaderValue, Failure> {
         &Secret::new(&format!("Bearer {}", token.expose())),
         "alert_source_token",
     )
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct ErrorResponse {
-    message: String,
-    error: String,
-    errors: Vec<String>,
-}
-
-/// Extracts the message from an incident.io error response.
-fn details(response: &Response) -> String {
-    let rejection: ErrorResponse = serde_json::from_slice(&response.body).unwrap_or_default();
-    let parts = [rejection.message, rejection.error, rejection.errors.join(", ")];
-    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ")
 }
 
 #[cfg(test)]
@@ -189,17 +171,14 @@ mod tests {
     async fn classifies_statuses_and_redacts_secrets() {
         testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
         testing::assert_redacts(MINIMAL_CONFIG, &["hunter2"]).await;
-        for (body, error) in [
-            (r#"{"message":"no","error":"bad","errors":["a","b"]}"#, ": no: bad: a, b"),
-            (r#"{"errors":["a"]}"#, ": a"),
-            ("oops", ""),
-        ] {
-            let sent = testing::send_with_handler(MINIMAL_CONFIG, firing(), move |_| {
-                (422, Vec::new(), body.to_owned())
-            });
-            let failure = sent.await.result.unwrap_err();
-            assert_eq!(failure.error, format!("unexpected status code 422{error}"));
-        }
+    }
+
+    #[tokio::test]
+    async fn a_rejection_shows_its_reason() {
+        let body = r#"{"status":401,"errors":[{"code":"revoked","message":"No such source"}]}"#;
+        let rejection = move |_: &_| (401, Vec::new(), body.to_owned());
+        let sent = testing::send_with_handler(MINIMAL_CONFIG, firing(), rejection).await;
+        assert_eq!(sent.result.unwrap_err().error, format!("unexpected status code 401: {body}"));
     }
 
     #[tokio::test(start_paused = true)]

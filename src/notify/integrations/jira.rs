@@ -15,6 +15,7 @@ use url::Url;
 
 use crate::config::alertmanager::JiraConfig;
 use crate::model::{FailureReason, ReceiverValue, quote};
+use crate::net::Response;
 use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
 use crate::notify::field::Field;
@@ -33,6 +34,8 @@ const MAX_DESCRIPTION_CHARS: usize = 32_767;
 const INDEX_DELAY: Duration = Duration::from_secs(30);
 /// The key in the notification log's receiver data for the ID of the issue that tocsin created.
 const ISSUE_ID: &str = "issueId";
+/// The values of `X-Seraph-LoginReason` for wrong credentials, and for a locked account.
+const FAILED_LOGINS: [&str; 2] = ["AUTHENTICATED_FAILED", "AUTHENTICATION_DENIED"];
 
 #[derive(Debug)]
 pub(super) struct Jira {
@@ -220,9 +223,7 @@ impl Jira {
         let body = attempt.fit(|attempt| self.issue(attempt, project, true))?;
         let created = self.call(attempt, Method::POST, &self.url(&["issue"]), Some(&body)).await;
         let response = created.map_err(|failure| {
-            let may_exist =
-                failure.unconfirmed || failure.reason.counted_as() == FailureReason::ServerError;
-            let retry_after = failure.retry_after.max(may_exist.then_some(INDEX_DELAY));
+            let retry_after = failure.retry_after.max(failure.unconfirmed.then_some(INDEX_DELAY));
             Failure { retry_after, ..failure.prefixed("failed to create the issue: ") }
         })?;
         let created: Value = serde_json::from_slice(&response).unwrap_or_default();
@@ -277,7 +278,10 @@ impl Jira {
         };
         request.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
         request.headers.insert(header::ACCEPT_LANGUAGE, HeaderValue::from_static("en"));
-        Ok(self.service.send(attempt, request).await?.body)
+
+        let response = self.service.send(attempt, request).await?;
+        check_login(&response)?;
+        Ok(response.body)
     }
 
     fn url(&self, path: &[&str]) -> Url {
@@ -305,6 +309,20 @@ impl Notifier for Jira {
         updated.map_err(|failure| failure.prefixed(&failed))?;
         self.transition(attempt, &issue).await.map_err(Failure::without_last_resort)?;
         Ok(Delivered::with_body(format!("updated {}", issue.key)))
+    }
+}
+
+/// Jira treats a request with an expired token as anonymous, and reports that only in a header. Its
+/// search then returns 200 and no issues, as if there were nothing to resolve.
+fn check_login(response: &Response) -> Result<(), Failure> {
+    let values = response.headers.get_all("x-seraph-loginreason").iter();
+    let mut reasons = values.filter_map(|value| value.to_str().ok()).flat_map(|it| it.split(','));
+    match reasons.find(|reason| FAILED_LOGINS.contains(&reason.trim())) {
+        Some(reason) => {
+            let error = format!("Jira rejected the login ({}); renew the API token", reason.trim());
+            Err(Failure::permanent(error).with_reason(FailureReason::AuthError))
+        }
+        None => Ok(()),
     }
 }
 

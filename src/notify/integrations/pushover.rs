@@ -1,8 +1,10 @@
 //! Pushover: sends a push message, with all parameters in the query string.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use ::http::{HeaderValue, Method, header};
+use tokio::sync::Semaphore;
 
 use crate::config::alertmanager::PushoverConfig;
 use crate::model::query_escape;
@@ -26,10 +28,18 @@ const MIN_RETRY_SECONDS: u64 = 30;
 const MAX_EXPIRE_SECONDS: u64 = 10_800;
 /// Pushover rejects an empty message.
 const NO_TEXT: &str = "(no details)";
+/// Pushover may block a client's address if it runs more requests at once, or retries sooner.
+const MAX_REQUESTS: usize = 2;
+const MIN_RETRY_DELAY: Duration = Duration::from_secs(5);
+
+/// The requests of all receivers count toward the limit.
+static ALL_REQUESTS: Semaphore = Semaphore::const_new(MAX_REQUESTS);
 
 #[derive(Debug)]
 pub(super) struct Pushover {
     service: Service,
+    /// A storm waits here, so that another receiver's page does not queue behind all of it.
+    requests: Semaphore,
     url: String,
     user_key: SecretField,
     token: SecretField,
@@ -66,6 +76,7 @@ impl Pushover {
 
         Ok(Self {
             service: build.service(ResponsePolicy::default())?,
+            requests: Semaphore::new(MAX_REQUESTS),
             url: URL.to_owned(),
             user_key: build.secret_template("user_key", &config.user_key),
             token: build.secret_template("token", &config.token),
@@ -146,7 +157,13 @@ impl Notifier for Pushover {
         let url = format!("{}?{}", self.url, query.collect::<Vec<_>>().join("&"));
         let mut post = request(Method::POST, &url, Vec::new())?;
         post.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain"));
-        Ok(self.service.send(attempt, post).await?.into())
+
+        let _permits = (self.requests.acquire().await, ALL_REQUESTS.acquire().await);
+        let response = self.service.send(attempt, post).await.map_err(|failure| {
+            let retry_after = failure.retry_after.max(failure.retry.then_some(MIN_RETRY_DELAY));
+            Failure { retry_after, ..failure }
+        })?;
+        Ok(response.into())
     }
 }
 
@@ -212,6 +229,25 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_third_request_waits_even_if_it_is_another_receivers() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let mut attempts = tokio::task::JoinSet::new();
+        for _ in 0..3 {
+            let receiver = integration("pushover_configs: [{user_key: USER, token: TOKEN}]", &url);
+            attempts.spawn(async move { testing::attempt(&receiver, firing()).await });
+        }
+
+        let first = listener.accept().await.unwrap();
+        let _second = listener.accept().await.unwrap();
+        let third = tokio::time::timeout(Duration::from_millis(300), listener.accept()).await;
+        assert!(third.is_err(), "three requests ran at once");
+
+        drop(first);
+        listener.accept().await.unwrap();
+    }
+
+    #[tokio::test]
     async fn classifies_statuses_and_redacts_secrets() {
         for (status, retry) in [(400, false), (429, true), (500, true)] {
             let service =
@@ -221,6 +257,7 @@ mod tests {
             let failure =
                 testing::attempt(&integration(yaml, &service.url()), firing()).await.unwrap_err();
             assert_eq!(failure.retry, retry);
+            assert_eq!(failure.retry_after, retry.then_some(Duration::from_secs(5)));
             assert!(!failure.error.contains("hunter2"), "{failure:?}");
         }
     }

@@ -300,3 +300,28 @@ async fn a_rejected_update_never_overwrites_the_text_with_the_minimal_one() {
         assert!(sent.result.is_ok());
     }
 }
+
+#[tokio::test]
+async fn an_anonymous_search_does_not_count_as_a_resolve() {
+    for (reason, expected) in [
+        ("OK", Ok(())),
+        ("AUTHENTICATED_FAILED", Err(FailureReason::AuthError)),
+        ("OUT, AUTHENTICATION_DENIED", Err(FailureReason::AuthError)),
+    ] {
+        let response = move |_: &RecordedRequest| {
+            (200, vec![("x-seraph-loginreason", reason.to_owned())], r#"{"issues":[]}"#.to_owned())
+        };
+        let result = testing::send_with_handler(MINIMAL_CONFIG, resolved(), response).await.result;
+        assert_eq!(result.map(drop).map_err(|failure| failure.reason), expected, "{reason}");
+    }
+}
+
+#[tokio::test]
+async fn only_a_firing_is_unconfirmed_after_a_server_error() {
+    for (notification, expected) in [(firing(), true), (resolved(), false)] {
+        let outage = |_: &RecordedRequest| (504, Vec::new(), String::new());
+        let sent = testing::send_with_handler(MINIMAL_CONFIG, notification, outage).await;
+        let failure = sent.result.unwrap_err();
+        assert_eq!((failure.retry, failure.unconfirmed), (true, expected));
+    }
+}
