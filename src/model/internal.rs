@@ -40,6 +40,7 @@ pub use super::matcher_mistakes::{MatcherMistake, MistakeKind};
 pub use super::matcher_sets::{MatcherSets, SilenceMatcher};
 pub use super::notification::{
     DeliveryId, DeliveryOutcome, FailureReason, Notification, NotificationReason, Receipt,
+    has_unknown_outcome,
 };
 pub use super::outcome::facts::{
     AtBackup, BackupCause, FiringFacts, FiringPhase, Hold, LostEvidence, Obstacle, PageEvidence,

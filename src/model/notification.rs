@@ -11,7 +11,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
-pub use self::failure::FailureReason;
+pub use self::failure::{FailureReason, has_unknown_outcome};
 use super::{Alert, Fingerprint, IntegrationId, LabelSet, ReceiverData, Timestamp};
 
 /// Identifies all attempts to send one notification to one integration. Never reused.
@@ -170,7 +170,7 @@ pub enum DeliveryOutcome {
     Retry {
         error: String,
         reason: FailureReason,
-        /// Whether the request was sent but got no response, so it may have arrived.
+        /// Whether the request may have arrived: it got no response, or a firing got a 5xx.
         unconfirmed: bool,
         /// The retry delay that the service requested, if any.
         after: Option<Duration>,

@@ -9,7 +9,7 @@ pub struct Failure {
     /// Whether the attempt should be retried.
     pub retry: bool,
     pub reason: FailureReason,
-    /// Whether the service may have received the message: it was sent, but no response arrived.
+    /// Whether the service may have received the message, because no response or a 5xx arrived.
     pub unconfirmed: bool,
     /// The error message, which may quote the response. `Attempt::error_text` redacts and truncates
     /// it before it is shown.

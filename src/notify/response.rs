@@ -4,7 +4,7 @@ use ::http::StatusCode;
 use serde::de::IgnoredAny;
 
 use super::failure::{Cause, Failure};
-use crate::model::FailureReason;
+use crate::model::{FailureReason, has_unknown_outcome};
 use crate::net::Response;
 
 /// Statuses that blame the message, not the destination or the credentials.
@@ -93,9 +93,8 @@ fn is_incomplete(response: &Response) -> bool {
 pub(super) fn status_failure(status: StatusCode, error: String) -> Failure {
     let code = status.as_u16();
     let failure = match code {
-        // On 504, the proxy has already forwarded the request.
-        504 => Failure::retryable(error).unconfirmed(),
-        408 | 429 | 500..=599 => Failure::retryable(error),
+        _ if has_unknown_outcome(code) => Failure::retryable(error).unconfirmed(),
+        408 | 429 => Failure::retryable(error),
         _ if CONTENT_STATUSES.contains(&code) => Failure::permanent(error).content_rejected(),
         _ => Failure::permanent(error),
     };

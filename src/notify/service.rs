@@ -60,6 +60,12 @@ impl Service {
             let status = response.status.as_u16();
             failure.reason = FailureReason::of_status(status, retry_after.is_some());
         }
+
+        // The engine stops repeating an unconfirmed resolve, so as not to flood a service that
+        // never responds. A 5xx usually means an outage, and the resolve must outlast that.
+        if failure.reason.counted_as() == FailureReason::ServerError && !attempt.is_firing() {
+            failure.unconfirmed = false;
+        }
         Err(failure)
     }
 

@@ -255,6 +255,7 @@ pub(crate) async fn assert_status_handling(yaml: &str, retried: &[u16]) {
         let retry = [408, 429].contains(&status) || status >= 500 || retried.contains(&status);
         assert_eq!(failure.retry, retry, "{status}: {failure:?}");
         assert_eq!(failure.reason, reason, "{status}: {failure:?}");
+        assert_eq!(failure.unconfirmed, status >= 500, "{status}: {failure:?}");
         let expected = format!("unexpected status code {status}");
         assert!(failure.error.contains(&expected), "{failure:?}");
         assert_eq!(failure.retry_after, Some(Duration::from_secs(7)));

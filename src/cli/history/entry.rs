@@ -56,12 +56,15 @@ pub(super) fn is_announcement(entry: &Value) -> bool {
 /// Adds the retries, the delay and the warnings.
 fn result_with(entry: &Value, reason: &str) -> String {
     let attempts = entry["attempts"].as_u64().unwrap_or_default() as u32;
-    let failed = if entry["unconfirmed"] == true { "NO RESPONSE" } else { "FAILED" };
-    let mut parts = vec![match (text(&entry["outcome"]), attempts) {
-        ("failed", 2..) => format!("{failed} {attempts}×: {reason}"),
-        ("failed", _) => format!("{failed}: {reason}"),
+    let outcome = text(&entry["outcome"]);
+    let mut parts = vec![match (outcome, attempts) {
+        ("failed", 2..) => format!("FAILED {attempts}×: {reason}"),
+        ("failed", _) => format!("FAILED: {reason}"),
         _ => reason.to_owned(),
     }];
+    if outcome == "failed" && entry["unconfirmed"] == true {
+        parts.push("may have arrived".to_owned());
+    }
     if let Some((delivered, flushed)) = time(&entry["deliveredAt"]).zip(time(&entry["at"])) {
         parts.extend(describe_attempts(
             attempts,

@@ -297,7 +297,7 @@ fn render(response: &Value, only_failed: bool, screen: Screen) -> String {
     // The server counts an unconfirmed notification as failed, although it may have arrived.
     let has_unconfirmed = events(response).any(|event| event["unconfirmed"] == true);
     let counts = counts.map(|(outcome, count)| match outcome.as_str() {
-        "failed" if has_unconfirmed => format!("{count} failed or without a response"),
+        "failed" if has_unconfirmed => format!("{count} failed or unconfirmed"),
         _ => format!("{count} {}", outcome_name(outcome)),
     });
     let counts: Vec<String> = counts.collect();
@@ -349,7 +349,7 @@ mod tests {
             let text = render(&response, false, Screen::PIPE);
             text.lines().last().unwrap().to_owned()
         };
-        assert_eq!([total(false), total(true)], ["1 failed.", "1 failed or without a response."]);
+        assert_eq!([total(false), total(true)], ["1 failed.", "1 failed or unconfirmed."]);
     }
 
     #[test]

@@ -157,7 +157,7 @@ fn a_page_after_a_lost_response_says_so() {
     tocsin.replies.clear();
     tocsin.restart(Duration::from_secs(1));
     tocsin.run_until(at(60));
-    assert_eq!(reasons(&tocsin.explain("Disk")), ["the previous request got no response"]);
+    assert_eq!(reasons(&tocsin.explain("Disk")), ["the previous request may not have arrived"]);
 }
 
 #[test]

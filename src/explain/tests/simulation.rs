@@ -132,7 +132,7 @@ impl Run {
             let had_request = sent.any(|(_, other, _)| other.delivery != request.delivery);
             let fingerprint = Fingerprint::of(labels);
             let is_true = match (why, request.reason) {
-                ("the previous request got no response", _) => had_request,
+                ("the previous request may not have arrived", _) => had_request,
                 (
                     "the alert was muted during the last notification",
                     Reason::FirstNotification | Reason::NewAlertsAdded,

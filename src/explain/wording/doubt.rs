@@ -39,7 +39,9 @@ impl Sentences<'_> {
                 history is disabled (--history.enabled=false)."
                 .to_owned(),
             Doubt::InFlight => "A request is in flight and may have arrived.".to_owned(),
-            Doubt::Unconfirmed => "A request got no response, so it may have arrived.".to_owned(),
+            Doubt::Unconfirmed => {
+                "A request got no response or a 5xx, so it may have arrived.".to_owned()
+            }
             Doubt::Peers => "A cluster peer may have notified; run explain there too.".to_owned(),
             Doubt::DirectDelivery if matches!(self.verdict.cause, Cause::Failed) => {
                 self.unless_direct()

@@ -35,7 +35,7 @@ pub(super) fn phrase(
         Reason::Peers => "the cluster peers that notify first".into(),
         Reason::SendQueue => "other requests (rate limit or limit on open files)".into(),
         Reason::AcknowledgementEnded => "the acknowledgement ended".into(),
-        Reason::Unconfirmed => "the previous request got no response".into(),
+        Reason::Unconfirmed => "the previous request may not have arrived".into(),
         Reason::Unmuted => "the alert was muted during the last notification".into(),
         Reason::LogExpired => "the notification log's entry expired (--data.retention)".into(),
         Reason::Reminder => "a reminder that the alert still fires during the outage".into(),

@@ -93,3 +93,12 @@ impl FailureReason {
         }
     }
 }
+
+/// Returns true if a request that failed with this HTTP status may have been applied all the same.
+///
+/// That holds for every 5xx. A proxy returns 502, 503, 504 or a code of its own when it loses the
+/// response. Alertmanager (503) and Mimir (500) give up waiting for work that then completes.
+#[must_use]
+pub const fn has_unknown_outcome(status: u16) -> bool {
+    matches!(status, 500..=599)
+}

@@ -162,6 +162,22 @@ async fn a_failed_webhook_is_retried() {
 }
 
 #[tokio::test]
+async fn a_page_that_got_a_server_error_is_resolved_after_the_outage() {
+    for status in [500, 502, 503, 524] {
+        let sink = Sink::start().await;
+        sink.set_reply(Reply::Status(status));
+        let tocsin = notifying(&alertmanager_yml(&sink, "0s", "1s")).await;
+        tocsin.push(&firing("Down")).await.unwrap();
+        sink.wait_for_body(|body| body["status"] == "firing").await;
+
+        tocsin.push(&ended("Down")).await.unwrap();
+        sink.wait_for_body(|body| body["status"] == "resolved").await;
+        sink.set_reply(Reply::Ok);
+        assert_eq!(wait_notified(&sink, 1).await, [message("Down", "resolved")], "{status}");
+    }
+}
+
+#[tokio::test]
 async fn a_clean_restart_neither_repeats_nor_loses_notifications() {
     let sink = Sink::start().await;
     let mut tocsin = notifying(&alertmanager_yml(&sink, "0s", "1s")).await;
