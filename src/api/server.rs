@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 use super::http::backlog::{Backlog, WAKEUP_INTERVAL, Waited};
 use super::http::body::IncomingBody;
 use super::http::cache::ListCache;
-use super::http::client_stream::ClientStream;
+use super::http::client_stream::{ClientStream, SharedStream};
 use super::http::compress;
 use super::http::cors::{self, Origins};
 use super::http::get_limit::{self, GetLimit};
@@ -54,6 +54,8 @@ const HEADER_TIMEOUT: Duration = Duration::from_secs(30);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(6 * 60);
 /// Limits the concurrent HTTP/2 requests per connection, because each may hold an unread response.
 const MAX_HTTP2_STREAMS: u32 = 16;
+/// How long a read may run after its client has closed its sending side.
+const CLOSED_CLIENT_GRACE: Duration = Duration::from_secs(1);
 
 /// The server's settings and dependencies.
 pub struct ApiConfig {
@@ -461,9 +463,9 @@ async fn serve_requests(
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
     let peer = connection.peer();
     connection.first_bytes().await?;
-    let connection = web.handshake(connection).await?;
+    let connection = ClientStream::new(web.handshake(connection).await?, monitor.clone());
+    let stream = connection.share();
 
-    let has_waited = waited.is_some();
     let waited = Mutex::new(waited);
     let service = service_fn(|mut request: Request<Incoming>| {
         let waited = waited.lock().ok().and_then(|mut waited| waited.take());
@@ -471,6 +473,8 @@ async fn serve_requests(
         let web = Arc::clone(&web);
         let activity = activity.clone();
         let monitor = monitor.clone();
+        let is_http1 = request.version() <= Version::HTTP_11;
+        let watched = (is_http1 && request.method() == Method::GET).then(|| stream.clone());
         async move {
             let exchange = activity.request();
             if request.body().is_end_stream() {
@@ -485,8 +489,11 @@ async fn serve_requests(
                 request.extensions_mut().insert(Arc::clone(waited));
             }
 
-            let is_http1 = request.version() <= Version::HTTP_11;
-            let mut response = handle_guarded(&api, &web, request, peer).await;
+            let mut response = tokio::select! {
+                biased;
+                response = handle_guarded(&api, &web, request, peer) => response,
+                response = cancel_if_closed(watched) => response,
+            };
             if response.status() == StatusCode::UNAUTHORIZED {
                 // A tocsin that finds this one in Prometheus's list has no credentials for it.
                 response.headers_mut().insert(HeaderName::from_static(TOCSIN_ID), api.id.clone());
@@ -499,19 +506,14 @@ async fn serve_requests(
     });
 
     let mut builder = auto::Builder::new(TokioExecutor::new());
-    // Without `half_close`, a client that has gone cancels its request.
-    builder
-        .http1()
-        .timer(TokioTimer::new())
-        .header_read_timeout(IDLE_TIMEOUT)
-        .half_close(has_waited);
+    // socat and `nc -N` close their sending side after a push. By default, hyper would cancel it.
+    builder.http1().timer(TokioTimer::new()).header_read_timeout(IDLE_TIMEOUT).half_close(true);
     let http2 = &mut builder.http2();
     http2
         .timer(TokioTimer::new())
         .keep_alive_interval(Some(HEADER_TIMEOUT))
         .max_concurrent_streams(MAX_HTTP2_STREAMS);
 
-    let connection = ClientStream::new(connection, monitor.clone());
     let serving = builder.serve_connection(TokioIo::new(connection), service);
     let mut serving = pin!(serving);
     tokio::select! {
@@ -521,6 +523,18 @@ async fn serve_requests(
             serving.await
         }
     }
+}
+
+/// Ends a slow read, such as a report, whose client has gone. A client that has closed only its
+/// sending side looks the same, so a quick read still gets its response.
+async fn cancel_if_closed(stream: Option<SharedStream<Connection>>) -> Response {
+    let Some(stream) = stream else { return std::future::pending().await };
+    stream.closed().await;
+    tokio::time::sleep(CLOSED_CLIENT_GRACE).await;
+    response::text(
+        StatusCode::REQUEST_TIMEOUT,
+        "The client has closed its side of the connection\n",
+    )
 }
 
 /// Handles a request, unless the users or the rate limit in `--web.config.file` reject it.
