@@ -11,10 +11,7 @@ use tocsin::model::{Alert, MatcherMode, Timestamp, decode_alerts, push_alerts};
 fuzz_target!(|body: &[u8]| {
     let posted = match decode_alerts(body) {
         Ok(posted) => posted,
-        Err(push) => {
-            assert!(matches!(push.error.status, 400 | 422), "{}", push.error);
-            push.decoded
-        }
+        Err(error) => return assert!(matches!(error.status, 400 | 422), "{error}"),
     };
     let now = Timestamp::from_unix(1_766_000_000, 0);
     let alerts: Vec<Alert> = posted

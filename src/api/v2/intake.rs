@@ -219,16 +219,6 @@ struct Batch {
     first_unlabeled: Option<usize>,
 }
 
-impl Batch {
-    /// Reports the undecodable rest of the body like an invalid alert.
-    fn reject_rest(&mut self, error: &RequestError) {
-        let message = format!("{error}; only the alerts before that were read");
-        self.invalid.push((LabelSet::default(), message));
-        // The response for missing labels would hide this error.
-        self.first_unlabeled = None;
-    }
-}
-
 /// Decodes, validates and relabels a body.
 fn accept(
     push: Push<'_>,
@@ -238,11 +228,7 @@ fn accept(
     now: Timestamp,
 ) -> Result<Batch, RequestError> {
     let Push { api, daemon, metrics, client } = push;
-    let (posted, undecodable_rest) = match decode_alerts(body) {
-        Ok(posted) => (posted, None),
-        Err(partial) if partial.decoded.is_empty() => return Err(partial.error),
-        Err(partial) => (partial.decoded, Some(partial.error)),
-    };
+    let posted = decode_alerts(body)?;
 
     let mut batch = Batch {
         push: PushOrigin::from_sender(client),
@@ -291,9 +277,5 @@ fn accept(
         }
     }
     metrics.count_received(api.name(), firing, resolved, batch.invalid.len() as u64);
-
-    if let Some(error) = undecodable_rest {
-        batch.reject_rest(&error);
-    }
     Ok(batch)
 }

@@ -15,58 +15,41 @@ use super::posted::{MAX_ALERTS, PostedAlert};
 use super::request::{Pairs, RequestError, Text, decode_with};
 use crate::model::{LabelSet, Timestamp};
 
-/// A push that cannot be decoded to its end.
-#[derive(Debug, PartialEq)]
-pub struct UndecodablePush {
-    pub error: RequestError,
-    /// The bare objects before the error, which are still to be accepted.
-    pub decoded: Vec<PostedAlert>,
-}
-
-impl From<RequestError> for UndecodablePush {
-    fn from(error: RequestError) -> Self {
-        Self { error, decoded: Vec::new() }
-    }
-}
-
-/// Decodes a push: an array of alerts, or bare objects as `jq -c` prints them. As in Alertmanager,
-/// one malformed alert rejects a whole array.
-pub fn decode_alerts(body: &[u8]) -> Result<Vec<PostedAlert>, UndecodablePush> {
+/// Decodes a push: an array of alerts, or several arrays and bare objects in a row, as `jq -c` prints
+/// them. As in Alertmanager, one malformed alert rejects the whole body.
+pub fn decode_alerts(body: &[u8]) -> Result<Vec<PostedAlert>, RequestError> {
     fast_path::decode(body).map_or_else(|| decode_general(body), Ok)
 }
 
 /// The general decoder, for any JSON that the fast path does not handle.
-fn decode_general(body: &[u8]) -> Result<Vec<PostedAlert>, UndecodablePush> {
+fn decode_general(body: &[u8]) -> Result<Vec<PostedAlert>, RequestError> {
     decode_with("alerts", body, read_alerts)
 }
 
-fn read_alerts(text: &str) -> Result<Vec<PostedAlert>, UndecodablePush> {
+fn read_alerts(text: &str) -> Result<Vec<PostedAlert>, RequestError> {
     let malformed = |error| RequestError::malformed("alerts", &error);
     let mut deserializer = serde_json::Deserializer::from_str(text);
     let first = Option::<PostedAlerts>::deserialize(&mut deserializer).map_err(malformed)?;
-    let mut posted = first.unwrap_or_default();
-    if let Some(error) = posted.error {
-        return Err(error.into());
-    }
-
-    // Like Alertmanager, ignore whatever follows an array.
-    if !text.trim_start().starts_with('{') {
-        return Ok(posted.alerts);
-    }
+    let mut alerts = first.unwrap_or_default().into_result()?;
 
     // A rest without `{`, such as a stray quote, holds no alert.
-    let mut objects = deserializer.into_iter::<AlertFields<'_>>();
-    while text.as_bytes()[objects.byte_offset()..].contains(&b'{')
-        && let Some(object) = objects.next()
+    let last_object = text.rfind('{');
+    let mut values = deserializer.into_iter::<Option<LaterAlerts>>();
+    while last_object.is_some_and(|offset| values.byte_offset() <= offset)
+        && let Some(value) = values.next()
     {
-        match object {
-            Ok(fields) => posted.push(Some(fields))?,
-            Err(error) => {
-                return Err(UndecodablePush { error: malformed(error), decoded: posted.alerts });
-            }
+        let LaterAlerts(later) = value.map_err(malformed)?.unwrap_or_default();
+        alerts.extend(later.into_result()?);
+        if alerts.len() > MAX_ALERTS {
+            return Err(too_many_alerts());
         }
     }
-    Ok(posted.alerts)
+    Ok(alerts)
+}
+
+fn too_many_alerts() -> RequestError {
+    let message = format!("more than {MAX_ALERTS} alerts in one request");
+    RequestError { status: 413, code: 413, message }
 }
 
 /// The alerts up to the first malformed one. The rest are skipped without allocating.
@@ -76,12 +59,19 @@ struct PostedAlerts {
     error: Option<RequestError>,
 }
 
+/// A JSON value that follows the body's first.
+#[derive(Default)]
+struct LaterAlerts(PostedAlerts);
+
 impl PostedAlerts {
+    fn into_result(self) -> Result<Vec<PostedAlert>, RequestError> {
+        self.error.map_or(Ok(self.alerts), Err)
+    }
+
     fn push(&mut self, element: Option<AlertFields<'_>>) -> Result<(), RequestError> {
         let number = self.alerts.len();
         if number == MAX_ALERTS {
-            let message = format!("more than {MAX_ALERTS} alerts in one request");
-            return Err(RequestError { status: 413, code: 413, message });
+            return Err(too_many_alerts());
         }
 
         let fields = element.ok_or_else(|| RequestError::required(&number.to_string()))?;
@@ -92,11 +82,20 @@ impl PostedAlerts {
 
 impl<'de> Deserialize<'de> for PostedAlerts {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(AlertsVisitor)
+        deserializer.deserialize_any(AlertsVisitor { is_first: true })
     }
 }
 
-struct AlertsVisitor;
+impl<'de> Deserialize<'de> for LaterAlerts {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(AlertsVisitor { is_first: false }).map(Self)
+    }
+}
+
+struct AlertsVisitor {
+    /// A first object without labels is another format. A later one is only an invalid alert.
+    is_first: bool,
+}
 
 impl<'de> Visitor<'de> for AlertsVisitor {
     type Value = PostedAlerts;
@@ -121,7 +120,7 @@ impl<'de> Visitor<'de> for AlertsVisitor {
     /// PowerShell encodes a piped list of one alert as that alert.
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<PostedAlerts, A::Error> {
         let alert = AlertFields::deserialize(MapAccessDeserializer::new(map))?.into_alert(None);
-        if !alert.has_labels_field {
+        if self.is_first && !alert.has_labels_field {
             let message = "the object has no \"labels\", expected a JSON array of alerts";
             return Err(A::Error::custom(message));
         }

@@ -1,7 +1,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::alerts::UndecodablePush;
 use super::posted::{MAX_ALERTS, PostedAlert};
 use super::*;
 use crate::model::{Alert, LabelSet, MatcherMode, Silence, Timestamp};
@@ -10,7 +9,7 @@ use crate::model::{Alert, LabelSet, MatcherMode, Silence, Timestamp};
 fn outcome(body: &str) -> String {
     match decode_alerts(body.as_bytes()) {
         Ok(alerts) => format!("accepted {}", alerts.len()),
-        Err(UndecodablePush { error, .. }) => {
+        Err(error) => {
             format!("{} {} {}", error.status, error.code, error.message)
         }
     }
@@ -158,7 +157,7 @@ fn malformed_bodies_get_alertmanager_error_codes() {
     let deep = format!("[{}", "{\"x\":".repeat(100_000));
     assert!(outcome(&deep).starts_with("400 "), "{}", outcome(&deep));
     assert_eq!(
-        String::from_utf8(decode_alerts(b"").unwrap_err().error.to_json()).unwrap(),
+        String::from_utf8(decode_alerts(b"").unwrap_err().to_json()).unwrap(),
         r#"{"code":602,"message":"alerts in body is required"}"#
     );
 }
@@ -166,8 +165,7 @@ fn malformed_bodies_get_alertmanager_error_codes() {
 #[test]
 fn too_many_bare_objects_reject_the_whole_push() {
     let body = format!(r#"{{"labels":{{}}}}{}"#, "{}".repeat(MAX_ALERTS));
-    let push = decode_alerts(body.as_bytes()).unwrap_err();
-    assert_eq!((push.error.status, push.decoded.len()), (413, 0));
+    assert_eq!(decode_alerts(body.as_bytes()).unwrap_err().status, 413);
 }
 
 #[test]

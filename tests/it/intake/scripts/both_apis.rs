@@ -79,7 +79,7 @@ async fn an_invalid_or_dropped_alert_costs_none_before_or_after_it() {
 }
 
 #[tokio::test]
-async fn objects_after_the_first_are_read_or_reported() {
+async fn a_body_with_several_values_is_read_whole_or_rejected() {
     let tocsin = TocsinBuilder::forwarding_to(&[]).start().await;
     let mut number = 0;
     for path in &PATHS[..2] {
@@ -92,11 +92,13 @@ async fn objects_after_the_first_are_read_or_reported() {
             ("&\"", 200, 1),
             ("&}", 200, 1),
             ("&\n&,", 200, 2),
-            ("[&]&", 200, 1),
-            ("&,&", 400, 1),
-            ("&[&]", 400, 1),
-            ("&{}{", 400, 1),
-            ("&\n&\n{\"labels\":1}\n&", 400, 2),
+            ("[&]&", 200, 2),
+            ("&[&]", 200, 2),
+            ("[&,&]\n[]\nnull\n[&]\n", 200, 3),
+            ("&,&", 400, 0),
+            ("[&],[&]", 400, 0),
+            ("&{}{", 400, 0),
+            ("&\n&\n{\"labels\":1}\n&", 400, 0),
         ] {
             let mut body = pattern.to_owned();
             while body.contains('&') {

@@ -155,7 +155,7 @@ impl Instance {
     fn push(&mut self, now: Timestamp, body: &[u8]) -> Response {
         let posted = match decode_alerts(body) {
             Ok(posted) => posted,
-            Err(push) => return response::undecodable(&push.error),
+            Err(error) => return response::undecodable(&error),
         };
         let mut alerts = Vec::new();
         let mut invalid = Vec::new();
