@@ -9,11 +9,23 @@ use super::persist::alerts_record::AlertsRecord;
 use super::report::Report;
 use super::store::alerts::HashedAlert;
 use super::store::eviction::Exhausted;
-use super::store::origin::lacks_start;
+use super::store::origin::{Origins, lacks_start};
 use super::store::rule_engines;
 use crate::model::{Accepted, Alert, Change, Timestamp};
 
 impl Engine {
+    /// Removes the alerts that their sender resends soon from a push that may be old. Returns true if
+    /// it had any.
+    pub fn drop_resent(&self, now: Timestamp, alerts: &mut Vec<Alert>) -> bool {
+        let count = alerts.len();
+        if self.will_be_resent(now, alerts) {
+            let origins =
+                Origins { polled: &self.delivery.direct, switches: &self.limits.switches };
+            alerts.retain(|it| origins.is_resent_late(now, it, self.alerts.get(&it.labels)));
+        }
+        alerts.len() < count
+    }
+
     pub(super) fn handle_alerts(
         &mut self,
         now: Timestamp,

@@ -34,7 +34,7 @@ pub(crate) struct PushResult {
     pub(crate) position: Option<Position>,
     /// New alerts rejected because the store was full.
     pub(crate) rejected: usize,
-    /// Nothing was accepted, because this is a rule engine's push, and may be old.
+    /// Alerts were dropped, because they may be old, and their rule engine resends them soon.
     pub(crate) is_stale: bool,
 }
 

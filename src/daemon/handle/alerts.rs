@@ -25,8 +25,8 @@ pub enum PushOutcome {
     Full(usize),
     /// Nothing was accepted, because the daemon is shutting down.
     Stopping,
-    /// Nothing was accepted, because a rule engine has given up on the request, or it may have waited
-    /// in the socket during a clock gap.
+    /// The alerts that a rule engine resends soon were dropped, because it has given up on the
+    /// request, or that may have waited in the socket during a clock gap.
     Stale,
 }
 
@@ -74,14 +74,13 @@ impl Handle {
         let push = Arc::new(push);
         let mut last = None;
         let mut rejected = 0;
+        let mut is_stale = false;
         for chunk in chunks(alerts) {
             let Some(result) = self.engine.push(chunk, path.clone(), Arc::clone(&push)).await
             else {
                 return PushOutcome::Stopping;
             };
-            if result.is_stale {
-                return PushOutcome::Stale;
-            }
+            is_stale |= result.is_stale;
             last = result.position.or(last);
             rejected += result.rejected;
         }
@@ -90,7 +89,11 @@ impl Handle {
             // The alerts are accepted even if the disk has failed and they are only in memory.
             self.journal.durable(position).await;
         }
-        if rejected > 0 { PushOutcome::Full(rejected) } else { PushOutcome::Accepted }
+        match rejected {
+            0 if is_stale => PushOutcome::Stale,
+            0 => PushOutcome::Accepted,
+            _ => PushOutcome::Full(rejected),
+        }
     }
 
     /// Records in the history the alerts that relabelling dropped, each with its rule's index.

@@ -1,9 +1,15 @@
 //! Tells a rule engine's alerts, which their sender resends, from events, which only tocsin can.
 
+use std::time::Duration;
+
 use super::alerts::{Alerts, Origin, PutResult, StoredAlert};
 use super::direct_path::DirectPath;
 use super::rule_engines::{SILENT_AFTER_PERIODS, has_name, is_resent};
 use crate::model::{Alert, Change, PagesMissed, Timestamp};
+
+/// A rule engine sets `endsAt` four resends ahead. An alert that is valid for longer than this comes
+/// from a rule with a long interval, and its next push may be an hour away.
+const MAX_VALIDITY_IF_RESENT_SOON: Duration = Duration::from_mins(10);
 
 /// What the origin of an alert depends on, besides the alert.
 #[derive(Debug, Clone, Copy)]
@@ -82,6 +88,20 @@ impl Origins<'_> {
                 && alert.ends_at <= now
         });
         self.is_from_rule_engine(alert) || self.is_switch(alert) || is_expired_resend
+    }
+
+    /// Returns true for a firing whose resend is far off, and for the resolve of such a firing.
+    pub(in crate::engine) fn is_resent_late(
+        self,
+        now: Timestamp,
+        alert: &Alert,
+        stored: Option<&StoredAlert>,
+    ) -> bool {
+        let valid_until = match stored {
+            Some(stored) if alert.is_resolved_at(now) => stored.valid_until(),
+            _ => alert.ends_at,
+        };
+        valid_until > now + MAX_VALIDITY_IF_RESENT_SOON && !self.is_switch(alert)
     }
 }
 

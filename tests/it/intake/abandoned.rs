@@ -33,6 +33,14 @@ fn send<S: Write>(mut stream: S, alerts: &Value) -> S {
 fn leave_pushes<S: Write>(connect: impl Fn() -> S) -> S {
     send(connect(), &alert("Standing", RULE_LINK, -60));
     send(connect(), &alert("Ended", RULE_LINK, 600));
+
+    // An hourly rule's alerts may share a push with those of other rules.
+    let (hourly, frequent) = (alert("Hourly", RULE_LINK, 4 * 3600), alert("Ended", RULE_LINK, 240));
+    send(connect(), &json!([hourly[0], frequent[0]]));
+    for ends_in in [4 * 3600, -1] {
+        send(connect(), &alert("HourlyRecovered", RULE_LINK, ends_in));
+    }
+
     for job in 0..JOBS {
         for ends_in in [3600, -1, 3600] {
             send(connect(), &alert(&format!("Failing{job}"), "", ends_in));
@@ -52,7 +60,7 @@ async fn assert_only_the_rule_engines_old_pushes_are_ignored(tocsin: &Tocsin, si
     firing.sort();
 
     let mut expected = Vec::from_iter((0..JOBS).map(|job| format!("Failing{job}")));
-    expected.extend(["Standing", "Waiting"].map(String::from));
+    expected.extend(["Hourly", "Standing", "Waiting"].map(String::from));
     expected.sort();
     assert_eq!(firing, expected);
     assert!(!sink.accepted_labels("alertname").contains(&"Ended".to_owned()));

@@ -256,12 +256,13 @@ impl EngineTask {
         let now = self.now();
         // Sending a reply fails only if the client has gone.
         match command {
-            Command::Push { alerts, path, push, reply } => {
+            Command::Push { mut alerts, path, push, reply } => {
                 let may_be_old = push.is_abandoned || self.clock.is_stale();
-                let result = if may_be_old && self.deps.engine.will_be_resent(now, &alerts) {
-                    PushResult { position: None, rejected: 0, is_stale: true }
+                let is_stale = may_be_old && self.deps.engine.drop_resent(now, &mut alerts);
+                let result = if alerts.is_empty() {
+                    PushResult { position: None, rejected: 0, is_stale }
                 } else {
-                    self.receive(now, alerts, path, &push)
+                    PushResult { is_stale, ..self.receive(now, alerts, path, &push) }
                 };
                 let _gone = reply.send(result);
             }
