@@ -67,7 +67,13 @@ fn the_backup_gets_the_undelivered_alerts_and_no_old_one() {
         running.alertmanager = Some((alertmanager(&running), false));
         let sent = running.run_for(SETTLED);
         let paged = ["AcceptedOnce", "AcceptedTwice", "PendingOnce", "PendingTwice"];
-        assert_eq!(names(&sent, "team firing "), paged, "{sent:?}");
+        let mut fired = names(&sent, "team firing ");
+        // This release had told the backup of OldMissedOnce, and had queued OldMissedTwice.
+        if (fixture.release, fixture.ending) == ("34cf5e7e", "clean") {
+            assert_eq!(fired.remove(2), "PagesMissed");
+            assert!(running.summaries.concat().contains("1 page was missed: OldMissedTwice"));
+        }
+        assert_eq!(fired, paged, "{sent:?}");
         let incidents = paged.into_iter().chain(["BackupOnce", "BackupTwice"]);
         let mut resolved = names(&sent, "team resolved ");
         // Since 0.9.0 it may be firing for OldMissed*. The scenario `missed` checks its resolve.
