@@ -588,16 +588,9 @@ impl Options {
             max_silence_size_bytes: self.max_silence_size,
             peer_timeout: self.cluster.peer_timeout,
             classic_mode: self.features.matcher_mode == MatcherMode::Classic,
-            fallback_after: None,
-            fallback_name: None,
-            fallback_on: Vec::new(),
-            confirms: false,
-            pagers: None,
-            must_page: Vec::new(),
-            dead_mans_switches: Vec::new(),
-            paging_revision: None,
             shadow: self.local == DeliveryMode::Shadow,
             max_requests: open_files::max_requests(),
+            ..engine::Options::default()
         }
     }
 
@@ -610,7 +603,6 @@ impl Options {
             fallback_name: Some(name),
             fallback_on: self.fallback_on.iter().map(definitions).collect(),
             confirms: self.confirm,
-            paging_revision: Some(engine::Options::PAGING_REVISION),
             ..self.delivery()
         };
         if let Some(pagers) = &self.pagers {

@@ -72,9 +72,6 @@ impl Engine {
         if stored.origin != Origin::Backup {
             self.ledger.accept(put.slot, put.change, &self.alerts);
         }
-        if put.change.is_none() && !self.behavior().keeps_repeated_events {
-            self.ledger.stop_keeping(put.slot);
-        }
     }
 
     /// Makes the alert known to the limit per alert name, and to the silences.

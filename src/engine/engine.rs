@@ -37,8 +37,7 @@ pub struct Engine {
     pub(super) alertname_limit: AlertnameLimit,
     pub(super) ledger: Ledger,
     pub(super) backup: Backup,
-    /// The format version of the record that is being replayed.
-    pub(super) replayed_version: Option<u8>,
+    pub(super) is_replaying: bool,
     pub(super) delivery: LocalDelivery,
     pub(super) rule_engines: RuleEngines,
     pub(super) disagreements: Disagreements,
@@ -70,7 +69,7 @@ impl Engine {
             alertname_limit: AlertnameLimit::default(),
             ledger: Ledger::default(),
             backup: Backup::default(),
-            replayed_version: None,
+            is_replaying: false,
             delivery: LocalDelivery::default(),
             rule_engines: RuleEngines::default(),
             disagreements: Disagreements::default(),

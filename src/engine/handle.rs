@@ -24,7 +24,6 @@ impl Engine {
 
     /// Fires the timers that are due, then applies an input that happened at `now`.
     pub fn handle(&mut self, now: Timestamp, input: Input) -> Handled {
-        self.delivery.firings.resume(self.polled_at);
         let due = if let Input::Delivery(input) = &input {
             Self::due_before(now, input)
         } else {
@@ -184,9 +183,7 @@ impl Engine {
                     reports.note(now, || Report::Downtime(stopped_at));
                 }
 
-                if self.behavior().keeps_repeated_events {
-                    self.ledger.adopt_events(&self.alerts, stopped_at);
-                }
+                self.ledger.adopt_events(&self.alerts, stopped_at);
                 self.end_downtime(stopped_at);
                 self.backup_on_startup();
             }

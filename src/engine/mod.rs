@@ -67,6 +67,7 @@ pub use mute::silence::SilenceError;
 pub use mute::silence_table::{SilenceCounts, SilenceQuery, SilenceTable};
 pub use persist::codec::DecodeError;
 pub use persist::loader::Loader;
+pub(crate) use persist::record::is_current_record;
 pub use report::{
     GroupOrigin, MutedAlert, MutedBy, NotifyRequest, PeerNotification, RecordedFacts, Report,
     ReportLevel, RequestStatus,

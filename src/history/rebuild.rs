@@ -9,7 +9,7 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use crate::engine::{Engine, ReportLevel, StoreLimits};
+use crate::engine::{Engine, ReportLevel, StoreLimits, is_current_record};
 use crate::journal::{Disk, Epoch};
 use crate::model::Timestamp;
 
@@ -20,7 +20,8 @@ const SNAPSHOT_EXPANSION: u64 = 16;
 /// periods.
 ///
 /// After each record, `on_record` takes the engine's reports and returns whether to continue.
-/// Unreadable parts are skipped, and so are periods in which the alerts took more than `max_bytes`.
+/// It skips unreadable parts, the records of older versions, and periods in which the alerts took more
+/// than `max_bytes`.
 pub fn replay_journal(
     storage: &Path,
     since: Timestamp,
@@ -43,7 +44,7 @@ pub fn replay_journal(
 
         // A running tocsin may delete a file in the meantime. Replay then skips the rest of it.
         drop(stretch.records(|record| {
-            if engine.replay(record).is_err() {
+            if !is_current_record(record) || engine.replay(record).is_err() {
                 return false;
             }
             if from.is_zero() {
@@ -53,8 +54,6 @@ pub fn replay_journal(
             wants_more && engine.alerts().bytes() <= max_bytes
         }));
 
-        // Version 1 records cannot be replayed, because this engine decides differently from the
-        // one that wrote them.
         if !engine.ran_until().is_zero() {
             replayed.push(from..=engine.ran_until());
         }

@@ -71,7 +71,7 @@ impl Engine {
         accepted: &[AlertId],
     ) {
         // The journal leaves out most requests, so a replay would give wrong times for these.
-        if !self.is_replaying() {
+        if !self.is_replaying {
             self.backup.acceptances.record_firings(now, to, recorded, &self.alerts, &self.ledger);
             if !accepted.is_empty() {
                 self.backup.last_accepted_at = Some(now);
@@ -101,7 +101,7 @@ impl Engine {
         accepted: bool,
     ) -> bool {
         // As in `backup_on_forward`, a replay sees too few of the requests.
-        if !self.is_replaying() {
+        if !self.is_replaying {
             if accepted {
                 self.backup.last_accepted_at = Some(now);
             }

@@ -35,16 +35,13 @@ impl LocalDelivery {
         self.begin_grace(stopped_at, now);
 
         let mut members = self.dispatcher.groups.iter().flatten().flat_map(|group| &group.members);
-        if self.firings.behavior().awaits_inhibitors
-            && !members.any(|member| self.grace.is_firing(&member.alert, now))
-        {
+        if !members.any(|member| self.grace.is_firing(&member.alert, now)) {
             self.filled_at = now + RESEND_INTERVAL;
         }
 
         self.outbox.is_closed = false;
         self.outbox.forget_all();
         self.outbox.clear_actions();
-        self.dispatcher.scheduler.is_suspended = false;
 
         let has_acknowledgements = self.has_acknowledgements();
         for slot in self.dispatcher.slots() {
@@ -91,8 +88,7 @@ impl LocalDelivery {
     }
 
     fn has_acknowledgements(&self) -> bool {
-        self.firings.behavior().wakes_after_acknowledgement
-            && self.silences.iter().any(|(silence, _)| silence.is_acknowledgement())
+        self.silences.iter().any(|(silence, _)| silence.is_acknowledgement())
     }
 
     fn begin_grace(&mut self, stopped_at: Timestamp, now: Timestamp) {

@@ -16,10 +16,7 @@ impl LocalDelivery {
     pub(super) fn hurry_resolve(&mut self, slot: GroupSlot, now: Timestamp) {
         let Some(group) = self.dispatcher.group(slot) else { return };
         let due = now + group.options.group_wait;
-        if !self.dispatcher.scheduler.behavior().reviews_requests
-            || !group.has_waiting_resolve()
-            || group.next_flush.is_some_and(|at| at <= due)
-        {
+        if !group.has_waiting_resolve() || group.next_flush.is_some_and(|at| at <= due) {
             return;
         }
         self.dispatcher.schedule(slot, Some(due));
@@ -39,10 +36,7 @@ impl LocalDelivery {
     pub(super) fn drop_waiting_resolve(&mut self, slot: GroupSlot, now: Timestamp) {
         let Some(group) = self.dispatcher.group(slot) else { return };
         let mut members = group.members.iter().filter(|member| !member.orphaned);
-        if self.dispatcher.scheduler.behavior().reviews_requests
-            && group.has_waiting_resolve()
-            && members.any(|member| !member.alert.is_resolved_at(now))
-        {
+        if group.has_waiting_resolve() && members.any(|member| !member.alert.is_resolved_at(now)) {
             self.on_flush(slot, FlushInput::Outdated, now);
         }
     }

@@ -13,7 +13,7 @@ use crate::model::{LabelSet, PagesMissed, Silence};
 pub struct SilenceOwners {
     /// The entries of the current plan. Empty if it is not a backup.
     pub(super) entries: Arc<[AlertmanagerEntry]>,
-    /// See `RouteTree::follows_names`.
+    /// Whether only the silences that name `PagesMissed` mute it, as in a backup.
     pub(super) follows_names: bool,
     /// By silence ID. A silence that is not in here belongs to all entries.
     pub(in crate::engine) by_id: BTreeMap<SmolStr, BTreeSet<EntryKey>>,

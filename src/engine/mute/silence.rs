@@ -262,7 +262,7 @@ impl Silences {
         let owners = &mut Arc::make_mut(&mut self.table).owners;
         let old = owners.entries();
         owners.entries = entries.unwrap_or_default();
-        owners.follows_names = plan.routes.follows_names;
+        owners.follows_names = plan.backup.is_some();
         if owners.entries() != old {
             let owned: Vec<SmolStr> = owners.by_id.keys().cloned().collect();
             self.compare_again(owned.iter());

@@ -18,7 +18,7 @@ use serde::de::DeserializeOwned;
 
 use super::codec::{DecodeError, Reader, Writer, read_balance, write_balance};
 use super::group_snapshot::{read_groups, write_group};
-use super::legacy::{v2, v3, v5};
+use super::legacy::{v2, v5};
 use crate::engine::cluster::Cluster;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::mute::inhibit::Inhibitor;
@@ -139,9 +139,6 @@ pub(crate) fn restore(
     delivery.balance.accepted = delivery.balance.accepted - delivery.balance.pending + pending;
     delivery.balance.pending = pending;
 
-    if version <= v3::VERSION {
-        delivery.firings.suspend();
-    }
     if version == v2::VERSION {
         v2::end_gate_flushes(&mut delivery);
     }

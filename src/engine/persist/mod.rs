@@ -10,7 +10,6 @@ pub(super) mod group_snapshot;
 pub(super) mod legacy;
 pub(super) mod loader;
 pub(super) mod merge;
-pub(super) mod old_rules;
 pub(super) mod record;
 pub(super) mod record_kind;
 pub(super) mod replay;

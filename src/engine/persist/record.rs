@@ -139,6 +139,12 @@ pub(crate) fn parts(record: &[u8]) -> Result<Vec<&[u8]>, DecodeError> {
     Ok(parts)
 }
 
+/// Returns true if the record has the current version. A replay of an older one may decide otherwise
+/// than the release that wrote it.
+pub(crate) fn is_current_record(record: &[u8]) -> bool {
+    record.first() == Some(&VERSION)
+}
+
 /// The bytes after the version and the kind, if the record is of this kind.
 fn content_of(record: &[u8], kind: u8) -> Option<&[u8]> {
     let (version, rest) = record.split_first()?;

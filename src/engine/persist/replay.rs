@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use super::alerts_record::AlertEntry;
-use super::codec::DecodeError;
+use super::codec::{DecodeError, VERSION};
 use super::delivery_record::DeliveryRecord;
-use super::legacy::{v2, v5};
-use super::old_rules::RecordBehavior;
+use super::legacy::{self, requests, v2};
 use super::record;
 use super::record::Record;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
@@ -44,9 +43,9 @@ impl Engine {
     pub fn replay(&mut self, record: &[u8]) -> Result<Replayed, DecodeError> {
         let mut all = Replayed::default();
         for part in record::parts(record)? {
-            self.replayed_version = part.first().copied();
+            self.is_replaying = true;
             let replayed = self.replay_part(part);
-            self.replayed_version = None;
+            self.is_replaying = false;
 
             let replayed = replayed?;
             all.applied += replayed.applied;
@@ -55,31 +54,21 @@ impl Engine {
         Ok(all)
     }
 
-    pub(in crate::engine) fn is_replaying(&self) -> bool {
-        self.replayed_version.is_some()
-    }
-
-    pub(in crate::engine) fn behavior(&self) -> RecordBehavior {
-        RecordBehavior::of(self.replayed_version)
-    }
-
     fn replay_part(&mut self, record: &[u8]) -> Result<Replayed, DecodeError> {
-        let (now, decoded) = record::decode(record)?;
-        if self.behavior().has_firings {
-            self.delivery.firings.resume(self.polled_at);
-        } else {
-            self.delivery.firings.suspend();
-        }
-        self.delivery.dispatcher.scheduler.is_suspended = !self.behavior().has_scheduler;
+        let (now, mut decoded) = record::decode(record)?;
+        let old_version = record.first().copied().filter(|version| *version < VERSION);
 
         self.replay_timers_before(now, &decoded);
+        if old_version.is_some() {
+            requests::match_success(&mut self.delivery, &mut decoded);
+        }
         let replayed = self.apply_record(now, decoded);
         self.backup_on_applied(now);
 
         // These actions were performed before the restart, or are decided again at startup.
         self.delivery.drop_actions();
-        if !self.behavior().keeps_events {
-            self.ledger.forget_events();
+        if let Some(version) = old_version {
+            legacy::correct(self, version);
         }
         Ok(replayed)
     }
@@ -141,11 +130,7 @@ impl Engine {
     }
 
     /// Returns false if the record had no effect.
-    fn apply_delivery_record(&mut self, now: Timestamp, mut record: DeliveryRecord) -> bool {
-        if !self.behavior().has_same_request_ids {
-            v5::match_request(&mut self.delivery, &mut record);
-        }
-
+    fn apply_delivery_record(&mut self, now: Timestamp, record: DeliveryRecord) -> bool {
         match record {
             DeliveryRecord::Plan(definition) => self.replay_plan(now, &definition),
             DeliveryRecord::Awaited(steps) => {

@@ -33,7 +33,7 @@ use super::codec::{
 };
 use super::delivery_snapshot;
 use super::delivery_snapshot::SILENCE_OWNERS;
-use super::legacy::v9;
+use super::legacy::{self, v9};
 use super::record::READABLE;
 use super::record_kind::DELIVERY;
 use crate::engine::engine::Engine;
@@ -357,6 +357,7 @@ impl Snapshot {
         if self.version <= v9::VERSION {
             v9::upgrade(&mut engine);
         }
+        legacy::correct(&mut engine, self.version);
         Ok(engine)
     }
 }

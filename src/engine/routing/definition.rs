@@ -177,10 +177,6 @@ pub struct Options {
     /// `--alerts.dead-mans-switch`; set together with `pagers`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub dead_mans_switches: Vec<String>,
-    /// The revision of the rules by which a backup decides. A plan that 0.5.0 stored
-    /// has none, so a replay repeats that release's decisions.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub paging_revision: Option<u8>,
     /// `--delivery.local=shadow`: decide everything, but send nothing.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub shadow: bool,
@@ -191,9 +187,6 @@ pub struct Options {
 }
 
 impl Options {
-    /// `PlanBehavior` has the rules of the lower revisions.
-    pub const PAGING_REVISION: u8 = 3;
-
     #[must_use]
     pub const fn is_backup(&self) -> bool {
         self.fallback_after.is_some()
@@ -218,7 +211,6 @@ impl Default for Options {
             pagers: None,
             must_page: Vec::new(),
             dead_mans_switches: Vec::new(),
-            paging_revision: None,
             shadow: false,
             peer_timeout: Duration::from_secs(15),
             max_requests: usize::MAX,

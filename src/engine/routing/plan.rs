@@ -84,7 +84,6 @@ impl Plan {
         let inhibit_rules =
             definition.inhibit_rules.iter().map(InhibitRule::new).collect::<Result<_, _>>()?;
         let backup = BackupPolicy::new(&definition)?;
-        routes.follows_names = backup.as_ref().is_some_and(|it| it.behavior().names_pages_missed);
         Ok(Self { definition, routes, receivers, inhibit_rules, time_intervals, backup })
     }
 

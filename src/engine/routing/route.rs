@@ -143,8 +143,6 @@ pub struct RouteTree {
     defined: usize,
     /// The memory that counts against `MAX_TREE_BYTES`.
     bytes: usize,
-    /// Whether `PagesMissed` follows the routes and silences that name it, and no others.
-    pub(in crate::engine) follows_names: bool,
 }
 
 impl RouteTree {
@@ -188,7 +186,7 @@ impl RouteTree {
             }
         }
 
-        Ok(Self { defined: routes.len(), routes, bytes, follows_names: false })
+        Ok(Self { defined: routes.len(), routes, bytes })
     }
 
     pub(super) fn add_derived(&mut self, route: Route) -> Result<(), PlanError> {
@@ -241,7 +239,7 @@ impl RouteTree {
         let mut found = Vec::new();
         let is_backup = self.routes.first().is_some_and(|root| root.options.backup.is_some());
         if is_backup && let Some(to) = PagesMissed::of(labels) {
-            let is_diverted = self.follows_names && self.search_by_name(0, labels, &mut found);
+            let is_diverted = self.search_by_name(0, labels, &mut found);
             if !is_diverted {
                 let addressed = self.addressed_route(to).filter(|route| !found.contains(route));
                 found.extend(addressed);

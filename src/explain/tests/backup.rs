@@ -12,12 +12,8 @@ use crate::model::{Alert, ConfirmationState as State, UpstreamMute};
 pub(super) fn backup() -> (Instance, Arc<Alert>) {
     let mut tocsin = Instance::with(None, Some(&["am"]));
     let after = Some(Duration::from_mins(2));
-    let options = Options {
-        paging_revision: Some(Options::PAGING_REVISION),
-        fallback_after: after,
-        fallback_name: Some("a".into()),
-        ..Options::default()
-    };
+    let options =
+        Options { fallback_after: after, fallback_name: Some("a".into()), ..Options::default() };
     tocsin.reload_with("route: {receiver: pager}", options);
     let alert = tocsin.fire("Disk").alert;
     (tocsin, alert)

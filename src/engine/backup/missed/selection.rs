@@ -29,7 +29,7 @@ impl Engine {
         fired: Range<Timestamp>,
         pushed_at: Timestamp,
     ) {
-        if !facts.may_page() || !self.behavior().raises_pages_missed {
+        if !facts.may_page() {
             return;
         }
 
@@ -68,7 +68,7 @@ impl Engine {
         fired: Range<Timestamp>,
     ) {
         // A replay lacks some of the evidence, so it takes the queues from the journal.
-        if !self.backup.missed.candidates.remove(&key) || self.is_replaying() {
+        if !self.backup.missed.candidates.remove(&key) || self.is_replaying {
             return;
         }
 

@@ -118,7 +118,7 @@ impl Decider<'_> {
     /// The `group_wait` and `group_interval` of the alert's routes at the Alertmanagers, and those
     /// of its routes to the backup.
     pub(super) fn timers(&self, stored: &StoredAlert) -> Option<(RouteTimers, RouteTimers)> {
-        if !self.policy.behavior().copies_timers || self.is_routed_otherwise(stored) {
+        if self.is_routed_otherwise(stored) {
             return None;
         }
         let labels = &stored.alert.labels;
@@ -165,8 +165,7 @@ impl Decider<'_> {
     /// meant for the Alertmanagers, but the broken link may be the one to them. While Prometheus
     /// may still deliver there, that is no reason to wake anyone.
     fn is_unreported_loss(&self, stored: &StoredAlert) -> bool {
-        self.policy.behavior().pages_for_protection_lost
-            && stored.alert.name() == PROTECTION_LOST
+        stored.alert.name() == PROTECTION_LOST
             && self.direct.unreached.is_empty()
             && self.alerts.slot_of_id(stored.id).is_some_and(|slot| !self.ledger.is_accepted(slot))
     }

@@ -60,7 +60,7 @@ pub(super) fn reason_to_withhold(
             if now < too_old_at {
                 return Some(Withheld::LockedOut { until: Some(too_old_at) });
             }
-        } else if was_delivered && is_any_up && policy.behavior().catches_up_after_lockout {
+        } else if was_delivered && is_any_up {
             // The lockout has just ended.
             return Some(Withheld::AwaitsResend { until: Some(now + policy.after) });
         }

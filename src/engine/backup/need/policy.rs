@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::engine::backup::pagers::flags::{Pagers, PagingFlags};
-use crate::engine::persist::old_rules::PlanBehavior;
 use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
 use crate::engine::routing::definition::{
     MatcherDefinition, Options, PlanDefinition, PlanError, compile,
@@ -24,8 +23,6 @@ pub(crate) struct BackupPolicy {
     pub(in crate::engine) confirms: bool,
     /// The flags that say what pages. `None` without `--delivery.pagers`.
     pub(super) paging: Option<PagingFlags>,
-    /// See [`Options::paging_revision`].
-    revision: u8,
 }
 
 impl BackupPolicy {
@@ -40,17 +37,12 @@ impl BackupPolicy {
             triggers: selectors(&options.fallback_on)?,
             confirms: options.confirms,
             paging: paging_flags(options)?,
-            revision: options.paging_revision.unwrap_or_default(),
             entries: definition
                 .entries
                 .iter()
                 .map(EntryDefinition::compile)
                 .collect::<Result<_, _>>()?,
         }))
-    }
-
-    pub(in crate::engine) fn behavior(&self) -> PlanBehavior {
-        PlanBehavior::of(self.revision)
     }
 
     /// Returns true if the alert matches `--delivery.fallback-on`. While it fires, no alert is left

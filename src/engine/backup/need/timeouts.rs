@@ -107,7 +107,7 @@ impl Timeouts {
         stored: &StoredAlert,
         change: Option<Change>,
         alerts: &Alerts,
-        polled: Option<&DirectPath>,
+        polled: &DirectPath,
     ) {
         // A new or resumed firing may need a scan sooner than the others.
         if self.confirmed.remove(&stored.id) || change == Some(Change::Firing) {
@@ -172,7 +172,7 @@ impl Timeouts {
     }
 
     /// Confirms the alerts that have been absent for long enough, and schedules the next scan.
-    fn scan(&mut self, now: Timestamp, alerts: &Alerts, polled: Option<&DirectPath>) {
+    fn scan(&mut self, now: Timestamp, alerts: &Alerts, polled: &DirectPath) {
         self.confirmed.retain(|id| alerts.get_by_id(*id).is_some());
 
         let mut wait = MAX_SCAN_INTERVAL;
@@ -180,8 +180,7 @@ impl Timeouts {
             |stored: &&StoredAlert| stored.phase == Change::Firing && is_resent(&stored.alert);
         for stored in alerts.iter().filter(is_watched) {
             let left = absence_needed(stored).saturating_sub(now.since(stored.alert.updated_at));
-            let has_ended =
-                || self.is_left_out(stored) && polled.is_none_or(|path| !path.resends(stored));
+            let has_ended = || self.is_left_out(stored) && !polled.resends(stored);
             if left.is_zero() && (self.confirmed.contains(&stored.id) || has_ended()) {
                 self.confirmed.insert(stored.id);
             } else {

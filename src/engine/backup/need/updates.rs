@@ -54,16 +54,11 @@ impl Engine {
 
     /// Records what the backup needs to know when the alert times out.
     pub(in crate::engine::backup) fn watch_timeout(&mut self, now: Timestamp, put: &PutResult) {
-        let behavior = self.behavior();
         let Some(needs) = &mut self.delivery.needs else { return };
         let Some(stored) = self.alerts.at(put.slot) else { return };
 
-        let policy = self.delivery.plan.as_ref().and_then(|plan| plan.backup.as_ref());
-        let consults_rules = policy.is_some_and(|it| it.behavior().consults_polled_rules);
-        let polled = consults_rules.then_some(&self.delivery.direct);
-        needs.timeouts.record_push(now, stored, put.change, &self.alerts, polled);
-
-        if stored.is_event() && behavior.trusts_event_timeouts {
+        needs.timeouts.record_push(now, stored, put.change, &self.alerts, &self.delivery.direct);
+        if stored.is_event() {
             needs.timeouts.record_event(stored);
         }
         self.backup.awaited.record_push(stored);

@@ -11,7 +11,6 @@ use std::sync::Arc;
 
 use crate::engine::backup::need::state::BackupNeeds;
 use crate::engine::dispatch::batch::FlushBatch;
-use crate::engine::dispatch::firing::Firings;
 use crate::engine::dispatch::group::{AggregationGroup, GroupSlot};
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::dispatch::member::GroupMember;
@@ -24,7 +23,6 @@ pub(in crate::engine::dispatch) fn is_held(
     group: &AggregationGroup,
     member: &GroupMember,
     needs: Option<&BackupNeeds>,
-    firings: &Firings,
     nflog: &Nflog,
     at: Timestamp,
 ) -> bool {
@@ -33,8 +31,7 @@ pub(in crate::engine::dispatch) fn is_held(
         entry.timestamp >= member.alert.updated_at && entry.resolved.contains(&member.hash)
     };
     let Some(needs) = needs else { return false };
-    firings.behavior().holds_timeouts
-        && member.is_known()
+    member.is_known()
         && group.has_backup_key()
         && needs.timeouts.is_unconfirmed(member.id, &member.alert, at)
         && !group.entries(nflog).any(has_resolved)
@@ -49,7 +46,7 @@ impl LocalDelivery {
         at: Timestamp,
     ) -> bool {
         self.grace.is_firing(&member.alert, at)
-            || is_held(group, member, self.needs.as_ref(), &self.firings, &self.nflog, at)
+            || is_held(group, member, self.needs.as_ref(), &self.nflog, at)
     }
 
     /// The held alerts, once for each of their groups.

@@ -95,9 +95,6 @@ impl LocalDelivery {
 
     /// Outside a rule's time intervals, makes its pages due again for when the shift returns.
     fn pause_off_shift(&mut self, plan: &Plan, slot: GroupSlot, now: Timestamp) {
-        if !self.dispatcher.scheduler.behavior().pages_at_shift_change {
-            return;
-        }
         let Some(group) = self.dispatcher.group_mut(slot) else { return };
         let is_active = group.options.escalation.as_ref().is_none_or(|it| plan.is_active(it, now));
         if !is_active && !group.announces_acknowledgements() {

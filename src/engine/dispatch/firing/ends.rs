@@ -14,7 +14,6 @@ use xxhash_rust::xxh64::xxh64;
 use super::group_firing::GroupFiring;
 use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::nflog::Nflog;
-use crate::engine::persist::old_rules::FiringBehavior;
 use crate::engine::routing::escalation::is_derived;
 use crate::engine::store::restart_grace::{GRACE_PERIOD, RestartGrace};
 use crate::model::{Alert, AlertId, Change, HashedMap, Timestamp};
@@ -28,7 +27,6 @@ const MAX_UNLISTED: usize = 100_000;
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(in crate::engine) struct Firings {
     /// Nothing that happened up to this time makes a page due, so that an upgrade notifies no one.
-    /// `Timestamp::MAX` while the journal of a version without firings is being read.
     pub(super) tracked_since: Timestamp,
     /// The end of the last grace period that an earlier run of tocsin completed. The *grace period*
     /// is the time after a startup within which the rule engines resend all firing alerts.
@@ -37,6 +35,10 @@ pub(in crate::engine) struct Firings {
     /// `in_group` for its end in one group.
     #[serde(with = "sorted")]
     ends: HashedMap<Timestamp>,
+    /// The simulations' Alertmanager resolves a group although an alert has joined it since its tick.
+    #[cfg(test)]
+    #[serde(skip)]
+    pub(in crate::engine) plays_alertmanager: bool,
 }
 
 fn in_group(group_key: &str, hash: u64) -> u64 {
@@ -44,23 +46,8 @@ fn in_group(group_key: &str, hash: u64) -> u64 {
 }
 
 impl Firings {
-    /// Decides as versions without firings did, until [`Self::resume`].
-    pub(in crate::engine) fn suspend(&mut self) {
-        self.tracked_since = Timestamp::MAX;
-    }
-
-    pub(in crate::engine) fn resume(&mut self, at: Timestamp) {
-        if self.is_suspended() {
-            self.tracked_since = at;
-        }
-    }
-
-    pub(in crate::engine) fn behavior(&self) -> FiringBehavior {
-        FiringBehavior::new(!self.is_suspended())
-    }
-
-    fn is_suspended(&self) -> bool {
-        self.tracked_since == Timestamp::MAX
+    pub(in crate::engine) fn tracked_since(at: Timestamp) -> Self {
+        Self { tracked_since: at, ..Self::default() }
     }
 
     /// Notes the end of a run that began with `grace`.
@@ -88,9 +75,6 @@ impl Firings {
         at: Timestamp,
         nflog: &Nflog,
     ) {
-        if !self.behavior().tracks_firings {
-            return;
-        }
         let of_alert = (!is_derived(group_key)).then_some(hash);
         for key in of_alert.into_iter().chain([in_group(group_key, hash)]) {
             if !self.ends.contains_key(&key) && self.ends.len() % MAX_UNLISTED == MAX_UNLISTED - 1 {
@@ -118,9 +102,6 @@ impl Firings {
         let due_since = |at| GroupFiring { began_at: now, due_since: at, ..GroupFiring::default() };
 
         let firing = match previous {
-            _ if !self.behavior().tracks_firings => {
-                GroupFiring { began_at: ongoing.began_at, ..member.firing }
-            }
             None if alert.is_resolved_at(now) => due_since(Timestamp::ZERO),
             // A reload has moved the alert here, and its firing goes on.
             None if change.is_none() => {
@@ -163,9 +144,7 @@ impl Firings {
     pub(in crate::engine) fn set_clock_back(&mut self, now: Timestamp) {
         self.ends.values_mut().for_each(|end| *end = now.min(*end));
         self.complete_at = self.complete_at.min(now);
-        if !self.is_suspended() {
-            self.tracked_since = self.tracked_since.min(now);
-        }
+        self.tracked_since = self.tracked_since.min(now);
     }
 }
 

@@ -29,7 +29,7 @@ impl Firings {
         now: Timestamp,
     ) -> GroupFiring {
         let mut firing = member.firing;
-        if !self.behavior().tracks_firings || !group.kind().is_routed() {
+        if !group.kind().is_routed() {
             return firing;
         }
 

@@ -44,8 +44,7 @@ pub(super) fn has_nothing_to_send(alert: &FlushAlert, context: &FlushContext<'_>
 }
 
 fn is_held_back(alert: &FlushAlert, context: &FlushContext<'_>) -> bool {
-    let Some(policy) = &context.plan.backup else { return false };
-    policy.behavior().spares_acknowledged_alerts
+    context.plan.backup.is_some()
         && context.group.kind().is_routed()
         && context.is_acknowledged(alert.id)
 }

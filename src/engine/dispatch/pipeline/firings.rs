@@ -5,9 +5,6 @@ use super::context::FlushContext;
 use crate::engine::dispatch::batch::FlushBatch;
 
 pub(super) fn update_firings(batch: &FlushBatch, context: &mut FlushContext<'_>) {
-    if !context.firings.behavior().tracks_firings {
-        return;
-    }
     for alert in &batch.alerts {
         // Only the rule engine can confirm that a restored alert has resolved.
         if alert.resolved && !alert.restored {

@@ -44,9 +44,7 @@ pub(super) fn start(
     }
 
     mark_attempted(run.bit, batch, context);
-    if context.scheduler.behavior().shares_scheduling {
-        begin_ticket(run, batch, context);
-    }
+    begin_ticket(run, batch, context);
 
     if !run.ticket.is_limited
         && context.outbox.has_capacity(&run.integration, context.plan.options().max_requests)
@@ -193,8 +191,7 @@ pub(super) fn attempt_ended(
         .counts_of(&run.integration)
         .add_request(LastFailure::of(&outcome, is_resolve, now), now);
     context.scheduler.ended(run, &outcome, now);
-    run.ticket.is_limited =
-        outcome.rate_limit().is_some() && context.scheduler.behavior().shares_scheduling;
+    run.ticket.is_limited = outcome.rate_limit().is_some();
     let retry_at = run.back_off(&outcome, now);
 
     let (error, reason, unconfirmed) = match outcome {

@@ -69,9 +69,7 @@ pub(super) fn refresh_batch(batch: &mut FlushBatch, kept: &[u64], context: &mut 
             continue;
         }
 
-        if resolved
-            && is_held(context.group, member, context.needs, context.firings, context.nflog, now)
-        {
+        if resolved && is_held(context.group, member, context.needs, context.nflog, now) {
             continue;
         }
 

@@ -37,9 +37,6 @@ pub(super) fn is_outdated(
 /// ahead if the peer has left out one of its firing alerts, and contradicts none of its alerts.
 fn is_overtaken(run: &IntegrationRun, batch: &FlushBatch, context: &FlushContext<'_>) -> bool {
     let Some(by_peer) = newer_receipts(run, context) else { return false };
-    if !context.scheduler.behavior().reviews_requests {
-        return true;
-    }
 
     let resolved_by_peer = by_peer.resolved();
     let is_contradicted = |alert: &FlushAlert| {
@@ -64,8 +61,7 @@ fn newer_receipts(run: &IntegrationRun, context: &FlushContext<'_>) -> Option<Re
 
 /// Returns true if the run would close an incident although one of its alerts fires again.
 fn is_false_resolve(run: &IntegrationRun, batch: &FlushBatch, context: &FlushContext<'_>) -> bool {
-    context.scheduler.behavior().reviews_requests
-        && batch.firing(run.bit).next().is_none()
+    batch.firing(run.bit).next().is_none()
         && run.alerts(batch).any(|alert| fires_now(alert, context))
 }
 
@@ -82,9 +78,6 @@ pub(super) fn due_pages(
     context: &FlushContext<'_>,
 ) -> Vec<u64> {
     let mut pages = Vec::new();
-    if !context.scheduler.behavior().reviews_requests {
-        return pages;
-    }
     for run in runs.iter().filter(|run| !run.is_done()) {
         let resolved = newer_receipts(run, context).map(|it| it.resolved()).unwrap_or_default();
         let due = run.due(batch, context).into_iter().map(|alert| alert.hash);
@@ -101,10 +94,6 @@ pub(super) fn leave_out_muted(
     batch: &mut FlushBatch,
     context: &mut FlushContext<'_>,
 ) -> bool {
-    if !context.scheduler.behavior().reviews_requests {
-        return true;
-    }
-
     let mutes = present_mutes(run, batch, context);
     if mutes.iter().all(Option::is_none) {
         return true;

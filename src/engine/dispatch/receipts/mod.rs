@@ -110,8 +110,7 @@ impl Receipts {
         firings: &Firings,
         is_starting: bool,
     ) -> Vec<u64> {
-        let may_miss = firings.behavior().tracks_firings
-            && (is_starting || group.members.len() > batch.alerts.len());
+        let may_miss = is_starting || group.members.len() > batch.alerts.len();
         let Some(entry) = entry else { return Vec::new() };
         if !may_miss {
             return Vec::new();

@@ -22,7 +22,6 @@ pub(crate) use self::ticket::Ticket;
 use super::flush::{Flush, IntegrationRun};
 use super::group::GroupSlot;
 use super::outbox::Outbox;
-use crate::engine::persist::old_rules::SchedulerBehavior;
 use crate::model::{DeliveryOutcome, IntegrationId, LogKey, Timestamp};
 
 #[derive(Debug, Default)]
@@ -31,8 +30,6 @@ pub(crate) struct Scheduler {
     lanes: BTreeMap<IntegrationId, IntegrationLane>,
     /// When time alone next lets a request start or abandons one.
     pub(super) wake_at: Option<Timestamp>,
-    /// Set while records are replayed that predate the scheduler; see [`SchedulerBehavior`].
-    pub(in crate::engine) is_suspended: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -45,10 +42,6 @@ pub(super) enum Step {
 }
 
 impl Scheduler {
-    pub(super) fn behavior(&self) -> SchedulerBehavior {
-        SchedulerBehavior::new(!self.is_suspended)
-    }
-
     pub(super) fn add(&mut self, serial: u64, slot: GroupSlot, flush: &Flush) {
         for (index, run) in (0..).zip(&flush.runs).filter(|(_, run)| !run.is_done()) {
             self.lane(&run.integration).index(RunRef { serial, slot, index }, run, true);
@@ -93,9 +86,6 @@ impl Scheduler {
         outcome: &DeliveryOutcome,
         now: Timestamp,
     ) {
-        if !self.behavior().shares_scheduling {
-            return;
-        }
         let lane = self.lane(&run.integration);
         lane.state.responses.ended(run.started, outcome, now);
         if run.ticket.is_limited {

@@ -237,9 +237,10 @@ impl Ledger {
         }
     }
 
-    /// Follows each record of an older release. Its journal does not show whether an Alertmanager
-    /// ran for an alert's whole timeout, so a resend could page for one that is long over.
-    pub(in crate::engine) fn forget_events(&mut self) {
-        self.destinations.iter_mut().for_each(|state| state.kept_events.clear());
+    /// Stops keeping the events that `is_over` selects.
+    pub(in crate::engine) fn forget_events(&mut self, is_over: impl Fn(AlertSlot) -> bool) {
+        for state in &mut self.destinations {
+            state.kept_events.retain(|slot, _| !is_over(*slot));
+        }
     }
 }

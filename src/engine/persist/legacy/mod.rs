@@ -7,13 +7,33 @@
 //! | 6 | Failing pagers, the starts of deadlines, and the direct path |
 //! | 7 | The counts of failed requests, and the pager at which an alert is overdue, so it is overdue at all |
 //! | 8 | Alerts that are kept beyond their timeout |
-//! | 10 | Only fields with defaults |
+//! | 10, 11 | Only fields with defaults |
 //!
-//! A replay repeats the decisions of the timers. Records up to version 4 are therefore replayed with
-//! the scheduler suspended, or their responses would be matched with other requests.
+//! Old records are replayed under today's rules. `requests` finds what their successes belong to,
+//! and [`correct`] removes what today's rules must not conclude from them.
 
+pub(super) mod requests;
 pub(crate) mod v1;
 pub(crate) mod v2;
 pub(crate) mod v3;
 pub(crate) mod v5;
 pub(crate) mod v9;
+
+use crate::engine::engine::Engine;
+
+/// The last version that did not record whether an Alertmanager ran for an event's whole timeout.
+const WITHOUT_KEPT_EVENTS: u8 = 8;
+
+/// Follows each snapshot and record of an older `version`, so that an upgrade pages for nothing that
+/// is long over.
+pub(super) fn correct(engine: &mut Engine, version: u8) {
+    if version <= v3::VERSION {
+        v3::forget_firings(engine);
+    }
+    if version <= WITHOUT_KEPT_EVENTS {
+        engine.ledger.forget_events(|_slot| true);
+    }
+    if version <= v9::VERSION {
+        v9::forget_misses_and_repeats(engine);
+    }
+}

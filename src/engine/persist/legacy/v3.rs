@@ -1,9 +1,7 @@
 //! Journal version 3 differs from version 4 only in having no firings.
-//!
-//! A replay repeats the decisions of the timers. Records up to this version are therefore replayed
-//! with firings suspended, or pages that were never sent would seem to have been in flight.
 
-use crate::engine::dispatch::firing::GroupFiring;
+use crate::engine::dispatch::firing::{Firings, GroupFiring};
+use crate::engine::engine::Engine;
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::model::Alert;
 
@@ -12,4 +10,9 @@ pub(in crate::engine) const VERSION: u8 = 3;
 /// The firing of a group member that these integrations were sent. Nothing is due for them.
 pub(in crate::engine::persist) fn firing(alert: &Alert, notified: IntegrationSet) -> GroupFiring {
     GroupFiring { delivered: notified, was_attempted: true, ..GroupFiring::ongoing(alert) }
+}
+
+/// Keeps the resolves and the ends of acknowledgements so far from making a page due.
+pub(super) fn forget_firings(engine: &mut Engine) {
+    engine.delivery.firings = Firings::tracked_since(engine.polled_at);
 }

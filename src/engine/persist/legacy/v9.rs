@@ -16,3 +16,12 @@ pub(in crate::engine) fn upgrade(engine: &mut Engine) {
         }
     }
 }
+
+/// This version raised no `PagesMissed`. Nor did it record when the Alertmanagers were done with a
+/// repeated event.
+pub(super) fn forget_misses_and_repeats(engine: &mut Engine) {
+    engine.backup.missed.candidates.clear();
+
+    let is_repeated = |slot| engine.alerts.at(slot).is_some_and(|it| it.newest != it.changed);
+    engine.ledger.forget_events(is_repeated);
+}

@@ -304,14 +304,9 @@ fn a_delivery_from_before_the_push_spares_an_alert_for_2_minutes_at_most() {
 }
 
 #[test]
-fn after_a_lockout_a_delivered_alert_has_2_minutes_to_be_accepted_since_revision_3() {
-    for (revision, is_accepted, paged_at) in
-        [(2, true, Some(200)), (3, true, None), (3, false, Some(320))]
-    {
+fn after_a_lockout_a_delivered_alert_has_2_minutes_to_be_accepted() {
+    for (is_accepted, paged_at) in [(true, None), (false, Some(320))] {
         let mut world = beside_prometheus(1);
-        let mut stored = world.sidecar.engine.delivery().plan().unwrap().definition().clone();
-        stored.options.paging_revision = Some(revision);
-        world.sidecar.apply(stored);
         lock_out(&mut world, None);
         push(&mut world, &["rule"]);
         world.run_to_second(10);
@@ -330,6 +325,6 @@ fn after_a_lockout_a_delivered_alert_has_2_minutes_to_be_accepted_since_revision
         }
         world.run_to_second(330);
         let pages = Vec::from_iter(paged_at.map(|at| sent(at, &["rule"])));
-        assert_eq!(world.sidecar.take_sent(), pages, "revision {revision}");
+        assert_eq!(world.sidecar.take_sent(), pages);
     }
 }

@@ -95,23 +95,18 @@ fn a_timeout_is_resolved_once_its_rule_engine_has_pushed_for_three_validities() 
 }
 
 #[test]
-fn pushes_confirm_no_timeout_of_the_polled_rule_engine_since_revision_3() {
-    for (revision, pages, left_out) in [(2, &["27:00 -a"][..], 0), (3, &[], 1)] {
-        let mut world = timed_out(PROMETHEUS);
-        let mut stored = world.sidecar.engine.delivery().plan().unwrap().definition().clone();
-        stored.options.paging_revision = Some(revision);
-        world.sidecar.apply(stored);
-        let sender = Some("http://prometheus:9090".into());
-        let path = Box::new(DirectPath { sender, ..DirectPath::default() });
-        world.sidecar.handle(Input::Delivery(DeliveryInput::DirectPath(path)));
+fn pushes_confirm_no_timeout_of_the_polled_rule_engine() {
+    let mut world = timed_out(PROMETHEUS);
+    let sender = Some("http://prometheus:9090".into());
+    let path = Box::new(DirectPath { sender, ..DirectPath::default() });
+    world.sidecar.handle(Input::Delivery(DeliveryInput::DirectPath(path)));
 
-        let count = |world: &World| world.sidecar.engine.left_out_by_polled(world.now()).count();
-        push_until(&mut world, PROMETHEUS, &["-b"], 25);
-        assert_eq!(count(&world), 0);
-        push_until(&mut world, PROMETHEUS, &["-b"], 33);
-        assert_eq!(world.pages(), pages);
-        assert_eq!(count(&world), left_out);
-    }
+    let count = |world: &World| world.sidecar.engine.left_out_by_polled(world.now()).count();
+    push_until(&mut world, PROMETHEUS, &["-b"], 25);
+    assert_eq!(count(&world), 0);
+    push_until(&mut world, PROMETHEUS, &["-b"], 33);
+    assert_eq!(world.pages(), [""; 0]);
+    assert_eq!(count(&world), 1);
 }
 
 #[test]

@@ -434,18 +434,6 @@ fn the_alerts_of_a_groups_first_30_seconds_share_its_first_page() {
 }
 
 #[test]
-fn a_plan_without_a_revision_ignores_the_copied_group_wait() {
-    let mut world = protected(&with_routes(vec![waiting(10, "team")]));
-    let mut stored = world.sidecar.engine.delivery().plan().unwrap().definition().clone();
-    stored.options.paging_revision = None;
-    world.sidecar.apply(stored);
-    world.kill_alertmanagers();
-    world.fire("page");
-    world.run(5);
-    assert_eq!(world.pages(), ["3:00 page"]);
-}
-
-#[test]
 fn the_reminder_waits_for_alertmanagers_longer_group_interval() {
     let group_interval = Some(secs(20 * MINUTE));
     let slow = RouteDefinition { group_interval, ..route("name=page", "team") };

@@ -14,7 +14,7 @@ use crate::engine::backup::need::state::BackupNeeds;
 use crate::engine::backup::outcome::open::FiringKey;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::escalation::clocks::Clocks;
-use crate::engine::dispatch::firing::GroupFiring;
+use crate::engine::dispatch::firing::{Firings, GroupFiring};
 use crate::engine::dispatch::flush::{Flush, Phase};
 use crate::engine::dispatch::flush::{IntegrationRun, RunState};
 use crate::engine::dispatch::group::AggregationGroup;
@@ -122,8 +122,7 @@ pub(super) fn engine() -> Engine {
     delivery.needs = Some(backup_state());
     delivery.direct = super::evidence::direct_path();
     delivery.direct.has_list = true;
-    delivery.firings.suspend();
-    delivery.firings.resume(at(55));
+    delivery.firings = Firings::tracked_since(at(55));
     delivery.firings.end("{}:{}", 7, at(56), &delivery.nflog);
     delivery.filled_at = at(57);
     delivery.dispatcher.scheduler.restore(lanes());

@@ -231,7 +231,6 @@ pub(super) fn plan() -> Plan {
             fallback_after: Some(secs(120)),
             fallback_name: None,
             fallback_on: Vec::new(),
-            paging_revision: None,
             confirms: false,
             pagers: None,
             must_page: Vec::new(),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::link::{Condition, LateRequests, Passage, Request, Response, read_late};
+use crate::engine::dispatch::firing::Firings;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::engine::tests::sim::Sim;
 use crate::engine::{
@@ -129,8 +130,13 @@ impl Alertmanager {
         }
     }
 
-    /// Alertmanager knows only its log, and does not tell one firing from the next. The engine
-    /// begins to at each event, so that is turned off again and again.
+    /// Alertmanager knows only its log, and does not tell one firing from the next.
+    fn forget_firings(&mut self) {
+        let firings = &mut self.sim.engine.delivery.firings;
+        *firings = Firings::default();
+        firings.plays_alertmanager = true;
+    }
+
     pub(crate) fn advance_to(&mut self, now: Timestamp) {
         if self.is_frozen {
             return;
@@ -143,10 +149,10 @@ impl Alertmanager {
 
         // Otherwise an alert that arrives 15m after startup counts as new.
         self.sim.engine.delivery.grace = RestartGrace::default();
-        self.sim.engine.delivery.firings.suspend();
+        self.forget_firings();
         if self.sim.next_due().is_some_and(|at| at <= now) {
             self.sim.advance(now.since(self.sim.now));
-            self.sim.engine.delivery.firings.suspend();
+            self.forget_firings();
         }
         self.sim.now = self.sim.now.max(now);
     }

@@ -86,7 +86,6 @@ fn the_backup_gets_the_undelivered_alerts_and_no_old_one() {
 fn a_pending_event_and_a_pending_resolve_are_forwarded() {
     for fixture in Fixture::all("missed") {
         let mut running = Running::start(recovered(fixture));
-        running.apply_current_rules();
         assert_eq!(firing(&running.engine), ["PagesMissed", "Pending"]);
         assert_eq!(due(&mut running, Refill::Nothing), ["Pending", "Resolving"]);
     }
@@ -96,7 +95,6 @@ fn a_pending_event_and_a_pending_resolve_are_forwarded() {
 fn the_backup_is_told_of_a_queued_miss_and_of_no_old_one() {
     for fixture in Fixture::all("missed") {
         let mut running = Running::start(recovered(fixture));
-        running.apply_current_rules();
         running.alertmanager = Some((alertmanager(&running), false));
 
         // The fixture's groups flush every second, which is costly for hours.

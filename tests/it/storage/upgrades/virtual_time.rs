@@ -103,13 +103,6 @@ impl Running {
         self.handle(Input::PlanApplied(Plan::new(definition).expect("a plan").into()));
     }
 
-    /// Applies the stored plan with this release's rules, as the daemon does at startup.
-    pub(super) fn apply_current_rules(&mut self) {
-        let mut definition = self.engine.delivery().plan().expect("a plan").definition().clone();
-        definition.options.paging_revision = Some(tocsin::engine::Options::PAGING_REVISION);
-        self.handle(Input::PlanApplied(Plan::new(definition).expect("a plan").into()));
-    }
-
     fn stored(&self, name: &str) -> Alert {
         Alert::clone(&self.engine.alerts().get(&labels(name)).expect("a stored alert").alert)
     }

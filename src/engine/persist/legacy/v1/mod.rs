@@ -47,7 +47,6 @@ impl Migration {
         for (silence, expires_at) in state.silences {
             engine.delivery.silences.merge(silence, expires_at, Timestamp::ZERO);
         }
-        engine.delivery.firings.suspend();
         let mut migration = Self::default();
         for (key, entry) in state.log {
             migration.log(&mut engine, key, entry);
@@ -64,7 +63,6 @@ impl Migration {
         record: &[u8],
     ) -> Result<Replayed, DecodeError> {
         let (now, record) = record::decode(record)?;
-        engine.delivery.firings.suspend();
         engine.sweep(now);
         engine.polled_at = now;
 

@@ -370,14 +370,3 @@ fn a_clock_that_is_set_back_delays_no_batch_and_no_resolve() {
         assert_eq!(world.sidecar.pages_missed.len(), notifications);
     }
 }
-
-#[test]
-fn a_plan_of_0_9_0_keeps_its_routing() {
-    let mut world = broken(vec![route("alertname=PagesMissed", "chat")]);
-    let mut stored = world.sidecar.engine.delivery().plan().unwrap().definition().clone();
-    stored.options.paging_revision = Some(1);
-    world.sidecar.apply(stored);
-    miss(&mut world, &["a"]);
-    world.run(8);
-    assert_eq!(told(&world), ["7m team: At least 1 page was missed: a"]);
-}
