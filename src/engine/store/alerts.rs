@@ -9,6 +9,7 @@ use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::shares::Shares;
 use super::timeout_grace::Extension;
 use crate::model::{
     Alert, AlertId, Change, HashedMap, LabelSet, Sequence, Timestamp, hash_labels, prefetch,
@@ -107,7 +108,7 @@ impl Capacity {
 /// The memory that an alert needs besides its strings, in the store, the ledger and its groups.
 const OVERHEAD_BYTES: usize = 600;
 
-fn bytes_of(alert: &Alert) -> usize {
+pub(super) fn bytes_of(alert: &Alert) -> usize {
     OVERHEAD_BYTES + alert.text_bytes()
 }
 
@@ -142,6 +143,7 @@ pub struct Alerts {
     hash: fn(&LabelSet) -> u64,
     next_id: u64,
     bytes: usize,
+    pub(super) shares: Shares,
     /// The previous alert's generator URL. Alerts of one rule arrive together and can share it.
     last_url: Arc<str>,
 }
@@ -163,6 +165,7 @@ impl Alerts {
             hash,
             next_id: 1,
             bytes: 0,
+            shares: Shares::default(),
             last_url: Arc::from(""),
         }
     }
@@ -330,7 +333,12 @@ impl Alerts {
         let change =
             (phase != stored.phase || (phase == Change::Firing && timed_out)).then_some(phase);
 
-        self.bytes = self.bytes - bytes_of(&old) + bytes_of(&merged);
+        let (old_bytes, bytes) = (bytes_of(&old), bytes_of(&merged));
+        if bytes != old_bytes {
+            self.bytes = self.bytes - old_bytes + bytes;
+            self.shares.add(old.name(), bytes);
+            self.shares.remove(old.name(), old_bytes);
+        }
         if stored.extension != extension {
             // The merge may have kept an end from before the grace changed.
             let valid_until = received.ends_at - extension.length();
@@ -384,6 +392,7 @@ impl Alerts {
         }
         self.reserve_ids(stored.id.0.saturating_add(1));
         self.bytes += bytes_of(&stored.alert);
+        self.shares.add(stored.alert.name(), bytes_of(&stored.alert));
         let slot = self.free.pop().unwrap_or_else(|| {
             self.slots.push(None);
             (self.slots.len() - 1) as AlertSlot
@@ -401,6 +410,7 @@ impl Alerts {
     pub(in crate::engine) fn remove(&mut self, slot: AlertSlot) {
         let Some(stored) = self.slots.get_mut(slot as usize).and_then(Option::take) else { return };
         self.bytes -= bytes_of(&stored.alert);
+        self.shares.remove(stored.alert.name(), bytes_of(&stored.alert));
         self.by_id.remove(&stored.id.0);
         let hash = (self.hash)(&stored.alert.labels);
         if self.by_hash.get(&hash) == Some(&slot) {
@@ -535,6 +545,7 @@ mod tests {
                 alerts.bytes(),
                 alerts.iter().map(|stored| bytes_of(&stored.alert)).sum::<usize>()
             );
+            assert_eq!(alerts.shares.of("a").bytes, alerts.bytes());
         }
         alerts.remove(0);
         assert_eq!(alerts.bytes(), 0);

@@ -1,8 +1,12 @@
 //! Removes alerts from the store: to fit new ones, and after their retention.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 
-use super::alerts::{AlertSlot, HashedAlert, StoredAlert};
+use smol_str::SmolStr;
+
+use super::alerts::{AlertSlot, HashedAlert, StoredAlert, bytes_of};
+use super::shares::Share;
 use crate::engine::engine::Engine;
 use crate::engine::persist::alerts_record::{AlertsRecord, EVICTED};
 use crate::engine::report::Report;
@@ -11,12 +15,15 @@ use crate::model::{Alert, AlertId, Change, ChangeOutcome, Timestamp};
 /// Sweeps expire pending changes and remove old resolved alerts.
 pub(crate) const SWEEP_INTERVAL_SECONDS: i64 = 60;
 
-/// Which kinds of resolved alerts a push has found none of, so that it does not scan the store for
-/// them again.
+/// What a push has found out about a full store, so that it does not scan for that again.
 #[derive(Debug, Default)]
 pub(crate) struct Exhausted {
+    /// Whether no settled resolve is left to evict.
     settled: bool,
+    /// Likewise for the pending ones.
     pending: bool,
+    /// The name with the largest share, unless alerts have been evicted since.
+    largest: Option<SmolStr>,
 }
 
 impl Engine {
@@ -31,9 +38,13 @@ impl Engine {
             || self.alertname_limit.has_capacity(alert.name(), limit, &self.alerts, now)
     }
 
-    /// Evicts resolved alerts until a new alert fits. Those with a pending change go last, and only
-    /// for a firing alert: rule engines resend resolves, so each evicted one would come back and
-    /// evict the next.
+    /// Evicts alerts until a new one fits, in this order:
+    ///
+    /// 1. Resolved alerts that nothing needs any more.
+    /// 2. The alerts of a much larger name, so that a noisy rule costs only its own alerts.
+    /// 3. Resolved alerts with a pending change, and only for a firing alert: rule engines resend
+    ///    resolves, so each evicted one would come back and evict the next. A name that is in the
+    ///    store already may be the noisy one, so it evicts only its own.
     pub(in crate::engine) fn evict_to_fit(
         &mut self,
         now: Timestamp,
@@ -42,13 +53,77 @@ impl Engine {
         record: &mut AlertsRecord,
     ) {
         while !self.alerts.has_capacity(new, self.capacity()) {
+            let evicted;
             if !exhausted.settled {
-                exhausted.settled = !self.evict_oldest_resolved(now, false, record);
+                evicted = self.oldest_resolved(now, |slot, stored| !self.is_needed(slot, stored));
+                exhausted.settled = evicted.is_empty();
+            } else if let Some(name) = self.much_larger_name(&new.alert, exhausted) {
+                evicted = self.newest_of(&name, now);
+                exhausted.largest = None;
             } else if !exhausted.pending && !new.alert.is_resolved_at(now) {
-                exhausted.pending = !self.evict_oldest_resolved(now, true, record);
+                let name = new.alert.name();
+                let is_new_name = self.alerts.shares.of(name).alerts == 0;
+                evicted = self.oldest_resolved(now, |_, it| is_new_name || it.alert.name() == name);
+                exhausted.pending = evicted.is_empty();
             } else {
                 return;
             }
+
+            for id in evicted {
+                self.report_cut_short(now, id);
+                self.evict(now, id, EVICTED);
+                record.push_removed(id, EVICTED);
+            }
+        }
+    }
+
+    /// The largest name, if it has over twice the share that the new alert's name would have. With
+    /// less of a margin, two noisy rules would keep evicting each other's alerts.
+    fn much_larger_name(&self, new: &Alert, exhausted: &mut Exhausted) -> Option<SmolStr> {
+        let shares = &self.alerts.shares;
+        let is_count_limited = self.alerts.len() >= self.limits.max_alerts;
+        let size = |share: Share| if is_count_limited { share.alerts } else { share.bytes };
+
+        if exhausted.largest.is_none() {
+            exhausted.largest = shares.largest(size);
+        }
+        let own = size(shares.of(new.name())) + size(Share { alerts: 1, bytes: bytes_of(new) });
+        exhausted.largest.clone().filter(|name| size(shares.of(name)) > 2 * own)
+    }
+
+    /// The alerts that a name loses: its resolved ones, and then those that are least likely to have
+    /// paged yet.
+    fn newest_of(&self, name: &str, now: Timestamp) -> Vec<AlertId> {
+        let named = self.alerts.iter().filter(|stored| stored.alert.name() == name);
+        let ranked = named.map(|it| ((!it.alert.is_resolved_at(now), Reverse(it.id)), it.id));
+        self.first_to_evict(ranked.collect(), self.alerts.shares.of(name).alerts.div_ceil(2))
+    }
+
+    fn oldest_resolved(
+        &self,
+        now: Timestamp,
+        may_go: impl Fn(AlertSlot, &StoredAlert) -> bool,
+    ) -> Vec<AlertId> {
+        let resolved = (self.alerts.slots())
+            .filter(|(slot, stored)| stored.alert.is_resolved_at(now) && may_go(*slot, stored))
+            .map(|(_, stored)| (stored.resolved_at(), stored.id));
+        self.first_to_evict(resolved.collect(), usize::MAX)
+    }
+
+    /// Takes up to 1% of the store at a time, or every new alert would scan it again.
+    fn first_to_evict<R: Ord>(&self, mut ranked: Vec<(R, AlertId)>, limit: usize) -> Vec<AlertId> {
+        let count = limit.min(self.alerts.len() / 100 + 1);
+        if ranked.len() > count {
+            ranked.select_nth_unstable(count);
+        }
+        ranked.into_iter().take(count).map(|(_, id)| id).collect()
+    }
+
+    /// Ends a firing alert in the history, because no sweep will see it time out.
+    fn report_cut_short(&mut self, now: Timestamp, id: AlertId) {
+        if let Some(stored) = self.alerts.get_by_id(id).filter(|it| it.is_firing_at(now)) {
+            let ended = || Arc::new(Alert { ends_at: now, ..Alert::clone(&stored.alert) });
+            self.delivery.outbox.reports.note(now, || Report::TimedOut(ended()));
         }
     }
 
@@ -57,31 +132,6 @@ impl Engine {
         self.ledger.is_pending(slot)
             || self.ledger.keeps(slot)
             || self.delivery.holds(stored.id, &stored.alert.labels)
-    }
-
-    /// Returns false if there was no alert to evict.
-    fn evict_oldest_resolved(
-        &mut self,
-        now: Timestamp,
-        even_pending: bool,
-        record: &mut AlertsRecord,
-    ) -> bool {
-        let mut resolved: Vec<(Timestamp, AlertId)> = (self.alerts.slots())
-            .filter(|(slot, stored)| {
-                stored.alert.is_resolved_at(now) && (even_pending || !self.is_needed(*slot, stored))
-            })
-            .map(|(_, stored)| (stored.resolved_at(), stored.id))
-            .collect();
-        // Evict 1% at a time, or every new alert would scan the store again.
-        let count = resolved.len().min(self.alerts.len() / 100 + 1);
-        if resolved.len() > count {
-            resolved.select_nth_unstable(count);
-        }
-        for (_, id) in &resolved[..count] {
-            self.evict(now, *id, EVICTED);
-            record.push_removed(*id, EVICTED);
-        }
-        count > 0
     }
 
     /// Removes an alert and ends its pending changes with `outcome`. Returns false if it is

@@ -10,4 +10,5 @@ pub(super) mod limits;
 pub(super) mod origin;
 pub(super) mod restart_grace;
 pub(super) mod rule_engines;
+mod shares;
 pub(super) mod timeout_grace;

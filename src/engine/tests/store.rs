@@ -142,6 +142,68 @@ fn a_firing_alert_evicts_pending_resolves_only_when_nothing_else_is_left() {
     assert!(evicted(&engine) > 0);
 }
 
+/// Firing alerts of one rule.
+fn series(name: &str, numbers: std::ops::Range<usize>, ends: i64) -> Input {
+    let one = |number: usize| Alert {
+        labels: LabelSet::from_iter([("alertname", name), ("path", &format!("/{number}"))]),
+        ..alert(name, 0, ends)
+    };
+    alerts(numbers.map(one).collect())
+}
+
+fn stored_of(engine: &Engine, name: &str) -> usize {
+    engine.alerts().iter().filter(|stored| stored.alert.name() == name).count()
+}
+
+#[test]
+fn a_noisy_rule_loses_its_newest_alerts_to_another_rule() {
+    for limits in [
+        StoreLimits { max_alerts: 200, ..StoreLimits::default() },
+        StoreLimits { max_bytes: 150_000, ..StoreLimits::default() },
+    ] {
+        let mut engine = Engine::new(limits.clone());
+        let mut records = Vec::new();
+        let mut push = |input| {
+            let handled = engine.handle(at(0), input);
+            records.extend(handled.record);
+            (handled.accepted.len(), handled.rejected)
+        };
+        push(series("Quiet", 0..2, 240));
+        assert!(push(series("Noisy", 0..300, 240)).1 > 0);
+        assert_eq!(push(series("SiteDown", 0..10, 240)), (10, 0));
+        assert!(push(series("Noisy", 300..400, 240)).1 > 90);
+        assert_eq!(push(series("Noisy", 0..100, 300)), (100, 0));
+        assert_eq!([stored_of(&engine, "Quiet"), stored_of(&engine, "SiteDown")], [2, 10]);
+
+        let mut recovered = Engine::new(limits);
+        records.iter().for_each(|record| assert_eq!(recovered.replay(record).unwrap().skipped, 0));
+        assert!(recovered.snapshot().into_bytes() == engine.snapshot().into_bytes());
+    }
+}
+
+#[test]
+fn two_noisy_rules_do_not_keep_evicting_each_other() {
+    let mut engine = Engine::new(StoreLimits { max_alerts: 200, ..StoreLimits::default() });
+    let mut changes = |now: i64| {
+        let pushed = ["One", "Two"].map(|it| engine.handle(at(now), series(it, 0..300, now + 240)));
+        pushed.iter().flat_map(|it| &it.accepted).filter(|it| it.change.is_some()).count()
+    };
+    assert!(changes(0) > 250);
+    assert_eq!([changes(60), changes(120)], [0, 0]);
+}
+
+#[test]
+fn a_noisy_rule_evicts_no_event_that_waits_for_an_alertmanager() {
+    let mut engine = Engine::new(StoreLimits { max_alerts: 200, ..StoreLimits::default() });
+    engine.handle(at(0), active(&["am"]));
+    let event = Alert { generator_url: "".into(), timeout: true, ..alert("Job", 0, 300) };
+    engine.handle(at(0), alerts(vec![event]));
+
+    assert_eq!(engine.handle(at(600), series("Noisy", 0..300, 840)).rejected, 101);
+    assert_eq!(engine.handle(at(600), series("SiteDown", 0..1, 840)).rejected, 0);
+    assert_eq!(stored_of(&engine, "Job"), 1);
+}
+
 #[test]
 fn a_resolved_alert_is_removed_once_every_destination_has_accepted_it() {
     let mut engine = Engine::new(StoreLimits::default());
