@@ -3,7 +3,8 @@
 use super::sender::DAY;
 use super::site::{definition, event, notified, restart, with_link, world};
 use crate::engine::tests::sim::{Answer, receiver, secs};
-use crate::engine::tests::world::{MINUTE, NOTHING, World};
+use crate::engine::tests::simulation::notifier::Downtime;
+use crate::engine::tests::world::{Disturbance, Episode, MINUTE, NOTHING, World};
 use crate::engine::{PlanDefinition, RouteDefinition};
 
 /// Routes every alert to `team` and to `other`.
@@ -69,6 +70,25 @@ fn an_event_waits_for_a_broken_backup_for_a_day() {
         world.wait(2 * MINUTE);
         assert_eq!(paged(&world).len(), pages, "after {downtime}s");
     }
+}
+
+#[test]
+fn a_page_that_the_backup_is_retrying_survives_a_suspension() {
+    let mut world = world(true, 1);
+    world.sidecar.answers.insert("team".to_owned(), Answer::Retry);
+    push_in_outage(&mut world);
+    world.run(4);
+    assert!(!world.sidecar.failed.is_empty());
+
+    // The event times out meanwhile, at 6:00.
+    let suspension =
+        Episode::new(Disturbance::Tocsin(Downtime::Frozen), None, 4 * MINUTE..24 * MINUTE);
+    world.sidecar.answers.clear();
+    while world.elapsed() < 30 * MINUTE {
+        world.disturb(std::slice::from_ref(&suspension));
+        world.step();
+    }
+    assert_eq!(paged(&world), ["team/webhook/0"]);
 }
 
 #[test]
