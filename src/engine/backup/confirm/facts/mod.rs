@@ -23,6 +23,7 @@ mod page_evidence;
 mod read;
 mod requests;
 mod stage;
+mod streaks;
 mod update;
 
 use std::collections::{BTreeMap, HashMap};
@@ -36,11 +37,11 @@ use super::clock::RoundClock;
 use super::entry::Entry;
 use super::forwarded::LabeledFiring;
 use crate::engine::backup::need::overdue::EntryHash;
-use crate::engine::backup::outcome::open::{FactChanges, OpenFiring};
+use crate::engine::backup::outcome::open::{FactChanges, FiringKey, OpenFiring};
 use crate::engine::backup::pagers::paging::Paging;
 use crate::model::{
-    AlertId, AtBackup, Fingerprint, FiringFacts, FiringPhase, LabelSet, PageEvidence, PageRoute,
-    PageStage, PagerFacts, Timestamp, UpstreamMute,
+    AtBackup, Fingerprint, FiringFacts, FiringPhase, LabelSet, PageEvidence, PageRoute, PageStage,
+    PagerFacts, Timestamp, UpstreamMute,
 };
 
 #[derive(Debug, Default)]
@@ -75,8 +76,16 @@ impl FactReader {
         self.was_reloaded = is_reloaded;
 
         let reads = self.read_entries(entries, clock);
-        let mut round =
-            FactRound { entries, reads, paging, may_have_moved, names: None, awaits_retry: false };
+        let streaks = streaks::starts(&self.open, paging);
+        let mut round = FactRound {
+            entries,
+            reads,
+            paging,
+            streaks,
+            may_have_moved,
+            names: None,
+            awaits_retry: false,
+        };
 
         // Firings with equal facts share one change, which keeps the record of a storm small.
         let mut changed = BTreeMap::<_, Vec<_>>::new();
@@ -87,7 +96,7 @@ impl FactReader {
             let mut may_close = true;
             for (index, LabeledFiring { key, firing: old, labels }) in of_alert.iter().enumerate() {
                 let refired_at = of_alert.get(index + 1).map(|next| next.firing.span.began_at);
-                let facts = round.facts(key.alert(), old, labels, earlier.as_ref(), refired_at);
+                let facts = round.facts(*key, old, labels, earlier.as_ref(), refired_at);
 
                 // An alert's firings close in order, or an earlier one would be taken for the
                 // latest.
@@ -130,6 +139,8 @@ struct FactRound<'a> {
     entries: &'a BTreeMap<EntryHash, Entry>,
     reads: BTreeMap<EntryHash, EntryRead<'a>>,
     paging: &'a Paging,
+    /// See [`streaks::starts`].
+    streaks: BTreeMap<FiringKey, Timestamp>,
     /// Whether this round or the previous one read a new configuration.
     may_have_moved: bool,
     /// Alert names by fingerprint. Built only if an alert is inhibited.
@@ -142,7 +153,7 @@ impl FactRound<'_> {
     /// `refired_at` is when its next one began.
     fn facts(
         &mut self,
-        id: AlertId,
+        key: FiringKey,
         firing: &OpenFiring,
         labels: &LabelSet,
         earlier: Option<&FiringFacts>,
@@ -158,9 +169,9 @@ impl FactRound<'_> {
         let candidates = responsible(&self.reads, self.paging, labels);
         let mut is_read = true;
         for page in facts.pagers.iter_mut().filter(|page| page.stage != PageStage::Rerouted) {
-            let Some(mut read) = PagerRead::new(&candidates, id, firing, refired_at, page) else {
-                continue;
-            };
+            let read = PagerRead::new(&candidates, key.alert(), firing, refired_at, page);
+            let Some(mut read) = read else { continue };
+            read.streak_start = self.streaks.get(&key).copied();
             if firing.span.accepted_at.is_some() && page.evidence != PageEvidence::Logged {
                 read.apply_time_intervals(self.paging, labels);
             }

@@ -38,6 +38,8 @@ pub(super) struct PagerRead<'a> {
     /// What the engine had stored about the firing. Set only until an Alertmanager has been read.
     pub(super) last_seen: Option<LastSeen>,
     pub(super) time_mute: TimeMute,
+    /// When the short alerts began that the firing continues. See `streaks`.
+    pub(super) streak_start: Option<Timestamp>,
 }
 
 /// Whether a time interval mutes the alert's routes to the pager, by tocsin's copy of
@@ -96,6 +98,7 @@ impl<'a> PagerRead<'a> {
             state: None,
             last_seen: None,
             time_mute: TimeMute::None,
+            streak_start: None,
         };
         let Some(latest) = entry.entry.alerts.get(&id) else { return read };
 
@@ -180,7 +183,7 @@ impl PagerRead<'_> {
 
     /// The end of the firing's `group_wait`. No page is due before that.
     pub(super) fn due_at(&self) -> Timestamp {
-        self.firing.span.began_at + self.old.group_wait
+        self.streak_start.unwrap_or(self.firing.span.began_at) + self.old.group_wait
     }
 
     /// By when Alertmanager has certainly flushed the alert's group. That counts from the firing's

@@ -9,6 +9,7 @@ mod run;
 mod scenarios;
 mod self_tests;
 mod simulation;
+mod streaks;
 mod told;
 mod verdict;
 
