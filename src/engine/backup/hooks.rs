@@ -21,6 +21,7 @@ impl Engine {
     /// while the groups still show what the backup was sent of that firing.
     pub(in crate::engine) fn backup_on_push_stored(&mut self, now: Timestamp, put: &PutResult) {
         self.watch_timeout(now, put);
+        self.note_resend(now, put);
 
         let (Some(change), Some(stored)) = (put.change, self.alerts.at(put.slot)) else { return };
         if change == Change::Resolved {
@@ -56,6 +57,7 @@ impl Engine {
         self.close_firings(now, id);
         self.forget_source(slot);
         self.backup.awaited.0.remove(&id);
+        self.backup.resends.remove(&id);
     }
 }
 

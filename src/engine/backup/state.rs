@@ -3,10 +3,12 @@
 //! Two more parts are in `LocalDelivery`: `needs`, which tells every flush which alerts need the
 //! backup, and `direct`, which says where Prometheus sends alerts itself.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::confirm::acceptances::Acceptances;
+use super::confirm::resends::Resends;
 use super::missed::queue::MissedPages;
 use super::need::awaited::AwaitedEvents;
 use super::outcome::open::OpenFirings;
@@ -18,6 +20,8 @@ use crate::model::{AlertId, FiringFacts, Timestamp};
 pub(in crate::engine) struct Backup {
     /// When each Alertmanager accepted each firing. Empty without `--delivery.confirm`.
     pub(super) acceptances: Acceptances,
+    /// The resolves that were pushed again since startup. Likewise empty.
+    pub(super) resends: BTreeMap<AlertId, Resends>,
     /// When any Alertmanager last accepted a request. A page gives it as the start of the outage.
     pub(super) last_accepted_at: Option<Timestamp>,
     /// The Alertmanagers' routes and mutes, compiled from the stored copies of their
@@ -43,6 +47,7 @@ impl Backup {
         // Without `..`, a new field does not compile until this function handles it.
         let Self {
             acceptances,
+            resends,
             last_accepted_at,
             // The hook drops its sources, which are rebuilt at their next use.
             copied_rules: _,
@@ -52,6 +57,7 @@ impl Backup {
         } = self;
 
         acceptances.set_clock_back(by);
+        resends.values_mut().for_each(|it| it.last_at = it.last_at - by);
         *last_accepted_at = last_accepted_at.map(|at| at - by);
         awaited.set_clock_back(by);
         missed.set_clock_back(by);

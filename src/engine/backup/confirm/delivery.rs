@@ -30,6 +30,7 @@ use super::expectation::Expectation;
 use super::forwarded::ForwardedAlert;
 use super::liveness::Presence;
 use super::log_evidence::{LogEvidence, LogMention, MentionKind};
+use super::resends::Resends;
 use super::round::Round;
 use super::state::Mute;
 use crate::engine::backup::failing::health::IntegrationHealth;
@@ -105,7 +106,13 @@ impl ExpectedDelivery {
     }
 
     /// Starts over for the alert's `next` firing. This one lasted until `ended_at` at most.
-    pub(super) fn refire(&mut self, ended_at: Timestamp, next: &ForwardedAlert, round: &Round<'_>) {
+    pub(super) fn refire(
+        &mut self,
+        ended_at: Timestamp,
+        resends: Option<Resends>,
+        next: &ForwardedAlert,
+        round: &Round<'_>,
+    ) {
         let since = next.waiting_since(round.own_startup);
         let is_overdue = next.is_overdue && self.is_overdue();
         let accepted_at = next.acceptance.earliest();
@@ -116,8 +123,8 @@ impl ExpectedDelivery {
             new.deadline = self.deadline.carry_over(since, &self.expected, round);
         }
 
-        let may_join_same_group = self.leaves_group_waiting(ended_at)
-            && ended_at + self.expected.flush_within > accepted_at;
+        let may_join_same_group = (self.in_group_until(ended_at, resends, round))
+            .is_some_and(|until| until + self.expected.flush_within > accepted_at);
         if may_join_same_group {
             new.in_group_since = self.in_group_since;
         }
@@ -126,11 +133,24 @@ impl ExpectedDelivery {
         *self = new;
     }
 
-    /// Returns true if the firing's group may outlive it, so that the next alert waits for
-    /// `group_interval`. A notified resolve ends the group. After a missed deadline it does not
-    /// matter, because the pager has failed.
-    pub(super) fn leaves_group_waiting(&self, ended_at: Timestamp) -> bool {
-        self.resolved_at() < Some(ended_at) && !self.is_overdue()
+    /// If the group may outlive an ended firing, the time after which its next flush ends it. An
+    /// alert that arrives before that flush waits for `group_interval`.
+    ///
+    /// A notified resolve ends the group, unless it was resent during its flush. After a missed
+    /// deadline it does not matter, because the pager has failed.
+    pub(super) fn in_group_until(
+        &self,
+        ended_at: Timestamp,
+        resends: Option<Resends>,
+        round: &Round<'_>,
+    ) -> Option<Timestamp> {
+        if self.is_overdue() {
+            return None;
+        }
+        match self.resolved_at() {
+            Some(at) if at >= ended_at => resends?.may_have_met(at, &round.margins).then_some(at),
+            _ => Some(ended_at),
+        }
     }
 
     /// Applies a reload that has changed the alert's receivers, integrations or timers.

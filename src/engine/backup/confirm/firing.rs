@@ -120,7 +120,7 @@ impl ForwardedFiring {
         let ended_at = self.forwarded.alert.ends_at.min(alert.acceptance.earliest());
         let mut deliveries = std::mem::take(&mut self.deliveries);
         for delivery in &mut deliveries {
-            delivery.refire(ended_at, &alert, round);
+            delivery.refire(ended_at, self.forwarded.resends, &alert, round);
         }
         *self = Self { deliveries, ..Self::new(alert, self.labels.clone()) };
     }

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use super::acceptances::{Acceptance, EntryAcceptances};
+use super::resends::Resends;
 use crate::engine::backup::failing::summary::FailingPagers;
 use crate::engine::backup::need::overdue::EntryHash;
 use crate::engine::backup::need::stored_evidence::{AtPager, LastSeen, StaleEntryGuard};
@@ -84,6 +85,8 @@ pub(super) struct ForwardedAlert {
     /// Whether the alert has ended by an explicit resolve, or by a timeout that tocsin would report
     /// to the backup as one.
     pub(super) has_ended: bool,
+    /// Set if the alert has resolved, and its sender has repeated that.
+    pub(super) resends: Option<Resends>,
     /// What the engine has stored about the firing as a whole.
     pub(super) last_seen: Option<LastSeen>,
     /// What the engine has stored about the firing at each pager.
@@ -214,6 +217,7 @@ impl Engine {
                 is_valid: now < stored.valid_until(),
                 is_awaited: self.is_awaited(stored),
                 has_ended,
+                resends: self.backup.resends.get(&stored.id).copied(),
                 last_seen: needs.and_then(|needs| needs.evidence.last_seen(stored.id)),
                 at_pagers: at_pagers.cloned().unwrap_or_default(),
             });

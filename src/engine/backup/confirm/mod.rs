@@ -28,7 +28,7 @@
 //! | How do logs, mutes and counters lead to that state? | `delivery` |
 //! | How long is the deadline, and when does it restart? | `deadline` |
 //! | Which deadline applies to an alert? | `firing::deadline_kind` |
-//! | When does Alertmanager flush the alert's group? | `groups` |
+//! | When does Alertmanager flush the alert's group? | `groups`, `resends` |
 //! | When is an Alertmanager down, and when do its counters replace its log? | `source` |
 //! | When does a log entry confirm a firing, even an entry that is older than it? | `log_evidence` |
 //! | Do the Alertmanagers list the alert as muted? | `listing` |
@@ -57,6 +57,7 @@ mod liveness;
 mod log_evidence;
 mod logs;
 mod pagers;
+pub(super) mod resends;
 mod round;
 mod skipped;
 mod source;

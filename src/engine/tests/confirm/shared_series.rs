@@ -4,8 +4,8 @@ use super::failing_pagers::{SETUPS, Setup, assert_paged_within, site};
 use super::must_page::{route, routing, set_flags};
 use super::storms::{by_name, push_storm};
 use crate::engine::PlanDefinition;
-use crate::engine::tests::sim::{Answer, START, receiver, secs};
-use crate::engine::tests::world::{MINUTE, World, labels_of, upstream};
+use crate::engine::tests::sim::{Answer, RULE_LINK, START, receiver, secs};
+use crate::engine::tests::world::{MINUTE, World, alert, labels_of, upstream};
 use crate::model::PageOutcome;
 
 /// One Alertmanager whose `/metrics` can be read. The receiver `team` is the pager.
@@ -147,6 +147,44 @@ fn a_group_waits_for_group_interval_although_its_silenced_alert_has_ended() {
         world.run(10);
         assert_eq!((world.states("a"), world.pages()), (vec!["confirmed at 5:30".into()], vec![]));
     }
+}
+
+/// The flush that notifies the resolve of `b` lasts from 5:30 to 5:40. Prometheus resends that resolve
+/// at this second of each minute. Returns at 7:00.
+fn after_resent_resolve(second: u64) -> World {
+    let mut world = with_failing_chat();
+    world.set_latency("team", 10);
+    world.fire("b");
+    world.run_to_second(MINUTE + second);
+    world.resolve("b");
+
+    let fired = (START, world.now());
+    for minute in 2..7 {
+        world.run_to_second(minute * MINUTE + second);
+        world.push(vec![alert("b", RULE_LINK, fired, world.now())]);
+    }
+    world.run(7);
+    world
+}
+
+#[test]
+fn a_resolve_that_is_resent_during_its_flush_keeps_the_group_waiting() {
+    for next in ["a", "b"] {
+        let mut world = after_resent_resolve(35);
+        world.fire(next);
+        world.run(12);
+        let states = world.states(next);
+        assert_eq!((states, world.pages()), (vec!["confirmed at 10:40".into()], vec![]));
+    }
+}
+
+#[test]
+fn a_resolve_that_is_resent_between_flushes_leaves_the_next_alert_its_short_deadline() {
+    let mut world = after_resent_resolve(50);
+    world.answer("team", Answer::Refuse);
+    world.fire("a");
+    world.run(9);
+    assert_eq!(world.pages(), ["8:15 a"]);
 }
 
 #[test]

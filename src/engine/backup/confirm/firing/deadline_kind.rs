@@ -20,6 +20,7 @@ use super::{ForwardedFiring, RoundPass};
 use crate::engine::backup::confirm::acceptances::Acceptance;
 use crate::engine::backup::confirm::deadline::DeadlineKind;
 use crate::engine::backup::confirm::delivery::ExpectedDelivery;
+use crate::engine::backup::confirm::forwarded::ForwardedAlert;
 use crate::engine::backup::confirm::groups::schedule::Schedule;
 use crate::engine::backup::confirm::listing::summary::Unmuted;
 use crate::engine::backup::confirm::pagers::Role;
@@ -161,13 +162,14 @@ impl ForwardedFiring {
             }
 
             let until = if self.is_firing() {
-                pass.round.began_at
-            } else if delivery.leaves_group_waiting(self.forwarded.alert.ends_at) {
-                self.forwarded.alert.ends_at
+                Some(pass.round.began_at)
             } else {
-                continue;
+                let ForwardedAlert { alert, resends, .. } = &self.forwarded;
+                delivery.in_group_until(alert.ends_at, *resends, &pass.round)
             };
-            pass.groups.occupy(&self.labels, id, delivery.in_group_since, until);
+            if let Some(until) = until {
+                pass.groups.occupy(&self.labels, id, delivery.in_group_since, until);
+            }
         }
     }
 }
