@@ -1,5 +1,5 @@
 //! The reader for every text file that users write: configurations, secrets, templates, service
-//! discovery files, PEM and JSON. It drops a byte-order mark, decodes UTF-16 and limits the size.
+//! discovery files, PEM and JSON. It follows a byte-order mark, and limits the size.
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
@@ -9,7 +9,7 @@ use crate::model::{EncodingError, decode_text};
 
 const MAX_BYTES: u64 = 64 << 20;
 
-/// Reads a file. An unsupported encoding is an error that names it.
+/// Reads a file. An unsupported encoding is an error.
 pub fn read(path: &Path) -> io::Result<String> {
     decode(&read_bytes(path)?)
 }
@@ -36,10 +36,10 @@ pub fn read_lossy(path: &Path) -> io::Result<(String, Option<EncodingError>)> {
 /// bundle of concatenated files may have a byte-order mark before each section.
 pub fn read_pem(path: &Path) -> io::Result<Vec<u8>> {
     match read_lossy(path)? {
-        (text, None | Some(EncodingError::Legacy { .. })) => {
-            Ok(text.replace('\u{feff}', "").into_bytes())
+        (text, Some(error)) if !text.contains("-----BEGIN ") => {
+            Err(io::Error::new(ErrorKind::InvalidData, format!("no PEM data found: {error}")))
         }
-        (_, Some(error)) => Err(io::Error::new(ErrorKind::InvalidData, error)),
+        (text, _) => Ok(text.replace('\u{feff}', "").into_bytes()),
     }
 }
 
@@ -80,9 +80,12 @@ mod tests {
     #[test]
     fn a_pem_bundle_may_have_several_marks_and_legacy_comments() {
         let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(&file, b"\xef\xbb\xbf--a\n\xf6\n\xef\xbb\xbf--b\n").unwrap();
-        assert_eq!(read_pem(file.path()).unwrap(), "--a\n\u{fffd}\n--b\n".as_bytes());
+        std::fs::write(&file, b"\xef\xbb\xbf-----BEGIN a\n\xf6\n\xef\xbb\xbf--b\n").unwrap();
+        assert_eq!(read_pem(file.path()).unwrap(), "-----BEGIN a\n\u{fffd}\n--b\n".as_bytes());
         let error = read(file.path()).unwrap_err().to_string();
         assert!(error.starts_with("line 2 is not valid UTF-8"), "{error}");
+
+        std::fs::write(&file, b"-\0-\0-\0-\0-\0B\0").unwrap();
+        assert!(read_pem(file.path()).unwrap_err().to_string().ends_with("save the file as UTF-8"));
     }
 }

@@ -1,68 +1,25 @@
 //! Decodes text as editors and shells save it, and names the characters that they hide.
 
 use std::borrow::Cow;
-use std::iter::{once, repeat_n};
 
-/// Why bytes are not text in a supported encoding. Never quotes the input, which may be a secret.
+/// The text is in another encoding, or is no text. Never quotes the input, which may be a secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum EncodingError {
-    #[error(
-        "line {line} is not valid UTF-8: the encoding is probably Windows-1252 or another legacy \
-         one; save the file as UTF-8"
-    )]
-    Legacy { line: usize },
-    #[error("the file starts as UTF-16 but is not valid UTF-16; save it as UTF-8")]
-    InvalidUtf16,
-    #[error("the encoding is UTF-32; save the file as UTF-8")]
-    Utf32,
-    #[error("the file is compressed with gzip; decompress it")]
-    Gzip,
+#[error("line {line} is not valid UTF-8 text; save the file as UTF-8")]
+pub struct EncodingError {
+    line: usize,
 }
 
-/// Decodes UTF-8 or UTF-16 and drops a byte-order mark. If there is an error, the text has U+FFFD
-/// in place of the invalid bytes.
+/// Decodes UTF-8, or UTF-16 with a byte-order mark, and drops the mark. If there is an error, the
+/// text has U+FFFD in place of the invalid bytes.
 #[must_use]
 pub fn decode_text(bytes: &[u8]) -> (Cow<'_, str>, Option<EncodingError>) {
-    let unsupported = |error| (String::from_utf8_lossy(bytes), Some(error));
-    // Without a byte-order mark, the zero bytes of the first ASCII characters show the encoding.
-    match bytes {
-        [0xff, 0xfe, 0, 0, ..]
-        | [0, 0, 0xfe, 0xff, ..]
-        | [1..=255, 0, 0, 0, ..]
-        | [0, 0, 0, 1..=255, ..] => unsupported(EncodingError::Utf32),
-        [0x1f, 0x8b, ..] => unsupported(EncodingError::Gzip),
-        [0xff, 0xfe, rest @ ..] | rest @ [1..=255, 0, 1..=255, 0, ..] => {
-            utf16(rest, u16::from_le_bytes)
-        }
-        [0xfe, 0xff, rest @ ..] | rest @ [0, 1..=255, 0, 1..=255, ..] => {
-            utf16(rest, u16::from_be_bytes)
-        }
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => utf8(rest),
-    }
-}
+    let (text, _encoding, has_errors) = encoding_rs::UTF_8.decode(bytes);
 
-fn utf8(bytes: &[u8]) -> (Cow<'_, str>, Option<EncodingError>) {
-    match std::str::from_utf8(bytes) {
-        Ok(text) => (Cow::Borrowed(text), None),
-        Err(error) => {
-            let line = memchr::memchr_iter(b'\n', &bytes[..error.valid_up_to()]).count() + 1;
-            // One replacement per byte, as in Go, so that a label gets Alertmanager's fingerprint.
-            let parts = bytes.utf8_chunks().flat_map(|chunk| {
-                once(chunk.valid()).chain(repeat_n("\u{fffd}", chunk.invalid().len()))
-            });
-            (Cow::Owned(parts.collect()), Some(EncodingError::Legacy { line }))
-        }
-    }
-}
-
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> (Cow<'_, str>, Option<EncodingError>) {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let mut is_valid = rest.is_empty();
-    let text = char::decode_utf16(pairs.iter().copied().map(unit)).map(|character| {
-        is_valid &= character.is_ok();
-        character.unwrap_or(char::REPLACEMENT_CHARACTER)
-    });
-    (Cow::Owned(text.collect()), (!is_valid).then_some(EncodingError::InvalidUtf16))
+    // UTF-16 without a mark, and UTF-32, can decode without errors, but leave NUL characters.
+    let is_invalid = |it| it == '\0' || (has_errors && it == char::REPLACEMENT_CHARACTER);
+    let error =
+        text.find(is_invalid).map(|end| EncodingError { line: text[..end].split('\n').count() });
+    (text, error)
 }
 
 /// Names a character that is invisible or looks like a space, as in `a no-break space (U+00A0)`.
@@ -99,31 +56,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn utf8_and_utf16_decode_to_the_same_text() {
+    fn a_byte_order_mark_selects_the_encoding() {
         let text = "a: Störung 障害 🔥\r\n";
-        for mark in ["", "\u{feff}"] {
-            let marked = format!("{mark}{text}");
-            let utf16 = |bytes: fn(u16) -> [u8; 2]| marked.encode_utf16().flat_map(bytes).collect();
-            let encoded: [Vec<u8>; 3] =
-                [marked.as_bytes().to_vec(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)];
-            for bytes in encoded {
-                assert_eq!(decode_text(&bytes), (text.into(), None), "{bytes:x?}");
-            }
+        let marked = format!("\u{feff}{text}");
+        let utf16 = |bytes: fn(u16) -> [u8; 2]| marked.encode_utf16().flat_map(bytes).collect();
+        let encoded: [Vec<u8>; 4] =
+            [text.into(), marked.clone().into(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)];
+        for bytes in encoded {
+            assert_eq!(decode_text(&bytes), (text.into(), None), "{bytes:x?}");
         }
         assert_eq!(decode_text(b""), ("".into(), None));
     }
 
     #[test]
-    fn other_encodings_are_named() {
-        for (bytes, error) in [
-            (&b"a\nSt\xf6rung"[..], EncodingError::Legacy { line: 2 }),
-            (b"\xff\xfea\0b", EncodingError::InvalidUtf16),
-            (b"\xff\xfe\x00\xd8a\0", EncodingError::InvalidUtf16),
-            (b"\xff\xfe\0\0a\0\0\0", EncodingError::Utf32),
-            (b"\0\0\0a", EncodingError::Utf32),
-            (b"\x1f\x8b\x08", EncodingError::Gzip),
+    fn other_encodings_are_errors() {
+        for (encoding, bytes, line) in [
+            ("Windows-1252", &b"a\nSt\xf6rung"[..], 2),
+            ("UTF-16 without a mark", b"a\0b\0", 1),
+            ("truncated UTF-16", b"\xff\xfea\0b", 1),
+            ("UTF-32", b"\xff\xfe\0\0a\0\0\0", 1),
+            ("gzip", b"\x1f\x8b\x08", 1),
         ] {
-            assert_eq!(decode_text(bytes).1, Some(error), "{bytes:x?}");
+            assert_eq!(decode_text(bytes).1, Some(EncodingError { line }), "{encoding}");
         }
         assert_eq!(decode_text(b"St\xf6rung").0, "St\u{fffd}rung");
     }

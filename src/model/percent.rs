@@ -1,18 +1,18 @@
 //! Percent-encoding of URL parts.
 
+use percent_encoding::percent_encode_byte;
+
 /// Encodes every byte but the unreserved characters of RFC 3986 and the ASCII characters in `keep`.
 #[must_use]
 pub fn percent_encode(text: &[u8], keep: &[u8]) -> String {
     let is_kept =
         |byte: &u8| byte.is_ascii_alphanumeric() || b"-_.~".contains(byte) || keep.contains(byte);
-    let escapes = text.iter().filter(|byte| !is_kept(byte)).count();
-    let mut encoded = String::with_capacity(text.len() + 2 * escapes);
+    let mut encoded = String::with_capacity(text.len());
     for byte in text {
         if is_kept(byte) {
             encoded.push(char::from(*byte));
         } else {
-            let [high, low] = [byte >> 4, byte & 15].map(|it| b"0123456789ABCDEF"[usize::from(it)]);
-            encoded.extend([b'%', high, low].map(char::from));
+            encoded.push_str(percent_encode_byte(*byte));
         }
     }
     encoded

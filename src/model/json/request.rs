@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::fmt;
+use std::iter::{once, repeat_n};
 
 use serde::de::{DeserializeOwned, Deserializer, MapAccess, Visitor};
 use serde::{Deserialize, Serialize};
@@ -64,7 +65,7 @@ pub(super) fn decode<T: DeserializeOwned>(
 }
 
 /// Passes a body's text to `read`. As in Go, invalid Unicode becomes U+FFFD, so that no alert is
-/// lost over it. A byte-order mark and UTF-16 are accepted, because bodies often come from files.
+/// lost over it. A byte-order mark selects the encoding, because bodies often come from files.
 pub(super) fn decode_with<T, E: From<RequestError>>(
     what: &str,
     body: &[u8],
@@ -75,11 +76,23 @@ pub(super) fn decode_with<T, E: From<RequestError>>(
     }
 
     // Validate UTF-8 once for the whole body. Doing it per string would be 10% of intake time.
-    let (text, _invalid) = decode_text(body);
+    let has_mark = encoding_rs::Encoding::for_bom(body).is_some();
+    let text = if has_mark { decode_text(body).0 } else { utf8_as_in_go(body) };
     read(&text).or_else(|error| match replace_lone_surrogates(&text) {
         Some(text) => read(&text),
         None => Err(error),
     })
+}
+
+/// Replaces each invalid byte with its own U+FFFD, so that a label gets Alertmanager's fingerprint.
+fn utf8_as_in_go(bytes: &[u8]) -> Cow<'_, str> {
+    if let Ok(text) = std::str::from_utf8(bytes) {
+        return Cow::Borrowed(text);
+    }
+    let parts = bytes
+        .utf8_chunks()
+        .flat_map(|chunk| once(chunk.valid()).chain(repeat_n("\u{fffd}", chunk.invalid().len())));
+    Cow::Owned(parts.collect())
 }
 
 /// Replaces each escaped lone surrogate with U+FFFD. Returns `None` if there is none.

@@ -193,7 +193,7 @@ fn file_cases() -> Vec<Case> {
         ("missing-file", targets("'g*.<<yml>><<json>>'"), &["a.yml:3:", "g*.yml matches no file"]),
         ("invalid-file", key_file("<<empty>><<key>>"), &["a.yml:3:", "is empty"]),
         ("invalid-file", key_file("<<pasted>><<key>>"), &["zero-width space"]),
-        ("invalid-file", key_file("<<legacy>><<key>>"), &["Windows-1252"]),
+        ("invalid-file", key_file("<<legacy>><<key>>"), &["save the file as UTF-8"]),
         ("invalid-file", slack("x", "<<l>><<o>>*.tmpl"), &["a.yml:4:", "legacy.tmpl: line 2 is not valid UTF-8"]),
         ("invalid-file", targets("'<<b>><<g>>*.json'"), &["a.yml:3:", "bad.json"]),
     ]
