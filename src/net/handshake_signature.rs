@@ -26,7 +26,7 @@ pub(super) fn verify_tls12(
         .filter(|(scheme, _)| *scheme == signed.scheme)
         .flat_map(|(_, candidates)| candidates.iter())
         .filter(|candidate| candidate.public_key_alg_id().as_ref() == algorithm)
-        .any(|candidate| candidate.verify_signature(bits, message, signed.signature()).is_ok());
+        .any(|candidate| candidate.verify_signature(&bits, message, signed.signature()).is_ok());
     if is_valid {
         Ok(HandshakeSignatureValid::assertion())
     } else {

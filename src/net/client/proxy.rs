@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use ::http::{HeaderMap, HeaderName, HeaderValue};
+use ipnet::IpNet;
 use url::{Host, Url};
 
 use crate::config::{Proxy, ProxyAddress, parse_url};
@@ -29,7 +30,7 @@ struct NoProxy {
 #[derive(Debug, Clone)]
 enum Pattern {
     Ip(IpAddr),
-    Network(IpAddr, u8),
+    Network(IpNet),
     /// A domain without its leading dot, and whether it matches itself as well as its subdomains.
     Domain(String, bool),
 }
@@ -141,10 +142,8 @@ impl NoProxy {
                 return Self { everything: true, hosts: Vec::new() };
             }
 
-            if let Some((ip, bits)) = item.split_once('/')
-                && let (Ok(ip), Ok(bits)) = (ip.parse(), bits.parse())
-            {
-                exceptions.hosts.push((Pattern::Network(ip, bits), None));
+            if let Ok(network) = item.parse() {
+                exceptions.hosts.push((Pattern::Network(network), None));
                 continue;
             }
             if let Ok(ip) = item.trim_start_matches('[').trim_end_matches(']').parse() {
@@ -198,27 +197,13 @@ impl Pattern {
     fn matches(&self, ip: Option<IpAddr>, name: Option<&str>) -> bool {
         match self {
             Self::Ip(wanted) => ip.is_some_and(|ip| ip.to_canonical() == wanted.to_canonical()),
-            Self::Network(network, bits) => ip.is_some_and(|ip| contains(*network, *bits, ip)),
+            Self::Network(network) => ip.is_some_and(|ip| network.contains(&ip.to_canonical())),
             Self::Domain(domain, matches_apex) => name.is_some_and(|name| {
                 let is_subdomain =
                     name.strip_suffix(domain.as_str()).is_some_and(|rest| rest.ends_with('.'));
                 is_subdomain || (*matches_apex && name == domain)
             }),
         }
-    }
-}
-
-fn contains(network: IpAddr, bits: u8, ip: IpAddr) -> bool {
-    match (network, ip.to_canonical()) {
-        (IpAddr::V4(network), IpAddr::V4(ip)) => {
-            let mask = u32::MAX.checked_shl(32_u32.saturating_sub(u32::from(bits))).unwrap_or(0);
-            network.to_bits() & mask == ip.to_bits() & mask
-        }
-        (IpAddr::V6(network), IpAddr::V6(ip)) => {
-            let mask = u128::MAX.checked_shl(128_u32.saturating_sub(u32::from(bits))).unwrap_or(0);
-            network.to_bits() & mask == ip.to_bits() & mask
-        }
-        _ => false,
     }
 }
 
