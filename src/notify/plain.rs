@@ -7,7 +7,7 @@ use url::form_urlencoded;
 use super::field::TemplateError;
 use super::ranking::Ranker;
 use super::truncate;
-use crate::template::{Alert, Data, Kv};
+use crate::template::{self, Alert, Data, Kv};
 
 /// Further alerts are only counted.
 const MAX_ALERTS: usize = 20;
@@ -90,11 +90,7 @@ pub(super) fn template_errors(template_errors: &[TemplateError]) -> String {
 }
 
 pub(super) fn escape_html(text: &str) -> String {
-    text.replace('&', "&amp;")
-        .replace('<', "&lt;")
-        .replace('>', "&gt;")
-        .replace('"', "&#34;")
-        .replace('\'', "&#39;")
+    String::from_utf8_lossy(&template::escape_html(text.as_bytes())).into_owned()
 }
 
 /// The receiver's alerts in the web UI.

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::daemon::backup::exposition::{Labels, parse_sample, split_name};
+
 /// The rule engines that report their last reload, by the prefix of that metric.
 const RULE_ENGINES: [(&str, &str); 3] =
     [("prometheus", "Prometheus"), ("vmalert", "vmalert"), ("thanos_rule", "Thanos Ruler")];
@@ -44,25 +46,28 @@ impl Metrics {
     pub(super) fn parse(text: &str) -> Self {
         let mut metrics = Self { bytes: text.len(), ..Self::default() };
         for line in text.lines() {
-            let Some((series, value)) = line.rsplit_once(' ') else { continue };
-            let (name, labels) = series.split_once('{').unwrap_or((series, ""));
+            let (name, rest) = split_name(line);
             if let Some(prefix) = name.strip_suffix("_config_last_reload_successful") {
                 let engine = RULE_ENGINES.iter().find(|(known, _)| *known == prefix);
-                if let Some((_, program)) = engine.filter(|_| value.parse() == Ok(0.0)) {
+                if let Some((_, program)) = engine
+                    && let Some((_, 0.0)) = parse_sample(rest)
+                {
                     metrics.failed_reload = Some(program);
                 }
-            } else if name == "thanos_status" {
-                metrics.is_thanos_query |= label(labels, "component") == "query";
-            } else if let Some(name) = name.strip_prefix("prometheus_")
-                && let Ok(value) = value.parse()
+            } else if name == "thanos_status"
+                && let Some((labels, _)) = parse_sample(rest)
             {
-                metrics.add(name, labels, value);
+                metrics.is_thanos_query |= label(&labels, "component") == "query";
+            } else if let Some(name) = name.strip_prefix("prometheus_")
+                && let Some((labels, value)) = parse_sample(rest)
+            {
+                metrics.add(name, &labels, value);
             }
         }
         metrics
     }
 
-    fn add(&mut self, name: &str, labels: &str, value: f64) {
+    fn add(&mut self, name: &str, labels: &Labels<'_>, value: f64) {
         let count = value as u64;
         match name {
             "config_last_reload_success_timestamp_seconds" => self.config_loaded_at = Some(value),
@@ -98,7 +103,7 @@ impl Metrics {
         all.filter(|(_, counts)| counts.errors > 0).map(|(url, _)| url.as_str())
     }
 
-    fn notifications_to(&mut self, labels: &str) -> &mut Notifications {
+    fn notifications_to(&mut self, labels: &Labels<'_>) -> &mut Notifications {
         let url = label(labels, "alertmanager").to_owned();
         self.notifications.get_or_insert_default().entry(url).or_default()
     }
@@ -166,11 +171,9 @@ impl OverflowWatch {
     }
 }
 
-/// The value of a label, in the text after a series' `{`. Empty if it is missing.
-fn label<'a>(labels: &'a str, name: &str) -> &'a str {
-    let mut pairs = labels.split("\",").filter_map(|pair| pair.split_once("=\""));
-    let value = pairs.find(|(known, _)| *known == name).unwrap_or_default().1;
-    value.split('"').next().unwrap_or_default()
+/// Empty if it is missing.
+fn label<'a>(labels: &'a Labels<'_>, name: &str) -> &'a str {
+    labels.get(name).map_or("", String::as_str)
 }
 
 fn parse_version(text: &str) -> Option<(u32, u32)> {

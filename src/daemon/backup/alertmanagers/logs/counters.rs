@@ -1,12 +1,12 @@
 //! Reads an Alertmanager's notification counters from `/metrics`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::blocking;
 use crate::daemon::backup::alertmanagers::Client;
+use crate::daemon::backup::exposition::{parse_sample, split_name};
 use crate::engine::{Counters, Series};
-use crate::model::unquote;
 
 const REQUESTS: &str = "alertmanager_notification_requests_total";
 const FAILED_REQUESTS: &str = "alertmanager_notification_requests_failed_total";
@@ -44,7 +44,7 @@ pub(crate) fn parse(text: &str) -> Option<Counters> {
     let mut counters = Counters::default();
     let mut found = BTreeSet::new();
     for line in text.lines() {
-        let (name, rest) = line.split_at(line.find(['{', ' ']).unwrap_or(0));
+        let (name, rest) = split_name(line);
         if name == RELOADED_AT {
             counters.reloaded_at = parse_sample(rest)?.1.to_bits();
         }
@@ -74,35 +74,6 @@ pub(crate) fn parse(text: &str) -> Option<Counters> {
         }
     }
     if found.len() == REQUIRED.len() { Some(counters) } else { None }
-}
-
-/// Parses the labels and the value that follow a metric's name.
-fn parse_sample(text: &str) -> Option<(BTreeMap<&str, String>, f64)> {
-    let (mut pairs, rest) = match text.strip_prefix('{') {
-        Some(inner) => inner.rsplit_once('}')?,
-        None => ("", text),
-    };
-    let mut labels = BTreeMap::new();
-    while let Some((name, quoted)) = pairs.split_once('=') {
-        let (value, after) = quoted.split_at(quoted_length(quoted)?);
-        labels.insert(name.trim_start_matches([',', ' ']), unquote(value)?);
-        pairs = after;
-    }
-    // Go prints a million as `1e+06`.
-    let value: f64 = rest.split_whitespace().next()?.parse().ok()?;
-    if value.is_finite() && value >= 0.0 { Some((labels, value)) } else { None }
-}
-
-/// The length of the quoted string at the start of `text`.
-fn quoted_length(text: &str) -> Option<usize> {
-    let mut is_escaped = false;
-    for (offset, byte) in text.bytes().enumerate().skip(1) {
-        if byte == b'"' && !is_escaped {
-            return Some(offset + 1);
-        }
-        is_escaped = byte == b'\\' && !is_escaped;
-    }
-    None
 }
 
 #[cfg(test)]
