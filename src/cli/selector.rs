@@ -1,10 +1,8 @@
 //! Alert selectors on the command line: `DiskFull`, `team=db` or, as in PromQL,
 //! `DiskFull{team="db"}`.
 
-use anyhow::{Context as _, bail};
-
 use crate::model::{
-    Matcher, MatcherMistake, MatcherMode, Matchers, SilenceMatcher, parse_selector, printable_line,
+    Matcher, MatcherMistake, MatcherMode, Matchers, SilenceMatcher, printable_line,
 };
 
 /// Parses the arguments into one set of matchers, and warns about likely mistakes.
@@ -14,34 +12,9 @@ pub(super) fn selector(arguments: &[String]) -> anyhow::Result<Matchers> {
 
 /// Like [`selector`], for commands that have `--enable-feature`.
 pub(super) fn selector_in(mode: MatcherMode, arguments: &[String]) -> anyhow::Result<Matchers> {
-    let matchers = parse_arguments(mode, arguments)?;
+    let matchers = mode.parse_typed_arguments(arguments)?;
     warn_about_mistakes(&matchers);
     Ok(matchers.into())
-}
-
-/// Like [`selector_in`], without the warnings, which do not apply to an alert's own labels.
-pub(super) fn parse_arguments(
-    mode: MatcherMode,
-    arguments: &[String],
-) -> anyhow::Result<Vec<Matcher>> {
-    let mut matchers: Vec<Matcher> = Vec::new();
-    for (index, text) in arguments.iter().enumerate() {
-        let read = parse_selector(text.trim(), index == 0, mode);
-        if read.is_err() && parse_selector(text.trim(), true, mode).is_ok() {
-            bail!(
-                "only the first argument can be an alert name, but {text:?} follows {:?}: write \
-                 DiskFull team=db, and quote a name with spaces",
-                arguments[0]
-            );
-        }
-        matchers.extend(read.with_context(|| {
-            format!(
-                "invalid alert selector {text:?}: write DiskFull, team=db or \
-                 'DiskFull{{team=\"db\"}}'"
-            )
-        })?);
-    }
-    Ok(matchers)
 }
 
 /// The values of the API's `filter` parameter.

@@ -9,7 +9,6 @@ use http::StatusCode;
 use tokio::time::Instant;
 
 use crate::cli::amtool::{Amtool, annotations, equalities};
-use crate::cli::selector::parse_arguments;
 use crate::cli::time::parse_api_time;
 use crate::client::{ApiError, ApiTime, ApiV2, PostableAlert, SendError, Timestamp};
 use crate::model::printable_line;
@@ -41,7 +40,7 @@ impl Add {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let mode = self.amtool.mode;
         let alert = PostableAlert {
-            labels: equalities(&parse_arguments(mode, &self.labels)?, "labels")?,
+            labels: equalities(&mode.parse_arguments(&self.labels)?, "labels")?,
             annotations: annotations(&self.annotations, mode)?,
             ends_at: self.end,
             starts_at: self.start,

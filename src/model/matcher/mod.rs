@@ -8,6 +8,7 @@ mod matchers;
 mod parse;
 mod selector;
 mod syntax;
+mod typed;
 mod utf8;
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use super::matchers::{Matcher, Matchers};
 use super::syntax::{MatcherError, RawMatcher};
 use super::{classic, utf8};
-use crate::model::{RegexBudget, RegexError, is_legacy_label_name};
+use crate::model::{LabelSet, RegexBudget, RegexError, is_legacy_label_name};
 
 /// Selects the matcher grammar and the valid label names (`--enable-feature`).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -90,7 +90,7 @@ impl MatcherMode {
         self.parse_list_within(input, budget).map(|parsed| parsed.value)
     }
 
-    fn parse_list_by(
+    pub(super) fn parse_list_by(
         self,
         input: &str,
         compile: Compile<'_>,
@@ -100,7 +100,7 @@ impl MatcherMode {
         Ok(Parsed { value: parsed.value.into(), notice: parsed.notice })
     }
 
-    fn parse_one_by(
+    pub(super) fn parse_one_by(
         self,
         input: &str,
         compile: Compile<'_>,
@@ -156,16 +156,21 @@ impl Matchers {
     /// [`format_label_set`](crate::model::format_label_set).
     #[must_use]
     pub fn passes_formatted(&self, labels: &str) -> bool {
-        let Ok(labels) = MatcherMode::default().parse_list(labels) else { return false };
-        self.passes_filter(
-            &labels.value.iter().map(|label| (label.name(), label.value())).collect(),
-        )
+        LabelSet::from_formatted(labels).is_some_and(|labels| self.passes_filter(&labels))
     }
 }
 
-type Compile<'a> = &'a mut dyn FnMut(&RawMatcher) -> Result<Matcher, RegexError>;
+impl LabelSet {
+    /// Reverses [`format_label_set`](crate::model::format_label_set).
+    pub(crate) fn from_formatted(labels: &str) -> Option<Self> {
+        let labels = MatcherMode::default().parse_list(labels).ok()?.value;
+        Some(labels.iter().map(|label| (label.name(), label.value())).collect())
+    }
+}
 
-fn compile_trusted(raw: &RawMatcher) -> Result<Matcher, RegexError> {
+pub(super) type Compile<'a> = &'a mut dyn FnMut(&RawMatcher) -> Result<Matcher, RegexError>;
+
+pub(super) fn compile_trusted(raw: &RawMatcher) -> Result<Matcher, RegexError> {
     Matcher::new(raw.kind, &raw.name, &raw.value)
 }
 

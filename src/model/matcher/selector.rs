@@ -1,6 +1,7 @@
 //! Alert selectors in command arguments: `DiskFull`, `team=db` or PromQL-style
 //! `DiskFull{team="db"}`.
 
+use super::parse::{Compile, compile_trusted};
 use super::syntax::{MatchType, MatcherError};
 use super::{Matcher, MatcherMode};
 
@@ -14,7 +15,54 @@ pub fn parse_selector(
     may_be_name: bool,
     mode: MatcherMode,
 ) -> Result<Vec<Matcher>, MatcherError> {
-    let has_operator = |text: &str| text.contains('=') || text.contains("!~");
+    parse_argument(text, may_be_name, mode, &mut compile_trusted)
+}
+
+impl MatcherMode {
+    /// Parses a command's arguments, of which the first may be an alert's name.
+    pub(crate) fn parse_arguments(
+        self,
+        arguments: &[String],
+    ) -> Result<Vec<Matcher>, MatcherError> {
+        self.parse_arguments_by(arguments, &mut compile_trusted)
+    }
+
+    pub(super) fn parse_arguments_by(
+        self,
+        arguments: &[String],
+        compile: Compile<'_>,
+    ) -> Result<Vec<Matcher>, MatcherError> {
+        let mut matchers = Vec::new();
+        for (index, text) in arguments.iter().enumerate() {
+            let read = parse_argument(text.trim(), index == 0, self, compile);
+            if read.is_err() && parse_argument(text.trim(), true, self, compile).is_ok() {
+                return Err(MatcherError(format!(
+                    "only the first argument can be an alert name, but {text:?} follows {:?}: \
+                     write DiskFull team=db, and quote a name with spaces",
+                    arguments[0]
+                )));
+            }
+            matchers.extend(read.map_err(|error| {
+                MatcherError(format!(
+                    "invalid alert selector {text:?}: write DiskFull, team=db or \
+                     'DiskFull{{team=\"db\"}}': {error}"
+                ))
+            })?);
+        }
+        Ok(matchers)
+    }
+}
+
+pub(super) fn has_operator(text: &str) -> bool {
+    text.contains('=') || text.contains("!~")
+}
+
+fn parse_argument(
+    text: &str,
+    may_be_name: bool,
+    mode: MatcherMode,
+    compile: Compile<'_>,
+) -> Result<Vec<Matcher>, MatcherError> {
     let named = |name: &str| {
         Matcher::new(MatchType::Equal, "alertname", name)
             .map_err(|error| MatcherError(error.to_string()))
@@ -32,7 +80,7 @@ pub fn parse_selector(
             matchers.push(named(name.trim())?);
         }
         if !list.trim().is_empty() {
-            matchers.extend(mode.parse_list(&format!("{{{list}}}"))?.value.iter().cloned());
+            matchers.extend(mode.parse_list_by(&format!("{{{list}}}"), compile)?.value);
         }
         return Ok(matchers);
     }
@@ -40,9 +88,13 @@ pub fn parse_selector(
     // `Latency >= 5s` is a name, but `team=~(` is a broken matcher.
     let label = text.split(['=', '!']).next().unwrap_or_default().trim();
     let is_name = !has_operator(text) || label.contains(' ');
-    match mode.parse_one(text) {
+    match mode.parse_one_by(text, compile) {
         Ok(parsed) => Ok(vec![parsed.value]),
         Err(_) if may_be_name && is_name => Ok(vec![named(text)?]),
-        Err(error) => Err(error),
+        // Several matchers need no braces, as in `a="b",c="d"`.
+        Err(error) => match mode.parse_list_by(&format!("{{{text}}}"), compile) {
+            Ok(list) if list.value.len() > 1 => Ok(list.value.into_iter().collect()),
+            _ => Err(error),
+        },
     }
 }
