@@ -55,11 +55,17 @@ pub enum NotificationOutcome {
     PossiblyMissed,
     ProbablyPaged,
     NotForwarded,
+    /// A firing without a notification, which an Alertmanager accepted.
+    Forwarded,
+    /// Any other firing without a notification.
+    Fired,
+    /// An alert that tocsin did not accept.
+    Dropped,
 }
 
 impl NotificationOutcome {
     /// In the order of the discriminants.
-    pub(super) const ALL: [Self; 25] = [
+    pub(super) const ALL: [Self; 28] = [
         Self::Pending,
         Self::Notified,
         Self::Resolved,
@@ -85,6 +91,9 @@ impl NotificationOutcome {
         Self::PossiblyMissed,
         Self::ProbablyPaged,
         Self::NotForwarded,
+        Self::Forwarded,
+        Self::Fired,
+        Self::Dropped,
     ];
 
     #[must_use]
@@ -115,6 +124,9 @@ impl NotificationOutcome {
             Self::PossiblyMissed => "possibly_missed",
             Self::ProbablyPaged => "probably_paged",
             Self::NotForwarded => "not_forwarded",
+            Self::Forwarded => "forwarded",
+            Self::Fired => "fired",
+            Self::Dropped => "dropped",
         }
     }
 

@@ -1,5 +1,7 @@
 //! Formats the times of recorded events for a reader.
 
+use std::time::Duration;
+
 use jiff::tz::TimeZone;
 
 use crate::model::Timestamp;
@@ -22,6 +24,15 @@ impl Zone {
     pub(crate) fn hour(&self, at: Timestamp) -> usize {
         let at = jiff::Timestamp::from_second(at.unix_seconds()).unwrap_or_default();
         usize::from(self.0.to_datetime(at).hour().unsigned_abs())
+    }
+
+    /// Returns the last full hour on this zone's clocks. In India, that is half past in UTC.
+    pub(crate) fn start_of_hour(&self, at: Timestamp) -> Timestamp {
+        let second = at.unix_seconds();
+        let local = self.0.to_datetime(jiff::Timestamp::from_second(second).unwrap_or_default());
+        let [minutes, seconds] =
+            [local.minute(), local.second()].map(|it| u64::from(it.unsigned_abs()));
+        Timestamp::from_unix(second, 0) - Duration::from_secs(minutes * 60 + seconds)
     }
 
     pub(crate) fn date_time(&self, at: Timestamp) -> String {

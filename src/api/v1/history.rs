@@ -24,6 +24,8 @@ const HOUR: Duration = Duration::from_hours(1);
 const MAX_HOURS: u32 = 7 * 24;
 const UNCONFIRMED: &str = "Alertmanager accepted matching alerts, but tocsin has seen no \
     notification of them. tocsin explain says whether one was due.";
+const TOO_MANY_MATCHES: &str =
+    "Too many firings match to list all that had no notification. Narrow the search or the dates.";
 const TOO_MANY_FIRINGS: &str =
     "Too many firings were not forwarded to list them all. The oldest are missing.";
 
@@ -109,13 +111,16 @@ fn parse_search(
         text: text("text").unwrap_or_default(),
         receiver: text("receiver"),
         outcome: text("outcome"),
+        with_firings: query.boolean("firings", false),
         only_failures: query.boolean("failures", false),
         unforwarded_at: lists_unforwarded.then(clock::now),
         pending: if lists_unforwarded { live.pending_hashes() } else { HashSet::new() },
         since: time(query, "since")?,
         until: time(query, "at")?,
         limit: number(query, "limit")?,
-        hours_from: (hours > 0).then(|| this_hour(clock::now()) - HOUR * (hours - 1)),
+        hours_from: (hours > 0).then(|| {
+            Zone::named(query.last("tz")).start_of_hour(clock::now()) - HOUR * (hours - 1)
+        }),
     })
 }
 
@@ -132,6 +137,9 @@ fn result_notes(found: &SearchResult) -> Vec<String> {
     let mut notes = Vec::new();
     if found.is_unconfirmed && found.counts.is_empty() {
         notes.push(UNCONFIRMED.to_owned());
+    }
+    if found.lacks_firings {
+        notes.push(TOO_MANY_MATCHES.to_owned());
     }
     if found.lacks_unforwarded {
         notes.push(TOO_MANY_FIRINGS.to_owned());
@@ -156,10 +164,6 @@ fn notes(gaps: &[Gap], search: &Search, others: OtherSenders) -> Vec<String> {
         notes.push(peers.to_owned());
     }
     notes
-}
-
-fn this_hour(now: Timestamp) -> Timestamp {
-    Timestamp::from_unix(now.unix_seconds().div_euclid(3600) * 3600, 0)
 }
 
 fn name(alerts: &AlertName, with_labels: bool) -> Value {

@@ -113,9 +113,21 @@ pub(super) fn last_dropped(
     question: &Question<'_>,
     since: Timestamp,
 ) -> Result<Vec<Dropped>, HistoryError> {
-    if question.fingerprint.is_some() {
-        return Ok(Vec::new());
+    // Only the last time is stored, so a repeated drop may have begun before `at`.
+    let may_precede =
+        |dropped: &Dropped| dropped.times > 1 || question.at.is_none_or(|at| dropped.at <= at);
+    if let Some(text) = question.fingerprint {
+        let Some((history, wanted)) =
+            sources.history.as_ref().zip(text.parse::<Fingerprint>().ok())
+        else {
+            return Ok(Vec::new());
+        };
+        let mut dropped =
+            history.dropped_where(since, 1, |labels| Fingerprint::of(labels) == wanted)?;
+        dropped.retain(may_precede);
+        return Ok(dropped);
     }
+
     let matchers = &question.matchers;
     let recorded = sources.history.as_ref().map(|history| history.dropped(matchers, since));
     let mut dropped = recorded.transpose()?.unwrap_or_default();
@@ -126,8 +138,7 @@ pub(super) fn last_dropped(
         let (labels, by) = (last.labels.clone(), last.by.clone());
         dropped.push(Dropped { labels, by, status: None, at, times: last.count });
     }
-    // Only the last time is stored, so a repeated drop may have begun before `at`.
-    dropped.retain(|dropped| dropped.times > 1 || question.at.is_none_or(|at| dropped.at <= at));
+    dropped.retain(may_precede);
     Ok(dropped)
 }
 

@@ -465,3 +465,51 @@ fn a_misrouted_alert_has_no_integration() {
         json!(["", [], ""])
     );
 }
+
+/// Fires an alert every 5h for a week in which Berlin's clocks go forward. Every other firing ends
+/// within `group_wait`, and pages no one.
+#[test]
+fn history_and_report_are_right_over_a_week_in_each_zone() {
+    let mut tocsin = Instance::new(BY_NAME);
+    // 00:40 UTC on March 26, and 01:00 UTC on the 29th.
+    let (start, change) = ((78 * 24 + 12) * HOUR + 2400, (81 * 24 + 13) * HOUR);
+    let starts = Vec::from_iter((0..34).map(|index| start + index * 5 * HOUR));
+    for pair in starts.chunks(2) {
+        blip(&mut tocsin, "Disk", pair[0]);
+        tocsin.run_until(at(pair[1]));
+        tocsin.fire("Disk");
+        tocsin.run_until(at(pair[1] + 10));
+        tocsin.resolve("Disk", pair[1]);
+    }
+    tocsin.run_until(at(start + 7 * 24 * HOUR));
+
+    for (name, offsets) in [("Europe/Berlin", [HOUR, 2 * HOUR]), ("Asia/Kolkata", [19_800; 2])] {
+        let zone = Zone::named(Some(name));
+        // The simulation starts at noon UTC.
+        let local_hour = |second: &u64| {
+            let local = second + 12 * HOUR + offsets[usize::from(*second >= change)];
+            usize::try_from(local / HOUR % 24).unwrap()
+        };
+
+        let report = report_with(&tocsin, start, |request| request.zone = zone.clone());
+        for hour in 0..24 {
+            let pages = starts.iter().step_by(2).filter(|it| local_hour(it) == hour).count();
+            assert_eq!(report["hours"][hour]["current"], pages, "{name} at {hour}");
+        }
+
+        let from = zone.start_of_hour(at(start));
+        assert_eq!(zone.format(from, "%M:%S"), "00:00");
+        let search = Search {
+            text: "disk".to_owned(),
+            outcome: Some("notified,fired".to_owned()),
+            with_firings: true,
+            hours_from: Some(from),
+            ..Search::default()
+        };
+        let found = tocsin.sources().history.unwrap().search(&search).unwrap();
+        let outcomes = Vec::from_iter(found.entries.iter().map(|it| it.outcome.as_str()));
+        assert_eq!(outcomes, ["fired", "notified"].repeat(17));
+        let bars = found.hours.keys().map(|hour| zone.hour(from + Duration::from_hours(*hour)));
+        assert_eq!(Vec::from_iter(bars), Vec::from_iter(starts.iter().map(local_hour)), "{name}");
+    }
+}

@@ -115,7 +115,7 @@ pub(super) fn labels_of<'a>(
 }
 
 /// Returns the label hashes of the alerts that fired before `until`, match `labels` and contain
-/// `text`.
+/// each word of `text`.
 pub(super) fn searched(
     connection: &Connection,
     labels: &Matchers,
@@ -126,27 +126,30 @@ pub(super) fn searched(
     let text = text.to_lowercase();
 
     visit(connection, (i64::MIN, until), labels, |last, labels, texts| {
-        let has_text = |value: &str| value.to_lowercase().contains(&text);
-        // Few alerts contain the text at all, so check the packed form before the individual
-        // values.
-        let is_found = text.is_empty()
-            || (has_text(labels.as_packed()) && labels.iter().any(|(_, value)| has_text(value)))
-            || match last.texts {
-                Some(location) => {
-                    let annotations =
-                        Some(texts.annotations(location)?).filter(|packed| has_text(packed));
-                    annotations
-                        .and_then(LabelSet::from_packed)
-                        .is_some_and(|found| found.iter().any(|(_, value)| has_text(value)))
-                }
-                None => false,
-            };
-        if is_found {
+        let mut missing =
+            Vec::from_iter(text.split_whitespace().filter(|it| !contains(&labels, it)));
+        if let Some(location) = last.texts.filter(|_| !missing.is_empty()) {
+            let packed = texts.annotations(location)?;
+            // Few alerts contain the words at all, so check the packed form before the values.
+            let lowercase = packed.to_lowercase();
+            if missing.iter().all(|word| lowercase.contains(word))
+                && let Some(annotations) = LabelSet::from_packed(packed)
+            {
+                missing.retain(|word| !contains(&annotations, word));
+            }
+        }
+        if missing.is_empty() {
             found.insert(last.alert, ());
         }
         Ok(())
     })?;
     Ok(found)
+}
+
+/// Returns true if a value contains `word`, which must be lowercase.
+pub(super) fn contains(labels: &LabelSet, word: &str) -> bool {
+    let has_word = |text: &str| text.to_lowercase().contains(word);
+    has_word(labels.as_packed()) && labels.iter().any(|(_, value)| has_word(value))
 }
 
 /// Visits each matching alert that fired between `from` and `until`, newest first, with its last

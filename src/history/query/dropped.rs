@@ -6,7 +6,7 @@ use rusqlite::{OptionalExtension as _, Row};
 use crate::history::error::HistoryError;
 use crate::history::format::schema::{millis, timestamp};
 use crate::history::handle::History;
-use crate::model::{Matchers, Timestamp};
+use crate::model::{LabelSet, Matchers, Timestamp};
 
 const MAX_SCANNED_ROWS: u32 = 10_000;
 const MAX_RESULTS: usize = 5;
@@ -46,15 +46,26 @@ impl History {
         wanted: &Matchers,
         since: Timestamp,
     ) -> Result<Vec<Dropped>, HistoryError> {
+        self.dropped_where(since, MAX_RESULTS, |labels| wanted.passes_filter(labels))
+    }
+
+    /// Like [`Self::dropped`], for up to `max` alerts with the wanted labels.
+    pub(crate) fn dropped_where(
+        &self,
+        since: Timestamp,
+        max: usize,
+        is_wanted: impl Fn(&LabelSet) -> bool,
+    ) -> Result<Vec<Dropped>, HistoryError> {
         let connection = self.open()?;
         let mut query = connection.prepare(
             "SELECT * FROM dropped WHERE at >= ? AND labels != ? ORDER BY at DESC LIMIT ?",
         )?;
         let parameters = (millis(since), Dropped::NO_LABELS, MAX_SCANNED_ROWS);
         let all = query.query_map(parameters, Dropped::from_row)?;
-        let found =
-            all.filter(|row| !row.as_ref().is_ok_and(|row| !wanted.passes_formatted(&row.labels)));
-        Ok(found.take(MAX_RESULTS).collect::<rusqlite::Result<_>>()?)
+        let matches =
+            |row: &Dropped| LabelSet::from_formatted(&row.labels).is_some_and(|it| is_wanted(&it));
+        let found = all.filter(|row| !row.as_ref().is_ok_and(|row| !matches(row)));
+        Ok(found.take(max).collect::<rusqlite::Result<_>>()?)
     }
 
     /// Returns the last push at or after `since` that was rejected and whose alerts are unknown.

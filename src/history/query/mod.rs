@@ -23,4 +23,5 @@ pub(super) mod shadow;
 pub(super) mod timeline;
 pub(super) mod transfer;
 pub(super) mod unforwarded;
+mod unnotified;
 pub(super) mod upstream;

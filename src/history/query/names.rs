@@ -57,7 +57,8 @@ pub(super) fn add_names(
     let labels = labels_of(connection, all.copied(), located)?;
     let find_labels = |alert: u64| labels.get(&alert).and_then(Option::as_ref);
 
-    for entry in entries {
+    // The entry of a dropped alert has its name already.
+    for entry in entries.iter_mut().filter(|entry| entry.names.is_empty()) {
         let mut listed = alerts.remove(&entry.id.cast_unsigned()).unwrap_or_default();
         listed.extend(entry.firings.iter().map(|alert| (*alert, true)));
         let listed = listed.into_iter().filter_map(|(alert, is_firing)| {

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BinaryHeap, HashSet};
 use rusqlite::{Connection, OptionalExtension as _, Row};
 
 use super::names::{AlertName, add_names};
+use super::unnotified::Firings;
 use super::{alerts, outcomes};
 use crate::engine::DecisionReason;
 use crate::history::error::HistoryError;
@@ -36,7 +37,7 @@ const REMINDER: &str = "reminder during an outage";
 #[derive(Debug, Default)]
 pub struct Search {
     pub labels: Matchers,
-    /// A substring of a label value or an annotation. Case-insensitive.
+    /// Words, each of which is part of a label value or an annotation. Case-insensitive.
     pub text: String,
     pub receiver: Option<String>,
     /// An outcome, or several with commas between them.
@@ -44,6 +45,8 @@ pub struct Search {
     /// Only notifications with a failed attempt, even if a retry succeeded, overdue ones, and
     /// missed pages.
     pub only_failures: bool,
+    /// Adds the alerts that match `labels` and `text`, and that no other entry mentions.
+    pub with_firings: bool,
     /// Adds the firings that no Alertmanager had accepted by this time.
     pub unforwarded_at: Option<Timestamp>,
     /// The label hashes of the alerts that tocsin is still trying to forward.
@@ -80,6 +83,8 @@ pub struct SearchResult {
     pub is_unconfirmed: bool,
     /// True if too many firings were not forwarded to list the oldest of the period.
     pub lacks_unforwarded: bool,
+    /// True if too many firings match to apply [`Search::with_firings`] to all.
+    pub lacks_firings: bool,
 }
 
 /// One outcome for the same alerts at the same time, for one or more receivers.
@@ -148,6 +153,7 @@ impl History {
     pub fn search(&self, search: &Search) -> Result<SearchResult, HistoryError> {
         let mut found = find(self, search)?;
         self.name_inhibitors(&mut found.entries);
+        name_silence_authors(&self.open()?, &mut found.entries)?;
         Ok(found)
     }
 
@@ -181,6 +187,14 @@ fn find(history: &History, search: &Search) -> Result<SearchResult, HistoryError
         (!is_any).then(|| alerts::searched(connection, &search.labels, &search.text, fired_until));
     let wanted = wanted.transpose()?;
 
+    let earliest =
+        search.since.unwrap_or_default().min(search.hours_from.unwrap_or(Timestamp::MAX));
+    let lists_firings = search.with_firings && receiver.is_none() && !search.only_failures;
+    let firing_alerts = wanted.as_ref().filter(|_| lists_firings);
+    let period = (since.min(hours_from), fired_until);
+    let firings = firing_alerts.map(|alerts| Firings::read(connection, alerts, period));
+    let mut firings = firings.transpose()?.unwrap_or_default();
+
     let limit = search.limit.unwrap_or(DEFAULT_LIMIT).min(MAX_LIMIT);
     let (mut counts, mut hours) = ([0; NotificationOutcome::ALL.len()], BTreeMap::new());
     let mut newest = NewestRows::new(limit + EXTRA_ROWS);
@@ -201,6 +215,11 @@ fn find(history: &History, search: &Search) -> Result<SearchResult, HistoryError
             && wanted
                 .as_ref()
                 .is_none_or(|wanted| alerts.iter().any(|(alert, _)| wanted.contains_key(&alert)));
+        if is_wanted && firing_alerts.is_some() && !is_routine(entry.outcome) {
+            for (alert, _) in alerts.iter().filter(|(_, is_firing)| *is_firing) {
+                firings.mention(alert, entry.at);
+            }
+        }
         if is_wanted && tally(entry.outcome, entry.at, 1) {
             matches += 1;
             let has_firing_match = wanted.as_ref().is_none_or(|wanted| {
@@ -212,12 +231,15 @@ fn find(history: &History, search: &Search) -> Result<SearchResult, HistoryError
 
     let (mut entries, shown) = page(connection, newest, limit)?;
     let judged = outcomes::entries(connection, search, since.min(hours_from), wanted.as_ref())?;
-    let earliest =
-        search.since.unwrap_or_default().min(search.hours_from.unwrap_or(Timestamp::MAX));
     let (unforwarded, lacks_unforwarded) =
         history.unforwarded(search, earliest, wanted.as_ref())?;
-    let derived = judged.into_iter().chain(unforwarded);
-    entries.extend(derived.filter(|it| tally(it.outcome, millis(it.at), it.count)));
+    let mut derived = Vec::from_iter(judged.into_iter().chain(unforwarded));
+    let lacks_firings = firings.is_incomplete;
+    if firing_alerts.is_some() {
+        derived.extend(firings.entries_besides(connection, &derived)?);
+        derived.extend(history.dropped_entries(search, earliest)?);
+    }
+    entries.extend(derived.into_iter().filter(|it| tally(it.outcome, millis(it.at), it.count)));
 
     entries.sort_by_key(|entry| Reverse(entry.at));
     let more = matches.saturating_sub(shown) + entries.len().saturating_sub(limit) as u64;
@@ -225,6 +247,19 @@ fn find(history: &History, search: &Search) -> Result<SearchResult, HistoryError
     add_names(connection, &mut entries, wanted.as_ref())?;
     name_reminders(connection, &mut entries)?;
 
+    let result = SearchResult {
+        entries,
+        more,
+        hours,
+        lacks_unforwarded,
+        lacks_firings,
+        ..SearchResult::default()
+    };
+    Ok(with_counts(result, search, &counts))
+}
+
+/// `counts` is indexed by outcome.
+fn with_counts(result: SearchResult, search: &Search, counts: &[u64]) -> SearchResult {
     let count = |outcome: NotificationOutcome| counts[outcome as usize];
     let is_unconfirmed = count(NotificationOutcome::UpstreamWaiting) > 0
         && count(NotificationOutcome::UpstreamConfirmed) == 0;
@@ -232,7 +267,24 @@ fn find(history: &History, search: &Search) -> Result<SearchResult, HistoryError
         .into_iter()
         .filter(|outcome| count(*outcome) > 0 && (!is_routine(*outcome) || search.lists(*outcome)));
     let counts = counted.map(|outcome| (outcome.as_str(), count(outcome))).collect();
-    Ok(SearchResult { counts, entries, more, hours, is_unconfirmed, lacks_unforwarded })
+    SearchResult { counts, is_unconfirmed, ..result }
+}
+
+/// An Alertmanager reports a silence only by its ID. The author is known if tocsin has copied it.
+fn name_silence_authors(
+    connection: &Connection,
+    entries: &mut [SearchEntry],
+) -> rusqlite::Result<()> {
+    let mut query = connection.prepare("SELECT created_by FROM silences WHERE id = ?")?;
+    for entry in entries.iter_mut().filter(|it| it.outcome == NotificationOutcome::UpstreamSilenced)
+    {
+        let author: Option<String> =
+            query.query_row([&entry.cause], |row| row.get(0)).optional()?;
+        if let Some(author) = author.filter(|author| !author.is_empty()) {
+            entry.reason = format!("{} (by {})", entry.reason, truncate_for_display(&author));
+        }
+    }
+    Ok(())
 }
 
 /// Every alert passes through these states, so they are listed only on request.

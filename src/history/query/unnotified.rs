@@ -1,0 +1,154 @@
+//! A search's entries for the alerts that no other entry mentions.
+//!
+//! A forwarder records no notifications, and an alert can end before its first one. Without these
+//! entries, last night's alert would look like one that never existed.
+
+use std::time::Duration;
+
+use rusqlite::Connection;
+
+use super::alerts::contains;
+use super::names::AlertName;
+use super::search::{Search, SearchEntry};
+use crate::history::error::HistoryError;
+use crate::history::format::blocks::{self, Span};
+use crate::history::format::schema::millis;
+use crate::history::format::{forwarded, lists};
+use crate::history::handle::History;
+use crate::history::records::NotificationOutcome;
+use crate::model::{
+    ChangeOutcome, Fingerprint, HashedMap, LabelSet, Timestamp, format_duration,
+    truncate_for_display,
+};
+
+/// The limit on the firings of one search, and on its dropped alerts.
+const MAX_FIRINGS: usize = 20_000;
+
+/// The firings that match a search.
+#[derive(Default)]
+pub(super) struct Firings {
+    /// Sorted by alert and arrival. The outcome is `None` once another entry mentions the firing.
+    all: Vec<(Span, Option<NotificationOutcome>)>,
+    pub(super) is_incomplete: bool,
+}
+
+impl Firings {
+    /// Reads the firings of these alerts that arrived in a period.
+    pub(super) fn read(
+        connection: &Connection,
+        alerts: &HashedMap<()>,
+        period: (i64, i64),
+    ) -> rusqlite::Result<Self> {
+        let is_wanted = |alert| alerts.contains_key(&alert);
+        let mut spans = blocks::some_firings_between(connection, is_wanted, period, MAX_FIRINGS)?;
+        let is_incomplete = spans.len() > MAX_FIRINGS;
+        spans.drain(..spans.len().saturating_sub(MAX_FIRINGS));
+        spans.retain(|span| millis(span.times.accepted_at) >= period.0);
+        spans.sort_unstable_by_key(|span| (span.alert, span.times.accepted_at));
+        let all = spans.into_iter().map(|span| (span, Some(NotificationOutcome::Fired)));
+        Ok(Self { all: all.collect(), is_incomplete })
+    }
+
+    /// Notes that an entry mentions the alert as firing at this time.
+    pub(super) fn mention(&mut self, alert: u64, at: i64) {
+        if let Some(outcome) = self.outcome_at(alert, at) {
+            *outcome = None;
+        }
+    }
+
+    /// The outcome of the alert's last firing that had arrived by `at`.
+    fn outcome_at(&mut self, alert: u64, at: i64) -> Option<&mut Option<NotificationOutcome>> {
+        let key = |span: &Span| (span.alert, millis(span.times.accepted_at));
+        let after = self.all.partition_point(|(span, _)| key(span) <= (alert, at));
+        let (span, outcome) = self.all.get_mut(after.checked_sub(1)?)?;
+        (span.alert == alert && at < span.next_arrival).then_some(outcome)
+    }
+
+    /// Returns an entry for each firing that was not mentioned, and is in none of the `others`.
+    pub(super) fn entries_besides(
+        mut self,
+        connection: &Connection,
+        others: &[SearchEntry],
+    ) -> rusqlite::Result<Vec<SearchEntry>> {
+        for other in others {
+            for alert in &other.firings {
+                self.mention(*alert, millis(other.at));
+            }
+        }
+        self.all.retain(|(_, outcome)| outcome.is_some());
+        let since = self.all.iter().map(|(span, _)| millis(span.times.accepted_at)).min();
+        let Some(since) = since else { return Ok(Vec::new()) };
+
+        lists::visit(connection, forwarded::TABLE, since, |item, alerts| {
+            if ChangeOutcome::from_index(item.outcome) != Some(ChangeOutcome::Delivered) {
+                return;
+            }
+            for (alert, _) in alerts.iter().filter(|(_, is_firing)| *is_firing) {
+                if let Some(outcome) = self.outcome_at(alert, item.at) {
+                    *outcome = Some(NotificationOutcome::Forwarded);
+                }
+            }
+        })?;
+        Ok(self.all.iter().filter_map(|(span, outcome)| Some(entry(span, (*outcome)?))).collect())
+    }
+}
+
+fn entry(span: &Span, outcome: NotificationOutcome) -> SearchEntry {
+    let (at, end) = (span.times.accepted_at, span.times.resolved_at);
+    let length = end.map(|end| Duration::from_secs(end.since(span.times.began()).as_secs()));
+    SearchEntry {
+        at,
+        answered_at: end.map_or(at, |end| end.max(at)),
+        outcome,
+        alert: span.alert,
+        count: 1,
+        why: if end.is_none() { "firing" } else { "" }.to_owned(),
+        reason: length.map_or_else(
+            || "Still firing.".to_owned(),
+            |length| format!("Ended after {}.", format_duration(length)),
+        ),
+        firings: vec![span.alert],
+        contents: vec![span.texts],
+        ..SearchEntry::default()
+    }
+}
+
+impl History {
+    /// Returns an entry for each matching alert that was last dropped or rejected at or after `since`.
+    pub(super) fn dropped_entries(
+        &self,
+        search: &Search,
+        since: Timestamp,
+    ) -> Result<Vec<SearchEntry>, HistoryError> {
+        let text = search.text.to_lowercase();
+        let dropped = self.dropped_where(since, MAX_FIRINGS, |labels| {
+            search.labels.passes_filter(labels)
+                && text.split_whitespace().all(|word| contains(labels, word))
+        })?;
+
+        let entries = dropped.into_iter().filter_map(|dropped| {
+            let labels = LabelSet::from_formatted(&dropped.labels)?;
+            let name = AlertName {
+                name: truncate_for_display(labels.get("alertname").unwrap_or_default())
+                    .into_owned(),
+                count: 1,
+                fingerprint: Fingerprint::of(&labels).to_string(),
+                labels: Some(labels),
+                ..AlertName::default()
+            };
+            Some(SearchEntry {
+                at: dropped.at,
+                answered_at: dropped.at,
+                outcome: NotificationOutcome::Dropped,
+                alertname: name.name.clone(),
+                fingerprint: name.fingerprint.clone(),
+                labels: name.labels.clone(),
+                names: vec![name],
+                count: 1,
+                reason: dropped.by,
+                ..SearchEntry::default()
+            })
+        });
+        Ok(entries.collect())
+    }
+}
