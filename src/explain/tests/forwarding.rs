@@ -238,7 +238,7 @@ fn an_alertmanager_is_credited_only_with_what_it_accepted() {
     report(&mut tocsin, "old", &state, ChangeOutcome::Delivered);
     tocsin.handle(Input::Destinations(vec![destination("new")]));
     let response = tocsin.explain("Disk");
-    assert_verdict(&response, "forwarded", 3, "old accepted the alert (http://old).");
+    assert_verdict(&response, "forwarded", 3, "http://old accepted the alert.");
     assert_eq!(response["events"][0]["detail"], "Accepted");
 }
 
@@ -298,7 +298,12 @@ fn a_local_notification_is_followed_by_what_became_of_forwarding() {
 
     report(&mut tocsin, "am", &state, ChangeOutcome::Delivered);
     tocsin.acknowledge("Disk", Duration::from_hours(1));
-    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "after 30s. am accepted the alert");
+    assert_verdict(
+        &tocsin.explain("Disk"),
+        "notified",
+        0,
+        "after 30s. http://am accepted the alert",
+    );
     assert_verdict(&tocsin.explain("Disk"), "notified", 0, "The Alertmanagers ignore that");
 }
 
@@ -344,7 +349,7 @@ fn a_silence_upstream_decides_only_if_it_held_everywhere_from_the_start() {
         "silenced by bob at am (silence 3f2c).",
     );
     assert_verdict(&explain(&["am"], Some(15)), "forwarded", 3, "At am it is now silenced by bob");
-    assert_verdict(&explain(&["am", "dead"], Some(5)), "forwarded", 3, "am and dead accepted");
+    assert_verdict(&explain(&["am", "dead"], Some(5)), "forwarded", 3, "and http://dead accepted");
     assert_verdict(&explain(&["am"], None), "forwarded", 3, "it is now inhibited by Down.");
 }
 

@@ -311,7 +311,7 @@ impl Sentences<'_> {
 
     fn forwarded(&self, urls: &[&str], mute: Option<&(&str, UpstreamMute)>) -> String {
         let pages: Vec<&str> = urls.iter().map(|url| ui_url(url)).collect();
-        let mut parts = vec![format!("{} accepted the alert ({}).", hosts(urls), list(&pages))];
+        let mut parts = vec![format!("{} accepted the alert.", list(&pages))];
         let statuses = self.evidence.alertmanagers.statuses.iter();
         let receivers = statuses.flat_map(|found| &found.receivers);
         let mut receivers: Vec<_> = receivers.map(|name| truncate_for_display(name)).collect();

@@ -68,14 +68,15 @@ fn changes(evidence: &AlertEvidence) -> Vec<Event> {
 /// Returns the start and the end of a silence or an acknowledgement, if tocsin had the firing alert
 /// then.
 fn silence_events(evidence: &AlertEvidence, silence: &Silence) -> Vec<Event> {
-    let Silence { starts_at, ends_at, created_by: by, comment, .. } = silence;
+    let Silence { starts_at, ends_at, created_by, comment, .. } = silence;
+    let by = if created_by.is_empty() { String::new() } else { format!(" by {created_by}") };
     let (kind, start, end) = if silence.is_acknowledgement() {
-        ("acknowledged", format!("Acknowledged by {by}"), format!("Acknowledgement by {by} ended"))
+        ("acknowledged", format!("Acknowledged{by}"), format!("Acknowledgement{by} ended"))
     } else {
-        ("silenced", format!("Silence by {by} started"), format!("Silence by {by} ended"))
+        ("silenced", format!("Silence{by} started"), format!("Silence{by} ended"))
     };
     let (end, how) = match successor(evidence, silence) {
-        Some(next) => (format!("Silence by {by} continues"), format!("As silence {}", next.id)),
+        Some(next) => (format!("Silence{by} continues"), format!("As silence {}", next.id)),
         None if silence.updated_at >= *ends_at => (end, "Removed early".to_owned()),
         None => (end, "Expired".to_owned()),
     };

@@ -651,7 +651,7 @@ async fn explain_includes_the_state_at_the_alertmanager() {
     let tocsin = TocsinBuilder::new(&yaml).start().await;
     for (name, kind, sentence) in [
         ("Quiet", "silenced", "The alert is silenced by bob at 127.0.0.1:"),
-        ("Loud", "forwarded", "accepted the alert (http://127.0.0.1:"),
+        ("Loud", "forwarded", &format!("http://{} accepted the alert.", alertmanager.address())),
     ] {
         tocsin.push(&firing(name)).await.expect("a response");
         eventually("explain reports the upstream state", || async {
