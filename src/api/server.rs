@@ -306,7 +306,7 @@ impl Api {
             Route::PreviewSilence => {
                 v1::silences::preview(daemon, tables, query, headers, mode).await
             }
-            Route::PreviewConfig => v1::config_preview::post(daemon, limits, request, mode).await,
+            Route::Matchers => v1::matchers::parse(query, headers, mode).await,
             Route::Routes => v1::routes::show(daemon, query, headers, mode).await,
             Route::OpenApiV1 => v1::openapi::document(&self.config.route_prefix),
             Route::Status => status::show(daemon),

@@ -44,7 +44,7 @@ const EMBEDDED: [(&str, &[u8]); 54] = embedded!(
     "panel.css" "panel_focus.js" "parts.js" "path.css" "pending.js" "report.css" "report.js"
     "report_charts.js" "routes.js" "row_labels.js" "rules.js" "screen.js" "search.js" "settings.js"
     "silence_form.js" "silence_preview.js" "silences.css" "silences.js" "strip.css" "strip.js"
-    "time.js" "time_field.js" "trial.js" "upstream.js" "verdict.js" "views.css"
+    "time.js" "time_field.js" "upstream.js" "verdict.js" "views.css" "writes.js"
 );
 
 /// The web UI's static files.

@@ -277,7 +277,7 @@ const tests = {
       const { groups } = await (await fetch(`${tocsin.url}api/v1/groups?state=acknowledged`)).json();
       assert.deepEqual(groups.map(group => group.labels), [{ alertname: 'TargetDown' }]);
       await button(page, 'Undo').click();
-      await page.getByText('Acknowledgement removed.').waitFor();
+      await page.getByText('Undone.').waitFor();
     };
     await page.goto(tocsin.url);
     await acknowledgeOnlyIt(async () => {
@@ -497,12 +497,12 @@ const tests = {
     await entries('ConsumerLag').waitFor();
 
     await page.getByLabel('To', { exact: true }).fill('2020-01-02T00:00');
-    await page.getByText('No matching notifications').waitFor();
+    await page.getByText('No matching entries').waitFor();
     await page.getByLabel('To', { exact: true }).fill('');
     await page.getByLabel('From', { exact: true }).fill('2020-01-01T00:00');
     await entries('ConsumerLag').waitFor();
     await page.getByLabel('From', { exact: true }).fill('2099-01-01T00:00');
-    await page.getByText('No matching notifications').waitFor();
+    await page.getByText('No matching entries').waitFor();
   },
 
   "a sidecar shows the Alertmanager's silences and links to its form": async ({ page, start, picture }) => {

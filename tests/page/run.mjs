@@ -1,6 +1,6 @@
 // Tests the web page in a real browser against the real program, and says what passed.
 //
-//   cargo build && npm ci && node run.mjs [html] [stories] [features] [paging] [rules] [pictures] [--save FOLDER]
+//   cargo build && npm ci && node run.mjs [html] [stories] [features] [muting] [paging] [rules] [pictures] [--save FOLDER]
 //
 // TOCSIN names the program (target/debug/tocsin), CHROMIUM the browser (/usr/bin/chromium), TOCSIN_PAGE a folder with the
 // page, which is tested without a build then.
@@ -12,6 +12,7 @@ import { testFeatures } from './features.mjs';
 import { testForwarder } from './forwarder.mjs';
 import { testHtml } from './html.mjs';
 import { testJobs } from './jobs.mjs';
+import { testMuting } from './muting.mjs';
 import { alertmanagerYml, alerts, silences } from './night.mjs';
 import { testPaging } from './paging.mjs';
 import { ALL, takePictures } from './pictures.mjs';
@@ -79,6 +80,7 @@ if (isWanted('stories')) await tellStories(browser, startNight, receivers, flags
 if (isWanted('features')) await testFeatures(browser, flags.save, report);
 if (isWanted('features')) await testForwarder(browser, receivers, report);
 if (isWanted('features')) await testJobs(browser, receivers, flags.save, report);
+if (isWanted('muting')) await testMuting(browser, receivers, report);
 if (isWanted('paging')) await testPaging(browser, receivers, flags.save, report);
 if (isWanted('rules')) await testRules(browser, receivers, flags.save, report);
 for (const tocsin of running) await tocsin.remove();

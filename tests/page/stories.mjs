@@ -110,7 +110,7 @@ const stories = {
     await giveName(page, 'ana');
     await page.locator('.timeline').getByText('Acknowledged by').waitFor();
     await toast(page).getByRole('button', { name: 'Undo' }).click();
-    await toast(page).getByText('Acknowledgement removed').waitFor();
+    await toast(page).getByText('Undone').waitFor();
     await toast(page).getByRole('button', { name: 'Dismiss' }).click();
     await toast(page).locator('p').waitFor({ state: 'detached' });
   },
@@ -369,27 +369,10 @@ const stories = {
     const hours = page.locator('.hours a');
     assert.equal(await hours.count(), 24);
     await hours.first().click();
-    await page.getByText('No matching notifications').waitFor();
+    await page.getByText('No matching entries').waitFor();
     await page.locator('.hours a[aria-current]').click();
     await page.locator('.log a').first().waitFor();
     assert.doesNotMatch(page.url(), /since/);
-  },
-
-  'what another configuration would change': async ({ page, url, picture }) => {
-    await page.goto(`${url}#/routes`);
-    await page.getByRole('button', { name: 'Load the running configuration' }).click();
-    const text = page.getByLabel('alertmanager.yml');
-    await page.waitForFunction(() => document.querySelector('textarea').value.includes('receiver: email-data'));
-    await page.getByRole('button', { name: 'Compare' }).click();
-    await page.getByText('No changes').waitFor();
-    const config = await text.inputValue();
-    await text.fill(config.replace('receiver: email-data', 'receiver: nobody'));
-    await page.getByRole('button', { name: 'Compare' }).click();
-    await page.locator('.changes li', { hasText: 'KafkaConsumerLag' }).getByText('no receiver').waitFor();
-    await picture('trial');
-    await text.fill(config.replace('receiver: email-data', 'receiver: somebody'));
-    await page.getByRole('button', { name: 'Compare' }).click();
-    await page.getByText('undefined receiver "somebody" used in route').waitFor();
   },
 
   'select several groups': async ({ page, url, picture }) => {
@@ -411,7 +394,7 @@ const stories = {
   'a filter that the server cannot read': async ({ page, url }) => {
     await page.goto(`${url}#/alerts?filter=${encodeURIComponent('{cluster=~"("}')}`);
     await page.getByText('missing closing )').waitFor();
-    await page.getByLabel('Remove cluster').click();
+    await page.getByLabel('Remove {cluster').click();
     await hasRows(page, ROWS);
   },
 

@@ -1,6 +1,6 @@
 // The real program with a configuration of its own, and receivers that answer.
 
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
@@ -78,6 +78,9 @@ export async function startTocsin({ files, prefix = '', cluster = '', storage = 
     },
     /** Sends alerts as Prometheus does. */
     push: alerts => post(`${url}api/v2/alerts`, alerts),
+    /** Runs a command against it, whatever its exit code. */
+    command: ([name, action, ...rest]) =>
+      new Promise(done => execFile(BINARY, [name, action, `--alertmanager.url=${url}`, ...rest], done)),
     silence: silence => post(`${url}api/v2/silences`, silence),
   };
 }

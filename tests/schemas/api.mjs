@@ -153,12 +153,14 @@ async function callEverything(tocsin) {
   const { fingerprint } = (await call(tocsin, '/explain', { filter })).alert;
   await call(tocsin, '/explain/{fingerprint}', { fingerprint });
   await call(tocsin, '/timeline', { fingerprint });
-  await call(tocsin, '/history', { filter: 'alertname=Resolved', since });
+  await call(tocsin, '/history', { filter: 'alertname=Resolved', since, firings: true, tz });
   const { events } = await call(tocsin, '/history', { labels: true, hours: 2 });
   for (const { id } of events) await call(tocsin, '/history/{id}', { id });
   const status = tocsin === sidecar ? 404 : 200;
   await call(tocsin, '/routes', { filter: 'alertname=Failed', status });
-  await call(tocsin, '/preview/config', { body: { config: alertmanagerYml(receivers.address, 'broken') }, status });
+  await call(tocsin, '/routes', { typed: 'Failed job=db', relabeled: true, status });
+  await call(tocsin, '/matchers', { filter, search: 'down team=db' });
+  await call(tocsin, '/matchers', { typed: 'Failed team=db*' });
   await call(tocsin, '/rejected/retry', { filter });
 }
 

@@ -30,13 +30,15 @@ pub(crate) async fn run_query<T: Send + 'static>(
     run_with_permit(REGEX_QUERIES.acquire().await, work).await
 }
 
-/// Like [`run_query`], but a request without a regex in `filter` does not queue behind those with
+/// Like [`run_query`], but a request without a regex in its matchers does not queue behind those with
 /// one. An on-call engineer who asks why an alert did not page needs a prompt response.
 pub(crate) async fn run_filter_query<T: Send + 'static>(
     query: Query,
     work: impl FnOnce(Query) -> Result<T, Box<Response>> + Send + 'static,
 ) -> Result<T, Box<Response>> {
-    let has_regex = query.values("filter").any(|filter| filter.contains('~'));
+    let has_regex = ["filter", "typed", "search"]
+        .iter()
+        .any(|name| query.values(name).any(|text| text.contains('~')));
     let limit = if has_regex { &REGEX_QUERIES } else { &PLAIN_QUERIES };
     run_with_permit(limit.acquire().await, move || work(query)).await
 }

@@ -52,8 +52,8 @@ pub enum Route {
     Silenced,
     /// `GET /api/v1/preview/silence`
     PreviewSilence,
-    /// `POST /api/v1/preview/config`
-    PreviewConfig,
+    /// `GET /api/v1/matchers`
+    Matchers,
     /// `GET /api/v1/routes`
     Routes,
     /// `GET /api/v1/openapi.json`
@@ -129,7 +129,7 @@ impl Route {
             Self::Acknowledgements => "/api/v1/acknowledgements",
             Self::Silenced => "/api/v1/silenced",
             Self::PreviewSilence => "/api/v1/preview/silence",
-            Self::PreviewConfig => "/api/v1/preview/config",
+            Self::Matchers => "/api/v1/matchers",
             Self::Routes => "/api/v1/routes",
             Self::OpenApiV1 => "/api/v1/openapi.json",
             Self::Status => "/api/v2/status",
@@ -185,8 +185,7 @@ pub fn route(method: &Method, path: &str) -> Result<Route, NoRoute> {
         "/api/v1/acknowledgements" => read(Route::Acknowledgements),
         "/api/v1/silenced" => read(Route::Silenced),
         "/api/v1/preview/silence" => read(Route::PreviewSilence),
-        "/api/v1/preview/config" if *method == Method::POST => Ok(Route::PreviewConfig),
-        "/api/v1/preview/config" => Err(NoRoute::Method("POST")),
+        "/api/v1/matchers" => read(Route::Matchers),
         "/api/v1/routes" => read(Route::Routes),
         "/api/v1/openapi.json" => read(Route::OpenApiV1),
         "/api/v1/alerts" | "/api/v1/alerts/" if *method == Method::POST => Ok(Route::PostAlertsV1),

@@ -1,8 +1,8 @@
 // `#/ack`: the view behind `tocsin.ack_url`. It is made for phones, and opening it changes nothing.
 
 import { html, keyed } from './html.js';
-import { acknowledgementList, acknowledgementsUrl, escalationNotice, unacknowledge } from './acknowledgements.js';
-import { LONGEST, acknowledge, openSilenceForm } from './actions.js';
+import { acknowledgementList, acknowledgementsUrl, escalationNotice } from './acknowledgements.js';
+import { LONGEST, acknowledgement, openSilenceForm, unacknowledge } from './actions.js';
 import { askForAuthor, knownAuthor } from './author.js';
 import { icon } from './icons.js';
 import { linkify } from './links.js';
@@ -13,6 +13,7 @@ import { draw } from './screen.js';
 import { isReadOnly, serverUser } from './settings.js';
 import { duration } from './time.js';
 import { groupStatus } from './verdict.js';
+import { write } from './writes.js';
 
 const LABEL_PREFIX = 'label.';
 const LENGTHS = [30 * 60_000, 2 * 3_600_000, LONGEST];
@@ -145,7 +146,7 @@ function actions(group, params, feed) {
     ${authorLine()}
     <p class="choices" role="group" aria-label="Duration">Acknowledge for ${LENGTHS.map(lengthChoice)}</p>
     ${silence}
-    <button class="main" @click=${() => acknowledge([group], feed, chosenLength)}>Acknowledge${which}</button>
+    <button class="main" @click=${() => write('ack', feed, () => acknowledgement([group], chosenLength))}>Acknowledge${which}</button>
   `;
 }
 

@@ -1,14 +1,11 @@
-// Shows and removes the acknowledgements that `GET /api/v1/acknowledgements` lists, and the escalation that they would prevent.
+// Shows the acknowledgements that `GET /api/v1/acknowledgements` lists, and the escalation that they would prevent.
 
 import { html } from './html.js';
-import { send } from './feed.js';
 import { icon } from './icons.js';
-import { byAuthor, distance, plural } from './parts.js';
-import { attempt, showToast } from './screen.js';
+import { byAuthor, distance } from './parts.js';
 import { clock, now, toMs } from './time.js';
 
 /**
- * @typedef {import('./feed.js').Feed} Feed
  * @typedef {{ to: string, at: string, when: string }} Escalation
  *
  * @typedef {object} Acknowledgement
@@ -21,6 +18,8 @@ import { clock, now, toMs } from './time.js';
  * @property {number} others How many other alerts it covers.
  */
 
+export const ANY_STATE = 'firing,acknowledged,silenced,inhibited,muted';
+
 /** @param {Record<string, string>} query */
 export function acknowledgementsUrl(query) {
   return `api/v1/acknowledgements?${new URLSearchParams(query)}`;
@@ -31,26 +30,12 @@ export function acknowledgementsUrl(query) {
  * @param {string} fingerprint
  */
 export function alertQuery(fingerprint) {
-  return { fingerprint, state: 'firing,acknowledged,silenced,inhibited,muted' };
+  return { fingerprint, state: ANY_STATE };
 }
 
-/**
- * Removes every acknowledgement of the alerts that one of the queries selects.
- * @param {Record<string, string>[]} queries
- * @param {Feed} feed
- */
-export function unacknowledge(queries, feed) {
-  attempt(async () => {
-    const responses = await Promise.all(queries.map(query => send('GET', acknowledgementsUrl(query))));
-    /** @type {Acknowledgement[]} */
-    const listed = responses.flatMap(response => response.acknowledgements);
-    const unique = [...new Map(listed.map(one => [one.id, one])).values()];
-    await Promise.all(unique.map(({ id }) => send('DELETE', `api/v2/silence/${id}`)));
-    await feed.refresh();
-    const others = Math.max(0, ...unique.map(one => one.others));
-    const also = others ? ` It also covered ${plural(others, 'other alert')}.` : '';
-    showToast(`Acknowledgement removed.${also} The next flush notifies again.`);
-  });
+/** @param {{ annotations?: Record<string, string> }} silence */
+export function isAcknowledgement({ annotations }) {
+  return annotations?.acknowledgement === 'true';
 }
 
 /** @param {Acknowledgement[]} acknowledgements */

@@ -4,31 +4,31 @@ import { acknowledgementsUrl } from './acknowledgements.js';
 import { openLink } from './address.js';
 import { askForAuthor, knownAuthor } from './author.js';
 import { send } from './feed.js';
-import { matchersFor, printMatchers } from './matchers.js';
+import { fromApi, matchersFor, narrowed, printMatchers } from './matchers.js';
 import { number, plural } from './parts.js';
 import { attempt, showToast } from './screen.js';
 import { now } from './time.js';
+import { currentSilence, write } from './writes.js';
 
 /** Whoever has forgotten an alert is notified again after this time. */
 export const LONGEST = 8 * 3_600_000;
 
-/** Acknowledges the alerts that the queries to `GET /api/v1/acknowledgements` select. */
-export function acknowledgeSelected(queries, feed) {
-  attempt(async () => {
-    const selections = await Promise.all(queries.map(query => send('GET', acknowledgementsUrl(query))));
-    if (selections.length) await acknowledge(selections, feed);
-  });
+function select(queries) {
+  return Promise.all(queries.map(query => send('GET', acknowledgementsUrl(query))));
 }
 
-/** Acknowledges the alerts of these responses. Only the server can tell which matchers select no other alert. */
-export async function acknowledge(selections, feed, length = LONGEST) {
-  const [{ notifies }] = selections;
-  if (notifies === 'shadow') return showToast('This tocsin is in shadow mode and sends no notifications.');
+/** Acknowledges the alerts that the queries to `GET /api/v1/acknowledgements` select. */
+export function acknowledgeSelected(queries, feed) {
+  if (queries.length) write(JSON.stringify(queries), feed, async () => acknowledgement(await select(queries)));
+}
+
+/** The plan for the alerts of these responses. Only the server can tell which matchers select no other alert. */
+export async function acknowledgement(selections, length = LONGEST) {
+  if (selections[0].notifies === 'shadow') return 'This tocsin is in shadow mode and sends no notifications.';
   const chosen = selections.flatMap(({ toAcknowledge }) => toAcknowledge.matcherSets);
-  if (!chosen.length) return showToast('Nothing to acknowledge: the alerts have resolved or changed.');
+  if (!chosen.length) return 'Nothing to acknowledge: the alerts have resolved or changed.';
   const createdBy = knownAuthor() || (await askForAuthor());
-  if (!createdBy) return;
-  const acknowledgement = {
+  const silence = {
     annotations: { acknowledgement: 'true' },
     comment: 'Working on it',
     createdBy,
@@ -36,17 +36,28 @@ export async function acknowledge(selections, feed, length = LONGEST) {
     startsAt: new Date(now() - LONGEST),
     endsAt: new Date(now() + length),
   };
-  const make = matchers => send('POST', 'api/v2/silences', { ...acknowledgement, matchers });
-  const end = ({ silenceID }) => send('DELETE', `api/v2/silence/${silenceID}`);
-  attempt(async () => {
-    const made = await Promise.all(chosen.map(make));
-    await feed.refresh();
-    showToast(describe(selections), async () => {
-      await Promise.all(made.map(end));
-      await feed.refresh();
-      showToast('Acknowledgement removed.');
-    });
+  const changes = chosen.map(matchers => ({ after: { ...silence, matchers } }));
+  return createdBy && { changes, done: () => describe(selections) };
+}
+
+/** Removes every acknowledgement of the alerts that the queries select. */
+export function unacknowledge(queries, feed) {
+  write(`undo ${JSON.stringify(queries)}`, feed, async () => {
+    // Each response counts the other queries' alerts among the `others`.
+    const others = new Map();
+    for (const { id, alerts, others: count } of (await select(queries)).flatMap(one => one.acknowledgements))
+      others.set(id, others.has(id) ? others.get(id) - alerts : count);
+    if (!others.size) return 'Nothing here is acknowledged.';
+    const most = Math.max(...others.values());
+    if (most > 0 && !confirm(`This acknowledgement also covers ${plural(most, 'other alert')}. Remove it from all?`)) return;
+    const silences = await Promise.all([...others.keys()].map(currentSilence));
+    return { changes: silences.map(before => ({ before })), done: () => 'Acknowledgement removed.' };
   });
+}
+
+/** The number of alerts in each state that these matchers of a silence select. */
+export async function countsOf(matchers) {
+  return (await send('GET', `api/v1/groups?limit=0&filter=${encodeURIComponent(printMatchers(fromApi(matchers)))}`)).counts;
 }
 
 function describe(selections) {
@@ -62,11 +73,9 @@ function describe(selections) {
 }
 
 /** Opens the form for a silence of `expected` alerts: it warns if the matchers match more. */
-export function openSilenceForm(labelSets, expected, viewFilter = []) {
+export function openSilenceForm(labelSets, expected, viewFilter) {
   if (!labelSets.length) return;
-  const own = matchersFor(labelSets);
-  const narrowing = viewFilter.filter(({ name }) => !own.some(matcher => matcher.name === name));
-  const filter = encodeURIComponent(printMatchers([...own, ...narrowing]));
+  const filter = encodeURIComponent(narrowed(viewFilter, matchersFor(labelSets)));
   openLink(`#/silences/new?filter=${filter}&expected=${expected}`);
 }
 

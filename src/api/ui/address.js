@@ -10,7 +10,7 @@ const SWITCHES = { active: 'firing', silenced: 'silenced', inhibited: 'inhibited
 export function readAddress(hash = location.hash) {
   const [view, query = ''] = hash.replace(/^#\/?/, '').split(/\?(.*)/s);
   const params = new URLSearchParams(query);
-  const [, id, isEdited] = view.match(/^silences\/(?!new$)([^/]+)(\/edit$)?/) ?? [];
+  const [, id, isEdited] = view.match(/^silences\/(?!new$|edit$)([^/]+)(\/edit$)?/) ?? [];
   if (id) return { view: isEdited ? 'silences/edit' : 'silences', params: new URLSearchParams({ id }) };
   // Some chat programs write `&quot;` into links.
   if (params.has('filter')) params.set('filter', params.get('filter').replaceAll('&quot;', '"'));

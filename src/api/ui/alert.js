@@ -1,8 +1,8 @@
 // One alert, beside the list: was anybody notified, and why (not)? First the answer, then what happened, newest first.
 
 import { html } from './html.js';
-import { acknowledgementList, acknowledgementsUrl, alertQuery, escalationNotice, unacknowledge } from './acknowledgements.js';
-import { acknowledgeSelected, copyLink } from './actions.js';
+import { acknowledgementList, acknowledgementsUrl, alertQuery, escalationNotice } from './acknowledgements.js';
+import { acknowledgeSelected, copyLink, unacknowledge } from './actions.js';
 import { linkTo } from './address.js';
 import { icon } from './icons.js';
 import { linkify } from './links.js';

@@ -1,12 +1,11 @@
 // The rows of the alerts: a row for each group, which can be opened, selected, acknowledged and silenced.
 
 import { html, keyed } from './html.js';
-import { acknowledgementsUrl, alertQuery, unacknowledge } from './acknowledgements.js';
-import { acknowledgeSelected, openSilenceForm } from './actions.js';
+import { acknowledgementsUrl, alertQuery } from './acknowledgements.js';
+import { acknowledgeSelected, openSilenceForm, unacknowledge } from './actions.js';
 import { linkTo, openLink, readAddress, replaceLink } from './address.js';
 import { send } from './feed.js';
 import { icon } from './icons.js';
-import { parseMatchers } from './matchers.js';
 import { age, labelList, number, plural } from './parts.js';
 import { differingFirst, differingLabel, ownLabels } from './row_labels.js';
 import { attempt, draw } from './screen.js';
@@ -265,11 +264,7 @@ function rowQuery({ key, count, alerts }) {
 
 function silenceGroups(groups) {
   selected.clear();
-  openSilenceForm(
-    groups.map(group => group.labels),
-    countAlerts(groups),
-    parseMatchers(readAddress().params.get('filter') ?? ''),
-  );
+  openSilenceForm(groups.map(rowLabels), countAlerts(groups), readAddress().params.get('filter'));
 }
 
 function countAlerts(groups) {

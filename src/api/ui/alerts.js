@@ -15,15 +15,17 @@ import {
 } from './alert_list.js';
 import { currentPath, pathPicture } from './check.js';
 import { icon } from './icons.js';
-import { parseMatchers, printMatchers } from './matchers.js';
+import { narrowed, printMatchers } from './matchers.js';
 import { filterButton, message, nameList, number, plural, waitingFor } from './parts.js';
 import { draw } from './screen.js';
-import { searchField } from './search.js';
+import { fieldHints, filterRequest, searchField } from './search.js';
 import { canAcknowledge, canSilence } from './settings.js';
 import { missedPages } from './strip.js';
 import { unreadableWarnings } from './upstream.js';
 
 const PAGE_SIZE = 50;
+/** The most that the server returns. */
+const MAX_GROUPS = 1000;
 const STATES = {
   firing: 'Firing',
   acknowledged: 'Acknowledged',
@@ -45,7 +47,7 @@ export const alerts = {
     const query = new URLSearchParams({ limit: PAGE_SIZE });
     for (const name of ['filter', 'text', 'receiver', 'state', 'group', 'limit', 'expand', 'open', 'offset'])
       if (params.has(name)) query.set(name, params.get(name));
-    return { groups: `api/v1/groups?${query}` };
+    return { groups: `api/v1/groups?${query}`, ...filterRequest(params.get('filter')) };
   },
 
   enter: unfreeze,
@@ -55,11 +57,12 @@ export const alerts = {
     return html`
       <h1 class="unseen">Alerts</h1>
       <div class="searchbar">
-        ${searchField(address)}
+        ${searchField(address, feed)}
         <button class="facets-button" aria-expanded=${areFacetsOpen} @click=${toggleFacets}>
           ${icon('filter')}Filters
         </button>
       </div>
+      ${fieldHints(feed)}
       ${pathPicture(currentPath(feed), 'compact')}
       ${answer.data ? content(answer, address, feed) : waitingFor(answer)}
     `;
@@ -87,7 +90,7 @@ function content({ data, isWaiting }, address, feed) {
     ${data.notifies in WHO_NOTIFIES && html`<p class="faint note">${WHO_NOTIFIES[data.notifies]}</p>`}
     <div class="columns ${isWaiting ? 'waiting' : ''}">
       <aside class="facets ${areFacetsOpen ? 'open' : ''}" aria-label="Filters">
-        ${data.facets.map(facet => facetList(facet, address))}
+        ${data.facets.map(facet => facetList(facet, address, feed))}
       </aside>
       <section aria-label="Alerts">
         ${stateBar(data, address)}
@@ -107,14 +110,15 @@ function missedNote({ count, since }) {
 function heldNote(names) {
   return html`
     <p class="caution note">
-      ${icon('held')}The sender has stopped pushing ${nameList(names, 3)}. That may still be firing, so the backup's
-      incident stays open.
+      ${icon('held')}The sender has stopped pushing ${nameList(names, 3)}. That may still be firing, so its incident
+      stays open.
     </p>
   `;
 }
 
 function moreLink({ more }, { params }) {
   const limit = Number(params.get('limit') ?? PAGE_SIZE) + PAGE_SIZE;
+  if (limit > MAX_GROUPS) return html`<p class="faint more">${plural(more, 'more group')}. Search to see them.</p>`;
   const link = linkTo('alerts', params, { limit });
   return html`<a class="button more" href=${link}>Show more (${plural(more, 'group')} left)</a>`;
 }
@@ -149,12 +153,12 @@ function stateBar({ counts, facets, notifies }, { params }) {
   `;
 }
 
-function facetList({ name, values, more }, { params }) {
-  const matchers = parseMatchers(params.get('filter') ?? '');
+function facetList({ name, values, more }, { params }, feed) {
+  const matchers = feed.get('filter').data?.matchers ?? [];
   const others = matchers.filter(matcher => matcher.name !== name);
   const item = ({ value, count }) => {
     const isChosen = matchers.some(one => one.name === name && one.value === value && one.operator === '=');
-    const filter = printMatchers(isChosen ? others : [...others, { name, operator: '=', value }]);
+    const filter = isChosen ? printMatchers(others) : narrowed(params.get('filter'), [{ name, operator: '=', value }]);
     const link = linkTo('alerts', params, { filter, limit: null });
     return html`
       <li>

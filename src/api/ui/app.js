@@ -15,11 +15,13 @@ import { icon } from './icons.js';
 import { onDemand } from './on_demand.js';
 import { currentRow, followPanel } from './panel_focus.js';
 import { message } from './parts.js';
-import { attempt, draw, flushDraw, setPage, showToast, toast } from './screen.js';
+import { draw, flushDraw, setPage, showToast, toast } from './screen.js';
+import { resetFields } from './search.js';
 import { canAcknowledge, canSilence, forwardsOnly, hasHistory, seesNotifications } from './settings.js';
 import { silenceForm } from './silence_form.js';
 import { followStrips } from './strip.js';
 import { clock, duration, now, zone } from './time.js';
+import { writing } from './writes.js';
 
 const ICON = new URL('icon.svg', import.meta.url).href;
 /** Where alerts are only forwarded, there are no routes, unless the Alertmanagers' are read. */
@@ -89,11 +91,11 @@ function page() {
     ${staleWarning()}
     <div class="view">
       <main id="main" tabindex="-1" data-view=${address.view} ?inert=${isAlertOpen && phone.matches}>
-        ${view.show(feed, address)}
+        ${guarded(view.show)}
       </main>
-      ${isAlertOpen && alertPanel(feed, address)}
+      ${isAlertOpen && guarded(alertPanel)}
     </div>
-    <div class="toast" role="status">${toast && toastText()}</div>
+    <div class="toast" role="status">${writing.size ? html`<p>Saving…</p>` : toast && toastText()}</div>
     <dialog id="help" aria-labelledby="help-title">
       <h2 id="help-title">Keyboard shortcuts</h2>
       <dl>${Object.entries(SHORTCUTS).map(shortcutItem)}</dl>
@@ -103,10 +105,20 @@ function page() {
   `;
 }
 
+/** Whatever a view cannot draw, the header stays current. */
+function guarded(show) {
+  try {
+    return show(feed, address);
+  } catch (error) {
+    reportError(error);
+    return message('Cannot show this view', error.message);
+  }
+}
+
 function toastText() {
   return html`
     <p>
-      ${toast.text} ${toast.undo && html`<button @click=${undo}>Undo</button>`}
+      ${toast.text} ${toast.undo && html`<button @click=${toast.undo}>Undo</button>`}
       <button aria-label="Dismiss" @click=${() => showToast()}>${icon('close')}</button>
     </p>
   `;
@@ -154,9 +166,10 @@ function navigate() {
   navigatedHash = location.hash;
   address = readAddress();
   const view = currentView();
+  if (before.view !== address.view) resetFields();
   view.enter?.(address, before);
   const explained = panelRequests(address.params);
-  feed.request({ ...view.requests(address), ...explained, check: CHECK_URL }, view.interval);
+  feed.request({ ...view.requests(address), ...explained, check: CHECK_URL }, view.intervals);
   if (before.view !== address.view) scrollTo(0, 0);
   draw();
   followPanel(address.view, explained.alert && `${address.params.get('alert')} ${address.params.get('time')}`);
@@ -183,7 +196,7 @@ function pressKey(event) {
   else if (event.key === '?') showHelp();
   else if (event.key === '/') document.querySelector('input[type=search]')?.focus();
   else if (event.key === 'Escape' && field) field.blur();
-  else if (event.key === 'Escape') location.hash = panelClosed(address);
+  else if (event.key === 'Escape' && address.params.has('alert')) location.hash = panelClosed(address);
   else if (event.key === 'j' || event.key === 'k') moveFocus(event.key === 'j' ? 1 : -1);
   else if (ownKey) ownKey(event.target.closest('[data-key]')?.dataset.key, feed);
   else return;
@@ -204,12 +217,6 @@ function skipToContent(event) {
 
 function showHelp() {
   document.getElementById('help').showModal();
-}
-
-function undo() {
-  const change = toast.undo;
-  showToast();
-  attempt(change);
 }
 
 function switchZone() {

@@ -4,7 +4,7 @@ import { html } from './html.js';
 import { currentPath, findingLine, pathPicture } from './check.js';
 import { icon } from './icons.js';
 import { jobSection } from './jobs.js';
-import { distance, number, plural, waitingFor } from './parts.js';
+import { distance, hostOf, nameList, number, plural, waitingFor } from './parts.js';
 import { pendingList } from './pending.js';
 import { ruleSection, rulesUrl } from './rules.js';
 import { hasHistory } from './settings.js';
@@ -67,11 +67,12 @@ function partDetails({ id, name, findings }, queues, { pagers }) {
   `;
 }
 
-function forwarding({ alertmanagers, undiscovered }, findings) {
-  const waiting = `${plural(undiscovered, 'alert change')} pending until an Alertmanager is discovered.`;
+function forwarding({ alertmanagers, undiscovered, droppedTargets = [] }, findings) {
+  const waiting = 'Alerts are pending until an Alertmanager is discovered.';
   return html`
     ${undiscovered > 0 && html`<p class="caution danger">${icon('critical')}${waiting}</p>`}
     ${alertmanagers.length > 0 && alertmanagerTable(alertmanagers, findings)}
+    ${droppedTargets.length > 0 && html`<p class="faint note">Dropped targets: ${nameList(droppedTargets.map(hostOf), 20)}</p>`}
     ${alertmanagers.length > 0 && outcomes(alertmanagers)}
     ${rejectedList(alertmanagers)}
   `;
@@ -126,7 +127,7 @@ function alertmanagerRow(one) {
   const usual = lastAnswer ? { status: 'ok', message: 'Up' } : { status: 'unknown', message: 'Not used yet' };
   return html`
     <tr>
-      <th scope="row">${new URL(one.alertmanager).host} ${one.tocsin && html`<small>tocsin</small>`} ${one.entry && html`<small>${one.entry}</small>`}</th>
+      <th scope="row">${hostOf(one.alertmanager)} ${one.tocsin && html`<small>tocsin</small>`} ${one.entry && html`<small>${one.entry}</small>`}</th>
       <td data-name="State">${state(one.findings, one.failing ? { status: 'failed', message: lastAnswer?.error || 'No response' } : usual)}</td>
       <td data-name="Last attempt" class="one-line"><div>${last}${retry}</div></td>
       <td data-name="Pending" class="number">${number(one.outcomes.pending)}</td>
@@ -210,7 +211,7 @@ function rejectedList(alertmanagers) {
   const row = ({ labels, by, reason, at }) => html`
     <li>
       ${icon('rejected')}
-      <span><b>${labels.alertname}</b> by ${new URL(by).host}<small>${reason}</small></span>
+      <span><b>${labels.alertname}</b> by ${hostOf(by)}<small>${reason}</small></span>
       <time datetime=${at}>${clock(at)}</time>
     </li>
   `;

@@ -40,6 +40,9 @@ export const OUTCOMES = {
   possibly_missed: 'Possibly missed',
   probably_paged: 'Probably paged',
   not_forwarded: 'Not forwarded',
+  forwarded: 'Forwarded',
+  fired: 'No notification seen',
+  dropped: 'Dropped',
   notified: 'Notified',
   resolved: 'Resolved',
   withheld: 'Would have notified',
@@ -134,7 +137,7 @@ function entryRow(entry, params, sorted) {
   const { at } = entry;
   const outcome = isWaiting(entry) ? 'pending' : entry.outcome;
   // At the time of the flush, the outcome was still open.
-  const time = isWaiting(entry) ? null : entry.answeredAt;
+  const time = isWaiting(entry) || entry.why === 'firing' ? null : entry.answeredAt;
   const alert = leadingAlert(entry).fingerprint;
   const isCurrent = params.get('alert') === alert && params.get('time') === time;
   const labels = html`<span class="labels">${plainLabels(entryLabels(entry, sorted))}</span>`;
@@ -143,7 +146,7 @@ function entryRow(entry, params, sorted) {
     <li class=${outcome}>
       <a data-row href=${linkTo('history', params, { alert, time })} aria-current=${isCurrent ? 'true' : null}>
         <time datetime=${at}>${clock(at)}</time>
-        ${icon(outcome.replace('alertmanager_', '').replace(/(possibly_)?missed|not_forwarded|overdue|excluded|misrouted/, 'failed').replace('probably_paged', 'resolved'))}
+        ${icon(outcome.replace('alertmanager_', '').replace(/(possibly_)?missed|not_forwarded|overdue|excluded|misrouted/, 'failed').replace('probably_paged', 'resolved').replace('forwarded', 'sent').replace('fired', 'none'))}
         <span class="what">
           <span class=${isMixed ? 'mixed' : null}>${alertNames(entry)}${!isMixed && labels}</span>
           <span class="faint">${isMixed && labels}<bdi>${leadingSummary(entry)}</bdi></span>

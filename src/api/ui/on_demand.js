@@ -13,7 +13,7 @@ import { message, waitingFor } from './parts.js';
  * @property {(address: Address) => Record<string, string>} requests
  * @property {(feed: Feed, address: Address) => unknown} show
  * @property {(address: Address, before: Address) => void} [enter]
- * @property {number} [interval] How often to poll, in milliseconds.
+ * @property {Record<string, number>} [intervals] How often to poll each request, in milliseconds.
  */
 
 /** @type {Promise<unknown> | undefined} */

@@ -3,7 +3,7 @@
 import { html } from './html.js';
 import { linkTo, openLink } from './address.js';
 import { icon } from './icons.js';
-import { parseMatchers, printMatchers } from './matchers.js';
+import { narrowed } from './matchers.js';
 import { clock, duration, now, toMs } from './time.js';
 
 /** The time since or until a moment; the exact time is in the tooltip. */
@@ -24,8 +24,7 @@ export function withoutInternal(labels) {
 /** Labels that narrow the view when chosen; with Alt they are excluded. */
 export function labelList(labels, { view, params }) {
   const label = ([name, value]) => {
-    const others = parseMatchers(params.get('filter') ?? '').filter(matcher => matcher.name !== name);
-    const link = operator => linkTo(view, params, { filter: printMatchers([...others, { name, operator, value }]) });
+    const link = operator => linkTo(view, params, { filter: narrowed(params.get('filter'), [{ name, operator, value }]) });
     const exclude = event => {
       if (!event.altKey) return;
       event.preventDefault();
@@ -59,10 +58,10 @@ const NOTIFICATIONS = {
   nobody: one => html`<b>${one.receiver}</b> has no integrations`,
   dropped: one => html`Not sent to <b>${one.receiver}</b>`,
   acknowledged: one => html`Acknowledged${byAuthor(one.by)} ${distance(one.at, 1)} ago`,
-  silenced: one => html`Silenced${byAuthor(one.by)}, ${distance(one.until, 1)} left`,
+  silenced: one => html`Silenced${byAuthor(one.by)}, ${distance(one.until)} left`,
   inhibited: one => html`Inhibited by <b>${one.by}</b>`,
   muted: one =>
-    html`Muted ${one.outside ? 'outside' : 'by'} <b>${one.by}</b>${one.until && html`, ${distance(one.until, 1)} left`}`,
+    html`Muted ${one.outside ? 'outside' : 'by'} <b>${one.by}</b>${one.until && html`, ${distance(one.until)} left`}`,
 };
 
 /** Who was notified, or why nobody was, what went wrong first: a line for each, or for each state if there are many. */
@@ -121,6 +120,15 @@ export function filterButton(name, count, isOn, choose) {
 export function safeLink(address, text) {
   if (!/^https?:\/\//.test(address ?? '')) return null;
   return html`<a class="button" href=${address} target="_blank" rel="noreferrer">${text}</a>`;
+}
+
+/** A mistyped target is no URL. */
+export function hostOf(url) {
+  return URL.canParse(url) ? new URL(url).host : url;
+}
+
+export function caution(text) {
+  return html`<p class="caution">${icon('warning')}<span>${text}</span></p>`;
 }
 
 /** What a view shows until its first answer, and when there is none. */

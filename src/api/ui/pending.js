@@ -3,7 +3,7 @@
 import { html } from './html.js';
 import { linkTo } from './address.js';
 import { icon } from './icons.js';
-import { nameList } from './parts.js';
+import { hostOf, nameList } from './parts.js';
 import { differingFirst, ownLabels, plainLabels } from './row_labels.js';
 import { clock } from './time.js';
 
@@ -18,22 +18,24 @@ import { clock } from './time.js';
 
 const MAX_LABELS = 3;
 
-/** @param {{ pendingChanges?: Change[], hasMorePending?: boolean }} queues */
-export function pendingList({ pendingChanges = [], hasMorePending }) {
+/** @param {{ pendingChanges?: Change[], hasMorePending?: boolean, alertmanagers: { alertmanager: string }[] }} queues */
+export function pendingList({ pendingChanges = [], hasMorePending, alertmanagers }) {
   if (!pendingChanges.length) return null;
   const sorted = differingFirst(pendingChanges.map(change => change.labels));
+  const active = alertmanagers.map(one => one.alertmanager);
   return html`
-    <ul class="list pending-changes" aria-label="Pending">${pendingChanges.map(change => pendingRow(change, sorted))}</ul>
-    ${hasMorePending && html`<p class="faint note">Only ${pendingChanges.length} are shown.</p>`}
+    <ul class="list pending-changes" aria-label="Pending">${pendingChanges.map(change => pendingRow(change, sorted, active))}</ul>
+    ${hasMorePending && html`<p class="faint note">Only the ${pendingChanges.length} most severe are shown. <a href="#/alerts">Search Alerts</a> for the others.</p>`}
   `;
 }
 
 /**
  * @param {Change} change
  * @param {ReturnType<typeof differingFirst>} sorted
+ * @param {string[]} active
  */
-function pendingRow({ fingerprint, labels, resolved, pushedAt, alertmanagers }, sorted) {
-  const hosts = alertmanagers.map(url => new URL(url).host);
+function pendingRow({ fingerprint, labels, resolved, pushedAt, alertmanagers }, sorted, active) {
+  const hosts = alertmanagers.filter(url => active.includes(url)).map(hostOf);
   const awaited = nameList(hosts, 2) || 'an Alertmanager to be discovered';
   return html`
     <li>

@@ -3,11 +3,12 @@
 import { html } from './html.js';
 import { linkTo, openLink, replaceLink } from './address.js';
 import { icon } from './icons.js';
-import { asMeant, matchersFor, parseMatchers, printMatchers } from './matchers.js';
+import { matchersFor, printMatchers } from './matchers.js';
 import { loadStyles } from './on_demand.js';
 import { number, plural, waitingFor, withCode } from './parts.js';
 import { barTable, figure, hourChart } from './report_charts.js';
 import { differingFirst, ownLabels, plainLabels } from './row_labels.js';
+import { fieldHints, filterRequest, readField, resetFields } from './search.js';
 import { seesNotifications } from './settings.js';
 import { clock, duration, now, toMs, zone } from './time.js';
 import { timeField } from './time_field.js';
@@ -95,14 +96,14 @@ let typed = {};
 export const report = {
   title: () => 'Report',
   // Each request reads two periods of history.
-  interval: 60_000,
+  intervals: { report: 60_000 },
 
   requests: ({ params }) => {
     const { days, until } = periodOf(params);
     const query = new URLSearchParams({ tz: zone.name, ...filtersOf(params) });
     if (until) query.set('until', iso(until));
     if (days !== WEEK_DAYS) query.set('since', iso((until ?? now()) - days * DAY));
-    return { report: `api/v1/report?${query}` };
+    return { report: `api/v1/report?${query}`, ...filterRequest(params.get('filter')) };
   },
 
   enter: () => {
@@ -113,7 +114,7 @@ export const report = {
     const response = feed.get('report');
     return html`
       <div class="title"><h1>Report</h1>${periodFields(params)}</div>
-      ${filterFields(params)}
+      ${filterFields(params)}${fieldHints(feed)}
       ${response.data ? content(response.data, response.isWaiting, params) : waitingFor(response)}
     `;
   },
@@ -136,14 +137,15 @@ function filterFields(params) {
   const value = name => typed[name] ?? params.get(name) ?? '';
   /** @param {Event & { target: HTMLInputElement }} event */
   const type = ({ target }) => {
+    resetFields();
     typed[target.name] = target.value;
   };
   /** @param {Event} event */
-  const apply = event => {
+  const apply = async event => {
     event.preventDefault();
-    // The server explains what is wrong with text that has no matcher.
-    const filter = printMatchers(parseMatchers(asMeant(value('filter')))) || value('filter').trim();
-    openLink(linkTo('report', params, { filter, receiver: value('receiver').trim() }));
+    const [receiver, { hash }] = [value('receiver').trim(), location];
+    const read = value('filter') ? await readField({ typed: value('filter') }) : { matchers: [] };
+    if (read && hash === location.hash) openLink(linkTo('report', params, { filter: printMatchers(read.matchers), receiver }));
   };
   const isFiltered = FILTERS.some(name => params.has(name));
   return html`
@@ -310,7 +312,7 @@ function fallbackRow(page) {
  */
 function alertCell({ at, alertname, alerts }, unit = 'alert', labels = {}) {
   const around = { since: iso(toMs(at) - HOUR), at: iso(toMs(at) + HOUR) };
-  const link = linkTo('history', new URLSearchParams({ ...around, ...filterFor({ alertname }) }));
+  const link = linkTo('history', new URLSearchParams({ ...around, ...filterFor({ alertname, ...labels }) }));
   const others = Object.entries(labels).filter(([name]) => name !== 'alertname').map(pair => pair.join('='));
   return html`<p><a href=${link}>${alertname || UNNAMED}</a> <small>${alerts > 1 ? plural(alerts, unit) : others.join(' ')}</small></p>`;
 }

@@ -1,27 +1,24 @@
-// Who is notified of an alert with certain labels, and who would be with another configuration.
+// Who is notified of an alert with certain labels.
 
 import { html } from './html.js';
 import { linkTo, replaceLink } from './address.js';
 import { icon } from './icons.js';
-import { parseMatchers, printMatchers } from './matchers.js';
-import { waitingFor } from './parts.js';
-import { isReadOnly } from './settings.js';
-import { trialSection } from './trial.js';
+import { caution, waitingFor } from './parts.js';
 
 const DEEPEST = 4;
 
 export const routes = {
   title: () => 'Routes',
   requests: ({ params }) => {
-    const labels = printMatchers(parseMatchers(params.get('filter') ?? ''));
-    return { routes: `api/v1/routes?filter=${encodeURIComponent(labels)}` };
+    const query = new URLSearchParams({ typed: params.get('filter') ?? '', relabeled: params.has('relabeled') });
+    return { routes: `api/v1/routes?${query}` };
   },
 
   show: (feed, { params }) => {
     const answer = feed.get('routes');
     if (!answer.data) return waitingFor(answer);
-    const { tree, matched, notifies, alertmanagers = [] } = answer.data;
-    const type = event => replaceLink(linkTo('routes', params, { filter: event.target.value }));
+    const { tree, matched, notifies, alertmanagers, hints, answer: sentences } = answer.data;
+    const type = event => replaceLink(linkTo('routes', params, { filter: event.target.value, relabeled: null }));
     return html`
       <div class="title"><h1>Routes</h1></div>
       <label class="question">
@@ -29,10 +26,10 @@ export const routes = {
         <input type="search" class="mono" spellcheck="false" placeholder='severity="critical" team="payments"'
           .value=${params.get('filter') ?? ''} @input=${type} />
       </label>
+      <div class="hints" role="status">${hints.map(caution)}${sentences.map(text => html`<p>${text}</p>`)}</div>
       ${alertmanagers.map((one, index) => routeTable(alertmanagerTitle(index, alertmanagers.length), one))}
       ${tree && routeTable(ownTitle(notifies, alertmanagers), { tree, matched })}
       ${notifies === 'fallback' && !alertmanagers.length && html`<p class="faint">tocsin has not read Alertmanager's routes.</p>`}
-      ${tree && !isReadOnly && trialSection()}
     `;
   },
 };

@@ -1,17 +1,19 @@
 // A new silence, or one that is changed. The right half shows what it silences.
 
 import { html } from './html.js';
-import { askAgain, openLink, replaceLink } from './address.js';
+import { countsOf } from './actions.js';
+import { askAgain, linkTo, openLink, replaceLink } from './address.js';
 import { authorField, knownAuthor } from './author.js';
-import { send } from './feed.js';
-import { asMeant, fromApi, parseMatchers, printMatcher, printMatchers, toApi } from './matchers.js';
+import { fromApi, printMatcher, printMatchers, toApi } from './matchers.js';
 import { plural, waitingFor } from './parts.js';
-import { attempt, showToast } from './screen.js';
+import { showToast } from './screen.js';
+import { fieldHints, filterRequest, readField, resetFields } from './search.js';
 import { forwardsOnly } from './settings.js';
 import { previewOf, previewRequests } from './silence_preview.js';
 import { clock, duration, now, toMs } from './time.js';
 import { timeField } from './time_field.js';
 import { continueInAlertmanager, onlyLocalRoutes } from './upstream.js';
+import { currentSilence, hasChanged, write } from './writes.js';
 
 const HOUR = 3_600_000;
 const DURATIONS = [HOUR / 2, HOUR, 2 * HOUR, 8 * HOUR, 24 * HOUR, 7 * 24 * HOUR];
@@ -19,9 +21,13 @@ const DURATIONS = [HOUR / 2, HOUR, 2 * HOUR, 8 * HOUR, 24 * HOUR, 7 * 24 * HOUR]
 const COMMENTS = ['Working on it', 'Maintenance', 'Known issue'];
 
 /** What has been entered. Each matcher can be switched off and on again; `endsAt` counts instead of `duration`. */
-const EMPTY = { filter: undefined, matchers: [], duration: 2 * HOUR, endsAt: undefined, comment: '' };
-/** `id` and `silence` are of the one that is changed: `silence` is undefined until the server has answered. */
+const EMPTY = { matchers: [], typed: '', duration: 2 * HOUR, comment: '' };
+/** `id` and `silence` are of the one that is changed. */
 let draft = EMPTY;
+/** The part of `draft` that the user has changed. */
+let edits;
+/** The link to the view that opened the form. */
+let origin;
 
 export const silenceForm = {
   title: () => heading(),
@@ -30,16 +36,19 @@ export const silenceForm = {
     const [id, filter] = [params.get('id') ?? undefined, params.get('filter') ?? ''];
     if (before.view === view && draft.id === id && (id || draft.filter === filter)) return;
     // On a phone the last message would lie on the form's buttons.
-    if (!before.view.startsWith('silences/')) showToast();
-    if (id) return edit(id);
-    draft = { ...EMPTY, filter, matchers: switchedOn(parseMatchers(filter)), comment: params.get('comment') ?? '' };
+    if (!before.view.startsWith('silences/')) {
+      showToast();
+      origin = linkTo(before.view, before.params, { alert: null, time: null, id: null });
+    }
+    [draft, edits] = [{ ...EMPTY, id, filter, comment: params.get('comment') ?? '', isLoading: Boolean(id || filter) }, {}];
+    if (draft.isLoading) load(draft);
   },
 
-  requests: () => previewRequests(chosenMatchers()),
+  requests: () => ({ ...previewRequests(chosenMatchers()), ...filterRequest(printMatchers(chosenMatchers())) }),
 
   show: (feed, { params }) => html`
     <div class="title"><h1>${heading()}</h1></div>
-    ${draft.id && !draft.silence ? waitingFor(draft) : halves(feed, Number(params.get('expected') ?? Infinity))}
+    ${draft.isLoading ? waitingFor(draft) : halves(feed, Number(params.get('expected') ?? Infinity))}
   `,
 };
 
@@ -50,7 +59,7 @@ function heading() {
 function halves(feed, expected) {
   return html`
     <div class="halves">
-      ${form(feed.get('preview').data, feed)}
+      ${form(feed)}
       <section class="preview" aria-label="Preview" aria-live="polite">
         ${previewOf(chosenMatchers(), expected, feed)}
       </section>
@@ -58,23 +67,27 @@ function halves(feed, expected) {
   `;
 }
 
-/** Asks for the silence once: nothing takes away what is being written. */
-async function edit(id) {
-  draft = { ...EMPTY, id };
-  let changes;
+/** Asks once: nothing takes away what is being written. */
+async function load(loading) {
+  const { id, filter } = loading;
   try {
-    const silence = await silenceOf(id);
-    if (isExpired(silence)) return replaceLink(linkToRenew(silence));
-    const { comment, endsAt, matchers } = silence;
-    changes = { silence, comment, endsAt: toMs(endsAt), matchers: switchedOn(fromApi(matchers)) };
+    const silence = id && (await currentSilence(id));
+    const read = !id && (await readField({ filter }));
+    if (draft !== loading) return;
+    if (!silence) Object.assign(draft, read ? { matchers: switchedOn(read.matchers) } : { typed: filter });
+    else if (isExpired(silence)) return replaceLink(linkToRenew(silence));
+    else adopt(silence);
+    draft.isLoading = false;
   } catch (error) {
-    changes = { error: error.message };
+    loading.error = error.message;
   }
-  if (draft.id === id) change(changes);
+  askAgain();
 }
 
-function silenceOf(id) {
-  return send('GET', `api/v2/silence/${encodeURIComponent(id)}`);
+/** Takes over the fields that the user has not changed. */
+function adopt(silence) {
+  const { comment, endsAt, matchers } = silence;
+  Object.assign(draft, { silence, comment, endsAt: toMs(endsAt), matchers: switchedOn(fromApi(matchers)) }, edits);
 }
 
 function isExpired(silence) {
@@ -102,7 +115,8 @@ function chosenMatchers() {
 }
 
 function change(changes) {
-  draft = { ...draft, ...changes };
+  Object.assign(draft, changes);
+  Object.assign(edits, changes);
   askAgain();
 }
 
@@ -113,7 +127,12 @@ function missing() {
   return endsAt() <= startsAt() && 'The end must be after the start.';
 }
 
-function form(data, feed) {
+function form(feed) {
+  const { data, isWaiting } = feed.get('preview');
+  const type = event => {
+    resetFields();
+    change({ typed: event.target.value });
+  };
   const elsewhere = data?.elsewhere ?? [];
   const isUpstream = forwardsOnly || elsewhere.length > 0;
   return html`
@@ -123,17 +142,20 @@ function form(data, feed) {
         ${draft.matchers.length > 0 && matcherChoices()}
         <div class="add">
           <input class="mono" name="matcher" aria-label="Add a matcher" placeholder='cluster="eu-west-1"'
-            autocomplete="off" spellcheck="false" @keydown=${event => event.key === 'Enter' && addMatchers(event)} />
+            autocomplete="off" spellcheck="false" .value=${draft.typed} @input=${type}
+            @keydown=${event => event.key === 'Enter' && addMatchers(event)} />
           <button type="button" @click=${addMatchers}>Add</button>
         </div>
+        ${fieldHints(feed)}
       </fieldset>
       ${data?.unmuted && onlyLocalRoutes(data.unmuted, printMatchers(chosenMatchers()))}
-      ${isUpstream ? data && continueInAlertmanager(elsewhere, printMatchers(chosenMatchers())) : details(data?.alerts)}
+      ${isUpstream ? data && continueInAlertmanager(elsewhere, printMatchers(chosenMatchers())) : details(data?.alerts, isWaiting)}
     </form>
   `;
 }
 
-function details(alerts) {
+/** Until the preview is current, the button would name the wrong number of alerts. */
+function details(alerts, isWaiting) {
   const reason = missing();
   const create = isScheduled() ? 'Schedule silence' : alerts ? `Silence ${plural(alerts, 'alert')}` : 'Create silence';
   const type = event => change({ comment: event.target.value });
@@ -156,8 +178,8 @@ function details(alerts) {
     <div class="choices" role="group" aria-label="Suggested comments">${COMMENTS.map(commentChoice)}</div>
     ${authorField(draft.silence?.createdBy)}
     <div class="buttons">
-      <button class="main" ?disabled=${reason}>${draft.id ? 'Save' : create}</button>
-      <a class="button" href="#/silences">Cancel</a>
+      <button class="main" ?disabled=${reason || isWaiting}>${draft.id ? 'Save' : create}</button>
+      <a class="button" href=${origin ?? '#/silences'}>Cancel</a>
       ${reason && html`<small>${reason}</small>`}
     </div>
   `;
@@ -194,59 +216,55 @@ function durationChoice(length) {
   `;
 }
 
-function addMatchers(event) {
+async function addMatchers(event) {
   event.preventDefault();
-  const field = event.target.closest('form').elements.matcher;
-  const added = switchedOn(parseMatchers(asMeant(field.value)));
-  if (!added.length) return showToast('Enter a matcher such as cluster="eu-west-1".');
-  field.value = '';
-  change({ matchers: [...draft.matchers, ...added] });
+  const { typed } = draft;
+  const read = await readField({ typed });
+  if (!read || typed !== draft.typed) return;
+  const added = read.matchers.map(printMatcher);
+  const others = draft.matchers.filter(matcher => !added.includes(printMatcher(matcher)));
+  change({ matchers: [...others, ...switchedOn(read.matchers)], typed: '' });
 }
 
 function save(event, feed) {
   // Without a label that is typed and not added yet, more would be silenced than was meant.
-  if (event.target.elements.matcher.value.trim()) return addMatchers(event);
+  if (draft.typed.trim()) return addMatchers(event);
   event.preventDefault();
-  const alerts = feed.get('preview').data?.alerts ?? 0;
-  const { silence: old, comment } = draft;
+  const { silence: before, comment } = draft;
   const length = duration(endsAt() - Math.max(now(), startsAt()));
   const start = isScheduled() && clock(startsAt(), { seconds: false });
-  const silence = {
-    ...old,
+  const after = {
+    ...before,
     matchers: toApi(chosenMatchers()),
     comment,
     createdBy: event.target.elements.author?.value.trim() ?? knownAuthor(),
-    startsAt: new Date(startsAt()),
+    // A start in the past is the server's present.
+    startsAt: new Date(before || start ? startsAt() : now() - HOUR),
     endsAt: new Date(endsAt()),
   };
-  attempt(async () => {
-    if (old && isExpired(await silenceOf(old.id))) {
-      replaceLink(linkToRenew(silence));
-      return showToast('This silence expired while you were editing it. You can create a new one.');
-    }
-    const { silenceID } = await send('POST', 'api/v2/silences', silence);
-    openLink(old || start ? '#/silences' : '#/alerts');
-    if (old) return sayChanged('Silence updated.', { ...old, id: silenceID }, feed);
-    const done = start ? `Silence scheduled for ${length} from ${start}.` : `${plural(alerts, 'alert')} silenced for ${length}.`;
-    showToast(done, async () => {
-      await send('DELETE', `api/v2/silence/${silenceID}`);
-      await feed.refresh();
-      showToast('Silence expired.');
-    });
-  });
+  const done = async () => {
+    openLink(start ? '#/silences' : (origin ?? (before ? '#/silences' : '#/alerts')));
+    if (before) return 'Silence updated.';
+    if (start) return `Silence scheduled for ${length} from ${start}.`;
+    return `${plural((await countsOf(after.matchers)).silenced, 'alert')} silenced for ${length}.`;
+  };
+  write('form', feed, async () => (before && (await conflict(before, after))) || { changes: [{ before, after }], done });
+}
+
+/** If someone else has changed the silence, this brings the form up to date and says so. */
+async function conflict(before, after) {
+  const current = await currentSilence(before.id);
+  if (isExpired(current)) {
+    replaceLink(linkToRenew(after));
+    return 'This silence expired while you were editing it. You can create a new one.';
+  }
+  if (!hasChanged(before, current)) return;
+  adopt(current);
+  askAgain();
+  return 'Not saved: someone else has changed this silence. The form now has both changes. Check it, and save again.';
 }
 
 /** The form for a new silence like this one. */
 export function linkToRenew({ matchers, comment }) {
   return `#/silences/new?${new URLSearchParams({ filter: printMatchers(fromApi(matchers)), comment })}`;
-}
-
-/** Says that a silence was changed, and offers to make it again what it was `before`. */
-export async function sayChanged(text, before, feed) {
-  await feed.refresh();
-  showToast(text, async () => {
-    await send('POST', 'api/v2/silences', before);
-    await feed.refresh();
-    showToast('Change undone.');
-  });
 }

@@ -3,7 +3,7 @@
 import { html, keyed } from './html.js';
 import { icon } from './icons.js';
 import { printMatchers } from './matchers.js';
-import { message, nameList, number, plural, waitingFor } from './parts.js';
+import { caution, message, nameList, number, plural, waitingFor } from './parts.js';
 import { alertNames, differingFirst, leadingSummary, ownLabels, plainLabels } from './row_labels.js';
 import { confirms, forwardsOnly, hasHistory } from './settings.js';
 import { clock, now } from './time.js';
@@ -36,7 +36,7 @@ function alertsNow({ alerts, sample }, expected) {
   const sorted = differingFirst(sample.map(one => one.labels));
   return html`
     <h2>${alerts ? html`Matches <b>${plural(alerts, 'firing alert')}</b>` : 'Matches no firing alerts'}</h2>
-    ${alerts > expected && html`<p class="caution">${icon('warning')}${others}</p>`}
+    ${alerts > expected && caution(others)}
     <ul class="sample">
       ${sample.map(one => keyed(one.fingerprint, alertRow(one, sorted)))}
       ${alerts > sample.length && html`<li><p class="faint">and ${number(alerts - sample.length)} more</p></li>`}

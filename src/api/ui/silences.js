@@ -1,17 +1,19 @@
 // The silences: what do they hide, and when do they expire?
 
 import { html, keyed } from './html.js';
-import { linkTo, replaceLink } from './address.js';
-import { send } from './feed.js';
+import { isAcknowledgement } from './acknowledgements.js';
+import { countsOf } from './actions.js';
+import { linkTo } from './address.js';
 import { icon } from './icons.js';
 import { linkify } from './links.js';
 import { fromApi, printMatcher, printMatchers } from './matchers.js';
-import { byAuthor, distance, message, number, plural, waitingFor } from './parts.js';
-import { attempt, showToast } from './screen.js';
+import { byAuthor, caution, distance, message, number, plural, waitingFor } from './parts.js';
+import { fieldHints, filterRequest, searchField } from './search.js';
 import { canSilence, forwardsOnly } from './settings.js';
-import { linkToRenew, sayChanged } from './silence_form.js';
+import { linkToRenew } from './silence_form.js';
 import { clock, now, toMs } from './time.js';
 import { openInAlertmanager, unreadableWarnings } from './upstream.js';
+import { write } from './writes.js';
 
 const HOUR = 3_600_000;
 const SOON = HOUR / 2;
@@ -25,38 +27,44 @@ const EXPIRED_SHOWN = 20;
 
 export const silences = {
   title: () => 'Silences',
-  requests: () => ({ ...(!forwardsOnly && { silences: 'api/v2/silences' }), silenced: 'api/v1/silenced' }),
+  requests: ({ params }) => ({
+    ...(!forwardsOnly && { silences: 'api/v2/silences' }),
+    silenced: 'api/v1/silenced',
+    ...filterRequest(params.get('filter')),
+  }),
 
-  show: (feed, { params }) => {
-    const answer = feed.get(forwardsOnly ? 'silenced' : 'silences');
-    const all = forwardsOnly ? answer.data?.upstream : answer.data;
-    if (!all) return waitingFor(answer);
+  show: (feed, { view, params }) => {
+    const effects = feed.get('silenced').data;
+    const listed = forwardsOnly ? effects?.upstream : feed.get('silences').data;
+    if (!listed || !effects) return waitingFor(feed.get(effects ? 'silences' : 'silenced'));
+    const { replacedBy, acknowledged } = effects;
+    // An acknowledgement ends with its alerts.
+    const isOver = one => isAcknowledgement(one) && !acknowledged[one.id];
+    const all = listed.filter(one => !replacedBy[one.id]).map(one => (isOver(one) ? { ...one, status: { state: 'expired' } } : one));
     const id = params.get('id');
-    const text = (params.get('text') ?? '').toLowerCase();
-    const found = all.filter(one => (id ? one.id === id : searchable(one).includes(text)));
-    const alerts = feed.get('silenced').data?.alerts ?? {};
+    const found = all.filter(id ? one => one.id === (replacedBy[id] ?? id) : searchFor(params, feed));
     return html`
       <div class="title">
         <h1>Silences</h1>
-        ${id ? html`<a href="#/silences">Show all silences</a>` : searchInput(params)}
+        ${id ? html`<a href="#/silences">Show all silences</a>` : searchField({ view, params }, feed)}
         ${canSilence && html`<a class="button main" href="#/silences/new">New silence</a>`}
       </div>
-      ${unreadableWarnings(answer.data.unreadable)}
-      ${found.length ? Object.keys(STATES).map(state => section(state, found, alerts, feed)) : emptyList(all)}
+      ${fieldHints(feed)}${unreadableWarnings(effects.unreadable)}
+      ${found.length ? Object.keys(STATES).map(state => section(state, found, params, feed)) : emptyList(all)}
     `;
   },
 };
 
-function searchInput(params) {
-  const type = event => replaceLink(linkTo('silences', params, { text: event.target.value }));
-  return html`
-    <input type="search" aria-label="Search silences" placeholder="Search matchers, comments, authors"
-      .value=${params.get('text') ?? ''} @input=${type} />
-  `;
-}
-
-function searchable({ matchers, comment, createdBy }) {
-  return `${printMatchers(fromApi(matchers))} ${comment} ${createdBy}`.toLowerCase();
+/** A silence must contain every word and every matcher. */
+function searchFor(params, feed) {
+  const words = (params.get('text') ?? '').toLowerCase().split(/\s+/);
+  const wanted = feed.get('filter').data?.matchers.map(printMatcher) ?? [];
+  const { replacedBy } = feed.get('silenced').data;
+  return ({ id, matchers, comment, createdBy }) => {
+    const own = fromApi(matchers).map(printMatcher);
+    const text = [id, own, comment, createdBy].join(' ').toLowerCase();
+    return words.every(word => text.includes(word) || replacedBy[word] === id) && wanted.every(one => own.includes(one));
+  };
 }
 
 function emptyList(all) {
@@ -64,49 +72,53 @@ function emptyList(all) {
   return message('No silences', 'A silence mutes the notifications of matching alerts for a limited time.');
 }
 
-function section(state, all, alerts, feed) {
+function section(state, all, params, feed) {
   const silences = all.filter(one => one.status.state === state).sort((a, b) => toMs(a.endsAt) - toMs(b.endsAt));
   if (!silences.length) return null;
-  const shown = state === 'expired' ? silences.reverse().slice(0, EXPIRED_SHOWN) : silences;
+  const shown = state === 'expired' ? silences.reverse().slice(0, params.has('all') ? Infinity : EXPIRED_SHOWN) : silences;
   return html`
     <h2 class="section">${STATES[state]} <span class="count">${number(silences.length)}</span></h2>
-    <ul class="list">${shown.map(one => keyed(one.id, silenceRow(one, alerts[one.id] ?? 0, feed)))}</ul>
+    <ul class="list">${shown.map(one => keyed(one.id, silenceRow(one, feed)))}</ul>
+    ${shown.length < silences.length && html`<a class="button more" href=${linkTo('silences', params, { all: true })}>Show all</a>`}
   `;
 }
 
-function silenceRow(silence, alerts, feed) {
+function silenceRow(silence, feed) {
   const { state } = silence.status;
+  const effects = feed.get('silenced').data;
+  const alerts = effects.alerts[silence.id] ?? 0;
   const matchers = fromApi(silence.matchers);
   const filter = encodeURIComponent(printMatchers(matchers));
-  const expiresSoon = state === 'active' && alerts > 0 && toMs(silence.endsAt) - now() < SOON;
+  const left = toMs(silence.endsAt) - now();
+  const expiresSoon = state === 'active' && alerts > 0 && left < SOON;
+  const expiry = state === 'expired' && left > 0 && isAcknowledgement(silence) ? 'alerts resolved' : EXPIRY[state](silence);
   const label = matcher => html`<span class="label"><bdi>${printMatcher(matcher)}</bdi></span>`;
-  const isAcknowledgement = silence.annotations?.acknowledgement === 'true';
   return html`
     <li class="silence ${state}" data-row tabindex="-1">
       <div>
         <p class="labels">${matchers.map(label)}</p>
         <p><bdi>${linkify(silence.comment)}</bdi><span class="faint">${byAuthor(silence.createdBy)}</span></p>
         ${silence.warning && html`<p class="caution danger">${icon('warning')}${silence.warning}</p>`}
-        ${expiresSoon && soonWarning(alerts)}
+        ${expiresSoon && soonWarning(alerts, effects.outlasted[silence.id] ?? 0)}
       </div>
-      <p>${isAcknowledgement ? html`<span class="faint">Acknowledgement</span>` : silenced(silence, alerts, filter)}</p>
-      <p class="expiry" title="${clock(silence.startsAt)} to ${clock(silence.endsAt)}">${EXPIRY[state](silence)}</p>
-      ${canSilence && html`<div class="buttons">${buttons(silence, alerts, isAcknowledgement, feed)}</div>`}
+      <p>${isAcknowledgement(silence) ? html`<span class="faint">Acknowledgement</span>` : silenced(silence, alerts, filter)}</p>
+      <p class="expiry" title="${clock(silence.startsAt)} to ${clock(silence.endsAt)}">${expiry}</p>
+      ${canSilence && html`<div class="buttons">${buttons(silence, effects, feed)}</div>`}
     </li>
   `;
 }
 
-function buttons(silence, alerts, isAcknowledgement, feed) {
+function buttons(silence, { expireUpstream, alertmanagers }, feed) {
   if (forwardsOnly) return openInAlertmanager(silence);
   const isExpired = silence.status.state === 'expired';
-  const expireButton = !isExpired && html`<button @click=${() => expire(silence, alerts, feed)}>Expire</button>`;
-  if (isAcknowledgement) return !isExpired && html`<button @click=${() => expire(silence, 0, feed)}>Unacknowledge</button>`;
+  const expireButton = text => html`<button @click=${() => expire(silence, feed)}>${text}</button>`;
+  if (isAcknowledgement(silence)) return !isExpired && expireButton('Unacknowledge');
   if (isExpired) return html`<a class="button" href=${linkToRenew(silence)}>Recreate…</a>`;
   const hint = 'Extend by 1h';
   return html`
     <button aria-label=${hint} title=${hint} @click=${() => extend(silence, feed)}>+1h</button>
     <a class="button" href="#/silences/${silence.id}/edit">Edit…</a>
-    ${expireButton}
+    ${expireUpstream.includes(silence.id) ? alertmanagers.map(url => openInAlertmanager({ ...silence, url })) : expireButton('Expire')}
   `;
 }
 
@@ -115,29 +127,27 @@ function silenced({ status, warning }, alerts, filter) {
   return html`<a href="#/alerts?state=silenced&filter=${filter}">${plural(alerts, 'alert')} silenced</a>`;
 }
 
-function soonWarning(alerts) {
-  const firing = plural(alerts, 'alert is', 'alerts are');
-  const text = `Expires soon. ${firing} still firing and will be notified.`;
-  return html`<p class="caution">${icon('warning')}${text}</p>`;
+function soonWarning(alerts, outlasted) {
+  return alerts > outlasted && caution(`Expires soon. ${effect(alerts - outlasted, outlasted, 'will be')}`);
 }
 
-function extend(silence, feed) {
-  const endsAt = new Date(toMs(silence.endsAt) + HOUR);
-  attempt(async () => {
-    const { silenceID } = await send('POST', 'api/v2/silences', { ...silence, endsAt });
-    await sayChanged(`Silenced until ${clock(endsAt, { seconds: false })}.`, { ...silence, id: silenceID }, feed);
-  });
+function effect(unmuted, muted, verb) {
+  const stay = muted ? ` ${plural(muted, 'alert stays', 'alerts stay')} muted.` : '';
+  return `${unmuted ? `${plural(unmuted, 'alert')} ${verb} unmuted.` : ''}${stay}`;
 }
 
-function expire(silence, alerts, feed) {
-  attempt(async () => {
-    await send('DELETE', `api/v2/silence/${silence.id}`);
-    await feed.refresh();
-    const done = silence.annotations?.acknowledgement === 'true' ? 'Acknowledgement removed.' : 'Silence expired.';
-    showToast(`${done} ${alerts ? `${plural(alerts, 'alert')} will be notified.` : ''}`, async () => {
-      await send('POST', 'api/v2/silences', { ...silence, id: '' });
-      await feed.refresh();
-      showToast('Restored.');
-    });
-  });
+function extend(before, feed) {
+  const endsAt = new Date(toMs(before.endsAt) + HOUR);
+  const done = () => `Silenced until ${clock(endsAt, { seconds: false })}.`;
+  write(before.id, feed, () => ({ changes: [{ before, after: { ...before, endsAt } }], done }));
+}
+
+function expire(before, feed) {
+  const done = async () => {
+    if (isAcknowledgement(before)) return 'Acknowledgement removed.';
+    if (before.status.state === 'pending') return 'Silence expired.';
+    const { firing, acknowledged, silenced, inhibited, muted } = await countsOf(before.matchers);
+    return `Silence expired. ${effect(firing + acknowledged, silenced + inhibited + muted, 'now')}`;
+  };
+  write(before.id, feed, () => ({ changes: [{ before }], done }));
 }

@@ -44,7 +44,7 @@ export function followStrips(feed, { view }) {
   const urls = {};
   if (rows.length) urls.list = list.url.replace('/groups?', '/timeline?');
   if (confirms && view === 'alerts' && list.data) urls.missed = `api/v1/history?limit=0&since=${dayAgo()}`;
-  timelines.request(urls, INTERVAL);
+  timelines.request(urls, { list: INTERVAL, missed: INTERVAL });
 
   const state = JSON.stringify(rows.map(row => [row.key, row.count, row.notifications.map(line => line.state)]));
   // Refreshing aborts a request in flight, so in a storm none might ever finish.

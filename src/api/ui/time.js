@@ -71,6 +71,7 @@ export function fromField(text) {
 export function clock(time, { seconds = true } = {}) {
   const { second, minute, day } = formats();
   const at = toMs(time);
+  if (Number.isNaN(at)) return String(time);
   if (day.format(at) !== day.format(now())) return `${day.format(at)}, ${minute.format(at)}`;
   return (seconds ? second : minute).format(at);
 }

@@ -2,7 +2,7 @@
 
 import { html } from './html.js';
 import { icon } from './icons.js';
-import { safeLink } from './parts.js';
+import { caution, hostOf, safeLink } from './parts.js';
 
 /**
  * Replaces the rest of the silence form if tocsin only forwards alerts.
@@ -10,8 +10,7 @@ import { safeLink } from './parts.js';
  * @param {string} filter The matchers that their form opens with.
  */
 export function continueInAlertmanager(alertmanagers, filter) {
-  if (!alertmanagers.length)
-    return html`<p class="caution">${icon('warning')}Silences are created in Alertmanager, but none is discovered.</p>`;
+  if (!alertmanagers.length) return caution('Silences are created in Alertmanager, but none is discovered.');
   return html`
     <p class="caution">
       ${icon('info')}The Alertmanagers send the notifications, so the silence belongs there. Their form opens with these
@@ -45,7 +44,7 @@ export function onlyLocalRoutes(alertmanagers, filter) {
 function formLinks(alertmanagers, filter, verb) {
   /** @param {string} url */
   const link = url =>
-    safeLink(`${url}/#/silences/new?filter=${encodeURIComponent(filter)}`, `${verb} ${new URL(url).host}`);
+    safeLink(`${url}/#/silences/new?filter=${encodeURIComponent(filter)}`, `${verb} ${hostOf(url)}`);
   return html`<div class="buttons">${alertmanagers.map(link)}</div>`;
 }
 

@@ -114,7 +114,7 @@ export function verdictBox({ kind, label, summary, details, fallback, until, sil
  * @param {Route[]} [upstream] The Alertmanagers'.
  */
 export function routeList(routes, filter, upstream = []) {
-  const link = `#/routes?filter=${filter}`;
+  const link = `#/routes?filter=${filter}&relabeled=true`;
   const first = upstream.map(({ path, receiver }) => html`<li><a href=${link}>${steps(path)}</a> → ${receiver} <span class="faint">in Alertmanager</span></li>`);
   const items = routes.slice(0, MAX_ROUTES).map(({ path, receiver, fallback, file, line }) => {
     const note = fallback && html` <span class="faint">for the backup</span>`;

@@ -55,6 +55,9 @@ pub(crate) async fn list(
             if let Some(states) = &states {
                 found.retain(|index| states.contains(&table.entries[*index].state));
             }
+            if let Some(id) = text("acknowledgement") {
+                found.retain(|index| was_acknowledged_by(&table, *index, id));
+            }
             if let Some(row) = text("row") {
                 found = in_row(&table, &found, text("group"), row);
             }
@@ -63,6 +66,17 @@ pub(crate) async fn list(
         })
     });
     respond(headers, result.await)
+}
+
+/// Also true once that acknowledgement has been removed, so that a client can restore it without
+/// covering the alerts that began later.
+fn was_acknowledged_by(table: &AlertTable, index: usize, id: &str) -> bool {
+    let alert = &table.live.alerts[index];
+    let silence = table.live.delivery.as_ref().and_then(|delivery| delivery.silences().get(id));
+    silence.is_some_and(|silence| {
+        alert.began_at <= silence.starts_at
+            && silence.matcher_sets.compiled().matches(&alert.alert.labels, true)
+    })
 }
 
 /// `found` is ascending. With `covers_all`, the client has chosen the states to acknowledge.

@@ -111,7 +111,7 @@ pub(super) enum Severity {
 }
 
 impl Severity {
-    fn of(alert: &Alert) -> Self {
+    pub(super) fn of(alert: &Alert) -> Self {
         let word = alert.labels.get("severity").unwrap_or_default();
         let is_one_of = |words: &[&str]| words.iter().any(|known| word.eq_ignore_ascii_case(known));
         if is_one_of(&CRITICAL) {

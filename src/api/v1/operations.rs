@@ -6,16 +6,20 @@ use http::StatusCode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::alert_table::Severity;
 use super::error::shutting_down;
 use super::params::filter;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::{self, Response};
+use crate::blocking::run_blocking;
 use crate::daemon::{Handle, JobStatus, Queues};
 use crate::engine::PendingChange;
 use crate::explain::{RelabelDrop, RelabelDrops};
 use crate::model::{Change, MatcherMode, Timestamp};
 
 const MAX_PENDING_CHANGES: usize = 100;
+/// Among how many pending changes the most severe are sought. The engine waits while they are copied.
+const MAX_SORTED_CHANGES: usize = 50_000;
 
 /// `GET /` for clients other than browsers: a short usage hint.
 pub(crate) fn root() -> Response {
@@ -98,7 +102,11 @@ pub(crate) async fn queues(daemon: &Handle, drops: &RelabelDrops, query: Option<
 
     // This scans the store, which a health check should not pay for.
     if Query::new(query).boolean("pending", false) {
-        let changes = daemon.pending_changes(MAX_PENDING_CHANGES + 1).await;
+        let mut changes = daemon.pending_changes(MAX_SORTED_CHANGES).await;
+        run_blocking(|| {
+            changes
+                .sort_by_cached_key(|it| (it.change == Change::Resolved, Severity::of(&it.alert)));
+        });
         let listed = changes.iter().take(MAX_PENDING_CHANGES);
         body["data"]["pendingChanges"] = listed.map(pending_json).collect();
         body["data"]["hasMorePending"] = json!(changes.len() > MAX_PENDING_CHANGES);

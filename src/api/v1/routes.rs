@@ -1,15 +1,21 @@
-//! `GET /api/v1/routes`: the routing trees of the Alertmanagers and of tocsin, and the routes that
-//! match the labels in `filter`.
+//! `GET /api/v1/routes`: the routing trees of the Alertmanagers and of tocsin, and where an alert
+//! with the given labels goes.
+
+use std::sync::Arc;
 
 use http::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
 
 use super::error::{error_response, respond};
+use super::matchers::mistakes;
+use super::params::filter;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::Response;
-use crate::daemon::Handle;
+use crate::daemon::{Handle, IntakeRules};
 use crate::engine::{Paging, Plan, Route};
-use crate::model::{GroupBy, LabelSet, MatchType, MatcherMode, RegexBudget, format_duration};
+use crate::model::{
+    GroupBy, LabelSet, MatchType, Matcher, MatcherMode, format_duration, format_label_set,
+};
 
 pub(crate) async fn show(
     daemon: &Handle,
@@ -25,21 +31,102 @@ pub(crate) async fn show(
         );
     }
 
-    let paging = daemon.paging().filter(|paging| paging.flags().pagers.regex().is_some());
+    let (paging, rules) = (daemon.paging(), Arc::clone(&daemon.intake_rules().borrow()));
     let query = Query::new(query);
     let result = run_query(move || {
-        let labels = labels(query.last("filter").unwrap_or_default(), mode)?;
+        let (labels, hints) = read_labels(&query, mode)?;
         let own: Option<&Plan> = delivery.as_ref().map(|delivery| delivery.plan());
+        let paging = paging.as_deref();
+
+        let mut answer = Vec::new();
+        let rules = Some(&*rules).filter(|_| !query.boolean("relabeled", false));
+        let stored = stored_labels(labels, rules, &mut answer);
+        answer.extend(stored.iter().flat_map(|labels| destinations(labels, own, paging)));
+
+        let routed =
+            stored.as_ref().filter(|labels| own.is_some_and(|own| gets(own, labels, paging)));
         let mut body = match own {
-            Some(plan) => routes(plan, &labels, None),
+            Some(plan) => routes(plan, routed.cloned(), None),
             None => json!({ "tree": null, "matched": [] }),
         };
         body["notifies"] = json!(notifies(own));
         body["alertmanagers"] =
-            plans.iter().map(|plan| routes(plan, &labels, paging.as_deref())).collect();
+            plans.iter().map(|plan| alertmanager_routes(plan, stored.as_ref(), paging)).collect();
+        body["answer"] = json!(answer);
+        body["hints"] = json!(hints);
         Ok(body.to_string())
     });
     respond(headers, result.await)
+}
+
+/// Returns the labels in the query, and hints on them. Half-typed labels are no error, so that the
+/// trees stay on the screen.
+fn read_labels(query: &Query, mode: MatcherMode) -> Result<(LabelSet, Vec<String>), Box<Response>> {
+    let Some(typed) = query.last("typed") else {
+        let labels = labels(filter(query, mode)?.as_slice());
+        let labels = labels.map_err(|why| error_response(StatusCode::BAD_REQUEST, &why))?;
+        return Ok((labels, Vec::new()));
+    };
+    let matchers = mode.parse_typed(typed).map_err(|error| error.to_string());
+    let read = matchers.and_then(|matchers| Ok((labels(&matchers)?, mistakes(&matchers))));
+    Ok(read.unwrap_or_else(|why| (LabelSet::default(), vec![why])))
+}
+
+/// Applies the `rules` as to a push, and adds their effect to `answer`. `None` if no alert is left.
+fn stored_labels(
+    pushed: LabelSet,
+    rules: Option<&IntakeRules>,
+    answer: &mut Vec<String>,
+) -> Option<LabelSet> {
+    if pushed.is_empty() {
+        return None;
+    }
+    let Some(rules) = rules else { return Some(pushed) };
+
+    let mut labels = pushed.clone();
+    if let Some(rule) = rules.relabel(&mut labels) {
+        answer.push(format!("No one is notified: {} drops the alert.", rules.name(rule)));
+        return None;
+    }
+    if labels != pushed {
+        let labels = format_label_set(&labels);
+        answer.push(format!("After external labels and relabeling, the alert is {labels}."));
+    }
+    Some(labels)
+}
+
+/// Returns false if `own` is a backup's plan, and the alert cannot page.
+fn gets(own: &Plan, labels: &LabelSet, paging: Option<&Paging>) -> bool {
+    !own.options().is_backup() || paging.is_none_or(|paging| paging.of(labels).may_page())
+}
+
+/// A sentence about the Alertmanagers' receivers, and one about tocsin's.
+fn destinations(labels: &LabelSet, own: Option<&Plan>, paging: Option<&Paging>) -> Vec<String> {
+    let upstream = Vec::from_iter(paging.into_iter().flat_map(|paging| paging.receivers(labels)));
+    let mut sentences = Vec::new();
+    if !upstream.is_empty() {
+        sentences.push(format!("Alertmanager routes it to {}.", upstream.join(", ")));
+    } else if paging.is_some_and(|it| {
+        it.plans().next().is_some()
+            && it.entries().iter().all(|entry| entry.receives(labels).is_none())
+    }) {
+        sentences.push("Relabeling drops it for every Alertmanager.".to_owned());
+    }
+
+    let Some(own) = own else { return sentences };
+    let receivers = own.receivers_of(labels).into_iter().map(|name| {
+        let is_empty = own.receiver(&name).is_some_and(|it| it.integrations.is_empty());
+        format!("{name}{}", if is_empty { " (no integrations)" } else { "" })
+    });
+    let receivers = Vec::from_iter(receivers).join(", ");
+    sentences.push(if !gets(own, labels, paging) {
+        "The backup does not cover it, because it pages no one.".to_owned()
+    } else if own.options().is_backup() {
+        format!("The backup covers it: if Alertmanager fails, tocsin routes it to {receivers}.")
+    } else {
+        format!("tocsin routes it to {receivers}.")
+    });
+    sentences
 }
 
 /// Says what tocsin's own routes are for. They are a backup's also while it is paging.
@@ -52,27 +139,37 @@ fn notifies(own: Option<&Plan>) -> &'static str {
     }
 }
 
+/// Each entry that sends to Alertmanagers with this plan relabels the alert in its own way.
+fn alertmanager_routes(
+    plan: &Arc<Plan>,
+    stored: Option<&LabelSet>,
+    paging: Option<&Paging>,
+) -> Value {
+    let entries = paging.into_iter().flat_map(Paging::entries);
+    let entries = entries.filter(|entry| entry.plans().contains(plan));
+    let received = entries.filter_map(|entry| entry.receives(stored?));
+    routes(plan, received, paging.filter(|paging| paging.flags().pagers.regex().is_some()))
+}
+
 /// With `paging`, each route says whether it leads to a pager.
-fn routes(plan: &Plan, labels: &LabelSet, paging: Option<&Paging>) -> Value {
-    let matched = if labels.is_empty() { Vec::new() } else { plan.routes.matching(labels) };
-    let matched =
-        matched.into_iter().filter_map(|index| plan.routes.get(index)).map(|route| &route.id);
+fn routes(
+    plan: &Plan,
+    alerts: impl IntoIterator<Item = LabelSet>,
+    paging: Option<&Paging>,
+) -> Value {
+    let matched = alerts.into_iter().flat_map(|labels| plan.routes.matching(&labels));
+    let matched = matched.filter_map(|index| plan.routes.get(index)).map(|route| &route.id);
     json!({ "tree": tree(plan, 0, paging), "matched": matched.collect::<Vec<_>>() })
 }
 
-/// Parses a list of `=` matchers as a label set.
-fn labels(filter: &str, mode: MatcherMode) -> Result<LabelSet, Box<Response>> {
-    if filter.trim().is_empty() {
-        return Ok(LabelSet::default());
-    }
-    let matchers = mode.parse_filters(filter, &mut RegexBudget::default());
-    let matchers =
-        matchers.map_err(|error| error_response(StatusCode::BAD_REQUEST, &error.to_string()))?;
+/// Reads `=` matchers as a label set.
+fn labels(matchers: &[Matcher]) -> Result<LabelSet, String> {
     if let Some(other) = matchers.iter().find(|matcher| matcher.kind() != MatchType::Equal) {
-        let why = format!("{other} is not a label. Write the alert's labels as name=\"value\".");
-        return Err(error_response(StatusCode::BAD_REQUEST, &why));
+        return Err(format!("{other} is not a label. Write the alert's labels as name=\"value\"."));
     }
-    Ok(matchers.iter().map(|matcher| (matcher.name(), matcher.value())).collect())
+    // A push has no empty labels, so an external label would replace one.
+    let labels = matchers.iter().filter(|matcher| !matcher.value().is_empty());
+    Ok(labels.map(|matcher| (matcher.name(), matcher.value())).collect())
 }
 
 fn tree(plan: &Plan, index: usize, paging: Option<&Paging>) -> Value {

@@ -20,7 +20,7 @@ const GROUP_MARK: &str = "tocsin";
 
 pub(super) struct Selection {
     pub(super) matchers: Matchers,
-    /// Lowercase.
+    /// Lowercase words, which an alert must all contain.
     text: String,
     receiver: Option<String>,
 }
@@ -44,7 +44,7 @@ impl Selection {
                 return Err(error_response(StatusCode::BAD_REQUEST, why));
             }
             if self.matchers.passes_filter(&alert.alert.labels)
-                && (self.text.is_empty() || has_text(&alert.alert, &self.text))
+                && self.text.split_whitespace().all(|word| has_text(&alert.alert, word))
                 && self.has_receiver(table, &alert.alert, entry)
             {
                 found.push(index);

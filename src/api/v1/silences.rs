@@ -28,21 +28,17 @@ pub(crate) async fn silenced(
     headers: &HeaderMap,
 ) -> Response {
     let Some(table) = tables.loader(daemon).await else { return *shutting_down() };
+    let mut body = json!(daemon.silence_origins().await);
+    let entries = daemon.one_alertmanager_per_entry().await;
+    body["alertmanagers"] = entries.iter().map(|url| ui_url(url)).collect();
+
     let result = run_query(move || {
         let table = table();
-        table.cached("silenced", || {
-            let mut alerts: BTreeMap<&str, usize> = BTreeMap::new();
-            for (_, alert, _) in
-                table.alerts().filter(|(.., entry)| entry.state == AlertState::Silenced)
-            {
-                let upstream =
-                    table.upstream.iter().flat_map(|upstream| upstream.muting(&alert.alert));
-                for silence in table.live.silences(alert).into_iter().chain(upstream) {
-                    *alerts.entry(&silence.id).or_default() += 1;
-                }
-            }
-
-            let mut body = json!({ "alerts": alerts });
+        table.cached(&format!("silenced {body}"), || {
+            let Counts { alerts, outlasted, acknowledged } = count(&table);
+            body["alerts"] = json!(alerts);
+            body["outlasted"] = json!(outlasted);
+            body["acknowledged"] = json!(acknowledged);
             if let Some(upstream) = &table.upstream {
                 body["upstream"] = upstream.silences.iter().map(upstream_silence).collect();
                 body["unreadable"] = json!(unreadable(&table));
@@ -51,6 +47,42 @@ pub(crate) async fn silenced(
         })
     });
     respond(headers, result.await)
+}
+
+/// Numbers of alerts, by silence ID.
+#[derive(Default)]
+struct Counts<'a> {
+    alerts: BTreeMap<&'a str, usize>,
+    /// Those of `alerts` that another silence mutes for longer.
+    outlasted: BTreeMap<&'a str, usize>,
+    acknowledged: BTreeMap<&'a str, usize>,
+}
+
+fn count(table: &AlertTable) -> Counts<'_> {
+    let mut counts = Counts::default();
+    for (_, alert, entry) in table.alerts() {
+        if entry.acknowledgement.is_some() {
+            for acknowledgement in table.live.acknowledgements(alert) {
+                *counts.acknowledged.entry(&acknowledgement.id).or_default() += 1;
+            }
+        }
+        if entry.state != AlertState::Silenced {
+            continue;
+        }
+
+        let mut silences = table.live.silences(alert);
+        silences.extend(table.upstream.iter().flat_map(|upstream| upstream.muting(&alert.alert)));
+        // A handed-over copy has its original's end, to the millisecond.
+        let end = |silence: &Silence| silence.ends_at.unix_millis();
+        let last_end = silences.iter().map(|silence| end(silence)).max();
+        for silence in silences {
+            *counts.alerts.entry(&silence.id).or_default() += 1;
+            if Some(end(silence)) < last_end {
+                *counts.outlasted.entry(&silence.id).or_default() += 1;
+            }
+        }
+    }
+    counts
 }
 
 /// A silence as in API v2, with the URL of its Alertmanager's UI.

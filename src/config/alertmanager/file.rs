@@ -17,7 +17,7 @@ use crate::config::http::TlsConfig;
 use crate::config::variables;
 use crate::config::warning::{Remarks, Warning, WarningCode};
 use crate::config::yaml::{Decode, Fields, Input, Value, read_with_remarks, to_yaml_without};
-use crate::model::{MatcherMode, NamedTimeInterval, RegexBudget};
+use crate::model::{MatcherMode, NamedTimeInterval};
 
 /// An `alertmanager.yml`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -96,26 +96,7 @@ impl AlertmanagerFile {
         text: impl Into<Input<'a>>,
         mode: MatcherMode,
     ) -> Result<Self, ConfigError> {
-        Self::parse_within(path, text.into(), mode, None)
-    }
-
-    /// Like [`Self::parse`], but limits the cost of regular expressions because `text` is
-    /// untrusted.
-    pub fn parse_untrusted(
-        path: &Path,
-        text: &str,
-        mode: MatcherMode,
-    ) -> Result<Self, ConfigError> {
-        Self::parse_within(path, text.into(), mode, Some(RegexBudget::for_file()))
-    }
-
-    fn parse_within(
-        path: &Path,
-        text: Input<'_>,
-        mode: MatcherMode,
-        budget: Option<RegexBudget>,
-    ) -> Result<Self, ConfigError> {
-        let (file, remarks) = read_with_remarks(path, text, budget, |root| {
+        let (file, remarks) = read_with_remarks(path, text.into(), None, |root| {
             // Alertmanager resolves only a few relative paths against the file's directory.
             let mut file =
                 root.resolving_paths(false).fields(|fields| Self::decode(fields, mode))??;

@@ -246,9 +246,7 @@ fn untrusted_config_has_a_regex_budget() {
         let routes = vec![format!("{{{matchers}}}"); 100].join(", ");
         format!("route: {{receiver: a, routes: [{routes}]}}\nreceivers: [{{name: a}}]\n")
     };
-    let read = |text: &str| {
-        AlertmanagerFile::parse_untrusted(Path::new("a.yml"), text, MatcherMode::default())
-    };
+    let read = Outline::parse;
     let usual =
         file(r#"matchers: ['cluster=~"eu.*"', 'team=~"a|b"'], match_re: {host: 'db-[0-9]+'}"#);
     assert!(read(&usual).is_ok());
@@ -256,7 +254,4 @@ fn untrusted_config_has_a_regex_budget() {
         let error = read(&file(expensive)).unwrap_err().to_string();
         assert!(error.contains("expression too large"), "{error}");
     }
-    let wrong = "route: {receiver: b}\nreceivers: [{name: a}]\n";
-    let own = AlertmanagerFile::parse(Path::new("a.yml"), wrong, MatcherMode::default());
-    assert_eq!(read(wrong).unwrap_err().to_string(), own.unwrap_err().to_string());
 }

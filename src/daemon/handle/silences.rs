@@ -1,15 +1,18 @@
 //! Creating, updating and expiring silences.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use serde::Serialize;
 use smol_str::SmolStr;
 use tokio::sync::Semaphore;
 
 use super::Handle;
+use crate::blocking::run_blocking;
 use crate::daemon::actor::mailbox::SilenceResult;
 use crate::daemon::backup::alertmanagers::UpstreamSilences;
 use crate::daemon::clock;
-use crate::engine::{DeliveryRole, SilenceError};
+use crate::engine::{DeliveryRole, DeliveryView, SilenceError};
 use crate::model::{Silence, SilenceState, printable_line};
 
 /// How many silences [`Handle::silence_warnings`] names.
@@ -24,6 +27,16 @@ pub enum SilenceEditError {
     /// Nothing was changed, because the daemon is shutting down.
     #[error("tocsin is shutting down")]
     Stopping,
+}
+
+/// What a client must know before it offers to change a silence.
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct SilenceOrigins {
+    /// The IDs of the silences that only an Alertmanager can expire.
+    expire_upstream: Vec<SmolStr>,
+    /// A handover gives a silence a second ID. This maps the one to ignore to the one to use.
+    replaced_by: BTreeMap<SmolStr, SmolStr>,
 }
 
 impl Handle {
@@ -45,20 +58,47 @@ impl Handle {
     /// Expires a silence and waits until the change is durable. Expiring it twice is not an error.
     /// An idle backup rejects the request unless the silence was made in tocsin.
     pub async fn expire_silence(&self, id: SmolStr) -> Result<(), SilenceEditError> {
-        let now = clock::now();
-        let belongs_upstream = |silence: &Arc<Silence>| {
-            !silence.is_acknowledgement()
-                && silence.state_at(now) != SilenceState::Expired
-                && self.upstream.edits.original_id(silence, now).is_none()
-        };
-        if self.engine.notifying() == DeliveryRole::Inactive
-            && let Some(delivery) = self.engine.delivery().await
-            && delivery.plan().options().is_backup()
-            && delivery.silences().get(&id).is_some_and(belongs_upstream)
+        if let Some(view) = self.engine.delivery().await
+            && view.silences().get(&id).is_some_and(|silence| self.belongs_upstream(&view, silence))
         {
             return Err(SilenceError::BackupIdle.into());
         }
         self.await_durable(self.engine.expire_silence(id).await).await.map(|_id| ())
+    }
+
+    /// Returns true if only an Alertmanager can expire the silence.
+    fn belongs_upstream(&self, view: &DeliveryView, silence: &Silence) -> bool {
+        let now = clock::now();
+        self.engine.notifying() == DeliveryRole::Inactive
+            && view.plan().options().is_backup()
+            && !silence.is_acknowledgement()
+            && silence.state_at(now) != SilenceState::Expired
+            && self.upstream.edits.original_id(silence, now).is_none()
+    }
+
+    /// Tells the Alertmanagers' silences from those that were made in tocsin.
+    pub(crate) async fn silence_origins(&self) -> SilenceOrigins {
+        let mut origins = SilenceOrigins::default();
+        let Some(view) = self.engine.delivery().await else { return origins };
+        let now = clock::now();
+        let is_live = |silence: &Silence| silence.state_at(now) != SilenceState::Expired;
+
+        run_blocking(|| {
+            for (silence, _) in view.silences().iter().filter(|(silence, _)| is_live(silence)) {
+                if self.belongs_upstream(&view, silence) {
+                    origins.expire_upstream.push(silence.id.clone());
+                }
+                let original = self.upstream.edits.original_id(silence, now);
+                let original = original.and_then(|id| view.silences().get(&id));
+                // Until the handover has finished, an expiry of the original also ends its copies.
+                if let Some(original) = original.filter(|original| original.id != silence.id) {
+                    let (hidden, shown) =
+                        if is_live(original) { (silence, original) } else { (original, silence) };
+                    origins.replaced_by.insert(hidden.id.clone(), shown.id.clone());
+                }
+            }
+        });
+        origins
     }
 
     /// What the Alertmanagers have silenced. `None` with an `alertmanager.yml`, where the engine has

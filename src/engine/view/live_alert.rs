@@ -25,7 +25,7 @@ pub struct LiveAlert {
     /// `None` unless tocsin is a sidecar that confirms delivery.
     pub facts: Option<Arc<FiringFacts>>,
     /// An acknowledgement covers the alert if it starts at this time or later.
-    pub(in crate::engine) began_at: Timestamp,
+    pub(crate) began_at: Timestamp,
     /// One bit for each Alertmanager that has accepted the firing.
     pub(in crate::engine) accepted: u64,
     /// One bit for each Alertmanager for which the firing is pending.

@@ -4,7 +4,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::harness::{
-    Alertmanager, Api, Release, Tocsin, TocsinBuilder, ago, eventually, free_port,
+    Alertmanager, Api, Release, Sink, Tocsin, TocsinBuilder, ago, eventually, free_port,
 };
 
 const ALERTMANAGER_YML: &str =
@@ -41,6 +41,7 @@ async fn the_search_covers_descriptions() {
     let alerts = json!([alert("A", "info", "See OPS-4412"), alert("B", "info", "Unknown")]);
     assert_eq!(tocsin.push(&alerts).await, Ok(200));
     assert_eq!(rows(&tocsin, "text=ops-4412").await, ["A"]);
+    assert_eq!(rows(&tocsin, "text=wrong+ops-4412").await, ["A"]);
 }
 
 #[tokio::test]
@@ -115,4 +116,113 @@ async fn the_open_row_lists_every_alert_page_by_page() {
     }
     assert_eq!(pods.len(), 130);
     assert_eq!(row("open=other").await["alerts"].as_array().map(Vec::len), Some(6));
+}
+
+const RELABELING: &str = "
+global: {external_labels: {cluster: eu}}
+alerting:
+  alert_relabel_configs:
+    - {source_labels: [severity], regex: debug, action: drop}
+    - {source_labels: [severity], regex: page, target_label: severity, replacement: critical}
+";
+
+#[tokio::test]
+async fn routes_names_the_receivers_that_a_push_notifies() {
+    let sink = Sink::start().await;
+    let names = ["default", "db", "eu", "oncall"];
+    let receiver = |name| json!({ "name": name, "webhook_configs": [{ "url": format!("http://{}/{name}", sink.address()) }] });
+    let routes = json!([
+        { "matchers": ["team=db"], "receiver": "db", "continue": true },
+        { "matchers": ["severity=critical", "cluster=eu"], "receiver": "eu" },
+        { "matchers": ["severity=critical"], "receiver": "oncall" },
+    ]);
+    let config = json!({
+        "route": { "receiver": "default", "group_by": ["alertname"], "group_wait": "0s", "routes": routes },
+        "receivers": names.map(receiver),
+    });
+    let builder = TocsinBuilder::new(RELABELING).file("am.yml", config.to_string());
+    let tocsin = builder.flag("--config.file=am.yml").flag("--delivery.local=always").start().await;
+
+    let rng = &mut fastrand::Rng::with_seed(1);
+    let mut predicted = Vec::new();
+    for number in 0..40 {
+        let mut pick = |values: &[&'static str]| values[rng.usize(..values.len())];
+        let (name, severity) = (format!("A{number}"), pick(&["critical", "page", "debug", "info"]));
+        let (cluster, team) = (pick(&["", "eu", "us"]), pick(&["", "db"]));
+        let typed = format!("{name}+severity={severity}+cluster={cluster}+team={team}");
+        let response = tocsin.json(&format!("/api/v1/routes?typed={typed}")).await;
+        let last =
+            response["answer"].as_array().and_then(|all| all.last()?.as_str()).expect("an answer");
+        let receivers = last.strip_prefix("tocsin routes it to ").unwrap_or_default();
+        let receivers =
+            Vec::from_iter(receivers.split([',', ' ', '.']).filter(|it| !it.is_empty()));
+        assert_eq!(
+            response["matched"].as_array().map(Vec::len),
+            Some(receivers.len()),
+            "{response}"
+        );
+        predicted.extend(receivers.iter().map(|receiver| format!("/{receiver} {name}")));
+
+        let labels =
+            json!({ "alertname": name, "severity": severity, "cluster": cluster, "team": team });
+        assert_eq!(tocsin.push(&json!([{ "labels": labels }])).await, Ok(200));
+    }
+
+    let notified = eventually("the notifications", || async {
+        Some(sink.received()).filter(|all| all.len() >= predicted.len())
+    });
+    let mut notified = Vec::from_iter(notified.await.iter().map(|it| {
+        format!("{} {}", it.path, it.body["groupLabels"]["alertname"].as_str().expect("a name"))
+    }));
+    notified.sort();
+    predicted.sort();
+    assert_eq!(notified, predicted);
+    assert!(
+        names.iter().all(|name| notified.iter().any(|it| it.starts_with(&format!("/{name} "))))
+    );
+}
+
+/// Waits for the only entry of a search for `name`, and returns the explanation behind it.
+async fn explained_from_history(tocsin: &Tocsin, name: &str, outcome: &str) -> String {
+    let entry = eventually(&format!("{name} is {outcome}"), || async {
+        let found = tocsin.json(&format!("/api/v1/history?firings=true&text={name}")).await;
+        let [entry] = found["events"].as_array()?.as_slice() else { return None };
+        (entry["outcome"] == outcome && entry["why"] == "").then(|| entry.clone())
+    })
+    .await;
+    let fingerprint = entry["fingerprint"].as_str().expect("a fingerprint");
+    let response =
+        tocsin.request(Method::GET, &format!("/api/v1/explain/{fingerprint}")).send().await;
+    response.expect("a response").text().await.expect("a body")
+}
+
+#[tokio::test]
+async fn history_finds_the_alerts_that_had_no_notification() {
+    let sink = Sink::start().await;
+    let forwarder = TocsinBuilder::forwarding_to(&[sink.address().to_string()]).start().await;
+    let slow = "route: {receiver: team, group_wait: 1h}\nreceivers: [{name: team}]\n";
+    let local = TocsinBuilder::new(RELABELING).file("am.yml", slow).flag("--config.file=am.yml");
+    let local = local.flag("--delivery.local=always").start().await;
+
+    let mut brief = alert("Brief", "critical", "");
+    for tocsin in [&forwarder, &local] {
+        assert_eq!(tocsin.push(&json!([brief, alert("Noise", "debug", "")])).await, Ok(200));
+    }
+    sink.wait_for(2).await;
+    brief["endsAt"] = json!(ago(0));
+    for tocsin in [&forwarder, &local] {
+        assert_eq!(tocsin.push(&json!([brief])).await, Ok(200));
+    }
+
+    assert!(
+        explained_from_history(&forwarder, "Brief", "forwarded")
+            .await
+            .contains("accepted the alert")
+    );
+    assert!(explained_from_history(&local, "Brief", "fired").await.contains("no integrations"));
+    assert!(
+        explained_from_history(&local, "Noise", "dropped")
+            .await
+            .contains("alert_relabel_configs[0]")
+    );
 }

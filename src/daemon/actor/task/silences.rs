@@ -20,6 +20,14 @@ impl EngineTask {
     ) -> SilenceResult {
         let message = if silence.id.is_empty() { "create silence" } else { "update silence" };
         let random_id = || SmolStr::new(uuid::Uuid::new_v4().to_string());
+        // The handover may have finished while the user was editing the original.
+        let has_expired = |old: Arc<Silence>| old.state_at(now) == SilenceState::Expired;
+        if self.silence(&silence.id).is_some_and(has_expired)
+            && let Some(copy) = self.copies(&silence.id, now).into_iter().next()
+        {
+            silence.id = copy;
+        }
+
         let old = self.silence(&silence.id).filter(|old| !old.is_acknowledgement());
         if !self.hands_over_silences() || (old.is_none() && !silence.id.is_empty()) {
             return self.change_silence(

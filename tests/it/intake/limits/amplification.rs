@@ -1,22 +1,20 @@
 //! Small inputs whose cost could grow as the product of two of their sizes.
 
-use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::{assert_serves, bounded, notifying};
-use crate::harness::{Sink, eventually};
+use crate::harness::{Sink, TocsinBuilder, eventually};
 
 #[tokio::test]
 async fn routes_that_inherit_too_much_are_rejected() {
-    let tocsin = notifying().start().await;
     let (long, children) = ("x".repeat(100_000), "{},".repeat(10_000));
     let config = format!(
         "route: {{receiver: r, routes: [{{match: {{a: {long}}}, routes: [{children}]}}]}}\nreceivers: [name: r]"
     );
-    let request =
-        tocsin.request(Method::POST, "/api/v1/preview/config").json(&json!({ "config": config }));
-    let text = request.send().await.expect("a response").text().await.expect("a body");
-    assert!(text.contains("the routes take too much memory"), "{text}");
+    let mut tocsin = TocsinBuilder::new(&config).build();
+    tocsin.spawn();
+    assert_eq!(tocsin.exit_code().await, Some(1));
+    assert!(tocsin.log().contains("the routes take too much memory"), "{}", tocsin.log());
 }
 
 #[tokio::test]
