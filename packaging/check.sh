@@ -152,7 +152,7 @@ installed() {
   [ -n "$(ls /var/lib/tocsin)" ]
   if [ "$1" = deb ]; then
     dpkg -P tocsin
-    for path in /var/lib/tocsin /etc/default/tocsin /etc/tocsin/{alertmanagers,fallback,jobs,prometheus,routes}.yml; do [ ! -e "$path" ]; done
+    for path in /var/{lib,spool}/tocsin /etc/default/tocsin /etc/tocsin/{alertmanagers,fallback,jobs,prometheus,routes}.yml; do [ ! -e "$path" ]; done
     ! getent passwd tocsin
   fi
 }

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Creates the service's user, its data directory and the files in /etc that are missing. The packages and install.sh run it.
+# Creates the service's user, its data directory, the spool and the files in /etc that are missing. The packages and install.sh run it.
 # No package lists these files as its configuration, or dpkg would stop an upgrade with a question about an edited one.
 #
 #   setup.sh TEMPLATE-DIRECTORY
@@ -15,6 +15,8 @@ getent group tocsin >/dev/null || groupadd --system tocsin
 getent passwd tocsin >/dev/null ||
   useradd --system --gid tocsin --home-dir /var/lib/tocsin --no-create-home --shell /usr/sbin/nologin tocsin
 install -d -m 700 -o tocsin -g tocsin /var/lib/tocsin
+# Jobs can add their results here while tocsin is down. tocsin narrows the mode if it requires a login.
+exists /var/spool/tocsin || install -d -m 3733 -o tocsin -g tocsin /var/spool/tocsin
 
 # The group tocsin is for users who push to the socket, so it must not read the secrets.
 for name in fallback.yml heartbeat.url routes.yml tocsin.yml; do

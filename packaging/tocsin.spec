@@ -21,7 +21,7 @@ Alertmanager.
 
 %install
 cp -a %{staged}/. %{buildroot}
-mkdir -p %{buildroot}/var/lib/tocsin
+mkdir -p %{buildroot}/var/lib/tocsin %{buildroot}/var/spool/tocsin
 
 %pre
 getent group tocsin >/dev/null || groupadd --system tocsin
@@ -49,6 +49,7 @@ fi
 %ghost %config(noreplace) %attr(644,root,root) /etc/default/tocsin
 %ghost %config(noreplace) %attr(644,root,root) /etc/tocsin/prometheus.yml
 %attr(700,tocsin,tocsin) %dir /var/lib/tocsin
+%ghost %attr(3733,tocsin,tocsin) %dir /var/spool/tocsin
 %dir /etc/tocsin
 %doc /usr/share/doc/tocsin
 /usr/bin/alert-on-failure

@@ -37,6 +37,7 @@ cfg_if::cfg_if! {
         mod lz4;
         mod metrics;
         mod report;
+        mod spool;
 
         pub mod net;
 

@@ -17,3 +17,4 @@ pub use metrics::ApiMetrics;
 pub use server::{Api, ApiConfig, serve};
 pub use ui_files::UiFiles;
 pub use v2::intake::Intake;
+pub(crate) use v2::spool::SpoolTask;

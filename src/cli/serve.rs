@@ -13,11 +13,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::listen::{bind, external_url, is_standalone, own_names, route_prefix};
 use crate::api::{
-    Api, ApiConfig, ApiMetrics, BodyLimits, GetLimit, Intake, Origins, UiFiles, WebConfig, serve,
+    Api, ApiConfig, ApiMetrics, BodyLimits, GetLimit, Intake, Origins, SpoolTask, UiFiles,
+    WebConfig, serve,
 };
-use crate::daemon::{Daemon, Options, flush_log, start_logging, systemd};
+use crate::daemon::{Daemon, Options, SIDECAR_ADDRESS, flush_log, start_logging, systemd};
 use crate::journal::{Disk, Files};
 use crate::net::Listener;
+use crate::spool::DefaultAddress;
 
 /// The same on all supported Linux architectures.
 const SIGXFSZ: i32 = 25;
@@ -91,12 +93,15 @@ pub async fn serve_until(
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
     let listeners = bind(&options).await?;
-    serve_on(listeners, options, files, stop).await
+    let spool = DefaultAddress::among(&listeners, SIDECAR_ADDRESS);
+    serve_on(listeners, spool, options, files, stop).await
 }
 
-/// Like [`serve_until`], on sockets that are already bound.
+/// Like [`serve_until`], on sockets that are already bound. Without `spool`, it leaves the jobs'
+/// files alone.
 pub(super) async fn serve_on(
     listeners: Vec<Listener>,
+    spool: Option<DefaultAddress>,
     mut options: Options,
     files: impl Files,
     stop: CancellationToken,
@@ -112,9 +117,17 @@ pub(super) async fn serve_on(
     let addresses = listeners.iter().filter_map(Listener::local_addr).collect();
     let daemon = Daemon::start(&options, files, addresses, &external_url, &registry).await?;
 
-    let api = Arc::new(api(&options, &daemon, &external_url, registry)?);
-    let mut servers = JoinSet::new();
     let stop_serving = CancellationToken::new();
+    let mut config = api_config(&options, &daemon, &external_url, registry)?;
+    if let Some(address) = spool {
+        let (daemon, metrics) = (Arc::clone(&config.daemon), config.metrics.clone());
+        SpoolTask { address, daemon, metrics, web: Arc::clone(&web) }
+            .start(&mut config.intake, stop_serving.clone())
+            .context("cannot start the spool's thread")?;
+    }
+
+    let api = Arc::new(Api::new(config));
+    let mut servers = JoinSet::new();
     for listener in listeners {
         let address = listener.address();
         let tls = web.is_tls();
@@ -138,14 +151,14 @@ pub(super) async fn serve_on(
     Ok(())
 }
 
-fn api(
+fn api_config(
     options: &Options,
     daemon: &Daemon,
     external_url: &str,
     registry: Registry,
-) -> anyhow::Result<Api> {
+) -> anyhow::Result<ApiConfig> {
     let daemon = Arc::clone(daemon.handle());
-    Ok(Api::new(ApiConfig {
+    Ok(ApiConfig {
         intake: Intake::new(&daemon),
         daemon,
         limits: BodyLimits::new(options.max_body_size, options.read_timeout),
@@ -164,5 +177,5 @@ fn api(
         route_prefix: route_prefix(options)?,
         metrics: ApiMetrics::new(&registry)?,
         registry,
-    }))
+    })
 }

@@ -202,7 +202,19 @@ impl ApiV2 {
     ///
     /// The request fails or the server rejects some alerts. It still accepts the valid ones.
     pub async fn post_alerts(&self, alerts: &[PostableAlert]) -> Result<(), ApiError> {
-        let url = self.url(&POST_ALERTS);
+        self.post_alerts_with(alerts, None).await
+    }
+
+    /// Like [`Self::post_alerts`], with a query parameter for tocsin. Alertmanager ignores it.
+    pub(crate) async fn post_alerts_with(
+        &self,
+        alerts: &[PostableAlert],
+        parameter: Option<(&str, &str)>,
+    ) -> Result<(), ApiError> {
+        let mut url = self.url(&POST_ALERTS);
+        if let Some((name, value)) = parameter {
+            url.query_pairs_mut().append_pair(name, value);
+        }
         self.send(&POST_ALERTS, url, json(&POST_ALERTS, alerts)?).await.map(drop)
     }
 

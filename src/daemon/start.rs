@@ -47,6 +47,7 @@ use crate::history::{self, History};
 use crate::journal::{Durability, Files, Journal, SetAside, with_disk_timeout};
 use crate::net::host_name;
 use crate::notify::{Metrics as NotifyMetrics, Runner};
+use crate::spool;
 
 /// The time allowed for the final snapshot. Without one, the next startup replays the log.
 const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(20);
@@ -311,6 +312,7 @@ async fn assemble(
         confirmation: confirm.as_ref().map(ConfirmTask::watch),
         prometheus: prometheus_handle,
         pushes: Pushes::default(),
+        spool: spool::Status::new(options.systemd_socket),
         check: check_handle,
         scrapes: Scrapes::new(registry)?,
         delivery_metrics: Arc::new(DeliveryMetrics::new(registry, options.features.series)?),

@@ -108,6 +108,10 @@ impl WebConfig {
         Arc::clone(&current.settings)
     }
 
+    pub(crate) async fn requires_login(&self) -> bool {
+        self.settings().await.requires_login()
+    }
+
     /// Performs the TLS handshake if TLS is configured.
     pub(crate) async fn handshake(
         &self,

@@ -13,6 +13,7 @@ use tokio::sync::watch;
 
 use super::push_api::PushApi;
 use super::rejections::{Rejection, RejectionLog};
+use super::spool::Turns;
 use crate::api::http::backlog::Waited;
 use crate::api::http::body::IncomingBody;
 use crate::api::http::request_body::BodyLimits;
@@ -27,12 +28,16 @@ use crate::model::{
     Alert, LabelSet, MatcherMode, RequestError, Timestamp, decode_alerts, format_label_set,
 };
 use crate::net::Peer;
+use crate::spool::{is_job, restored_end};
 
+#[derive(Clone)]
 pub struct Intake {
     id: Arc<str>,
     rules: watch::Receiver<Arc<IntakeRules>>,
-    drops: RelabelDrops,
-    rejections: RejectionLog,
+    drops: Arc<RelabelDrops>,
+    rejections: Arc<RejectionLog>,
+    /// `None` unless this tocsin takes the spool.
+    turns: Option<Turns>,
 }
 
 /// What every step needs to know about the push that it handles.
@@ -50,7 +55,11 @@ impl Intake {
     pub fn new(daemon: &Handle) -> Self {
         let id = Arc::clone(daemon.id());
         let rules = daemon.intake_rules().clone();
-        Self { id, rules, drops: RelabelDrops::default(), rejections: RejectionLog::default() }
+        Self { id, rules, drops: Arc::default(), rejections: Arc::default(), turns: None }
+    }
+
+    pub(super) fn order_jobs_by(&mut self, turns: Turns) {
+        self.turns = Some(turns);
     }
 
     pub(crate) fn drops(&self) -> &RelabelDrops {
@@ -83,6 +92,8 @@ impl Intake {
         let not_acceptable = response::check_accept(request.headers());
         let waited = request.extensions().get::<Arc<Waited>>().cloned();
         daemon.note_tenant(request.headers());
+        let turns = self.turns.as_ref().filter(|_| is_job(&client));
+        let turn = turns.map(|turns| turns.of(&request, daemon));
 
         let body = match limits.read(request).await {
             Ok(body) => body,
@@ -119,7 +130,34 @@ impl Intake {
         // Dropping the body releases its share of the memory budget before the wait for the
         // journal.
         drop(body);
+        if let Some(turn) = turn
+            && let Err((status, reason)) = turn.wait().await
+        {
+            return api.error(status, reason);
+        }
         self.store(push, batch, path).await
+    }
+
+    /// Treats a file of the spool like a push. Returns false if it must be retried.
+    pub(super) async fn post_spooled(
+        &self,
+        daemon: &Handle,
+        metrics: &ApiMetrics,
+        client: &str,
+        body: Result<Vec<u8>, String>,
+    ) -> bool {
+        let push = Push { api: PushApi::V2, daemon, metrics, client };
+        match body.and_then(|body| self.decode(push, &body).map_err(|error| error.message)) {
+            Ok(batch) => {
+                let response = self.store(push, batch, Arc::default()).await;
+                response.status() != StatusCode::SERVICE_UNAVAILABLE
+            }
+            Err(reason) => {
+                let reason = format!("discarded a file in the spool: {reason}");
+                self.record(push, Rejection::of_request(StatusCode::BAD_REQUEST, &reason, &[]));
+                true
+            }
+        }
     }
 
     /// Also records the alerts that relabeling drops.
@@ -240,9 +278,13 @@ fn accept(
     let resolve_timeout = daemon.resolve_timeout();
     // `alert expire` pushes stored labels. Relabelling them again could drop or rename the resolve.
     let is_relabelled = is_alert_expire(client);
+    let is_from_job = is_job(client);
     let mut firing = 0;
     let mut resolved = 0;
-    for posted in posted {
+    for mut posted in posted {
+        if is_from_job && posted.starts_at.is_none() {
+            posted.ends_at = posted.ends_at.map(|end| restored_end(end, now));
+        }
         if posted.is_firing_at(now) {
             firing += 1;
         } else {

@@ -10,4 +10,5 @@ pub mod push_api;
 pub mod receivers;
 mod rejections;
 pub mod silences;
+pub(super) mod spool;
 pub mod status;

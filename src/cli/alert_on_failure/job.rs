@@ -2,17 +2,20 @@
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, PipeWriter};
 use std::os::unix::ffi::OsStrExt as _;
 use std::process::{Child, Command};
 
 use rustix::io::Errno;
 
-use super::output::Pipes;
-use super::secrets::{is_secret, redact};
-use super::{USAGE, typos, warn};
+use super::USAGE;
+use super::report::{CANNOT_RUN, NOT_FOUND};
 use crate::client::ApiLabelSet;
 use crate::model::MatcherMode;
+
+/// The builtins with which a line in a crontab commonly starts.
+const BUILTINS: [&str; 10] =
+    [".", "cd", "command", "eval", "exec", "export", "set", "source", "ulimit", "umask"];
 
 /// It has no `Debug`, because the variables can hold passwords.
 pub(super) struct Job {
@@ -27,7 +30,7 @@ pub(super) struct Job {
 pub(super) enum JobError {
     #[error("no command was given. Usage: {}", USAGE)]
     NoCommand,
-    #[error("cannot run {program}: {source}")]
+    #[error("cannot run '{program}': {source}{}", hint(.program, .source))]
     Spawn { program: String, source: io::Error },
     #[error("cannot read the job's exit status: {0}")]
     Wait(io::Error),
@@ -38,15 +41,30 @@ impl JobError {
     pub(super) fn exit_code(&self) -> u8 {
         match self {
             Self::NoCommand => 2,
-            Self::Spawn { source, .. } if source.kind() == ErrorKind::NotFound => 127,
-            Self::Spawn { .. } => 126,
+            Self::Spawn { source, .. } if source.kind() == ErrorKind::NotFound => NOT_FOUND,
+            Self::Spawn { .. } => CANNOT_RUN,
             Self::Wait(_) => 1,
         }
     }
 }
 
+/// What to do about a command that was not found.
+fn hint(program: &str, error: &io::Error) -> String {
+    if error.kind() != ErrorKind::NotFound {
+        String::new()
+    } else if BUILTINS.contains(&program) || program.contains(' ') {
+        ". Only a shell can run that, so write: -- bash -c 'COMMAND LINE'".to_owned()
+    } else if program.contains('/') {
+        String::new()
+    } else {
+        format!(
+            ". The first word that is no assignment is the command, and must be on PATH. Usage: \
+             {USAGE}"
+        )
+    }
+}
+
 impl Job {
-    /// Warns of each word that may not do what the user meant.
     pub(super) fn parse(arguments: &[OsString]) -> Self {
         let name = arguments.first().map(|name| name.to_string_lossy().into_owned());
         let name = name.unwrap_or_default();
@@ -63,19 +81,13 @@ impl Job {
         let mut words = rest.iter().peekable();
         let has_separator = words.next_if(|word| *word == "--").is_some();
         for (name, value) in labels {
+            // `PGPASSWORD=secret job` must not put the password into a label.
             let is_uppercase = !name.contains(|it: char| it.is_ascii_lowercase());
             if !has_separator && is_uppercase && is_variable_name(&name) {
-                job.set_ambiguous(name, value);
-                continue;
+                job.variables.insert(name, value.to_owned());
+            } else {
+                job.set_label(&name, value);
             }
-
-            if is_secret(&name) {
-                warn(&format!(
-                    "{name} is a label, so it goes into the page. If it is a secret, move it after \
-                     '--'."
-                ));
-            }
-            job.set_label(&name, value);
         }
 
         while let Some((name, value)) =
@@ -88,21 +100,6 @@ impl Job {
         job
     }
 
-    /// Without `--`, `ENV=prod` can be a label or a variable, so it becomes both.
-    fn set_ambiguous(&mut self, name: String, value: &OsStr) {
-        warn(&format!(
-            "{name} is ambiguous. Write '-- {name}=VALUE COMMAND' for a variable, or \
-             '{name}=VALUE -- COMMAND' for a label, which goes into the page."
-        ));
-
-        if !is_secret(&name) {
-            self.set_label(&name, value);
-        }
-        if std::env::var_os(&name).is_none() {
-            self.variables.entry(name).or_insert_with(|| value.to_owned());
-        }
-    }
-
     /// The name may be quoted, as for `tocsin alert add`. The value is taken literally.
     fn set_label(&mut self, name: &str, value: &OsStr) {
         let name = match MatcherMode::default().parse_one(&format!("{name}=\"\"")) {
@@ -112,13 +109,15 @@ impl Job {
         self.labels.insert(name, value.to_string_lossy().trim_end_matches('\n').to_owned());
     }
 
-    /// Consumes `pipes`, so that they close when the job's processes have ended.
-    pub(super) fn spawn(&self, pipes: Pipes) -> Result<Child, JobError> {
+    /// Consumes `stderr`, so that it closes when the job's processes have ended.
+    pub(super) fn spawn(&self, stderr: Option<PipeWriter>) -> Result<Child, JobError> {
         let Some((program, arguments)) = self.command.split_first() else {
             return Err(JobError::NoCommand);
         };
         let spawn = |command: &mut Command| {
-            pipes.attach(command);
+            if let Some(Ok(pipe)) = stderr.as_ref().map(PipeWriter::try_clone) {
+                command.stderr(pipe);
+            }
             command.args(arguments).envs(&self.variables).spawn()
         };
 
@@ -134,19 +133,10 @@ impl Job {
 /// Returns the labels, and the words from `--` or the command on.
 fn split_labels(mut words: &[OsString]) -> (Vec<(String, &OsStr)>, &[OsString]) {
     let mut labels = Vec::new();
-    let mut has_typo = false;
-    while let [word, rest @ ..] = words {
-        if let Some(label) = assignment(word, is_label_name) {
-            labels.push(label);
-        } else if typos::starts_with_typo(words, &labels, has_typo) {
-            has_typo = true;
-            warn(&format!(
-                "ignoring '{}', which is neither LABEL=VALUE nor a command. Usage: {USAGE}",
-                redact(&word.to_string_lossy())
-            ));
-        } else {
-            break;
-        }
+    while let [word, rest @ ..] = words
+        && let Some(label) = assignment(word, is_label_name)
+    {
+        labels.push(label);
         words = rest;
     }
     (labels, words)

@@ -4,12 +4,11 @@
 //! run continues without it.
 
 mod job;
-mod output;
 mod push;
 mod report;
-mod secrets;
 mod signals;
-mod typos;
+mod spooled;
+mod stderr;
 
 use std::ffi::OsString;
 use std::io::{self, Write as _};
@@ -18,39 +17,41 @@ use std::time::Duration;
 
 use clap::Args;
 
-use self::job::{Job, JobError};
-use self::output::Output;
-use self::push::push;
+use self::job::{Job, JobError, is_label};
+use self::push::Outbox;
 use self::report::{End, Report};
 use self::signals::Signals;
+use self::stderr::{Copier, Tail};
 use crate::model::printable_line;
-use crate::net::now;
 
-/// How long the alert waits for the output of a job that has exited. A process that survives the
-/// job, such as a hung command under `su`, can keep the output open forever.
-const OUTPUT_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long the alert waits for the stderr of a job that has failed. A process that survives the
+/// job, such as a hung command under `su`, can keep it open forever.
+const STDERR_TIMEOUT: Duration = Duration::from_secs(5);
 
-const USAGE: &str = "tocsin alert-on-failure ALERTNAME [LABEL=VALUE...] -- [VARIABLE=VALUE...] \
-                     COMMAND [ARGUMENT...]";
+const INCLUDE_STDERR: &str = "--include-stderr";
+const USAGE: &str = "tocsin alert-on-failure [--include-stderr] ALERTNAME [LABEL=VALUE...] -- \
+                     [VARIABLE=VALUE...] COMMAND [ARGUMENT...]";
 
 /// Run a cron job, and fire an alert if it fails.
 ///
-/// The alert fires until the job next succeeds, or for a year. It has the last 1,000 bytes of the
-/// job's output. The output and the exit status are passed on, also if tocsin is down.
-///
-/// SIGHUP, SIGINT, SIGQUIT and SIGTERM fire the alert at once, and are passed on to the job.
+/// The alert fires until the job next succeeds, or for a year. It has the job's exit status and
+/// duration, but none of its output, arguments or variables. The exit status is passed on.
 ///
 /// Assignments before `--` are the alert's labels, and `instance` defaults to the host name. Those
-/// right after `--` are the job's environment variables.
+/// right after `--` are the job's environment variables. Without `--`, an uppercase assignment is a
+/// variable. The first word that is no assignment is the command.
 ///
-/// Always write `--`. Without it, an uppercase assignment prints a warning, and sets the variable
-/// only if it is unset. It is also a label, unless its name contains PASSW, SECRET or TOKEN.
+/// Signals are passed on to the job. SIGHUP, SIGINT, SIGQUIT and SIGTERM also fire the alert at
+/// once.
 ///
-/// The alert goes to 127.0.0.1:9095, or to TOCSIN_URL, with the credentials in
-/// TOCSIN_HTTP_CONFIG_FILE. If that fails for 30s, amtool's configuration file is tried too.
+/// The alert goes to 127.0.0.1:9095, and waits in /var/spool/tocsin while tocsin is down. For
+/// another address, set TOCSIN_URL, and put the credentials in TOCSIN_HTTP_CONFIG_FILE.
 #[derive(Debug, Args)]
 #[command(override_usage = USAGE)]
 pub(super) struct AlertOnFailure {
+    /// Add the last 1,000 bytes of the job's stderr to the alert. They must hold no secret.
+    #[arg(long)]
+    include_stderr: bool,
     #[arg(value_name = "ARGUMENT", required = true, num_args = 2.., hide = true)]
     arguments: Vec<OsString>,
 }
@@ -59,14 +60,19 @@ impl AlertOnFailure {
     /// Recognizes a command line that runs a job. It must bypass the flag parser, which would drop
     /// the `--` and interpret the job's flags.
     pub(super) fn recognize(command_line: &[OsString]) -> Option<Self> {
-        match command_line {
-            [_, command, arguments @ ..]
-                if command == "alert-on-failure" && arguments.len() > 1 =>
-            {
-                Some(Self { arguments: arguments.to_vec() })
-            }
-            _ => None,
+        let [_, command, arguments @ ..] = command_line else { return None };
+        if command != "alert-on-failure" {
+            return None;
         }
+
+        // The flag stands before the name, or among the labels.
+        let flag = arguments.iter().position(|word| word == INCLUDE_STDERR);
+        let flag = flag.filter(|&at| arguments[..at].iter().skip(1).all(|word| is_label(word)));
+        let mut arguments = arguments.to_vec();
+        if let Some(at) = flag {
+            arguments.remove(at);
+        }
+        (arguments.len() > 1).then_some(Self { include_stderr: flag.is_some(), arguments })
     }
 
     pub(super) fn run(self) -> ExitCode {
@@ -78,43 +84,47 @@ impl AlertOnFailure {
         let reserved = [io::pipe(), io::pipe()];
         let signals = ignored.map(Signals::catch);
         let job = Job::parse(&self.arguments);
-        let (output, pipes) = Output::start();
+        let (copier, pipe) = self.include_stderr.then(start_copier).flatten().unzip();
+        let report = Report::start(&job.labels);
+        let outbox = Outbox::open(&job.name, report.unfinished());
         drop(reserved);
 
-        let child = job.spawn(pipes);
+        let child = job.spawn(pipe);
         let mut signals = signals.unwrap_or_else(|| Signals::catch(0));
 
         // SIGKILL may follow a stop signal before the job has ended.
-        let tails = output.tails();
-        let on_stop = |signal| push(&job, &report::stopping(&job, signal, tails.text(), now()));
+        let tail = copier.as_ref().map(|copier| &copier.tail);
+        let on_stop = |signal| outbox.send(&report.stopping(signal, tail.map(Tail::text)));
         let status = child.and_then(|child| signals.wait(child, on_stop).map_err(JobError::Wait));
 
         let signal = signals.finish();
-        let mut report = match status {
-            Ok(status) => Report { end: End::from(status), signal, description: String::new() },
-            Err(error) => {
-                warn(&error.to_string());
-                let description = secrets::redact(&error.to_string());
-                Report { end: End::Exited(error.exit_code()), signal, description }
-            }
-        };
-
-        let write_error = output.wait(OUTPUT_TIMEOUT);
-        report.description += &tails.text();
-        if let Some(error) = write_error {
-            report.add_write_error(&error);
+        let end = status.map(End::from).unwrap_or_else(|error| {
+            warn(&error.to_string());
+            End::Exited(error.exit_code())
+        });
+        if end == End::Exited(0) && signal.is_none() {
+            outbox.finish(&report.succeeded());
+        } else {
+            let stderr = copier.as_ref().map(|copier| {
+                copier.wait(STDERR_TIMEOUT);
+                copier.tail.text()
+            });
+            outbox.finish(&report.failed(end, signal, stderr));
         }
-        push(&job, &report.alert(&job, now()));
 
         // Exiting would kill the surviving processes with SIGPIPE, and lose what a slow reader has
         // not taken yet.
-        if let Some(error) = output.wait(Duration::MAX)
-            && report.add_write_error(&error)
-        {
-            push(&job, &report.alert(&job, now()));
+        if let Some(copier) = copier {
+            copier.wait(Duration::MAX);
         }
-        ExitCode::from(report.end.exit_code())
+        ExitCode::from(end.exit_code())
     }
+}
+
+fn start_copier() -> Option<(Copier, io::PipeWriter)> {
+    Copier::start()
+        .inspect_err(|error| warn(&format!("cannot read the job's stderr: {error}")))
+        .ok()
 }
 
 /// Unlike `eprintln!`, this does not panic if the disk is full.

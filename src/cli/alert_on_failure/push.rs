@@ -1,8 +1,4 @@
-//! Pushes a job's alert.
-//!
-//! amtool's configuration usually names an Alertmanager. A push to that address bypasses tocsin, so
-//! an outage would lose the page. But the file may also hold tocsin's address or password, so it is
-//! the second choice.
+//! Hands a job's alerts to tocsin: through the spool if possible, and by a push.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -10,81 +6,98 @@ use std::io;
 use std::os::fd::AsFd as _;
 use std::time::Duration;
 
+use http::StatusCode;
 use tokio::time::Instant;
 
-use super::job::Job;
+use super::spooled::Spooled;
 use super::warn;
 use crate::cli::alert::post_until;
 use crate::cli::amtool::{self, http_client_as, split_credentials};
 use crate::cli::with_causes;
-use crate::client::{self, ApiV2, Endpoint, PostableAlert};
+use crate::client::{self, ApiError, ApiV2, Endpoint, PostableAlert};
 use crate::daemon::{JOB_USER_AGENT, SIDECAR_ADDRESS};
-use crate::model::{parse_flag_duration, redact_login};
+use crate::model::redact_login;
+use crate::spool;
 
-const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
+/// systemd's socket accepts a connection while tocsin is down, so even one attempt needs a limit.
+const SPOOLED_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long an alert that is not in the spool is retried.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The file descriptors of a push: six for the runtime, and one for the connection.
 const DESCRIPTORS: usize = 7;
 
-pub(super) fn push(job: &Job, alert: &PostableAlert) {
-    let name = &job.name;
-
-    let tocsin = Target::new(&amtool::from_environment().collect());
-    let Err(error) = tocsin.post(alert) else { return };
-    let url = redact_login(&tocsin.url);
-    warn(&format!("could not push {name} to tocsin at {url}: {}", with_causes(&error)));
-
-    let second = match amtool::defaults() {
-        Ok(settings) => Target::new(&settings),
-        Err(error) => return warn(&format!("ignoring amtool's configuration: {error}")),
-    };
-    if second == tocsin {
-        return;
-    }
-
-    let url = redact_login(&second.url);
-    match second.post(alert) {
-        Ok(()) => warn(&format!(
-            "pushed {name} to {url} with amtool's configuration instead. If tocsin needs these \
-             settings, set TOCSIN_URL and TOCSIN_HTTP_CONFIG_FILE."
-        )),
-        Err(error) => {
-            let error = with_causes(&error);
-            warn(&format!("could not push {name} to {url} with amtool's configuration: {error}"));
-        }
-    }
-}
-
-#[derive(PartialEq, Eq)]
-struct Target {
+pub(super) struct Outbox<'a> {
+    job_name: &'a str,
     url: String,
     http_config: Option<String>,
-    timeout: Duration,
+    spooled: Option<Spooled>,
 }
 
-impl Target {
-    /// The keys of `settings` are amtool's flags.
-    fn new(settings: &BTreeMap<String, String>) -> Self {
-        let url = settings.get(amtool::ALERTMANAGER_URL).cloned();
-        let timeout = settings.get("timeout").and_then(|text| parse_flag_duration(text).ok());
-        Self {
-            url: url.unwrap_or_else(|| format!("http://{SIDECAR_ADDRESS}")),
-            http_config: settings.get(amtool::HTTP_CONFIG).cloned(),
-            timeout: timeout.unwrap_or(DEFAULT_TIMEOUT),
+impl<'a> Outbox<'a> {
+    /// Spools the alert that fires unless another replaces it.
+    pub(super) fn open(job_name: &'a str, unfinished: PostableAlert) -> Self {
+        let mut settings: BTreeMap<String, String> = amtool::from_environment().collect();
+        let url = settings.remove(amtool::ALERTMANAGER_URL);
+        let url = url.unwrap_or_else(|| format!("http://{SIDECAR_ADDRESS}"));
+
+        let has_spool =
+            Endpoint::parse(&url).is_ok_and(|endpoint| spool::serves(&endpoint, SIDECAR_ADDRESS));
+        let spooled = has_spool.then(Spooled::default);
+        if let Some(spooled) = &spooled {
+            spooled.create(unfinished);
+        }
+        Self { job_name, url, http_config: settings.remove(amtool::HTTP_CONFIG), spooled }
+    }
+
+    /// Sends an alert about a job that still runs.
+    pub(super) fn send(&self, alert: &PostableAlert) {
+        self.deliver(alert);
+    }
+
+    /// Sends the run's result. Unless tocsin accepts it, the file stays in the spool.
+    pub(super) fn finish(self, alert: &PostableAlert) {
+        if self.deliver(alert)
+            && let Some(spooled) = &self.spooled
+        {
+            spooled.remove();
         }
     }
 
-    fn post(&self, alert: &PostableAlert) -> anyhow::Result<()> {
+    /// Returns true if the server has accepted the alert.
+    fn deliver(&self, alert: &PostableAlert) -> bool {
+        let run = self.spooled.as_ref().and_then(|spooled| spooled.record(alert));
+        let Err(error) = self.post(alert, run.as_deref()) else { return true };
+
+        let (name, url, error) = (self.job_name, redact_login(&self.url), with_causes(&error));
+        let kept = run.map(|_| format!(". The result waits in {}", spool::DIRECTORY));
+        let kept = kept.unwrap_or_default();
+        warn(&format!("could not push {name} to tocsin at {url}: {error}{kept}"));
+        false
+    }
+
+    /// `run` is the name of the file that holds the alert.
+    fn post(&self, alert: &PostableAlert, run: Option<&str>) -> anyhow::Result<()> {
         check_descriptors()?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         runtime.block_on(async {
             let (url, login) = split_credentials(&self.url);
             let endpoint = Endpoint::parse(&url)?;
             let file = self.http_config.as_deref().map(OsStr::new);
-            let http = http_client_as(JOB_USER_AGENT, &endpoint, login, file)?;
-
-            let deadline = Instant::now() + self.timeout;
-            let client = ApiV2::new(client::HttpClient(http), endpoint, deadline);
+            let http = client::HttpClient(http_client_as(JOB_USER_AGENT, &endpoint, login, file)?);
             let alerts = std::slice::from_ref(alert);
+
+            if let Some(run) = run {
+                let deadline = Instant::now() + SPOOLED_TIMEOUT;
+                let client = ApiV2::new(http.clone(), endpoint.clone(), deadline);
+                match client.post_alerts_with(alerts, Some((spool::RUN_PARAMETER, run))).await {
+                    // That tocsin has another spool, as in a container.
+                    Err(ApiError::Unexpected { status: StatusCode::GONE, .. }) => {}
+                    posted => return Ok(posted?),
+                }
+            }
+
+            let deadline = Instant::now() + RETRY_TIMEOUT;
+            let client = ApiV2::new(http, endpoint, deadline);
             post_until(&client, alerts, deadline, |error| warn(&format!("{error}; retrying")))
                 .await?;
             Ok(())

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use url::Url;
 
 pub(super) use arguments::{
-    ALERTMANAGER_URL, HTTP_CONFIG, defaults, from_environment, is_command, normalise,
+    ALERTMANAGER_URL, HTTP_CONFIG, from_environment, is_command, normalise,
 };
 pub(super) use labels::{annotations, equalities, pairs};
 pub(super) use print::{Table, json_line};

@@ -68,7 +68,7 @@ async fn run(
         let served = runtime.block_on(async {
             let listeners = open(&mut options).await?;
             let files = Disk::in_storage(&options.storage_path);
-            serve_on(listeners, options, files, stop).await
+            serve_on(listeners, None, options, files, stop).await
         });
         // Dropping the runtime would panic the file watchers, which wait on its timer.
         std::mem::forget(runtime);

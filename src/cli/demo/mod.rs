@@ -134,7 +134,7 @@ async fn run_sidecar(
     let files = Disk::in_storage(&options.storage_path);
     let serving = async {
         let _stops_all = stop.drop_guard_ref();
-        serve_on(listeners, options, files, stop.clone()).await
+        serve_on(listeners, None, options, files, stop.clone()).await
     };
     let simulating = async {
         let _stops_all = stop.drop_guard_ref();

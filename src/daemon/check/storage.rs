@@ -9,9 +9,13 @@ use super::verdict::Finding;
 use crate::daemon::Handle;
 use crate::daemon::storage::permissions::chown_advice;
 use crate::journal::{SetAside, Status, denied_path};
+use crate::spool;
 
 const SLOW_DISK: &str = "A crash can lose the latest alerts. Reduce the disk's load, or move \
                          --storage.path to a faster one.";
+
+const NO_SPOOL: &str = "A job's alert can be lost while tocsin is down. Create that directory with \
+                        tocsin's user and group, and let tocsin write to it.";
 
 pub(super) fn findings(daemon: &Handle, directory: &Path) -> Vec<Finding> {
     let status = daemon.journal.status();
@@ -28,6 +32,9 @@ pub(super) fn findings(daemon: &Handle, directory: &Path) -> Vec<Finding> {
     }
     let unreadable = daemon.unreadable.borrow().describe();
     findings.extend(unreadable.map(|files| unreadable_files(&files, directory)));
+    findings.extend(daemon.spool().problem().map(|problem| {
+        Finding::warning(format!("cannot use {}: {problem}", spool::DIRECTORY), NO_SPOOL)
+    }));
     findings
 }
 

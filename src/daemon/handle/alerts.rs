@@ -7,11 +7,12 @@ use tokio::sync::watch;
 
 use super::Handle;
 use crate::daemon::reload::intake_rules::IntakeRules;
-use crate::daemon::{COMMAND_USER_AGENT, JOB_USER_AGENT, clock};
+use crate::daemon::{COMMAND_USER_AGENT, clock};
 use crate::engine::{AlertView, DeliveryView, GroupView, Report, StateVersion, StatusView};
 use crate::history::{HistoryEvent, PushOrigin, Rules};
 use crate::model::{Alert, LabelSet, Timestamp, truncate_for_display};
 use crate::notify::{GroupRoute, rendered_route_labels};
+use crate::spool;
 
 /// A push is split into chunks of this size, so that a huge request cannot block the engine.
 /// Prometheus sends at most 256 alerts at a time.
@@ -62,7 +63,7 @@ impl Handle {
         let path = (!path.is_empty()).then_some(path);
         if let Some(alert) = alerts.first().filter(|_| !push.is_abandoned) {
             // A cron job is a real sender, but does not show that the polled Prometheus pushes.
-            let is_job = push.sender.starts_with(JOB_USER_AGENT);
+            let is_job = spool::is_job(&push.sender);
             let is_command = push.sender.starts_with(COMMAND_USER_AGENT);
             if is_command || (is_job && self.prometheus.is_some()) {
                 self.check.command_pushes.record(alert);

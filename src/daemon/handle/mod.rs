@@ -36,6 +36,7 @@ use crate::gossip::ClusterView;
 use crate::history::{History, Rules};
 use crate::journal::Journal;
 use crate::model::Timestamp;
+use crate::spool;
 
 /// Handles to the daemon's components, shared by all requests.
 pub struct Handle {
@@ -59,6 +60,7 @@ pub struct Handle {
     /// `None` without `--prometheus.url`.
     pub(super) prometheus: Option<PrometheusHandle>,
     pub(super) pushes: Pushes,
+    pub(super) spool: spool::Status,
     pub(super) check: CheckHandle,
     pub(super) reloader: Reloader,
     pub(super) cluster: Option<ClusterPeer>,
@@ -97,6 +99,10 @@ impl Handle {
     #[must_use]
     pub fn is_durable(&self) -> bool {
         self.journal.status().is_durable()
+    }
+
+    pub(crate) fn spool(&self) -> &spool::Status {
+        &self.spool
     }
 
     /// `None` with `--history.enabled=false`.

@@ -59,6 +59,11 @@ impl WebSettings {
         })
     }
 
+    /// Returns true if clients are asked for a password or a certificate.
+    pub(crate) fn requires_login(&self) -> bool {
+        self.auth.is_required() || self.requests_client_cert
+    }
+
     /// Returns true if these settings drop authentication, TLS or client certificates that `other`
     /// has.
     #[must_use]

@@ -21,7 +21,7 @@ step_a_stopped_service_cleans_up_and_pages() {
   sudo systemctl stop export
   [ ! -e /tmp/export.lock ]
   retry received 1 '/pager firing:ExportFailed$'
-  prints 'Cleaning up' curl -fsS localhost:9093/api/v2/alerts
+  retry prints 'after SIGTERM' curl -fsS localhost:9093/api/v2/alerts
 }
 
 # Prints a file of the recipe for the job $1. Only names and times differ, so that all jobs can run at once, every minute.
@@ -56,7 +56,8 @@ step_a_failed_a_hung_a_killed_and_a_missing_job_each_page_once() {
   sudo tee -a /etc/tocsin/jobs.yml <<<"$entries"
 
   retry pager_has_only firing
-  prints 'The database is locked' curl -fsS localhost:9093/api/v2/alerts
+  prints 'The database is locked' sudo journalctl --unit=TimerFailed --output=cat
+  fails prints 'The database is locked' curl -fsS localhost:9093/api/v2/alerts
   prints '(timed out)' curl -fsS 'localhost:9093/api/v2/alerts?filter=alertname=CronSurvives'
 }
 
@@ -143,7 +144,7 @@ step_a_timers_job_is_running() {
 step_after_a_reboot_the_interrupted_job_pages() {
   resume_alertmanager
   retry received 1 '/pager firing:ExportFailed$'
-  prints 'Cleaning up' curl -fsS localhost:9093/api/v2/alerts
+  retry prints 'after SIGTERM' curl -fsS localhost:9093/api/v2/alerts
 }
 
 step_tocsin_accepts_alerts_while_alertmanager_is_down() {

@@ -23,6 +23,7 @@ for directory in etc usr; do
 done
 mount -t tmpfs none /run
 mount -t tmpfs none /var/lib
+mount -t tmpfs -o mode=755 none /var/spool
 
 install_binary() {
   touch "$2"

@@ -4,20 +4,23 @@ mod jobs;
 mod pushing;
 mod recipe;
 mod signals;
+mod spool;
 
 use std::path::Path;
-use std::process::{Output, Stdio};
+use std::process::Output;
 
 use serde_json::{Value, json};
-use tokio::process::Command;
+use tokio::io::AsyncReadExt as _;
+use tokio::process::{Child, Command};
 
 use super::ROUTING;
-use crate::harness::{Alertmanager, Release, Sink, Tocsin, TocsinBuilder, ago, eventually};
+use crate::harness::{Alertmanager, Release, Sink, Tocsin, TocsinBuilder, ago, binary, eventually};
 
 const SHIM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/alert-on-failure");
 
 fn search_path() -> String {
-    let binaries = Path::new(env!("CARGO_BIN_EXE_tocsin")).parent().expect("a directory");
+    let binary = binary();
+    let binaries = Path::new(&binary).parent().expect("a directory");
     format!("{}:/usr/bin:/bin", binaries.display())
 }
 
@@ -49,8 +52,19 @@ async fn only_alert(tocsin: &Tocsin) -> Value {
     alerts[0].take()
 }
 
+/// Returns the wrapper's stderr up to `text`.
+async fn read_until(wrapper: &mut Child, text: &str) -> String {
+    let stderr = wrapper.stderr.as_mut().expect("a pipe");
+    let mut read = String::new();
+    while !read.ends_with(text) {
+        let byte = stderr.read_u8().await;
+        read.push(byte.unwrap_or_else(|_| panic!("no {text:?} in {read:?}")).into());
+    }
+    read
+}
+
 #[tokio::test]
-async fn a_failure_fires_for_a_year_with_the_end_of_the_output() {
+async fn a_failure_fires_for_a_year_without_the_output() {
     let tocsin = TocsinBuilder::new(ROUTING).start().await;
     let job = r#"seq 50000; printf '\377\000"C:\\new" is full\n'; exit 3"#;
     let output = run(&tocsin, &["Export", "path=~/a, \"b\"", "sh", "-c", job, "not=label"]).await;
@@ -62,8 +76,13 @@ async fn a_failure_fires_for_a_year_with_the_end_of_the_output() {
     let labels = json!({ "alertname": "Export", "instance": host.trim(), "path": "~/a, \"b\"" });
     assert_eq!(alert["labels"], labels);
     assert_eq!(alert["annotations"]["summary"], "The job exited with status 3");
-    let description = alert["annotations"]["description"].as_str().expect("the output");
-    assert!(description.ends_with("\n50000\n\u{fffd}\"C:\\new\" is full"), "{description}");
+    let description = alert["annotations"]["description"].as_str().expect("a description");
+    let (duration, place) = description.split_once("s. ").expect(description);
+    assert!(duration.starts_with("It ran for "), "{description}");
+    assert_eq!(
+        place,
+        "Look for its output in cron's mail, the systemd journal or the container's log."
+    );
     assert!(alert["startsAt"].as_str() < Some(ago(-1).as_str()), "{alert}");
     assert!(alert["endsAt"].as_str() > Some(ago(-364 * 86_400).as_str()), "{alert}");
 }
@@ -88,89 +107,114 @@ async fn a_released_line_keeps_its_labels() {
 }
 
 #[tokio::test]
-async fn a_variable_reaches_the_job_and_a_secret_stays_out_of_the_alert() {
-    // The arguments, the labels, what the job prints, and the number of warnings.
-    let cases: [(&str, &[&str], &str, usize); 8] = [
-        ("ENV=prod team=db --", &["ENV", "team"], ",,0", 0),
-        ("-- ENV=prod team=db PGPASSWORD=hunter2", &[], "prod,db,7", 0),
-        ("ENV=prod team=db PGPASSWORD=hunter2", &["ENV", "team"], "prod,,7", 2),
-        ("SECRET_KEY=hunter2 S3_TOKEN=hunter2", &[], ",,0", 2),
-        ("PGPASSWORD=hunter2 env --", &[], ",,7", 1),
-        ("PATH=/srv/data", &["PATH"], ",,0", 1),
-        ("K8S.POD=a Team=db", &["K8S.POD", "Team"], ",,0", 0),
-        ("-- timeout 1h PGPASSWORD=hunter2", &[], "", 0),
+async fn the_alert_says_where_stderr_went() {
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    for (target, place) in [("log", "/log on its host."), ("/dev/null", "stderr was discarded.")] {
+        let line = format!("cd; tocsin alert-on-failure Export false 2>{target}");
+        job_command(&tocsin, "sh").args(["-c", &line]).status().await.expect("a shell");
+
+        let description = only_alert(&tocsin).await["annotations"]["description"].take();
+        assert!(description.as_str().is_some_and(|text| text.ends_with(place)), "{description}");
+    }
+}
+
+#[tokio::test]
+async fn no_output_argument_or_variable_reaches_the_alert() {
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    let lines: [&[&str]; 6] = [
+        &["--", "sh", "-c", "echo postgres://app:hunter2@db >&2; exit 1"],
+        &["--", "sh", "-xc", "false --token hunter2"],
+        &["--", "sh", "-c", "echo row hunter2; exit 2"],
+        &["--", "mysqldump -phunter2 shop"],
+        &["--", "timeout", "1h", "PGPASSWORD=hunter2", "true"],
+        &["MYSQL_PWD=hunter2", "false"],
     ];
-    let job = ["sh", "-c", "printf %s $ENV,$team,${#PGPASSWORD}; exit 1"];
+    for line in lines {
+        wrapper(&tocsin, &["Export"]).args(line).output().await.expect("the wrapper");
+        let alert = only_alert(&tocsin).await;
+        assert!(!alert.to_string().contains("hunter2"), "{alert}");
+        run(&tocsin, &["Export", "true"]).await;
+    }
+}
+
+#[tokio::test]
+async fn include_stderr_adds_its_last_bytes_and_no_stdout() {
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    let job = ["--", "sh", "-c", r"seq 50000 >&2; printf '\377\000 full\n' >&2; echo row; exit 1"];
+    for start in [
+        ["--include-stderr", "Export", "team=db"],
+        ["Export", "--include-stderr", "team=db"],
+        ["Export", "team=db", "--include-stderr"],
+    ] {
+        wrapper(&tocsin, &start).args(job).output().await.expect("the wrapper");
+
+        let alert = only_alert(&tocsin).await;
+        let description = alert["annotations"]["description"].as_str().expect("a description");
+        let (_, stderr) = description.split_once("Its stderr ends with:\n").expect(description);
+        assert!(stderr.ends_with("\n50000\n\u{fffd} full"), "{description}");
+        assert_eq!((stderr.len(), &alert["labels"]["team"]), (1_000, &json!("db")));
+        run(&tocsin, &["Export", "team=db", "true"]).await;
+    }
+}
+
+#[tokio::test]
+async fn without_a_separator_an_uppercase_assignment_is_only_a_variable() {
+    // The arguments, the labels, and what the job prints.
+    let cases: [(&str, &[&str], &str); 5] = [
+        ("ENV=prod team=db --", &["ENV", "team"], ",,set"),
+        ("-- ENV=prod team=db DAY=1", &[], "prod,db,1"),
+        ("ENV=prod team=db DAY=1", &["team"], "prod,,1"),
+        ("DAY=1 env --", &[], ",,1"),
+        ("K8S.POD=a Team=db", &["K8S.POD", "Team"], ",,set"),
+    ];
+    let job = ["sh", "-c", "printf %s $ENV,$team,$DAY; exit 1"];
     let tocsin = TocsinBuilder::new(ROUTING).start().await;
 
-    for (number, (line, labels, printed, warnings)) in cases.into_iter().enumerate() {
+    for (number, (line, labels, printed)) in cases.into_iter().enumerate() {
         let mut command = wrapper(&tocsin, &[&format!("Job{number}")]);
-        let output = command.args(line.split(' ')).args(job).output().await.expect("the wrapper");
-        let errors = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(String::from_utf8_lossy(&output.stdout), printed, "{line}");
-        assert_eq!(errors.matches("=VALUE -- COMMAND").count(), warnings, "{line}: {errors}");
-        assert!(warnings == 0 || !errors.contains("hunter2"), "{errors}");
+        command.env("DAY", "set").args(line.split(' ')).args(job);
+        let output = command.output().await.expect("the wrapper");
+        assert_eq!([&output.stdout[..], &output.stderr[..]], [printed.as_bytes(), &[]], "{line}");
 
         let alerts = tocsin.json(&format!("/api/v2/alerts?filter=alertname=Job{number}")).await;
         let mut names: Vec<_> = alerts[0]["labels"].as_object().expect(line).keys().collect();
         names.retain(|name| !["alertname", "instance"].contains(&name.as_str()));
         assert_eq!(names, labels, "{line}");
-        assert!(!alerts.to_string().contains("hunter2"), "{alerts}");
-    }
-}
-
-#[tokio::test]
-async fn a_label_that_looks_like_a_secret_is_sent_with_a_warning() {
-    let tocsin = TocsinBuilder::new(ROUTING).start().await;
-    let output = run(&tocsin, &["Renew", "TOKEN_TYPE=api", "--", "false"]).await;
-
-    assert!(String::from_utf8_lossy(&output.stderr).contains("TOKEN_TYPE is a label"));
-    assert_eq!(tocsin.firing("TOKEN_TYPE").await, ["api"]);
-}
-
-#[tokio::test]
-async fn a_typo_before_the_separator_costs_neither_the_job_nor_a_label() {
-    let tocsin = TocsinBuilder::new(ROUTING).start().await;
-    // The words before `--`, and the first that is ignored.
-    let cases = [
-        ("Failed severity=critical", "Failed"),
-        ("severity=critical failed", "failed"),
-        ("--tocsin.url=http://localhost:1 severity=critical", "--tocsin.url=http://localhost:1"),
-        ("severity=critical --http.config.file /etc/passwd", "--http.config.file"),
-        ("severity=critical team: db", "team:"),
-        ("severity=critical team = db", "team"),
-        ("summary=Export has failed severity=critical", "has"),
-        ("severity=critical ", ""),
-    ];
-
-    for (number, (line, ignored)) in cases.into_iter().enumerate() {
-        let mut command = wrapper(&tocsin, &[&format!("Job{number}")]);
-        command.args(line.split(' ')).args(["--", "sh", "-c", "exit 3"]);
-        let output = command.output().await.expect("the wrapper");
-
-        assert_eq!(output.status.code(), Some(3), "{line}");
-        let warning = format!("alert-on-failure: ignoring '{ignored}',");
-        assert!(output.stderr.starts_with(warning.as_bytes()), "{output:?}");
-        let alerts = tocsin.json(&format!("/api/v2/alerts?filter=alertname=Job{number}")).await;
-        assert_eq!(alerts[0]["labels"]["severity"], "critical", "{line}");
     }
 }
 
 /// What follows `kubectl exec db --` must not run on this host if kubectl is missing.
 #[tokio::test]
-async fn a_commands_own_separator_is_not_the_wrappers() {
+async fn the_first_word_that_is_no_assignment_is_the_command() {
     let tocsin = TocsinBuilder::new(ROUTING).start().await;
-    for (line, code, printed) in [
-        ("echo a=b", 0, "a=b -- echo local\n"),
-        ("Failed /bin/echo", 0, "-- echo local\n"),
-        ("team=db missing-kubectl exec db", 127, ""),
-        ("/missing/dotenv", 127, ""),
+    for (line, hint) in [
+        ("missing-lxc exec db --env HOME=/root", "must be on PATH"),
+        ("severity:critical lxc exec db", "cannot run 'severity:critical'"),
+        ("Failed severity=critical", "Usage"),
+        ("/missing/dotenv", "No such file"),
+        ("-- cd /srv", "-- bash -c"),
     ] {
         let mut command = wrapper(&tocsin, &["Export"]);
         command.args(line.split(' ')).args(["--", "echo", "local"]);
         let output = command.output().await.expect("the wrapper");
-        assert_eq!((output.status.code(), &output.stdout[..]), (Some(code), printed.as_bytes()));
+
+        assert_eq!((output.status.code(), &output.stdout[..]), (Some(127), &b""[..]), "{line}");
+        assert!(String::from_utf8_lossy(&output.stderr).contains(hint), "{output:?}");
+        assert_eq!(tocsin.firing("alertname").await, ["Export"], "{line}");
+        run(&tocsin, &["Export", "true"]).await;
     }
+}
+
+/// The job's host has a clock that is 10m ahead.
+#[tokio::test]
+async fn a_success_from_the_future_does_not_fire() {
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    let resolve = json!([{ "labels": { "alertname": "Export" }, "endsAt": ago(-540) }]);
+    let push = tocsin.request(reqwest::Method::POST, "/api/v2/alerts").json(&resolve);
+    let response = push.header("user-agent", "tocsin/0.14.0 (job)").send().await;
+
+    assert_eq!(response.expect("a response").status(), 200);
+    assert_eq!(tocsin.firing("alertname").await, [""; 0]);
 }
 
 #[tokio::test]
@@ -190,64 +234,23 @@ async fn a_success_resolves_only_its_own_hosts_failure() {
 async fn a_job_that_is_missing_or_killed_has_failed() {
     let tocsin = TocsinBuilder::new(ROUTING).start().await;
     for (arguments, code, text) in [
-        (&["Export", "/missing/a=b"][..], 127, "/missing/a=b"),
-        (&["Export", "/dev/null"], 126, "Permission denied"),
-        (&["Export", "--"], 2, "Usage"),
-        (&["Export", "sh", "-c", "echo started; kill -9 $$"], 137, "started"),
+        (&["Export", "/missing/a=b"][..], 127, "127 (a command was not found)"),
+        (&["Export", "/dev/null"], 126, "126 (a command cannot be run)"),
+        (&["Export", "--"], 2, "status 2"),
+        (&["Export", "sh", "-c", "kill -9 $$"], 137, "137 (killed by SIGKILL)"),
     ] {
         assert_eq!(run(&tocsin, arguments).await.status.code(), Some(code));
         let alert = only_alert(&tocsin).await;
-        assert!(alert["annotations"]["description"].to_string().contains(text), "{alert}");
+        assert!(alert["annotations"]["summary"].to_string().contains(text), "{alert}");
     }
-}
-
-#[tokio::test]
-async fn a_job_whose_output_cannot_be_written_has_failed() {
-    let tocsin = TocsinBuilder::new(ROUTING).start().await;
-    let full = std::fs::File::options().write(true).open("/dev/full").expect("a device");
-    let mut command = wrapper(&tocsin, &["Dump", "echo", "rows"]);
-    let status = command.stdout(full).stderr(Stdio::null()).status().await.expect("the wrapper");
-
-    assert_eq!(status.code(), Some(1));
-    assert_eq!(tocsin.firing("alertname").await, ["Dump"]);
-}
-
-#[tokio::test]
-async fn output_that_is_lost_after_the_resolve_fires_again() {
-    let (tocsin, server) = (TocsinBuilder::new(ROUTING).build(), Sink::start().await);
-    tocsin.set_file("hold", "");
-    let full = std::fs::File::options().write(true).open("/dev/full").expect("a device");
-    let job = "(while [ -e ~/hold ]; do sleep 0.1; done; echo rows) &";
-    let mut command = wrapper(&tocsin, &["Dump", "sh", "-c", job]);
-    command.env("TOCSIN_URL", format!("http://{}", server.address()));
-    let mut child = command.stdout(full).stderr(Stdio::null()).spawn().expect("the wrapper");
-
-    server.wait_for(1).await;
-    std::fs::remove_file(tocsin.directory().join("hold")).expect("the file");
-    assert_eq!(child.wait().await.expect("the wrapper").code(), Some(1));
-
-    let is_firing = |alert: &Value| alert["endsAt"].as_str() > Some(ago(0).as_str());
-    assert_eq!(Vec::from_iter(server.accepted().iter().map(is_firing)), [false, true]);
-}
-
-/// Python writes its buffered stdout at exit, after the error.
-#[tokio::test]
-async fn the_error_ends_the_description_whatever_follows_on_stdout() {
-    let tocsin = TocsinBuilder::new(ROUTING).start().await;
-    run(&tocsin, &["Export", "sh", "-c", "echo the bucket is full >&2; seq 50000; exit 1"]).await;
-
-    let alert = only_alert(&tocsin).await;
-    let description = alert["annotations"]["description"].as_str().expect("the output");
-    assert!(description.ends_with("\n50000\nthe bucket is full"), "{description}");
-    assert_eq!(description.len(), 1_000);
 }
 
 #[tokio::test]
 async fn the_jobs_arguments_are_not_tocsins_flags() {
     let tocsin = TocsinBuilder::new(ROUTING).start().await;
-    let job = ["printf", "%s,", "--no-verbose", "--", "--help", ""];
+    let job = ["printf", "%s,", "--include-stderr", "--", "--help", ""];
     let output = wrapper(&tocsin, &["Export"]).args(job).output().await.expect("the wrapper");
-    assert_eq!(output.stdout, b"--no-verbose,--,--help,,");
+    assert_eq!(output.stdout, b"--include-stderr,--,--help,,");
 }
 
 /// A script that resolves `BackupOk` when it fails must still be reported missing.

@@ -109,11 +109,11 @@ const CASES: &[Case<'_>] = &[
 const OUTPUT_CASES: &[(&str, &str, [Option<&str>; 2])] = &[
     (PLAIN, r"printf '\377\000\n\n' >&FD; clean_up 3", [Some("3"); 2]),
     (PLAIN, "seq 50000 >&FD; clean_up 0", [None; 2]),
-    // The output exceeds the pipes' buffers. Only a lost stdout is a failure.
+    // The output exceeds a pipe's buffer.
     (
         "exec $1 $2 >/dev/null 2>&1 FD>/dev/full",
         "for row in 1 2 3; do printf %200000s >&FD || lost=FD; done; clean_up $((lost == 1))",
-        [Some("1 (its output could not be written)"), None],
+        [Some("1"), None],
     ),
     ("$1 $2 FD>&1 | head -n 1", "exec yes >&FD", [Some("141 (killed by SIGPIPE)"); 2]),
 ];
@@ -194,6 +194,7 @@ async fn run_cases(program: &str) {
 async fn the_wrapper_changes_nothing_and_reports_each_end() {
     tokio::join!(
         run_cases("tocsin alert-on-failure"),
+        run_cases("tocsin alert-on-failure --include-stderr"),
         run_cases("sh ./shim"),
         run_cases("bash --posix ./shim"),
     );
@@ -205,8 +206,48 @@ async fn the_shim_changes_nothing_under_busybox() {
     run_cases("busybox sh ./shim").await;
 }
 
-/// The stream is full before the job starts, and is read only after the push.
-async fn run_with_slow_reader(stream: u8, is_non_blocking: bool) {
+/// Both streams must be the caller's own, or their lines would lose their order.
+async fn assert_same_log(launch: &str) {
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    let job =
+        "for n in $(seq 500); do echo $n; echo -$n >&2; done; [ -t 1 -a -t 2 ] && echo terminal";
+    tocsin.set_file("job", job);
+
+    let mut logs = Vec::new();
+    for wrapper in ["env", "tocsin alert-on-failure Export --"] {
+        let mut command = job_command(&tocsin, "sh");
+        command.args(["-c", launch]).env("JOB", format!("{wrapper} sh job"));
+        command.current_dir(tocsin.directory()).stdin(Stdio::null());
+        command.status().await.expect("a shell");
+        logs.push(std::fs::read_to_string(tocsin.directory().join("log")).expect("the log"));
+    }
+    assert!(logs[0] == logs[1] && logs[0].lines().count() >= 1_000, "{logs:?}");
+}
+
+#[tokio::test]
+async fn a_shared_log_keeps_its_order() {
+    assert_same_log("$JOB >log 2>&1").await;
+}
+
+#[tokio::test]
+#[ignore = "needs script"]
+async fn a_terminal_stays_a_terminal() {
+    assert_same_log(r#"script -qec "$JOB" /dev/null >log"#).await;
+}
+
+#[tokio::test]
+async fn a_background_process_does_not_hold_the_wrapper() {
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    tocsin.set_file("hold", "");
+    let job = "while [ -e ~/hold ]; do sleep 0.1; done &";
+
+    let status = wrapper(&tocsin, &["Start", "sh", "-c", job]).status();
+    let status = tokio::time::timeout(DEADLINE, status).await.expect("the wrapper's end");
+    assert!(status.expect("the wrapper").success());
+}
+
+/// Stderr is full before the job starts, and is read only after the push.
+async fn run_with_slow_reader(is_non_blocking: bool) {
     let (tocsin, server) = (TocsinBuilder::new(ROUTING).build(), Sink::start().await);
     let (mut reader, writer) = UnixStream::pair().expect("a socket");
     let mut writer = writer.into_std().expect("a socket");
@@ -214,19 +255,15 @@ async fn run_with_slow_reader(stream: u8, is_non_blocking: bool) {
     writer.set_nonblocking(is_non_blocking).expect("a socket");
 
     let mut command =
-        wrapper(&tocsin, &["Export", "--", "sh", "-c", &format!("echo rows >&{stream}")]);
-    command.env("TOCSIN_URL", format!("http://{}", server.address()));
-    match stream {
-        1 => command.stdout(OwnedFd::from(writer)),
-        _ => command.stderr(OwnedFd::from(writer)),
-    };
+        wrapper(&tocsin, &["--include-stderr", "Export", "sh", "-c", "echo rows >&2"]);
+    command.env("TOCSIN_URL", format!("http://{}", server.address())).stderr(OwnedFd::from(writer));
     let mut child = command.spawn().expect("the wrapper");
     drop(command);
 
     server.wait_for(1).await;
     let mut output = String::new();
     reader.read_to_string(&mut output).await.expect("the output");
-    assert_eq!(output.trim_start_matches('.'), "rows\n", "stream {stream}");
+    assert_eq!(output.trim_start_matches('.'), "rows\n");
     assert!(child.wait().await.expect("the wrapper").success());
     let alerts = server.accepted();
     assert!(
@@ -237,12 +274,7 @@ async fn run_with_slow_reader(stream: u8, is_non_blocking: bool) {
 
 #[tokio::test]
 async fn a_slow_reader_gets_all_output_and_causes_no_page() {
-    tokio::join!(
-        run_with_slow_reader(1, false),
-        run_with_slow_reader(1, true),
-        run_with_slow_reader(2, false),
-        run_with_slow_reader(2, true),
-    );
+    tokio::join!(run_with_slow_reader(false), run_with_slow_reader(true));
 }
 
 /// With a new PATH, starting the job takes two more descriptors.
@@ -273,7 +305,8 @@ async fn without_tocsin_the_shim_warns_and_runs_the_job() {
         ("Export", ",,set"),
         ("Export ENV=a team=b --", ",,set"),
         ("Export -- ENV=a team=b DAY=c", "a,b,c"),
-        ("Export ENV=a team=b DAY=c", "a,,set"),
+        ("Export ENV=a team=b DAY=c", "a,,c"),
+        ("--include-stderr Export ENV=a --include-stderr --", ",,set"),
     ] {
         let mut shim = job_command(&tocsin, SHIM);
         shim.args(line.split(' ')).args(["/bin/sh", "-c", "printf %s $ENV,$team,$DAY; exit 3"]);

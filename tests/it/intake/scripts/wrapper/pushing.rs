@@ -6,12 +6,7 @@ use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 
 use super::{ROUTING, wrapper};
-use crate::harness::{Reply, Sink, Tocsin, TocsinBuilder, in_own_network};
-
-fn configure_amtool(tocsin: &Tocsin, text: &str) {
-    std::fs::create_dir_all(tocsin.directory().join(".config/amtool")).expect("a directory");
-    tocsin.set_file(".config/amtool/config.yml", text);
-}
+use crate::harness::{Reply, Sink, TocsinBuilder, in_own_network, shell};
 
 #[tokio::test]
 async fn a_bad_url_does_not_stop_the_job() {
@@ -84,17 +79,7 @@ async fn a_503_is_retried_even_on_a_full_disk_and_a_rejection_is_not() {
 }
 
 #[tokio::test]
-async fn a_broken_amtool_file_costs_no_alert() {
-    let tocsin = TocsinBuilder::new(ROUTING).start().await;
-    configure_amtool(&tocsin, "- not a map");
-
-    let output = wrapper(&tocsin, &["Export", "false"]).output().await.expect("the wrapper");
-    assert!(output.stderr.is_empty(), "{output:?}");
-    assert_eq!(tocsin.firing("alertname").await, ["Export"]);
-}
-
-#[tokio::test]
-async fn amtools_credentials_are_tried_after_a_rejection() {
+async fn the_push_has_the_credentials_of_the_named_file() {
     let hash = bcrypt::hash("hunter2", 4).expect("a hash");
     let mut tocsin = TocsinBuilder::new(ROUTING)
         .file("web.yml", format!("basic_auth_users: {{me: '{hash}'}}"))
@@ -104,11 +89,10 @@ async fn amtools_credentials_are_tried_after_a_rejection() {
     tocsin.spawn();
     tocsin.wait_for_log(&["Server is ready to receive alerts."]).await;
     let file = tocsin.directory().join("client.yml");
-    configure_amtool(&tocsin, &format!("http.config.file: {}", file.display()));
 
     let output = wrapper(&tocsin, &["Export", "false"]).output().await.expect("the wrapper");
     let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(errors.contains("401") && errors.contains("pushed Export"), "{errors}");
+    assert!(errors.contains("401"), "{errors}");
 
     let mut command = wrapper(&tocsin, &["Export", "false"]);
     let output = command.env("TOCSIN_HTTP_CONFIG_FILE", file).output().await.expect("the wrapper");
@@ -117,22 +101,21 @@ async fn amtools_credentials_are_tried_after_a_rejection() {
 
 #[tokio::test]
 #[ignore = "needs root"]
-async fn amtools_url_is_only_the_second_choice() {
-    in_own_network(module_path!(), "amtools_url_is_only_the_second_choice", async {
+async fn amtools_configuration_is_not_read() {
+    in_own_network(module_path!(), "amtools_configuration_is_not_read", async {
+        shell("mount -t tmpfs none /var/spool").await;
         let alertmanager = Sink::start().await;
         let sidecar = Sink::start_at(([127, 0, 0, 1], 9095).into()).await;
-        let home = TocsinBuilder::new(ROUTING).build();
-        configure_amtool(&home, &format!("alertmanager.url: http://{}", alertmanager.address()));
-        let mut command = wrapper(&home, &["Export", "false"]);
-        command.env_remove("TOCSIN_URL");
-
-        assert!(command.output().await.expect("the wrapper").stderr.is_empty());
-        assert_eq!((sidecar.count(), alertmanager.count()), (1, 0));
-
         sidecar.set_reply(Reply::Status(404));
-        let errors = command.output().await.expect("the wrapper").stderr;
-        assert!(String::from_utf8_lossy(&errors).contains("with amtool's configuration instead"));
-        assert_eq!(alertmanager.accepted_labels("alertname"), ["Export"]);
+
+        let home = TocsinBuilder::new(ROUTING).build();
+        std::fs::create_dir_all(home.directory().join(".config/amtool")).expect("a directory");
+        let config = format!("alertmanager.url: http://{}", alertmanager.address());
+        home.set_file(".config/amtool/config.yml", &config);
+
+        let mut command = wrapper(&home, &["Export", "false"]);
+        command.env_remove("TOCSIN_URL").output().await.expect("the wrapper");
+        assert_eq!((sidecar.count(), alertmanager.count()), (1, 0));
     })
     .await;
 }

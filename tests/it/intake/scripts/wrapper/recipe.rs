@@ -64,7 +64,7 @@ async fn the_first_run_with_busyboxs_timeout_fires() {
     run_line(&tocsin, "busybox timeout", "true").await;
 
     let alert = only_alert(&tocsin).await;
-    assert!(alert["annotations"]["description"].to_string().contains("BusyBox"), "{alert}");
+    assert_eq!(alert["annotations"]["summary"], "The job exited with status 1");
 }
 
 #[tokio::test]

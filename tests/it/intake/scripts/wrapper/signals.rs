@@ -1,4 +1,4 @@
-//! Stop signals from a supervisor and from a terminal.
+//! Signals from a supervisor and from a terminal.
 
 use std::process::Stdio;
 
@@ -6,10 +6,10 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::process::{Child, Command};
 
 use super::{ROUTING, job_command, only_alert};
-use crate::harness::{DEADLINE, Tocsin, TocsinBuilder, eventually};
+use crate::harness::{DEADLINE, Tocsin, TocsinBuilder, eventually, shell};
 
 /// The end of each job. It runs until the test removes `hold`.
-const HOLD: &str = ": >started; while [ -e hold ]; do sleep 0.1; done; echo ended";
+const HOLD: &str = ": >started; while [ -e hold ]; do sleep 0.1; done; echo ended >&2";
 
 /// Runs `words` with the script `job`, and waits until that has started.
 async fn start(tocsin: &Tocsin, words: &[&str], job: &str) -> Child {
@@ -19,7 +19,8 @@ async fn start(tocsin: &Tocsin, words: &[&str], job: &str) -> Child {
     // A test that runs in the background inherits ignored signals.
     let mut command = job_command(tocsin, "env");
     command.arg("--default-signal").args(words).current_dir(tocsin.directory());
-    let child = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().expect("env");
+    command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+    let child = command.spawn().expect("env");
     wait_for_file(tocsin, "started").await;
     child
 }
@@ -43,9 +44,9 @@ fn release(tocsin: &Tocsin) {
 
 /// Docker and supervisord send SIGKILL if the job takes too long.
 #[tokio::test]
-async fn a_stop_signal_fires_at_once_and_the_output_follows() {
+async fn a_stop_signal_fires_at_once_and_the_status_follows() {
     let tocsin = TocsinBuilder::new(ROUTING).start().await;
-    let words = ["tocsin", "alert-on-failure", "Export", "--", "sh", "job"];
+    let words = ["tocsin", "alert-on-failure", "--include-stderr", "Export", "--", "sh", "job"];
     let child = start(&tocsin, &words, "trap ': >signaled' TERM").await;
 
     let pid = child.id().expect("a process").to_string();
@@ -59,7 +60,28 @@ async fn a_stop_signal_fires_at_once_and_the_output_follows() {
     assert_eq!(exit_code(child).await, Some(0));
     let alert = only_alert(&tocsin).await;
     assert_eq!(alert["annotations"]["summary"], "The job exited with status 0 after SIGTERM");
-    assert_eq!(alert["annotations"]["description"], "ended");
+    let description = &alert["annotations"]["description"];
+    assert!(description.as_str().is_some_and(|text| text.ends_with(":\nended")), "{description}");
+}
+
+#[tokio::test]
+async fn any_other_signal_is_passed_on_and_the_status_decides() {
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    // 40 and 64 are real-time signals.
+    let signals = "USR1 USR2 ALRM VTALRM PROF ABRT TRAP SYS XCPU XFSZ IO PWR 40 64";
+    let words = ["tocsin", "alert-on-failure", "Export", "--", "bash", "job"];
+    let job = format!(r#"for signal in {signals}; do trap ": >$signal" $signal; done"#);
+    let child = start(&tocsin, &words, &job).await;
+
+    for signal in signals.split(' ') {
+        shell(&format!("bash -c 'kill -{signal} {}'", child.id().expect("a process"))).await;
+        wait_for_file(&tocsin, signal).await;
+    }
+    assert_eq!(tocsin.firing("alertname").await, [""; 0]);
+
+    release(&tocsin);
+    assert_eq!(exit_code(child).await, Some(0));
+    assert_eq!(tocsin.firing("alertname").await, [""; 0]);
 }
 
 /// Runs `command` under the wrapper in a terminal, and presses Ctrl-C.

@@ -1,0 +1,95 @@
+//! Who can do what to the spool's files, and what a bad file costs.
+
+use std::os::unix::fs::MetadataExt as _;
+
+use super::{ROUTING, SPOOL, on_default_port, run, spooled, wait_for_scan, with_spool};
+use crate::harness::{Tocsin, TocsinBuilder, binary, eventually, shell};
+
+/// Runs a script as another user, who may be unable to reach the binary's directory.
+async fn run_as(tocsin: &Tocsin, uid: u32, line: &str) -> String {
+    let install = format!("touch /var/spool/binary; mount --bind {} /var/spool/binary", binary());
+    shell(&install).await;
+
+    let user = format!("setpriv --reuid={uid} --regid={uid} --clear-groups");
+    let line = format!(
+        "cd /; WRAP='/var/spool/binary alert-on-failure Export' {user} sh -c '{line}' 2>&1"
+    );
+    String::from_utf8_lossy(&run(tocsin, &line).await.stdout).into_owned()
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn a_user_cannot_list_read_or_remove_anothers_file() {
+    with_spool(module_path!(), "a_user_cannot_list_read_or_remove_anothers_file", async {
+        let mut tocsin = on_default_port(TocsinBuilder::new(ROUTING)).build();
+        run_as(&tocsin, 1001, "umask 077; $WRAP false").await;
+        let file = format!("{SPOOL}/{}", spooled()[0]);
+        let metadata = std::fs::metadata(&file).expect("the file");
+        assert_eq!((metadata.uid(), metadata.gid(), metadata.mode() & 0o777), (1001, 0, 0o640));
+
+        for command in [format!("ls {SPOOL}"), format!("cat {file}"), format!("rm -f {file}")] {
+            let printed = run_as(&tocsin, 1002, &format!("{command} || echo denied")).await;
+            assert!(printed.ends_with("denied\n"), "{command}: {printed}");
+        }
+
+        tocsin.start().await;
+        wait_for_scan(&tocsin).await;
+        assert_eq!(tocsin.firing("alertname").await, ["Export"]);
+    })
+    .await;
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn a_login_closes_the_spool_to_other_users() {
+    with_spool(module_path!(), "a_login_closes_the_spool_to_other_users", async {
+        let hash = bcrypt::hash("hunter2", 4).expect("a hash");
+        let mut tocsin = on_default_port(TocsinBuilder::new(ROUTING))
+            .file("web.yml", format!("basic_auth_users: {{me: '{hash}'}}"))
+            .flag("--web.config.file=web.yml")
+            .build();
+        tocsin.spawn();
+        let mode = || std::fs::metadata(SPOOL).expect("the spool").mode() & 0o7777;
+        eventually("it is closed", || async { (mode() == 0o3730).then_some(()) }).await;
+
+        let printed = run_as(&tocsin, 1001, "$WRAP false").await;
+        assert!(printed.contains("401") && !printed.contains(SPOOL), "{printed}");
+        let login = "TOCSIN_URL=http://me:hunter2@localhost:9095";
+        assert_eq!(run_as(&tocsin, 1001, &format!("{login} $WRAP false")).await, "");
+
+        tocsin.set_file("web.yml", "{}");
+        eventually("it is open", || async { (mode() == 0o3733).then_some(()) }).await;
+    })
+    .await;
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn a_bad_file_costs_only_itself_and_is_reported_once() {
+    with_spool(module_path!(), "a_bad_file_costs_only_itself_and_is_reported_once", async {
+        let mut tocsin = on_default_port(TocsinBuilder::new(ROUTING)).build();
+        run(&tocsin, "tocsin alert-on-failure Good false").await;
+        let setup = r#"cd /var/spool/tocsin
+            line() { echo "[{\"labels\":{\"alertname\":\"$1\"},\"startsAt\":\"2026-01-01T00:00:00Z\"}]"; }
+            line hunter2 | tee ../linked ../named misnamed 0-huge 0-of-another >/dev/null
+            ln -s ../named 0-symlink; ln ../linked 0-hard-link
+            truncate -s 1T 0-huge; chown 1001 0-of-another
+            mkfifo 0-fifo; mkdir -p 0-directory/inside; echo hunter2 >0-damaged
+            { line Torn; line hunter2 | head -c 40; } >0-torn
+            touch -d -2minutes 0-old-and-empty; touch 0-new-and-empty"#;
+        shell(setup).await;
+
+        tocsin.start().await;
+        wait_for_scan(&tocsin).await;
+        wait_for_scan(&tocsin).await;
+        assert_eq!(tocsin.firing("alertname").await, ["Good", "Torn"]);
+        let mut left = spooled();
+        left.sort();
+        assert_eq!(left, ["0-directory", "0-new-and-empty"]);
+
+        assert_eq!(tocsin.metric("tocsin_pushes_rejected_total", &[]).await, Some(8.0));
+        tocsin.wait_for_log(&["WARN", "discarded a file in the spool", "UID"]).await;
+        assert!(!tocsin.log().contains("hunter2"), "{}", tocsin.log());
+    })
+    .await;
+}
