@@ -53,11 +53,11 @@ pub use super::outcome::released::{Got, Progress};
 pub use super::outcome::words::{WordedOutcome, utc};
 pub use super::percent::{percent_encode, query_escape};
 pub use super::printable::{printable, printable_line, truncate_for_display};
-pub use super::quote::{Unit, quote, quote_with, unquote, unquote_bytes, unquote_unit};
+pub use super::quote::{Unit, quote, quote_with, shell_word, unquote, unquote_bytes, unquote_unit};
 pub use super::regex::{Regex, RegexBudget, RegexError, Replacement};
 pub use super::relabel::{
     NameValidation, RelabelAction, RelabelConfig, RelabelError, RelabelRule, Relabelled, relabel,
-    relabel_builder,
+    relabel_builder, relabel_for_entry,
 };
 pub use super::silence::{ACKNOWLEDGEMENT, Silence, SilenceState};
 pub use super::size::parse_size;

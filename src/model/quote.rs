@@ -155,6 +155,17 @@ pub fn format_label_set(labels: &LabelSet) -> String {
     text
 }
 
+/// Quotes `text` for a POSIX shell, unless it needs no quotes.
+#[must_use]
+pub fn shell_word(text: &str) -> String {
+    let is_plain = |it: char| it.is_ascii_alphanumeric() || "_-.:/=,@+".contains(it);
+    if !text.is_empty() && text.chars().all(is_plain) {
+        text.to_owned()
+    } else {
+        format!("'{}'", text.replace('\'', r"'\''"))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

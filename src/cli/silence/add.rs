@@ -12,7 +12,7 @@ use crate::cli::amtool::{Amtool, annotations};
 use crate::cli::selector::selector_in;
 use crate::cli::time::parse_api_time;
 use crate::client::{ApiTime, PostableMatcher, PostableSilence};
-use crate::model::{Matcher, printable, printable_line};
+use crate::model::{Matcher, printable, printable_line, shell_word};
 use crate::net::now;
 
 #[derive(Debug, Args)]
@@ -129,16 +129,6 @@ impl Add {
             words.extend(value.map(|value| format!("--{name}={}", shell_word(&value))));
         }
         words.join(" ")
-    }
-}
-
-/// Quotes `text` for a POSIX shell, unless it needs no quotes.
-fn shell_word(text: &str) -> String {
-    let is_plain = |it: char| it.is_ascii_alphanumeric() || "_-.:/=,@+".contains(it);
-    if !text.is_empty() && text.chars().all(is_plain) {
-        text.to_owned()
-    } else {
-        format!("'{}'", text.replace('\'', r"'\''"))
     }
 }
 

@@ -12,6 +12,7 @@ use crate::daemon::backup::alertmanagers::logs::cluster_listen_address;
 use crate::daemon::check::common::OWN_RULES;
 use crate::daemon::check::{Receiver, RuleAnswer, RuleJudge, URGENT_SEVERITIES};
 use crate::engine::Paging;
+use crate::model::shell_word;
 
 /// With more pairs than this, the command names their types.
 const MAX_PAIRS: usize = 20;
@@ -40,6 +41,7 @@ impl Suggestion {
         severities: &BTreeSet<&str>,
     ) -> Self {
         let needs_prometheus_file = options.http_config.is_some()
+            || !setup.passed.is_empty()
             || setup.settings.as_ref().is_none_or(|settings| settings.relabels_per_entry());
         let mut words = vec!["tocsin".to_owned(), flag("prometheus.url", &setup.url)];
         if let Some(path) = &options.prometheus_http_config {
@@ -184,9 +186,5 @@ pub(super) fn paging_severities<'a>(
 }
 
 fn flag(name: &str, value: &str) -> String {
-    if value.chars().all(|it| it.is_ascii_alphanumeric() || "-_./:,=".contains(it)) {
-        format!("--{name}={value}")
-    } else {
-        format!("--{name}='{}'", value.replace('\'', r"'\''"))
-    }
+    format!("--{name}={}", shell_word(value))
 }

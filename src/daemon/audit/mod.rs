@@ -6,6 +6,7 @@
 
 mod arrival;
 mod command;
+mod forwarders;
 mod options;
 mod problems;
 mod read;

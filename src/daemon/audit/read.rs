@@ -9,6 +9,7 @@ use serde::Deserialize as _;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
+use super::forwarders::Forwarders;
 use super::options::AuditOptions;
 use super::samples::{self, Sample};
 use crate::daemon::backup::alertmanagers::logs::{
@@ -24,9 +25,9 @@ use crate::engine::{Counters, Plan};
 use crate::model::{GettableSilence, ReportedStatus, Silence, Timestamp, ui_url};
 use crate::net::Redirect;
 
-const MAX_ALERTMANAGERS: usize = 100;
+pub(super) const MAX_ALERTMANAGERS: usize = 100;
 const RELIST_INTERVAL: Duration = Duration::from_secs(1);
-const STATUS: &str = "/api/v2/status";
+pub(super) const STATUS: &str = "/api/v2/status";
 const PASS_A_URL: &str = "Pass a reachable address, such as a port-forward: \
                           --alertmanager.url=http://localhost:9093";
 
@@ -45,7 +46,9 @@ pub(crate) struct AuditedSetup {
     pub(super) samples: Arc<[Sample]>,
     /// The URLs in Prometheus's list, except for known sidecars.
     pub(super) listed: BTreeSet<String>,
-    /// Those with a redirect that would lose Prometheus's pushes.
+    /// What each tocsin reports through which all alerts pass.
+    pub(super) passed: Vec<DeliveryStatus>,
+    /// The listed URLs with a redirect that would lose Prometheus's pushes.
     pub(super) redirects: BTreeMap<String, Redirect>,
     /// Whether Prometheus's list leads to no Alertmanager.
     pub(super) lists_none: bool,
@@ -92,11 +95,12 @@ impl AuditedSetup {
         let relabeling = settings.clone().unwrap_or_default();
         let rules = client.rules(Arc::clone(&relabeling), Arc::default()).await.map_err(failed)?;
 
-        let urls = urls_to_read(options, &client, &listed)?;
+        let mut urls = urls_to_read(options, &client, &listed)?;
         let targets = listed.clone().unwrap_or_default();
         // The credentials are only for the Alertmanagers that the audit reads.
         let asker = if urls == targets { other.clone() } else { Client::new(url, None)? };
-        let (firing, metrics, server, failed_recordings, redirects) = tokio::join!(
+        let (forwarders, firing, metrics, server, failed_recordings, redirects) = tokio::join!(
+            Forwarders::follow(&asker, &targets),
             client.firing_alerts(Arc::clone(&relabeling)),
             client.metrics(),
             client.server(),
@@ -104,12 +108,18 @@ impl AuditedSetup {
             read_redirects(&asker, &targets, &relabeling),
         );
 
+        if options.alertmanager_urls.is_empty() && !forwarders.alertmanagers.is_empty() {
+            urls = forwarders.alertmanagers;
+        }
+        let is_beside =
+            |url: &String| forwarders.passed.is_empty() && forwarders.urls.contains(url);
+
         let (server, read_at) = (server.unwrap_or_default(), clock::now());
         let alerts = firing.as_deref().unwrap_or_default();
         // Prometheus can keep a removed target's counters until it restarts.
         let failed_targets = metrics.iter().flat_map(Metrics::failed_targets).map(base);
         let failed_targets = failed_targets.filter(|url| listed.is_err() || targets.contains(url));
-        let failed_targets = failed_targets.collect();
+        let failed_targets = failed_targets.filter(|url| !is_beside(url)).collect();
         let mut setup = Self {
             samples: samples::pick(&rules, alerts, settings.as_deref(), &server, read_at).into(),
             failed_targets,
@@ -121,7 +131,8 @@ impl AuditedSetup {
             settings,
             rules,
             failed_recordings,
-            listed: targets,
+            listed: &targets - &forwarders.urls,
+            passed: forwarders.passed,
             redirects,
             read_at,
             server,
@@ -223,7 +234,7 @@ async fn read_redirects(
 }
 
 /// Without the API's path or a trailing slash.
-fn base(url: &str) -> String {
+pub(super) fn base(url: &str) -> String {
     ui_url(url).trim_end_matches('/').to_owned()
 }
 

@@ -17,6 +17,9 @@ use crate::daemon::check::{Level, Problem, Receiver, Router, RuleAnswer, Watched
 use crate::engine::{Paging, Plan};
 use crate::model::format_duration;
 
+const RELABELS: &str = "The alerts pass a tocsin that changes their labels. These routes are for the \
+                        labels that Prometheus sends.";
+
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct AuditReport {
@@ -25,7 +28,7 @@ pub(crate) struct AuditReport {
     pub(crate) alertmanagers: Vec<String>,
     /// Whether those URLs are from Prometheus's list, and not from `--alertmanager.url`.
     pub(crate) alertmanagers_listed: bool,
-    /// Set if nothing shows whether alerts arrive.
+    /// Set if nothing shows whether alerts arrive, or with which labels.
     pub(crate) caveat: Option<String>,
     /// Advice that is not about a problem.
     pub(crate) tip: Option<String>,
@@ -35,7 +38,7 @@ pub(crate) struct AuditReport {
     /// Those that no rule can reach come last.
     pub(crate) receivers: Vec<ReceiverRules>,
     pub(crate) rules: Vec<RuleAnswer>,
-    /// `None` if no rule can reach an integration.
+    /// `None` if no rule can reach an integration, or the alerts pass a tocsin with receivers.
     pub(crate) suggestion: Option<Suggestion>,
 }
 
@@ -69,7 +72,10 @@ impl AuditReport {
         let pagers = command::likely_pagers(options, &paging, &rules);
         let suggested = paging_with(pagers.as_ref())?;
         let severities = command::paging_severities(&suggested, &settings.config, &rules);
-        let suggestion = pagers.as_ref().map(|it| Suggestion::new(options, setup, it, &severities));
+        // That tocsin has a backup already, or local routes, which exclude one.
+        let has_receivers = setup.passed.iter().any(|tocsin| !tocsin.integrations.is_empty());
+        let suggestion = (pagers.as_ref().filter(|_| !has_receivers))
+            .map(|it| Suggestion::new(options, setup, it, &severities));
 
         let mut receivers = by_receiver(&rules);
         receivers.sort_by_cached_key(|ReceiverRules { receiver, rules }| {
@@ -87,7 +93,12 @@ impl AuditReport {
                 .cloned()
                 .collect(),
             alertmanagers_listed: options.alertmanager_urls.is_empty(),
-            caveat: arrival.caveat(setup),
+            caveat: (setup
+                .passed
+                .iter()
+                .any(|tocsin| tocsin.relabels)
+                .then(|| RELABELS.to_owned()))
+            .or_else(|| arrival.caveat(setup)),
             tip: restart_tip(setup, &suggested),
             problems: problems::find(setup, &paging, &router, &watched, &rules, &arrival),
             receivers,

@@ -4,10 +4,12 @@
 //! the [`RelabelRule`] that [`relabel`] applies.
 
 mod config;
+mod entry;
 mod rule;
 
 #[cfg(test)]
 mod tests;
 
 pub use config::{NameValidation, RelabelAction, RelabelConfig, RelabelError};
+pub use entry::relabel_for_entry;
 pub use rule::{RelabelRule, Relabelled, relabel, relabel_builder};

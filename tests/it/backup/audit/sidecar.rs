@@ -5,8 +5,8 @@ use serde_json::json;
 
 use super::{CRITICAL, Printed, Setup, audit, config, run};
 use crate::harness::{
-    Alertmanager, MockServer, Release, Site, backup, free_addr, prove, wait_for_check,
-    wait_for_finding,
+    Alertmanager, MockServer, Release, Site, TocsinBuilder, backup, free_addr, prove,
+    wait_for_check, wait_for_finding,
 };
 
 const RULES: [&str; 2] = ["DiskFull severity=critical team=web", "ReplicaLag team=db"];
@@ -170,4 +170,25 @@ async fn an_unlisted_peer_and_a_failed_reload_are_warnings() {
     let failed = "Alertmanager's last reload failed";
     wait_for_check(&site.tocsin, 0, &["has 2 peers", "false resolves", failed]).await;
     audit(&prometheus.address(), &[]).await.assert(0, &[failed]);
+}
+
+#[tokio::test]
+async fn the_audit_follows_a_tocsin_with_local_routes_to_its_alertmanagers() {
+    let setup = Setup::new("nobody", &[CRITICAL], &RULES);
+    let alertmanager = setup.alertmanager().await;
+    let routes = "route: {receiver: local}\n\
+                  receivers: [{name: local, webhook_configs: [{url: 'http://127.0.0.1:1/'}]}]";
+    let builder =
+        TocsinBuilder::forwarding_to(&[alertmanager.address()]).file("routes.yml", routes);
+    let tocsin =
+        builder.flag("--config.file=routes.yml").flag("--delivery.local=always").start().await;
+    let prometheus = setup.prometheus(&[tocsin.address()]).await;
+
+    let printed = audit(&prometheus.address(), &[]).await;
+    printed.assert(1, &["oncall (pagerduty) 1 DiskFull", "no one 1 ReplicaLag"]);
+    assert!(
+        !printed.text.contains("local") && !printed.text.contains("--delivery"),
+        "{}",
+        printed.text
+    );
 }
