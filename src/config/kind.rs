@@ -60,6 +60,12 @@ impl FileKind {
             root.error_with_help("the file is empty", HELP);
             return None;
         }
+        if matches!(root.kind(), NodeKind::Sequence(_)) {
+            let help =
+                "for a discovery file, name the prometheus.yml that lists it in file_sd_configs";
+            root.error_with_help("a list is not a configuration file", help);
+            return None;
+        }
         let entries = root.entries();
         let keys: Vec<&str> = entries.iter().map(|(key, _)| *key).collect();
         let global = entries.iter().find(|(key, _)| *key == "global");
@@ -169,9 +175,10 @@ mod tests {
                 "{text}: {error}"
             );
         }
-        assert_eq!(
-            kind("- route").unwrap_err(),
-            "a.yml:1:1: must be a mapping of keys to values, not a list"
+        let error = kind("- targets: ['am:9093']").unwrap_err();
+        assert!(
+            error.starts_with("a.yml:1:1: a list is not a configuration file (for a disc"),
+            "{error}"
         );
         assert!(kind("[").is_err() && kind("route").is_err());
     }
