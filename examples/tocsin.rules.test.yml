@@ -122,29 +122,6 @@ tests:
       - eval_time: 30m
         alertname: TocsinAlertsUnnoticed
 
-  - name: a rule engine that is silent for a while
-    interval: 1m
-    input_series:
-      - series: 'tocsin_rule_engine_silent_alerts{job="tocsin", instance="a", rule_engine="http://prometheus-0:9090"}'
-        values: _x5 2x10 stale
-    alert_rule_test:
-      - eval_time: 4m
-        alertname: TocsinRuleEngineSilent
-      - eval_time: 10m
-        alertname: TocsinRuleEngineSilent
-        exp_alerts:
-          - exp_labels:
-              job: tocsin
-              instance: a
-              rule_engine: http://prometheus-0:9090
-              severity: critical
-            exp_annotations:
-              summary: "The rule engine http://prometheus-0:9090 has stopped sending alerts"
-              description: "2 of its firing alerts timed out in tocsin a and look resolved. The rule engine is down or cannot reach tocsin, or those rules were removed."
-              runbook: docs/runbooks.md#tocsinruleenginesilent
-      - eval_time: 20m
-        alertname: TocsinRuleEngineSilent
-
   - name: unreadable journal files, until they are deleted
     interval: 1m
     input_series:

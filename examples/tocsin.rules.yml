@@ -1,7 +1,7 @@
 # Alert rules for tocsin itself, for a scrape job named "tocsin" (see prometheus.yml in this directory).
 # The `runbook` annotations point into tocsin's manual.
 #
-# TocsinDown, TocsinAlertmanagersUnreachable, TocsinAlertsOverdue and TocsinRuleEngineSilent report on the path that would
+# TocsinDown, TocsinAlertmanagersUnreachable and TocsinAlertsOverdue report on the path that would
 # deliver them. Set --heartbeat.url, or evaluate them in a second Prometheus that has its own path to a receiver.
 
 groups:
@@ -186,15 +186,6 @@ groups:
           summary: "Alerts fired and resolved before they could be delivered"
           description: "tocsin {{ $labels.instance }} could not reach the Alertmanagers or a receiver while they fired. `tocsin history --failed` names them."
           runbook: docs/runbooks.md#tocsinalertsunnoticed
-
-      - alert: TocsinRuleEngineSilent
-        expr: tocsin_rule_engine_silent_alerts{job="tocsin"} > 0
-        labels:
-          severity: critical
-        annotations:
-          summary: "The rule engine {{ $labels.rule_engine }} has stopped sending alerts"
-          description: "{{ $value }} of its firing alerts timed out in tocsin {{ $labels.instance }} and look resolved. The rule engine is down or cannot reach tocsin, or those rules were removed."
-          runbook: docs/runbooks.md#tocsinruleenginesilent
 
       - alert: TocsinReceiverFailing
         expr: tocsin_receiver_failing{job="tocsin"} == 1 unless tocsin_receiver_rejects_resolves{job="tocsin"} == 1

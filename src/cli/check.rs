@@ -25,15 +25,13 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 const DRILL_TIMEOUT: Duration = Duration::from_secs(35);
 /// Each rule can have hundreds of other receivers, and decoded JSON takes much memory.
 const RULES_PER_REQUEST: usize = 50;
-const NO_BACKUP: &str =
-    "tocsin has no backup, so this command exits 1. In a script, use `tocsin check --forwarding`.";
 const FULL_CHECK_FAILS: &str =
     "tocsin also has receivers, and the full check fails. Run `tocsin check` to see why.";
 
 /// Check that a page would arrive, and show what to change if not.
 ///
 /// The running server checks each link from the sender to the pager. Exit codes: 0 PROTECTED,
-/// even with warnings; 1 NOT PROTECTED, a failed drill, or no response.
+/// or a forwarder that works, even with warnings; 1 a failed check, a failed drill, or no response.
 #[derive(Debug, Args)]
 pub(super) struct Check {
     /// First make the server send a test notification and its resolve. This opens a real incident.
@@ -42,12 +40,11 @@ pub(super) struct Check {
     /// The receiver for --drill. Default: each one that a route names.
     #[arg(long, value_name = "NAME", requires = "drill")]
     receiver: Option<String>,
-    /// Check only forwarding, for scripts. Exits 0 if each entry of alerting.alertmanagers has an Alertmanager
+    /// Check only forwarding. Exits 0 if each entry of alerting.alertmanagers has an Alertmanager
     /// that accepts alerts, no second tenant lacks an entry, and tocsin can write its journal.
     #[arg(long, conflicts_with = "drill")]
     forwarding: bool,
     /// Repeat the check for this long, until it passes and the first heartbeat has a result.
-    /// If tocsin only forwards, stop once forwarding works.
     #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = parse_flag_duration)]
     wait: Duration,
     /// Also list each rule with its receivers and its backup.
@@ -62,9 +59,9 @@ pub(super) struct Check {
 
 /// What `--json` prints.
 #[derive(Serialize)]
-struct Output<'a> {
+struct Output {
     #[serde(flatten)]
-    verdict: &'a Verdict,
+    verdict: Value,
     #[serde(skip_serializing_if = "Option::is_none")]
     drill: Option<Vec<DrillResult>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -97,13 +94,14 @@ impl Check {
 
         // After a failed drill the exit code is 1 whatever the verdict, so stop waiting.
         let verdict = self.repeat(began, &mut progress, |verdict| {
-            !is_delivered || (self.works(verdict) && !verdict.heartbeat_pending)
+            !is_delivered || (self.passes(verdict) && !verdict.heartbeat_pending)
         })?;
 
         if self.json {
             let rules = self.rules.then(|| self.read_rules()).transpose()?;
-            let verdict = Verdict { printed: None, ..verdict.clone() };
-            let output = Output { verdict: &verdict, drill: self.drill.then_some(results), rules };
+            let mut fields = serde_json::to_value(&verdict)?;
+            fields.as_object_mut().and_then(|fields| fields.remove("printed"));
+            let output = Output { verdict: fields, drill: self.drill.then_some(results), rules };
             super::exit_unless_written(rule_table::write_json(&output));
         } else {
             terminal::print_advice(&render(&verdict, self.forwarding));
@@ -120,12 +118,7 @@ impl Check {
     }
 
     fn passes(&self, verdict: &Verdict) -> bool {
-        if self.forwarding { verdict.is_forwarding() } else { verdict.protected }
-    }
-
-    /// What `--wait` waits for. A plain forwarder is never protected, however long it takes.
-    fn works(&self, verdict: &Verdict) -> bool {
-        if self.is_about_forwarding(verdict) { verdict.is_forwarding() } else { verdict.protected }
+        if self.forwarding { verdict.is_forwarding() } else { verdict.passes() }
     }
 
     fn is_about_forwarding(&self, verdict: &Verdict) -> bool {
@@ -147,13 +140,13 @@ impl Check {
                 return verdict;
             }
             match verdict {
-                Ok(verdict) if self.works(&verdict) => {
+                Ok(verdict) if self.passes(&verdict) => {
                     progress.print_once("Waiting for the first heartbeat's result.".to_owned());
                 }
-                Ok(verdict) if self.is_about_forwarding(&verdict) => {
+                Ok(verdict) if self.is_about_forwarding(&verdict) && !verdict.is_forwarding() => {
                     progress.print_once(format!("Waiting. {}", verdict.forwarding_headline()));
                 }
-                Ok(verdict) => progress.report(&verdict.links),
+                Ok(verdict) => progress.report(verdict.shown_links()),
                 Err(error) => progress.print_once(format!("Waiting for tocsin to start: {error}")),
             }
             std::thread::sleep(RETRY_INTERVAL.min(left));
@@ -207,8 +200,8 @@ impl Check {
 struct Progress(HashSet<String>);
 
 impl Progress {
-    fn report(&mut self, links: &[Link]) {
-        for link in links.iter().filter(|link| link.status > LinkStatus::Warning) {
+    fn report<'a>(&mut self, links: impl IntoIterator<Item = &'a Link>) {
+        for link in links.into_iter().filter(|link| link.status > LinkStatus::Warning) {
             let Some(worst) = link.findings.first() else { continue };
             self.print_once(format!("Waiting. {}: {}", link.name, worst.message));
             if !worst.fix.is_empty() {
@@ -236,21 +229,13 @@ fn render_result(result: &DrillResult) -> String {
 }
 
 fn render(verdict: &Verdict, is_forwarding_only: bool) -> String {
-    let sections = match &verdict.printed {
-        Some(printed) => vec![printed.links.clone(), printed.notes.clone()],
-        None => vec![verdict.shown_links().cloned().collect()],
-    };
-
     let mut lines = headlines(verdict, is_forwarding_only);
-    for mut links in sections {
+    for mut links in [verdict.printed.links.clone(), verdict.printed.notes.clone()] {
         links.retain(|link| !is_forwarding_only || link.forwarding_status().is_some());
         if !links.is_empty() {
             lines.push(String::new());
             lines.extend(links.iter().flat_map(link_lines));
         }
-    }
-    if verdict.only_forwards() && !is_forwarding_only {
-        lines.extend([String::new(), NO_BACKUP.to_owned()]);
     }
     let has_receivers = verdict.links.iter().any(|link| link.id == LinkId::Receivers);
     if is_forwarding_only && has_receivers && !verdict.protected {
@@ -261,7 +246,7 @@ fn render(verdict: &Verdict, is_forwarding_only: bool) -> String {
 
 /// They repeat neither an outage's errors nor a lapse that a link states.
 fn headlines(verdict: &Verdict, is_forwarding_only: bool) -> Vec<String> {
-    let outage = verdict.printed.as_ref().and_then(|printed| printed.outage.as_ref());
+    let outage = verdict.printed.outage.as_ref();
     let forwarding = match outage {
         Some(outage) => format!("Forwarding fails: {outage}"),
         None => verdict.forwarding_headline(),
@@ -278,7 +263,7 @@ fn headlines(verdict: &Verdict, is_forwarding_only: bool) -> Vec<String> {
     }
 
     let Some(lapse) = &verdict.lapse else { return brief.headlines() };
-    let is_stated = verdict.printed.as_ref().is_some_and(|printed| printed.states_lapse);
+    let is_stated = verdict.printed.states_lapse;
     if is_stated && verdict.protected {
         return vec!["PROTECTED".to_owned()];
     }
@@ -315,7 +300,6 @@ fn link_lines(link: &Link) -> Vec<String> {
 mod tests {
     use super::*;
 
-    /// A response with only the fields that the first release of the check had.
     fn verdict(summary: &str, findings: &[(&str, &str)]) -> Verdict {
         let finding =
             |(status, message): &(_, _)| json!({ "status": status, "message": message, "fix": "" });
@@ -323,8 +307,10 @@ mod tests {
             "id": "alertmanagers", "name": "Alertmanagers", "status": findings[0].0,
             "findings": Value::from_iter(findings.iter().map(finding)),
         });
-        let body =
-            json!({ "protected": true, "summary": summary, "checkedAt": "", "links": [link] });
+        let body = json!({
+            "protected": true, "summary": summary, "checkedAt": "", "links": [link],
+            "printed": { "links": [link], "notes": [], "statesLapse": false },
+        });
         serde_json::from_value(body).unwrap()
     }
 

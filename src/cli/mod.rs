@@ -96,7 +96,7 @@ enum Command {
     Audit(audit::Audit),
     #[command(after_help = help::examples(&[
         "tocsin check --drill --wait=2m",
-        "tocsin check --forwarding --tocsin.url=unix:tocsin.sock",
+        "tocsin check --tocsin.url=unix:tocsin.sock",
     ]))]
     Check(check::Check),
     /// Validate configuration files exactly as startup and reload do.

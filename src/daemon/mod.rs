@@ -15,6 +15,7 @@ mod host;
 mod options;
 mod receiver_tests;
 mod reload;
+mod routing;
 mod start;
 mod storage;
 mod telemetry;

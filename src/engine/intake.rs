@@ -136,9 +136,9 @@ impl Engine {
         Some(Alert { ends_at: now, ..Alert::clone(&stored.alert) })
     }
 
-    /// Returns true if a dead rule engine causes `RuleEngineSilent`, which needs a plan. A shadow
-    /// raises none: it would forward the alert, and page, when its trial ends.
-    pub(crate) fn raises_silent_alerts(&self) -> bool {
+    /// Returns true if timeouts alone cause `RuleEngineSilent`. A removed rule causes them too, so a
+    /// forwarder raises none. Nor does a shadow, which would forward the alert when its trial ends.
+    fn raises_silent_alerts(&self) -> bool {
         self.delivery.plan.as_ref().is_some_and(|plan| !plan.options().shadow)
     }
 

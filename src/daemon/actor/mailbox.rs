@@ -12,7 +12,7 @@ use crate::daemon::receiver_tests::ReceiverUpdate;
 use crate::daemon::storage::state_files::SharedState;
 use crate::daemon::telemetry::queues::ForwardingView;
 use crate::daemon::telemetry::stats::{EngineStats, TaskCounters};
-use crate::daemon::watchdogs::StoppedEngine;
+use crate::daemon::watchdogs::{StoppedEngine, Watchdogs};
 use crate::engine::{
     DeliveryInput, DeliveryRole, DeliveryView, Engine, Input, Report, SilenceError,
 };
@@ -53,6 +53,7 @@ pub(crate) struct ReadState<'a> {
     pub(crate) now: Timestamp,
     pub(crate) counters: &'a TaskCounters,
     pub(crate) expected_alerts: &'a Monitor,
+    pub(crate) watchdogs: &'a Watchdogs,
 }
 
 pub(crate) enum Command {

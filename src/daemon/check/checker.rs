@@ -8,6 +8,7 @@ use super::confirmation::Confirmation;
 use super::coverage::{self, RuleCoverage};
 use super::facts::{Facts, Rules};
 use super::heartbeat::Condition;
+use super::missed::MissedPages;
 use super::pagers::{PagerRecords, untested};
 use super::protection_lost::Loss;
 use super::receivers::{Receivers, Versions};
@@ -25,6 +26,7 @@ pub(super) struct CheckMemory {
     pub(super) senders: SeenSenders,
     integrations: Versions,
     pagers: PagerRecords,
+    missed: MissedPages,
     pub(super) loss: Loss,
 }
 
@@ -53,6 +55,7 @@ impl Checker {
         if let Some(summary) = &facts.confirmation {
             self.evidence.pagers.update(summary, &facts.paging, facts.now);
         }
+        self.evidence.missed.update(facts);
         // Confirmation needs the tally.
         let coverage = self.coverage(facts);
         let watched = Watched::new(&facts.paging, self.options.pagers.as_ref());
@@ -66,7 +69,7 @@ impl Checker {
             (LinkId::Pushes, "Pushes", observed.pushes.clone()),
             (LinkId::Jobs, "Jobs", observed.jobs.clone()),
             (LinkId::Alertmanagers, "Alertmanagers", observed.alertmanagers.clone()),
-            (LinkId::Pagers, "Pagers", pager_findings(&watched, &pagers, facts)),
+            (LinkId::Pagers, "Pagers", self.pager_findings(&watched, &pagers, facts)),
             (LinkId::Confirmation, "Confirmation", self.confirmation(facts)),
             (LinkId::Coverage, "Coverage", coverage),
             (LinkId::Receivers, facts.receivers_name(), self.receivers(facts)),
@@ -110,6 +113,17 @@ impl Checker {
         !expects_protection
             && !facts.prepared.is_shadow()
             && !facts.observed.alertmanagers.is_empty()
+    }
+
+    fn pager_findings(
+        &self,
+        watched: &Watched<'_>,
+        pagers: &[Pager],
+        facts: &Facts,
+    ) -> Vec<Finding> {
+        let Some(summary) = &facts.confirmation else { return Vec::new() };
+        let failing = failing::of_pagers(&summary.health, &self.evidence.missed, facts);
+        failing.into_iter().chain(watched.findings()).chain(untested(pagers)).collect()
     }
 
     fn confirmation(&mut self, facts: &Facts) -> Vec<Finding> {
@@ -160,15 +174,6 @@ impl Checker {
         receivers.update(&mut self.evidence.integrations);
         receivers.findings(Some(&self.evidence.integrations))
     }
-}
-
-fn pager_findings(watched: &Watched<'_>, pagers: &[Pager], facts: &Facts) -> Vec<Finding> {
-    if !is_watching(facts) {
-        return Vec::new();
-    }
-    let summary = facts.confirmation.iter();
-    let failing = summary.flat_map(|summary| failing::of_pagers(&summary.health, facts));
-    failing.chain(watched.findings()).chain(untested(pagers)).collect()
 }
 
 /// Returns true for a backup, and for a sidecar that only confirms.

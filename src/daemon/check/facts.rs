@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock};
 
 use super::alertmanagers::{self, Forwarding};
+use super::missed::Overdue;
 use super::pushes::lost_event_findings;
 use super::receivers::{RoutedIntegration, routed};
 use super::senders::{SeenSenders, Senders, jobs};
@@ -44,6 +45,8 @@ pub(super) struct Facts {
     /// The labels that `RuleEngineSilent` would have.
     pub(super) silent: LabelSet,
     pub(super) lapses: Vec<(Arc<Alert>, Arc<FiringFacts>)>,
+    /// The alerts that are overdue at an Alertmanager, if tocsin has no backup.
+    pub(super) overdue: Vec<Overdue>,
     pub(super) observed: Observed,
     pub(super) traffic: Traffic,
 }
@@ -161,11 +164,7 @@ impl Facts {
             alertmanagers::alertmanager_findings(polled, &forwarding, &prepared.config, is_backup);
         alertmanagers.extend(setup::alertmanager_warnings(daemon, &forwarding.queues));
 
-        let mut rule_engine = rule_engine::silent(daemon, now);
-        match polled {
-            Some(polled) => rule_engine.extend(rule_engine::findings(daemon, polled, address, now)),
-            None => rule_engine.push(senders.finding(address, now)),
-        }
+        let rule_engine = sender_findings(daemon, &senders, polled, address, is_backup).await?;
         let observed = Observed {
             configuration: setup::configuration(daemon, options),
             rule_engine,
@@ -178,6 +177,8 @@ impl Facts {
 
         let confirmation = daemon.confirmation();
         let lapses = daemon.engine.read(|state| state.engine.lapses(state.now)).await?;
+        let summary = confirmation.clone().filter(|_| !is_backup);
+        let overdue = Overdue::collect(daemon, summary).await?;
         let view = daemon.engine.delivery().await.filter(|_| is_backup);
         let silences = view.iter().flat_map(|view| view.silences().iter());
         let silences = silences.map(|(silence, _)| Arc::clone(silence)).collect();
@@ -196,6 +197,7 @@ impl Facts {
             silences,
             silent,
             lapses,
+            overdue,
             observed,
             traffic,
         })
@@ -209,6 +211,8 @@ impl Facts {
             // Only this link fails `--forwarding` too, and stops a forwarder's heartbeat.
             failure => self.observed.alertmanagers.extend(failure),
         }
+
+        self.observed.alertmanagers.extend(setup::missing_discovery_files(&self.prepared.config));
 
         if !self.notifies() {
             return;
@@ -233,6 +237,32 @@ impl Facts {
     pub(super) fn notifies(&self) -> bool {
         self.prepared.plan.is_some() && !self.prepared.is_shadow()
     }
+}
+
+async fn sender_findings(
+    daemon: &Handle,
+    senders: &Senders,
+    polled: Option<&Observation>,
+    address: Option<SocketAddr>,
+    is_backup: bool,
+) -> Option<Vec<Finding>> {
+    let read = daemon.engine.read(|state| {
+        let now = state.now;
+        (now, state.engine.has_reported_deaths(now), state.watchdogs.is_over_limit(now))
+    });
+    let (now, is_reported, is_over_limit) = read.await?;
+
+    let mut findings = rule_engine::silent(daemon, is_reported, now);
+    findings.extend(is_over_limit.then(rule_engine::too_many_watchdogs));
+    match polled {
+        Some(polled) => {
+            let own = rule_engine::findings(daemon, polled, address, now).into_iter();
+            let needs_no_page = polled.silent.is_some() && is_reported == Some(true) && !is_backup;
+            findings.extend(own.map(|it| if needs_no_page { it.keeping_heartbeat() } else { it }));
+        }
+        None => findings.extend(senders.findings(address, now)),
+    }
+    Some(findings)
 }
 
 pub(super) fn backup_of(prepared: &PreparedDelivery) -> Option<&Arc<Plan>> {

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use super::common::RECEIVER_NAMES;
 use super::facts::Facts;
+use super::missed::MissedPages;
 use super::routes::cases;
 use super::verdict::{Finding, Subject, ago, integration_name, list};
 use crate::engine::{NoLog, PagerHealth, Paging, Plan, Series, muting_interval};
@@ -15,22 +16,32 @@ use crate::model::{IntegrationId, LabelSet, LabelSetBuilder, Timestamp, base_url
 const TEST_ALERT: &str = "PagerTest";
 
 /// For the Pagers link.
-pub(super) fn of_pagers(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
+pub(super) fn of_pagers(health: &PagerHealth, missed: &MissedPages, facts: &Facts) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for failing in health.failing.iter().filter(|it| !it.is_uncertain) {
-        let name = integration_name(&failing.pager);
-        let detail = detail(facts.now, failing.since, failing.reason.as_deref());
-        let test = match test_command(&failing.pager, facts) {
+    let mut pagers = facts.paging.pagers();
+    pagers.extend(health.failing.iter().map(|it| &it.pager));
+    for pager in pagers {
+        let failing = health.failing.iter().find(|it| it.pager == *pager && !it.is_uncertain);
+        let state = match (failing, missed.at(pager)) {
+            (None, None) => continue,
+            (Some(failing), _) => detail(facts.now, failing.since, failing.reason.as_deref()),
+            (None, Some(_)) => "first before tocsin restarted".to_owned(),
+        };
+
+        let name = integration_name(pager);
+        let test = match test_command(pager, facts) {
             Some(command) => format!("`{command}`"),
             None => "`amtool alert add` and labels that route to it".to_owned(),
         };
-        let finding = Finding::warning(
-            format!("{name} is failing ({detail}), and has not delivered since"),
-            &format!(
-                "See Alertmanager's log, and repair the receiver. Its next delivery clears this. \
-                 Page it with {test}."
-            ),
+        let message = format!("{name} is failing ({state}), and has not delivered since");
+        let fix = format!(
+            "See Alertmanager's log, and repair the receiver. Its next delivery clears this. Page \
+             it with {test}."
         );
+        let finding = match missed.at(pager) {
+            Some(alerts) => Finding::failed(format!("{message}; it has missed {alerts}"), &fix),
+            None => Finding::warning(message, &fix),
+        };
         findings.push(finding.about(Subject::FailingPager(name)));
     }
 

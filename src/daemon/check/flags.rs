@@ -3,8 +3,7 @@
 //! Compose, Kubernetes and systemd keep quotes that a shell would remove. Such a command line still
 //! starts, because earlier releases accepted it.
 
-use super::verdict::Finding;
-use crate::daemon::{DeliveryMode, Options};
+use crate::daemon::Options;
 use crate::model::{MatcherMistake, Matchers, SilenceMatcher};
 
 const QUOTES: [char; 2] = ['\'', '"'];
@@ -12,16 +11,6 @@ const QUOTES: [char; 2] = ['\'', '"'];
 /// Returns true if a flag shows that the user wants a backup.
 pub(super) fn expect_protection(options: &Options) -> bool {
     options.prometheus_url.is_some() || options.pagers.is_some() || !options.must_page.is_empty()
-}
-
-/// Warns of flags that look like a backup's, although tocsin has local routes instead.
-pub(super) fn missing_backup(options: &Options) -> Option<Finding> {
-    (options.pagers.is_some() && options.local == DeliveryMode::Always).then(|| {
-        Finding::warning(
-            "with --delivery.local=always, --delivery.pagers pages no backup",
-            "Local routes and a backup exclude each other. Remove one of the two flags.",
-        )
-    })
 }
 
 /// Each mistake, with its flag and the fix.

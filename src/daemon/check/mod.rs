@@ -17,6 +17,7 @@ mod fate;
 mod flags;
 mod heartbeat;
 mod lapse;
+mod missed;
 mod pagers;
 mod path;
 mod protection_lost;

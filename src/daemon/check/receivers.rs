@@ -148,17 +148,16 @@ impl Receivers<'_> {
         }
 
         let delivered = |at| Finding::ok(format!("{name} delivered {}", ago(self.now, at)));
-        let Some(versions) = versions else {
-            if let Some(failure) = rejected_resolve
-                && counts.failure_streak.is_some()
-            {
-                return self.failure(&name, failure);
-            }
-            let idle = || Finding::ok(format!("{name} has not failed"));
-            return counts.succeeded_at.map_or_else(idle, delivered);
-        };
-
         let failure = counts.last_failure.as_ref().map(|failure| self.failure(&name, failure));
+        let Some(versions) = versions else {
+            let idle = || Finding::ok(format!("{name} has not failed"));
+            return failure.unwrap_or_else(|| counts.succeeded_at.map_or_else(idle, delivered));
+        };
+        let failure = failure.map(|it| match rejected_resolve {
+            None if it.status.passes() => it.risking(Risk::NoBackup),
+            _ => it,
+        });
+
         if let Some(finding) = &failure
             && finding.status == LinkStatus::Failed
         {
@@ -221,7 +220,7 @@ impl Receivers<'_> {
         if self.now.since(failure.at) < FAILURE_PERIOD {
             Finding::failed(message, REPAIR)
         } else {
-            Finding::warning(message, DRILL).risking(Risk::NoBackup)
+            Finding::warning(message, DRILL)
         }
     }
 }

@@ -3,11 +3,12 @@
 use std::net::SocketAddr;
 
 use super::common;
+use super::facts::backup_of;
 use super::verdict::{Finding, Subject, ago};
 use crate::daemon::Handle;
 use crate::daemon::backup::prometheus::{List, Observation, OwnTarget, PUSH_PERIOD, error_of_all};
 use crate::daemon::backup::timers::scaled;
-use crate::daemon::watchdogs::StoppedEngine;
+use crate::daemon::watchdogs::{MAX_LABEL_BYTES, MAX_WATCHDOGS, StoppedEngine, expire_command};
 use crate::model::Timestamp;
 use crate::net::host_name;
 
@@ -27,18 +28,30 @@ const WATCHDOG: &str = "Add a rule named Watchdog with \
                         `expr: absent_over_time({no_such_label=~\".+\"}[1m])`, and route it to an \
                         empty receiver in Alertmanager.";
 
-/// The rule engines that are late or silent, apart from the polled one.
-pub(super) fn silent(daemon: &Handle, now: Timestamp) -> Vec<Finding> {
+/// The rule engines that are late or silent, apart from the polled one. `is_reported` is
+/// [`Engine::has_reported_deaths`](crate::engine::Engine::has_reported_deaths).
+///
+/// A stopped heartbeat would page for a reported death again, and could not report tocsin's own.
+/// With a backup it stops anyway, as for every link that fails.
+pub(super) fn silent(daemon: &Handle, is_reported: Option<bool>, now: Timestamp) -> Vec<Finding> {
     let prepared = daemon.prepared.borrow();
-    let raises_alerts = prepared.plan.is_some() && !prepared.is_shadow();
-    let engines = daemon.engine.stopped_rule_engines();
-    engines.iter().map(|engine| stopped(engine, raises_alerts, now)).collect()
+    let finding = |engine: &StoppedEngine| {
+        let finding = stopped(engine, now);
+        // A forwarder raises no alert for timeouts alone, which a removed rule causes too.
+        let needs_no_page = is_reported.unwrap_or(engine.watchdog.is_none());
+        if needs_no_page && backup_of(&prepared).is_none() {
+            finding.keeping_heartbeat()
+        } else {
+            finding
+        }
+    };
+    daemon.engine.stopped_rule_engines().iter().map(finding).collect()
 }
 
-fn stopped(engine: &StoppedEngine, raises_alerts: bool, now: Timestamp) -> Finding {
+fn stopped(engine: &StoppedEngine, now: Timestamp) -> Finding {
     let name = if engine.name.is_empty() { "a rule engine" } else { &*engine.name };
     let last = match (&engine.watchdog, ago(now, engine.last_push_at)) {
-        (Some(watchdog), ago) => format!("last pushed {watchdog} at least {ago}"),
+        (Some(watchdog), ago) => format!("last pushed {watchdog} {ago}"),
         (None, ago) => format!("last pushed {ago}"),
     };
     let check = "Check that it runs and can reach tocsin.";
@@ -46,14 +59,24 @@ fn stopped(engine: &StoppedEngine, raises_alerts: bool, now: Timestamp) -> Findi
         return Finding::warning(format!("{name} is late, and {last}"), check);
     }
 
-    let forget = match engine.watchdog {
-        None => "",
-        Some(_) if raises_alerts => {
-            " If you removed it, run `tocsin alert expire RuleEngineSilent`."
+    let forget = match (&engine.raised, &engine.watchdog) {
+        (Some(labels), _) => format!(" If you removed it, run `{}`.", expire_command(labels)),
+        (None, Some(_)) => {
+            " If you removed it, run `tocsin alert add --end=-1m` with these labels.".to_owned()
         }
-        Some(_) => " If you removed it, run `tocsin alert add --end=-1m` with these labels.",
+        (None, None) => String::new(),
     };
     Finding::failed(format!("{name} is silent, and {last}"), &format!("{check}{forget}"))
+}
+
+pub(super) fn too_many_watchdogs() -> Finding {
+    Finding::failed(
+        format!(
+            "a Watchdog is not watched: the limits are {MAX_WATCHDOGS} Watchdogs, and \
+             {MAX_LABEL_BYTES} bytes of labels each"
+        ),
+        "Send one Watchdog for each rule engine. Expire the RuleEngineSilent of retired ones.",
+    )
 }
 
 /// For the rule engine at `--prometheus.url`. `address` is where tocsin listens.
@@ -238,7 +261,7 @@ mod tests {
     fn a_late_rule_engine_is_a_warning() {
         let last_push_at = Timestamp::from_unix(1_800_000_000, 0);
         let engine = StoppedEngine::late("http://a", last_push_at);
-        let finding = stopped(&engine, true, last_push_at + Duration::from_mins(5));
+        let finding = stopped(&engine, last_push_at + Duration::from_mins(5));
         assert_eq!(finding.status, LinkStatus::Warning);
         assert_eq!(finding.message, "http://a is late, and last pushed 5m ago");
     }

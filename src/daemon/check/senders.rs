@@ -6,10 +6,13 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::verdict::{Finding, ago};
+use super::verdict::{Finding, ago, count};
 use crate::daemon::Handle;
+use crate::daemon::backup::prometheus::Push;
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::model::Timestamp;
+
+const MAX_LISTED: usize = 10;
 
 /// What has pushed, also in earlier runs. This is a stored format.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,6 +34,8 @@ impl SeenSenders {
 pub(super) struct Senders {
     /// The last push that counts, since startup.
     pub(super) last_push_at: Option<Timestamp>,
+    /// The senders since startup, latest first.
+    pushes: Vec<Push>,
     /// False with receivers: `tocsin alert add` and a drill must not be enough for PROTECTED.
     counts_commands: bool,
     seen: SeenSenders,
@@ -39,16 +44,34 @@ pub(super) struct Senders {
 impl Senders {
     pub(super) fn new(daemon: &Handle, prepared: &PreparedDelivery, seen: SeenSenders) -> Self {
         let counts_commands = prepared.plan.is_none() && daemon.prometheus.is_none();
-        let mut last_push_at = daemon.pushes.latest("").map(|push| push.at);
+        let pushes = daemon.pushes.matching("");
+        let mut last_push_at = pushes.first().map(|push| push.at);
         if counts_commands {
             let command = daemon.check.command_pushes.latest("");
             last_push_at = last_push_at.max(command.map(|push| push.at));
         }
-        Self { last_push_at, counts_commands, seen }
+        Self { last_push_at, pushes, counts_commands, seen }
     }
 
-    /// `address` is where tocsin listens.
-    pub(super) fn finding(&self, address: Option<SocketAddr>, now: Timestamp) -> Finding {
+    /// A line for each sender. `address` is where tocsin listens.
+    pub(super) fn findings(&self, address: Option<SocketAddr>, now: Timestamp) -> Vec<Finding> {
+        if self.pushes.iter().all(|push| push.sender.is_empty()) {
+            return vec![self.without_names(address, now)];
+        }
+
+        let line = |push: &Push| {
+            let name =
+                if push.sender.is_empty() { "a sender without a link" } else { &push.sender };
+            Finding::ok(format!("{name} last pushed {}", ago(now, push.at)))
+        };
+        let mut findings = Vec::from_iter(self.pushes.iter().take(MAX_LISTED).map(line));
+        if let more @ 1.. = self.pushes.len().saturating_sub(MAX_LISTED) {
+            findings.push(Finding::ok(format!("{} pushed earlier", count(more, "more sender"))));
+        }
+        findings
+    }
+
+    fn without_names(&self, address: Option<SocketAddr>, now: Timestamp) -> Finding {
         if let Some(at) = self.last_push_at {
             return Finding::ok(format!("last pushed {}", ago(now, at)));
         }

@@ -3,10 +3,11 @@
 //! `/-/ready?verbose` describes each component. Every problem that it shows there is a finding here.
 
 use std::net::SocketAddr;
+use std::path::Path;
 
 use super::verdict::{Finding, count};
 use super::{common, flags};
-use crate::config::{ClientAuth, PrometheusConfig, WebConfig};
+use crate::config::{ClientAuth, Config, FileRole, PrometheusConfig, WebConfig, glob};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::{Handle, Options};
 use crate::forward::QueueView;
@@ -29,7 +30,6 @@ pub(super) fn configuration(daemon: &Handle, options: &Options) -> Vec<Finding> 
     for mistake in flags::mistakes(options) {
         findings.push(Finding::failed(mistake, "Correct the flag, and restart tocsin."));
     }
-    findings.extend(flags::missing_backup(options));
     if let Some(error) = &daemon.reloader.status().last_error {
         let message = "the last reload failed, so tocsin would not start with the present files";
         let errors = error.to_string().replace('\n', "; ");
@@ -119,6 +119,21 @@ pub(super) fn alertmanager_warnings(daemon: &Handle, queues: &[QueueView]) -> Ve
     findings
 }
 
+/// Discovery takes a missing file for an empty one. A pattern may match nothing. This blocks.
+pub(super) fn missing_discovery_files(config: &Config) -> Vec<Finding> {
+    let files = config.remarks().flat_map(|remarks| &remarks.files);
+    let missing = files.filter(|file| {
+        file.role == FileRole::Targets
+            && !glob::has_meta(&file.path.to_string_lossy())
+            && !file.path.exists()
+    });
+    let finding = |path: &Path| {
+        let message = config.redact(&format!("the discovery file {} is missing", path.display()));
+        Finding::warning(message, "Create it, or remove it from file_sd_configs.")
+    };
+    missing.map(|file| finding(&file.path)).collect()
+}
+
 /// The targets that get no alerts.
 fn discovery(daemon: &Handle) -> Vec<Finding> {
     let mut findings = Vec::new();
@@ -167,8 +182,6 @@ pub(super) fn peers(daemon: &Handle, options: &Options) -> Vec<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use super::*;
 
     #[test]

@@ -104,9 +104,6 @@ impl CheckTask {
         for mistake in flags::mistakes(options) {
             tracing::warn!(component = "configuration", "{mistake}");
         }
-        if let Some(finding) = flags::missing_backup(options) {
-            tracing::warn!(component = "configuration", "{}", finding.sentences());
-        }
 
         let gauges = Instruments(registry).gauges(
             "tocsin_protected",

@@ -2,15 +2,17 @@
 //!
 //! Timeouts alone miss a rule engine that does not start after a reboot, because it has pushed
 //! nothing to this process. They also miss one that shares its `generatorURL` with a live one. So
-//! each Watchdog is identified by its labels, and is remembered across restarts. It is *late* after
-//! one validity without a push, and *silent* after three.
+//! each Watchdog is identified by its labels, and is remembered across restarts.
 //!
-//! Labels also change when a pod is replaced or an external label is renamed. The old Watchdog then
-//! stops while a new one starts, so a new Watchdog replaces one that is late. It never replaces a
-//! silent one, because adding an unrelated rule engine would then resolve the page for a dead one.
+//! - It is *late* after one validity without a push, and *silent* after three. Only tocsin's running
+//!   time counts, and a push that has ended or expired is no push.
+//! - Only a person or a successor ends the watch. Labels change when a pod is replaced, so a new
+//!   Watchdog replaces one that is late. It never replaces a silent one, because adding an unrelated
+//!   rule engine would then resolve the page for a dead one.
 //!
 //! Pure, apart from the log: the time is an argument.
 
+mod alert;
 pub(super) mod state_file;
 mod stopped;
 #[cfg(test)]
@@ -19,20 +21,21 @@ mod watchdog;
 
 use std::time::Duration;
 
+pub(crate) use self::alert::{Labeling, expire_command};
 pub(crate) use self::stopped::StoppedEngine;
 pub(crate) use self::watchdog::Record;
 use self::watchdog::Watchdog;
-use crate::daemon::IntakeRules;
 use crate::engine::RULE_ENGINE_SILENT;
 use crate::model::{Alert, Timestamp};
 
 /// Any client can push Watchdogs, and all of them are stored.
-const MAX_WATCHDOGS: usize = 100;
-const MAX_LABEL_BYTES: usize = 4_096;
-/// Resends keep `RuleEngineSilent` firing for as long as its Watchdog is remembered.
-const RESEND_INTERVAL: Duration = Duration::from_mins(1);
+pub(crate) const MAX_WATCHDOGS: usize = 2_000;
+pub(crate) const MAX_LABEL_BYTES: usize = 4_096;
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How often `RuleEngineSilent` is resent, and the times of the last pushes are saved.
+const RENEW_INTERVAL: Duration = Duration::from_mins(1);
 
-/// Each method returns the `RuleEngineSilent` alerts to push, with their final labels.
+/// The methods return the `RuleEngineSilent` alerts to push, with their final labels.
 #[derive(Debug, Default)]
 pub(crate) struct Watchdogs {
     /// The names of the dead man's switches.
@@ -41,8 +44,12 @@ pub(crate) struct Watchdogs {
     all: Vec<Watchdog>,
     /// The sender that `--prometheus.url` polls. Polling has better evidence than its Watchdog.
     polled: Option<Box<str>>,
-    resend_at: Timestamp,
-    has_logged_limit: bool,
+    poll_at: Timestamp,
+    renew_at: Timestamp,
+    /// The end of the last Watchdog that exceeded a limit.
+    over_limit_until: Timestamp,
+    /// Whether the records should be saved. The caller resets it.
+    pub(crate) has_changed: bool,
 }
 
 impl Watchdogs {
@@ -53,8 +60,8 @@ impl Watchdogs {
     }
 
     /// What must survive a restart.
-    pub(crate) fn records(&self) -> impl Iterator<Item = &Record> {
-        self.all.iter().filter_map(Watchdog::record)
+    pub(crate) fn records(&self) -> Vec<Record> {
+        self.all.iter().filter(|it| it.is_watched).map(|it| it.record.clone()).collect()
     }
 
     /// The rule engines whose Watchdog is late or silent.
@@ -62,128 +69,130 @@ impl Watchdogs {
         self.all.iter().filter_map(move |watchdog| watchdog.stopped(now))
     }
 
+    /// Returns true while a Watchdog arrives that is not watched.
+    pub(crate) fn is_over_limit(&self, now: Timestamp) -> bool {
+        now < self.over_limit_until
+    }
+
     pub(crate) fn set_polled(&mut self, name: Option<Box<str>>) {
         self.polled = name;
     }
 
-    /// Restarts each wait after a startup or a clock step, because no push could arrive meanwhile.
+    /// Continues each wait after a startup or a clock step. No push could arrive meanwhile.
     pub(crate) fn resume(&mut self, now: Timestamp) {
         self.all.iter_mut().for_each(|watchdog| watchdog.resume(now));
-        self.resend_at = now;
+        (self.poll_at, self.renew_at, self.over_limit_until) = (now, now, now);
     }
 
-    /// Records a push.
-    pub(crate) fn receive(&mut self, now: Timestamp, alerts: &[Alert]) -> Vec<Alert> {
+    /// Records a push. No rule engine resolves `RuleEngineSilent`, so that is a person's act too.
+    pub(crate) fn receive(
+        &mut self,
+        now: Timestamp,
+        alerts: &[Alert],
+        is_by_person: bool,
+    ) -> Vec<Alert> {
         let mut resolved = Vec::new();
         for alert in alerts {
-            if alert.is_resolved_at(now) {
-                resolved.extend(self.forget(now, alert));
-            } else if !alert.timeout && self.is_switch(alert.name()) {
-                resolved.extend(self.record_firing(now, alert));
+            let is_switch = self.names.iter().any(|name| name == alert.name());
+            if !alert.is_resolved_at(now) {
+                if is_switch && !alert.timeout {
+                    resolved.extend(self.record_firing(now, alert));
+                }
+            } else if is_by_person || alert.name() == RULE_ENGINE_SILENT {
+                resolved.extend(self.remove(now, |it| it.is_ended_by(&alert.labels)));
             }
         }
         resolved
     }
 
-    /// Stops waiting for a Watchdog, if `ended` is that alert or its `RuleEngineSilent`.
-    pub(crate) fn forget(&mut self, now: Timestamp, ended: &Alert) -> Option<Alert> {
-        let name = ended.name();
-        if name != RULE_ENGINE_SILENT && !self.is_switch(name) {
-            return None;
-        }
-
-        let index = self.all.iter().position(|watchdog| watchdog.is_ended_by(ended))?;
-        self.remove(index, now, "It was resolved")
-    }
-
-    /// Raises `RuleEngineSilent` for the silent Watchdogs, unless `rules` is `None`.
     /// `count_timed_out` counts the alerts of a sender that have timed out since a time.
     pub(crate) fn poll(
         &mut self,
         now: Timestamp,
-        rules: Option<&IntakeRules>,
         count_timed_out: impl Fn(&str, Timestamp) -> usize,
     ) -> Vec<Alert> {
-        let mut alerts = self.remove_unwanted(now);
-        self.replace_late(now);
+        if now < self.poll_at {
+            return Vec::new();
+        }
+        self.poll_at = now + POLL_INTERVAL;
 
-        let is_resend_due = self.resend_at <= now;
-        if is_resend_due {
-            self.resend_at = now + RESEND_INTERVAL;
+        let polled = self.polled.clone();
+        let mut alerts = self.remove(now, |it| {
+            it.was_never_resent(now) || Some(it.record.sender.as_str()) == polled.as_deref()
+        });
+        while let Some((new, old)) = self.find_succession(now) {
+            self.all[new].record.is_new = false;
+            let (new, old) = (self.all[new].text(), self.all.remove(old).text());
+            tracing::info!(component = "watchdogs", old, new, "A new Watchdog replaces a late one");
+            self.has_changed = true;
         }
         for watchdog in &mut self.all {
-            let is_news = watchdog.become_silent(now, &count_timed_out);
-            if let Some(rules) = rules.filter(|_| is_news || is_resend_due) {
-                alerts.extend(watchdog.raise(now, rules));
-            }
+            self.has_changed |= watchdog.advance(now, &count_timed_out);
+        }
+
+        if self.renew_at <= now && !self.all.is_empty() {
+            self.renew_at = now + RENEW_INTERVAL;
+            self.has_changed = true;
+            alerts.extend(self.all.iter().filter_map(|it| alert::firing(it, now)));
         }
         alerts
     }
 
-    fn is_switch(&self, name: &str) -> bool {
-        self.names.iter().any(|switch| switch == name)
+    /// Returns true if [`Self::raise`] has work.
+    pub(crate) fn has_unraised(&self) -> bool {
+        self.all.iter().any(Watchdog::is_unraised)
+    }
+
+    /// Raises `RuleEngineSilent` for the Watchdogs that have become silent.
+    pub(crate) fn raise(&mut self, now: Timestamp, labeling: &Labeling<'_>) -> Vec<Alert> {
+        self.has_changed = true;
+        let unraised = self.all.iter_mut().filter(|it| it.is_unraised());
+        let raised = unraised.filter_map(|watchdog| {
+            watchdog.set_raised(&labeling.labels(watchdog));
+            alert::firing(watchdog, now)
+        });
+        raised.collect()
     }
 
     fn record_firing(&mut self, now: Timestamp, alert: &Alert) -> Option<Alert> {
         if let Some(known) = self.all.iter_mut().find(|known| known.labels == alert.labels) {
-            return known.record_push(now, alert);
+            let resolved = known.raised().map(|labels| Alert::ended(labels, now));
+            self.has_changed |= known.record_push(now, alert);
+            return resolved;
         }
 
+        if self.polled.is_some() && alert.sender() == self.polled.as_deref() {
+            return None;
+        }
         if self.all.len() < MAX_WATCHDOGS && alert.labels.as_packed().len() <= MAX_LABEL_BYTES {
             self.all.push(Watchdog::first_pushed(now, alert));
-        } else if !std::mem::replace(&mut self.has_logged_limit, true) {
-            tracing::warn!(
-                component = "watchdogs",
-                rule_engine = alert.sender(),
-                "Not watching a Watchdog: the limits are {MAX_WATCHDOGS} Watchdogs, and \
-                 {MAX_LABEL_BYTES} bytes of labels each. Add an entry to expected_alerts for it"
-            );
+            self.has_changed = true;
+        } else {
+            self.over_limit_until = self.over_limit_until.max(alert.ends_at);
         }
         None
     }
 
-    fn remove_unwanted(&mut self, now: Timestamp) -> Vec<Alert> {
-        let polled = self.polled.as_deref();
-        let unwatched = self.all.extract_if(.., |watchdog| {
-            watchdog.was_never_resent(now) || Some(watchdog.sender()) == polled
-        });
-        let mut resolved = Vec::from_iter(unwatched.filter_map(|it| it.resolve(now)));
-
-        // The last one stays, or the check would pass without any rule engine.
-        if let Some(index) = self.all.iter().position(|watchdog| watchdog.is_abandoned(now))
-            && (self.polled.is_some() || self.records().count() > 1)
-        {
-            resolved.extend(self.remove(index, now, "It has been silent for a day"));
+    fn remove(&mut self, now: Timestamp, is_ended: impl Fn(&Watchdog) -> bool) -> Vec<Alert> {
+        let mut resolved = Vec::new();
+        for removed in self.all.extract_if(.., |it| is_ended(it)).filter(|it| it.is_watched) {
+            let watchdog = removed.text();
+            tracing::info!(component = "watchdogs", watchdog, "Stopped watching a Watchdog");
+            self.has_changed = true;
+            resolved.extend(removed.raised().map(|labels| Alert::ended(labels, now)));
         }
         resolved
     }
 
-    fn remove(&mut self, index: usize, now: Timestamp, reason: &str) -> Option<Alert> {
-        let removed = self.all.remove(index);
-        if removed.record().is_some() {
-            let watchdog = removed.text();
-            tracing::info!(
-                component = "watchdogs",
-                watchdog,
-                reason,
-                "Stopped watching a Watchdog"
-            );
-        }
-        removed.resolve(now)
-    }
-
-    /// Lets each new Watchdog replace the most similar of the older ones that are late.
-    fn replace_late(&mut self, now: Timestamp) {
-        let mut index = 0;
-        while let Some((new, older)) = self.all.get_mut(..=index).and_then(<[_]>::split_last_mut) {
-            let Some(replaced) = new.take_over(older, now) else {
-                index += 1;
-                continue;
-            };
-
-            let (new, old) = (new.text(), older[replaced].text());
-            tracing::info!(component = "watchdogs", old, new, "A new Watchdog replaces a late one");
-            self.all.remove(replaced);
-        }
+    /// The indexes of a new Watchdog and of the late one that it replaces. It waits for its most
+    /// similar predecessor, or it would hide the death of another one that became late earlier.
+    fn find_succession(&self, now: Timestamp) -> Option<(usize, usize)> {
+        let late = Vec::from_iter(self.all.iter().filter(|it| it.is_late(now)));
+        self.all.iter().enumerate().find_map(|(index, new)| {
+            late.iter().find(|old| new.may_succeed(old))?;
+            let older = self.all.iter().enumerate().filter(|(_, old)| new.may_succeed(old));
+            let (old, best) = older.max_by_key(|(_, it)| (new.similarity(it), it.is_late(now)))?;
+            best.is_late(now).then_some((index, old))
+        })
     }
 }

@@ -1,30 +1,31 @@
 //! What the check, the metrics and the log show of a rule engine that has stopped pushing.
 
 use crate::engine::SilentRuleEngine;
-use crate::model::Timestamp;
+use crate::model::{LabelSet, Timestamp};
 
 /// A rule engine that is late or silent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct StoppedEngine {
     /// Its name as a sender. Empty if its Watchdog has no link.
     pub(crate) name: Box<str>,
-    /// The labels of its Watchdog. `None` if only its timeouts show that it has stopped.
+    /// Its Watchdog, as a selector. `None` if only its timeouts show that it has stopped.
     pub(crate) watchdog: Option<String>,
-    /// With a Watchdog, this is the startup if none has arrived since.
     pub(crate) last_push_at: Timestamp,
     /// How many of its alerts had timed out when it became silent. `None` while it is only late.
     pub(crate) left_firing: Option<usize>,
+    /// The labels of its Watchdog's `RuleEngineSilent`.
+    pub(crate) raised: Option<LabelSet>,
 }
 
 impl StoppedEngine {
     pub(crate) fn late(name: &str, last_push_at: Timestamp) -> Self {
-        Self { name: name.into(), watchdog: None, last_push_at, left_firing: None }
+        Self { name: name.into(), watchdog: None, last_push_at, left_firing: None, raised: None }
     }
 
     pub(crate) fn silent(
         SilentRuleEngine { name, last_push_at, alerts }: SilentRuleEngine,
     ) -> Self {
-        Self { name, watchdog: None, last_push_at, left_firing: Some(alerts) }
+        Self { name, watchdog: None, last_push_at, left_firing: Some(alerts), raised: None }
     }
 
     /// `None` while it is only late.

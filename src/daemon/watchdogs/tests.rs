@@ -1,36 +1,31 @@
-use std::ops::Range;
+use fastrand::Rng;
 
 use super::*;
+use crate::daemon::IntakeRules;
 use crate::model::LabelSet;
 
-const EU: &str = "http://a cluster=eu pod=a";
-const US: &str = "http://b cluster=us pod=b";
-const DAY: i64 = 24 * 60;
+const EU: &str = "http://a/graph cluster=eu pod=a";
+const US: &str = "http://b/graph cluster=us pod=b";
 
 fn minute(minute: i64) -> Timestamp {
     Timestamp::from_unix(1_800_000_000 + minute * 60, 0)
 }
 
 /// `engine` is a link, followed by labels.
-fn watchdog(engine: &str, at: i64, ends: i64) -> Alert {
+fn watchdog(engine: &str, ends_at: Timestamp) -> Alert {
     let (link, labels) = engine.split_once(' ').unwrap();
     let labels = labels.split(' ').filter_map(|label| label.split_once('='));
-    Alert {
-        labels: labels.chain([("alertname", "Watchdog")]).collect(),
-        annotations: LabelSet::default(),
-        starts_at: minute(0),
-        ends_at: minute(ends),
-        updated_at: minute(at),
-        generator_url: link.into(),
-        timeout: false,
-    }
+    let ended = Alert::ended(labels.chain([("alertname", "Watchdog")]).collect(), minute(0));
+    Alert { ends_at, generator_url: link.into(), ..ended }
 }
 
-/// A tocsin with local routes, whose rule engines push every minute with a validity of 4m.
+/// A tocsin whose rule engines push every minute, with a validity of 4m.
+#[derive(Default)]
 struct Run {
     watchdogs: Watchdogs,
+    file: String,
     now: i64,
-    firing: Vec<Alert>,
+    firing: Vec<LabelSet>,
     /// Each change of a `RuleEngineSilent`, such as `21 +eu`.
     pages: Vec<String>,
 }
@@ -38,109 +33,160 @@ struct Run {
 impl Run {
     /// Returns at minute 10, one minute after the last push.
     fn with(engines: &[&str]) -> Self {
-        let watchdogs = Watchdogs::default();
-        let mut run = Self { watchdogs, now: 0, firing: Vec::new(), pages: Vec::new() };
+        let mut run = Self { file: "[]".to_owned(), ..Self::default() };
         run.restart(0);
         run.until(10, engines);
         run
     }
 
     fn restart(&mut self, at: i64) {
-        let file = serde_json::to_string(&Vec::from_iter(self.watchdogs.records())).unwrap();
-        let records: Vec<Record> = serde_json::from_str(&file).unwrap();
+        let records: Vec<Record> = serde_json::from_str(&self.file).unwrap();
         self.watchdogs = Watchdogs::new(vec!["Watchdog".to_owned()], &records);
-        self.watchdogs.resume(minute(at));
+        self.watchdogs.resume(minute(at - 1));
         self.now = at;
     }
 
     fn until(&mut self, end: i64, engines: &[&str]) {
         for at in self.now..end {
-            self.push(&Vec::from_iter(engines.iter().map(|engine| watchdog(engine, at, at + 4))));
+            let alerts = Vec::from_iter(engines.iter().map(|it| watchdog(it, minute(at + 4))));
+            self.push(&alerts, false);
         }
     }
 
     /// Takes a minute.
-    fn push(&mut self, alerts: &[Alert]) {
+    fn push(&mut self, alerts: &[Alert], is_by_person: bool) {
         let now = minute(self.now);
-        let mut raised = self.watchdogs.receive(now, alerts);
-        raised.extend(self.watchdogs.poll(now, Some(&IntakeRules::default()), |_, _| 0));
+        let mut raised = self.watchdogs.receive(now, alerts, is_by_person);
+        raised.extend(self.watchdogs.poll(now, |_, _| 0));
+        let labeling = Labeling { rules: &IntakeRules::default(), paths: Some(&[]) };
+        raised.extend(self.watchdogs.raise(now, &labeling));
+        self.file = serde_json::to_string(&self.watchdogs.records()).unwrap();
+
         for alert in raised {
-            let cluster = alert.labels.get("watchdog").unwrap().split('"').nth(3).unwrap();
-            let was_firing = self.firing.iter().any(|it| it.labels == alert.labels);
             let is_firing = !alert.is_resolved_at(now);
-            if is_firing != was_firing {
-                let sign = if is_firing { '+' } else { '-' };
-                self.pages.push(format!("{} {sign}{cluster}", self.now));
+            if is_firing != self.firing.contains(&alert.labels) {
+                let (sign, cluster) =
+                    (if is_firing { '+' } else { '-' }, alert.labels.get("cluster"));
+                self.pages.push(format!("{} {sign}{}", self.now, cluster.unwrap_or_default()));
             }
-            self.firing.retain(|it| it.labels != alert.labels);
-            self.firing.extend(is_firing.then_some(alert));
+            self.firing.retain(|it| *it != alert.labels);
+            self.firing.extend(is_firing.then_some(alert.labels));
         }
         self.now += 1;
     }
+}
 
-    /// Whether each stopped rule engine is silent.
-    fn stopped(&self) -> Vec<bool> {
-        let stopped = self.watchdogs.stopped(minute(self.now - 1));
-        stopped.map(|engine| engine.to_silent().is_some()).collect()
+/// What a rule engine does during the first 40m of an hour. The first three are deaths.
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Fate {
+    Dies,
+    Resolves,
+    ClockFarBehind,
+    ClockBehind,
+    ClockAhead,
+    Lags,
+    Restarts(i64),
+    /// The new pod starts so many minutes after the old one stops, or before.
+    Renamed(i64),
+}
+
+/// The pods that push `since` the fate began, each with the seconds until its Watchdog ends.
+fn pushes(fate: Fate, since: i64, pod: usize, random: &mut Rng) -> Vec<(usize, i64)> {
+    match fate {
+        Fate::Renamed(gap) => {
+            let pods = [(since < 5).then_some(pod), (since >= 5 + gap).then_some(pod + 1)];
+            pods.into_iter().flatten().map(|pod| (pod, 240)).collect()
+        }
+        _ if !(0..40).contains(&since) => vec![(pod, 240)],
+        Fate::Dies => Vec::new(),
+        Fate::Resolves => Vec::from_iter((since < 15).then_some((pod, -60 * since))),
+        Fate::ClockFarBehind => vec![(pod, -360)],
+        Fate::ClockBehind => vec![(pod, 5)],
+        Fate::ClockAhead => vec![(pod, if since < 10 { 3_600 } else { 240 })],
+        Fate::Lags => vec![(pod, random.i64(1..240))],
+        Fate::Restarts(gap) => Vec::from_iter((since >= gap).then_some((pod, 240))),
     }
 }
 
 #[test]
-fn a_watchdog_is_late_after_one_validity_and_pages_after_three() {
+fn each_death_pages_once_and_nothing_else_does() {
+    use Fate::{ClockAhead, ClockBehind, ClockFarBehind, Dies, Lags, Renamed, Resolves, Restarts};
+    for seed in crate::seeds::up_to(1_200) {
+        let (mut random, mut run) = (Rng::with_seed(seed), Run::with(&[]));
+        let (mut pods, mut wanted, mut restart_at) = ([0; 3], Vec::new(), 11);
+        for hour in 0..5 {
+            let fates = pods.map(|_| {
+                let (restarts, renamed) = (Restarts(random.i64(1..9)), Renamed(random.i64(-3..7)));
+                let all = [
+                    Dies,
+                    Resolves,
+                    ClockFarBehind,
+                    ClockBehind,
+                    ClockAhead,
+                    Lags,
+                    restarts,
+                    renamed,
+                ];
+                (if hour == 0 { Lags } else { all[random.usize(..8)] }, random.i64(5..12))
+            });
+            while run.now < (hour + 1) * 60 {
+                let mut alerts = Vec::new();
+                for (cluster, (fate, start)) in fates.into_iter().enumerate() {
+                    for (pod, left) in
+                        pushes(fate, run.now % 60 - start, pods[cluster], &mut random)
+                    {
+                        let ends_at =
+                            Timestamp::from_unix(minute(run.now).unix_seconds() + left, 0);
+                        alerts.push(watchdog(
+                            &format!("http://a/graph cluster={cluster} pod={cluster}-{pod}"),
+                            ends_at,
+                        ));
+                    }
+                }
+                run.push(&alerts, false);
+                if run.now >= restart_at {
+                    run.restart(run.now + random.i64(0..4));
+                    restart_at = run.now + random.i64(3..30);
+                }
+            }
+            for (cluster, (fate, _)) in fates.into_iter().enumerate() {
+                pods[cluster] += usize::from(matches!(fate, Renamed(_)));
+                if matches!(fate, Dies | Resolves | ClockFarBehind) {
+                    wanted.extend([format!("+{cluster}"), format!("-{cluster}")]);
+                }
+            }
+            let mut got = Vec::from_iter(run.pages.iter().filter_map(|it| it.split(' ').nth(1)));
+            got.sort_unstable();
+            wanted.sort_unstable();
+            assert_eq!(got, wanted, "seed {seed}, hour {hour}: {fates:?} {:?}", run.pages);
+        }
+    }
+}
+
+#[test]
+fn a_watchdog_is_late_after_one_validity_and_pages_after_three_of_running_time() {
     let mut run = Run::with(&[EU, US]);
-    for (end, stopped) in [(13, &[][..]), (14, &[false]), (21, &[false]), (22, &[true])] {
+    for (end, stopped) in [(13, None), (14, Some(false)), (21, Some(false)), (22, Some(true))] {
         run.until(end, &[US]);
-        assert_eq!(run.stopped(), stopped, "{end}");
+        let engine = run.watchdogs.stopped(minute(end - 1)).next();
+        assert_eq!(engine.map(|it| it.to_silent().is_some()), stopped, "{end}");
     }
-
-    let labels = [
-        ("alertname", "RuleEngineSilent"),
-        ("rule_engine", "http://a"),
-        ("severity", "critical"),
-        ("watchdog", r#"{alertname="Watchdog", cluster="eu", pod="a"}"#),
-    ];
-    assert_eq!(run.firing[0].labels, LabelSet::from_iter(labels));
-    run.until(30, &[US]);
-    run.until(60, &[EU, US]);
-    assert_eq!(run.pages, ["21 +eu", "30 -eu"]);
-    assert!(run.stopped().is_empty());
-}
-
-#[test]
-fn a_shared_or_empty_link_hides_no_death() {
-    for link in ["http://grafana", "/explore", ""] {
-        let [eu, us] = ["eu", "us"].map(|cluster| format!("{link} cluster={cluster}"));
-        let mut run = Run::with(&[&eu, &us]);
-        run.until(60, &[&us]);
-        assert_eq!(run.pages, ["21 +eu"], "{link}");
-        let silent = run.watchdogs.stopped(minute(60)).find_map(|it| it.to_silent()).unwrap();
-        assert!(!silent.name.is_empty() && silent.alerts > 0, "{silent:?}");
-    }
-}
-
-#[test]
-fn the_wait_starts_again_at_a_startup_but_a_page_stays() {
-    let mut run = Run::with(&[EU, US]);
+    run.until(30, &[]);
     run.restart(100);
-    run.until(120, &[US]);
-    run.restart(130);
-    run.until(131, &[US]);
-    assert_eq!(run.stopped(), [true]);
-    run.until(140, &[EU, US]);
-    assert_eq!(run.pages, ["112 +eu", "131 -eu"]);
+    run.until(5_000, &[]);
+    assert_eq!(run.pages, ["21 +eu", "103 +us"]);
+    assert_eq!(run.firing[0].get("watchdog"), Some(r#"Watchdog{cluster="eu", pod="a"}"#));
 }
 
 #[test]
-fn a_successor_replaces_a_watchdog_that_has_not_paged() {
+fn a_successor_neither_runs_beside_its_predecessor_for_long_nor_follows_a_page() {
     // The old pod's last push is at minute 19.
-    for (start, pages) in
-        [(14, &["31 +eu"][..]), (16, &[]), (20, &[]), (30, &[]), (32, &["31 +eu"])]
-    {
+    for (start, pages) in [(15, &["31 +eu"][..]), (16, &[]), (30, &[]), (32, &["31 +eu"])] {
         let mut run = Run::with(&[EU]);
-        let pods: [(&str, Range<i64>); 2] = [(EU, 0..20), ("http://z cluster=eu pod=z", start..60)];
         for at in 10..60 {
-            let running = pods.iter().filter(|(_, minutes)| minutes.contains(&at));
-            run.until(at + 1, &Vec::from_iter(running.map(|(engine, _)| *engine)));
+            let pods = [(at < 20).then_some(EU), (at >= start).then_some("http://z/graph pod=z")];
+            run.until(at + 1, &Vec::from_iter(pods.into_iter().flatten()));
+            run.restart(at + 1);
         }
         assert_eq!(run.pages, pages, "{start}");
     }
@@ -149,74 +195,29 @@ fn a_successor_replaces_a_watchdog_that_has_not_paged() {
 #[test]
 fn a_watchdog_does_not_replace_one_that_began_with_it() {
     let mut run = Run::with(&[]);
-    run.until(13, &[EU, US]);
+    run.until(12, &[EU, US]);
+    run.restart(12);
     run.until(60, &[US]);
-    assert_eq!(run.pages, ["24 +eu"]);
+    assert_eq!(run.pages, ["23 +eu"]);
 }
 
 #[test]
-fn a_successor_replaces_only_the_most_similar_watchdog() {
-    for (successor, dead) in [("http://z cluster=eu pod=z", "21 +us"), ("http://b dc=2", "21 +eu")]
-    {
-        let mut run = Run::with(&[EU, US]);
-        run.until(60, &[successor]);
-        assert_eq!(run.pages, [dead]);
-    }
-}
-
-#[test]
-fn a_restart_does_not_interrupt_a_replacement() {
-    let mut run = Run::with(&[EU]);
-    run.until(12, &[US]);
-    run.restart(30);
-    run.until(60, &[US]);
-    assert_eq!(run.pages, [""; 0]);
-}
-
-#[test]
-fn a_watchdog_with_a_long_validity_does_not_replace_one_that_dies_later() {
-    let mut run = Run::with(&[EU]);
-    for at in 10..30 {
-        run.push(&[watchdog(EU, at, at + 4), watchdog(US, at, at + DAY)]);
-    }
-    run.until(60, &[]);
-    assert_eq!(run.pages, ["41 +eu"]);
-}
-
-#[test]
-fn only_a_switch_that_is_resent_before_its_end_is_watched() {
+fn a_watchdog_without_a_link_to_a_rule_is_watched_from_its_first_resend() {
     let mut run = Run::with(&[]);
-    let labels = LabelSet::from_iter([("alertname", "DiskFull")]);
-    for at in 10..20 {
-        let without_end = Alert { timeout: true, ..watchdog(US, at, at + 5) };
-        let other = Alert { labels: labels.clone(), ..watchdog(US, at, at + 4) };
-        run.push(&[without_end, other]);
-    }
-    for end in [30, 40, 60] {
-        run.until(run.now + 1, &[EU]);
-        run.until(end, &[]);
-    }
-    assert!(run.pages.is_empty() && run.watchdogs.all.is_empty());
+    run.until(11, &[EU, " cluster=once", " cluster=twice"]);
+    run.until(12, &[" cluster=twice"]);
+    run.until(60, &[]);
+    assert_eq!(run.pages, ["22 +eu", "23 +twice"]);
 }
 
 #[test]
-fn a_resolve_of_either_alert_ends_the_watch() {
+fn a_person_ends_the_watch_by_resolving_either_alert() {
     let mut run = Run::with(&[EU, US]);
-    run.push(&[watchdog(US, 10, 10)]);
+    run.push(&[watchdog(US, minute(10))], true);
     run.until(30, &[]);
-    run.push(&[Alert { ends_at: minute(30), ..run.firing[0].clone() }]);
-    run.restart(40);
+    run.push(&[Alert::ended(run.firing[0].clone(), minute(30))], false);
     run.until(60, &[]);
     assert_eq!(run.pages, ["21 +eu", "30 -eu"]);
-}
-
-#[test]
-fn a_silent_watchdog_is_forgotten_after_a_day_unless_it_is_the_last() {
-    let mut run = Run::with(&[EU, US]);
-    run.until(20, &[US]);
-    run.until(3 * DAY, &[]);
-    assert_eq!(run.pages, ["21 +eu", "31 +us", &format!("{} -eu", DAY + 21)]);
-    assert!(!run.firing[0].is_resolved_at(minute(3 * DAY)));
 }
 
 #[test]
@@ -224,50 +225,21 @@ fn the_polled_rule_engine_is_not_watched() {
     let mut run = Run::with(&[EU, US]);
     run.watchdogs.set_polled(Some("http://a".into()));
     run.until(20, &[EU, US]);
-    run.until(2 * DAY, &[]);
-    assert_eq!(run.pages, ["31 +us", &format!("{} -us", DAY + 31)]);
-}
-
-#[test]
-fn a_forwarder_raises_nothing_until_it_gets_receivers() {
-    let mut run = Run::with(&[EU]);
-    assert_eq!(run.watchdogs.poll(minute(30), None, |_, _| 7), []);
-    run.restart(40);
-    assert_eq!(run.watchdogs.stopped(minute(40)).next().unwrap().left_firing, Some(7));
-    run.until(41, &[]);
-    assert_eq!(run.pages, ["40 +eu"]);
-}
-
-#[test]
-fn a_delayed_resend_changes_nothing_that_is_stored() {
-    let mut run = Run::with(&[EU]);
-    let before = Vec::from_iter(run.watchdogs.records().cloned());
-    run.push(&[Alert { ends_at: minute(14) - Duration::from_secs(3), ..watchdog(EU, 10, 14) }]);
-    assert!(run.watchdogs.records().eq(&before));
-
-    run.push(&[watchdog(EU, 11, 12)]);
     run.until(60, &[]);
-    assert_eq!(run.pages, ["14 +eu"]);
+    assert_eq!(run.pages, ["31 +us"]);
 }
 
 #[test]
-fn the_number_and_size_of_watchdogs_are_limited() {
-    let large = format!("http://a pod={}", "x".repeat(MAX_LABEL_BYTES));
-    assert_eq!(Run::with(&[&large]).watchdogs.records().count(), 0);
-
-    let engines = Vec::from_iter((0..150).map(|pod| format!("http://a pod={pod}")));
-    let run = Run::with(&Vec::from_iter(engines.iter().map(String::as_str)));
-    assert_eq!(run.watchdogs.records().count(), MAX_WATCHDOGS);
-}
-
-/// A file as 0.13.0 writes it. Every later release must read it.
-#[test]
-fn the_stored_format_round_trips() {
-    let stored = concat!(
+fn a_file_of_0_13_0_keeps_its_page_until_the_rule_engine_returns() {
+    let mut run = Run::with(&[]);
+    run.file = concat!(
         r#"[{"labels":{"alertname":"Watchdog"},"sender":"http://a","#,
         r#""validity":{"secs":240,"nanos":0},"isNew":false,"#,
         r#""silent":{"since":1800000000,"alerts":2,"raised":{"alertname":"RuleEngineSilent"}}}]"#
-    );
-    let records: Vec<Record> = serde_json::from_str(stored).unwrap();
-    assert_eq!(serde_json::to_string(&records).unwrap(), stored);
+    )
+    .to_owned();
+    run.restart(20);
+    run.until(30, &[]);
+    run.until(31, &["http://a/graph "]);
+    assert_eq!(run.pages, ["20 +", "30 -"]);
 }

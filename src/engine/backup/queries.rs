@@ -9,7 +9,10 @@ use super::pagers::paging::Paging;
 use crate::engine::engine::Engine;
 use crate::engine::input::DeliveryInput;
 use crate::engine::store::alerts::StoredAlert;
-use crate::model::{AlertId, Change, ChangeOutcome, ForwardOutcome, PageOutcome, Timestamp};
+use crate::engine::store::rule_engines::RULE_ENGINE_SILENT;
+use crate::model::{
+    AlertId, Change, ChangeOutcome, ForwardOutcome, LabelSet, PageOutcome, Timestamp,
+};
 
 /// For the task that reads the Alertmanagers.
 impl Engine {
@@ -59,6 +62,28 @@ impl Engine {
                     && needs.timeouts.is_unconfirmed(stored.id, &stored.alert, now)
             })
         })
+    }
+}
+
+/// For the check.
+impl Engine {
+    /// Returns true if one of tocsin's own receivers has the page of the alert's current firing.
+    #[must_use]
+    pub fn has_notified(&self, labels: &LabelSet) -> bool {
+        self.alerts.get(labels).is_some_and(|stored| self.has_reached_backup(stored.id))
+    }
+
+    /// Whether an Alertmanager or one of tocsin's own receivers has each firing `RuleEngineSilent`.
+    /// `None` if none is firing.
+    #[must_use]
+    pub fn has_reported_deaths(&self, now: Timestamp) -> Option<bool> {
+        let deaths = self.alerts.slots().filter(|(_, stored)| {
+            stored.is_firing_at(now) && stored.alert.name() == RULE_ENGINE_SILENT
+        });
+        let is_reported = |(slot, stored): (_, &StoredAlert)| {
+            self.ledger.is_accepted(slot) || self.has_reached_backup(stored.id)
+        };
+        deaths.map(is_reported).min()
     }
 }
 

@@ -60,7 +60,7 @@ step_only_the_group_can_push_and_it_cannot_read_the_routes() {
 # tocsin waits for three validities of a Watchdog, so a shorter one shortens the next step.
 step_after_a_reboot_the_rule_engine_pushes_again() {
   resume_alertmanager
-  retry prints 'Senders        last pushed' tocsin check
+  retry prints ' last pushed ' tocsin check
 
   sudo sed -i 's/^VALIDITY = .*/VALIDITY = timedelta(seconds=40)/' /usr/local/bin/rule_engine.py
   sudo systemctl restart rule-engine

@@ -3,10 +3,17 @@
 use serde_json::{Value, json};
 use tokio::process::Command;
 
-use crate::harness::{Reply, Sink, Tocsin, TocsinBuilder, binary, eventually, wait_for_check};
+use crate::harness::{
+    Alertmanager, Release, Reply, Sink, Tocsin, TocsinBuilder, binary, eventually, free_addr,
+    wait_for_check,
+};
 
 /// Forwards to `alertmanager`, and sends each alert to `pager` unless it matches `discarded`.
 fn with_routes(alertmanager: &Sink, pager: &Sink, discarded: &str) -> TocsinBuilder {
+    routes_beside(&alertmanager.address().to_string(), pager, discarded)
+}
+
+fn routes_beside(alertmanager: &str, pager: &Sink, discarded: &str) -> TocsinBuilder {
     let routes = json!({
         "route": {
             "receiver": "pager", "group_by": ["alertname"], "group_wait": "0s",
@@ -17,7 +24,7 @@ fn with_routes(alertmanager: &Sink, pager: &Sink, discarded: &str) -> TocsinBuil
             { "name": "discard" },
         ],
     });
-    TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()])
+    TocsinBuilder::forwarding_to(&[alertmanager.to_owned()])
         .file("routes.yml", routes.to_string())
         .flag("--config.file=routes.yml")
         .flag("--delivery.local=always")
@@ -118,18 +125,64 @@ async fn a_silence_prints_the_command_that_mutes_alertmanager_too() {
 #[tokio::test]
 async fn the_check_warns_of_what_the_local_routes_do_not_cover() {
     let (alertmanager, pager) = (Sink::start().await, Sink::start().await);
-    for (discarded, flag, warning) in [
-        (
-            "serverity!=critical",
-            None,
-            "! Receivers      no route leads {alertname=\"RuleEngineSilent",
-        ),
-        ("severity!=critical", Some("--delivery.pagers=webhook"), "pages no backup"),
-    ] {
-        let builder = with_routes(&alertmanager, &pager, discarded);
-        let tocsin = flag.into_iter().fold(builder, TocsinBuilder::flag).start().await;
-        fire(&tocsin, "CertExpiring", "warning").await;
-        let printed = wait_for_check(&tocsin, 0, &[warning]).await;
-        assert_eq!(printed.lines().filter(|line| line.starts_with('!')).count(), 1, "{printed}");
-    }
+    let tocsin = with_routes(&alertmanager, &pager, "serverity!=critical").start().await;
+    fire(&tocsin, "CertExpiring", "warning").await;
+    let warning = "! Receivers      no route leads {alertname=\"RuleEngineSilent";
+    let printed = wait_for_check(&tocsin, 0, &[warning]).await;
+    assert_eq!(printed.lines().filter(|line| line.starts_with('!')).count(), 1, "{printed}");
+}
+
+#[tokio::test]
+async fn a_failing_receiver_stays_marked_across_a_restart() {
+    let (mut tocsin, _alertmanager, pager) = start().await;
+    pager.set_reply(Reply::Status(400));
+    fire(&tocsin, "DiskFull", "critical").await;
+    wait_for_check(&tocsin, 1, &["✗ Receivers"]).await;
+    tocsin.printed(&["alert", "expire", "DiskFull"]).await;
+    tocsin.stop().await;
+    tocsin.start().await;
+    wait_for_check(&tocsin, 1, &["✗ Receivers", "400"]).await;
+
+    pager.set_reply(Reply::Ok);
+    fire(&tocsin, "DbDown", "critical").await;
+    wait_for_check(&tocsin, 0, &["✓ Receivers"]).await;
+}
+
+/// The pager of a real Alertmanager rejects every page. The local routes get only critical alerts.
+async fn with_broken_pager() -> (Tocsin, Alertmanager, [Sink; 2]) {
+    let (on_call, local) = (Sink::start().await, Sink::start().await);
+    on_call.set_reply(Reply::Status(403));
+    let config = json!({
+        "route": { "receiver": "on-call", "group_by": ["alertname"], "group_wait": "1s", "group_interval": "2s" },
+        "receivers": [{ "name": "on-call", "webhook_configs": [{ "url": format!("http://{}/", on_call.address()) }] }],
+    });
+    let flags = [
+        format!("--cluster.listen-address={}", free_addr()),
+        "--cluster.settle-timeout=1s".to_owned(),
+    ];
+    let alertmanager = Alertmanager::start_with(Release::Newest, &config.to_string(), &flags).await;
+    let builder = routes_beside(&alertmanager.address(), &local, "severity!=critical")
+        .flag("--delivery.pagers=webhook")
+        .flag("--delivery.confirm-interval=1s")
+        .flag("--delivery.fallback-after=4s");
+    (builder.start().await, alertmanager, [on_call, local])
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn a_page_that_reached_no_one_fails_the_check_until_the_pager_delivers() {
+    let (mut tocsin, _alertmanager, [on_call, _local]) = with_broken_pager().await;
+    fire(&tocsin, "DiskFull", "critical").await;
+    wait_for_check(&tocsin, 0, &["✗ Pagers         on-call (webhook) is failing"]).await;
+
+    fire(&tocsin, "DbDown", "warning").await;
+    let missed = "has not delivered since; it has missed DbDown\n";
+    wait_for_check(&tocsin, 1, &["NOT PROTECTED  Pagers", missed]).await;
+    tocsin.printed(&["alert", "expire", "DbDown"]).await;
+    tocsin.stop().await;
+    tocsin.start().await;
+    wait_for_check(&tocsin, 1, &[missed]).await;
+
+    on_call.set_reply(Reply::Ok);
+    wait_for_check(&tocsin, 0, &["✓ Pagers"]).await;
 }

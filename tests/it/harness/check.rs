@@ -15,7 +15,8 @@ pub(crate) async fn wait_for_check(tocsin: &Tocsin, code: i32, parts: &[&str]) -
         let output = tocsin.command(&["check"]).await;
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
         if output.status.code() == Some(code) && parts.iter().all(|part| text.contains(part)) {
-            assert_eq!(text.starts_with("PROTECTED"), code == 0, "{text}");
+            let passes = text.starts_with("PROTECTED") || text.starts_with("Forwarding works");
+            assert_eq!(passes, code == 0, "{text}");
             return text;
         }
         assert!(

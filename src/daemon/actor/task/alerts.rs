@@ -6,8 +6,8 @@ use tokio::time::Instant;
 
 use super::{Dependencies, EngineTask};
 use crate::daemon::actor::mailbox::PushResult;
-use crate::daemon::is_alert_expire;
 use crate::daemon::telemetry::debug_log;
+use crate::daemon::{COMMAND_USER_AGENT, is_alert_expire};
 use crate::engine::Input;
 use crate::history::PushOrigin;
 use crate::model::{Alert, Timestamp};
@@ -22,16 +22,15 @@ impl EngineTask {
         push: &PushOrigin,
     ) -> PushResult {
         let Dependencies { expected_alerts, watchdogs, .. } = &mut self.deps;
-        let (missing, silent) = if is_alert_expire(&push.sender) {
-            // A person who clears a job's alert has not run the job.
-            (Vec::new(), alerts.iter().filter_map(|alert| watchdogs.forget(now, alert)).collect())
-        } else {
-            (expected_alerts.receive(now, &alerts), watchdogs.receive(now, &alerts))
-        };
+        // A person who clears a job's alert has not run the job.
+        let is_expire = is_alert_expire(&push.sender);
+        let missing = if is_expire { Vec::new() } else { expected_alerts.receive(now, &alerts) };
+        let is_by_person = is_expire || push.sender.starts_with(COMMAND_USER_AGENT);
+        let silent = watchdogs.receive(now, &alerts, is_by_person);
 
         let result = self.push(now, alerts, path, push);
         self.raise_missing_alerts(now, missing);
-        self.raise_silent_alerts(now, silent);
+        silent.into_iter().for_each(|alert| self.push_own_alert(now, alert));
         result
     }
 

@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot, watch};
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::mailbox::{Command, Mailbox, PushResult, ReadState};
@@ -25,6 +26,7 @@ use crate::daemon::cluster::Broadcaster;
 use crate::daemon::expected_alerts::monitor::{Monitor, States};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::reload::intake_rules::IntakeRules;
+use crate::daemon::routing::Routing;
 use crate::daemon::storage::state_files::SharedState;
 use crate::daemon::telemetry::late_resends::LateResendLog;
 use crate::daemon::telemetry::stats::TaskCounters;
@@ -92,6 +94,7 @@ pub(crate) fn start(deps: Dependencies, mailbox: Mailbox) {
         counters: TaskCounters::default(),
         drained: None,
         stopped: mailbox.stopped,
+        reading_routes: JoinSet::new(),
         notifying: mailbox.notifying,
         is_backup: false,
         receipts: Vec::new(),
@@ -125,6 +128,8 @@ struct EngineTask {
     /// During shutdown, signalled once no notification is in flight.
     drained: Option<oneshot::Sender<()>>,
     stopped: watch::Sender<Vec<StoppedEngine>>,
+    /// At most one read, for the labels of `RuleEngineSilent`.
+    reading_routes: JoinSet<Option<Vec<Routing>>>,
     notifying: watch::Sender<DeliveryRole>,
     /// Whether it has been logged that the backup is active.
     is_backup: bool,
@@ -293,6 +298,7 @@ impl EngineTask {
                     now,
                     counters: &self.counters,
                     expected_alerts: &self.deps.expected_alerts,
+                    watchdogs: &self.deps.watchdogs,
                 });
             }
             Command::Confirmed { reports, inputs, reply } => {
@@ -351,6 +357,7 @@ impl EngineTask {
     async fn close(&mut self) -> Durability {
         let state = self.state();
         notices::log_unnoticed(&mut self.deps.engine);
+        self.save_watchdogs();
         self.deps.journal.close(state).await
     }
 

@@ -1,7 +1,10 @@
 //! Connects the Watchdogs to the engine, and publishes which rule engines have stopped.
 
+use std::sync::Arc;
+
 use super::EngineTask;
-use crate::daemon::watchdogs::StoppedEngine;
+use crate::daemon::routing::Routing;
+use crate::daemon::watchdogs::{Labeling, StoppedEngine};
 use crate::model::{Alert, Change, Timestamp};
 
 impl EngineTask {
@@ -16,23 +19,43 @@ impl EngineTask {
             });
             timed_out.count()
         };
+        let mut alerts = self.deps.watchdogs.poll(now, count_timed_out);
 
-        let rules = engine.raises_silent_alerts().then(|| self.deps.rules.borrow().clone());
-        let alerts = self.deps.watchdogs.poll(now, rules.as_deref(), count_timed_out);
-        self.raise_silent_alerts(now, alerts);
+        // A shadow would forward the alert, and page, when its trial ends.
+        if self.deps.prepared.borrow().is_shadow() {
+            alerts.retain(|alert| alert.is_resolved_at(now));
+        } else {
+            alerts.extend(self.raise_once_routes_are_read(now));
+        }
+        alerts.into_iter().for_each(|alert| self.push_own_alert(now, alert));
+
+        if std::mem::take(&mut self.deps.watchdogs.has_changed) {
+            self.save_watchdogs();
+        }
     }
 
-    /// Pushes the Watchdogs' alerts, and saves their state.
-    pub(super) fn raise_silent_alerts(&mut self, now: Timestamp, alerts: Vec<Alert>) {
-        let watchdogs = &self.deps.watchdogs;
+    fn raise_once_routes_are_read(&mut self, now: Timestamp) -> Vec<Alert> {
+        if let Some(read) = self.reading_routes.try_join_next() {
+            let (paths, rules) = (read.ok().flatten(), self.deps.rules.borrow().clone());
+            let labeling = Labeling { rules: &rules, paths: paths.as_deref() };
+            return self.deps.watchdogs.raise(now, &labeling);
+        }
+
+        if self.reading_routes.is_empty() && self.deps.watchdogs.has_unraised() {
+            let prepared = Arc::clone(&self.deps.prepared.borrow());
+            let upstream = Arc::clone(&self.deps.upstream);
+            self.reading_routes.spawn(Routing::of_all_paths(prepared, upstream));
+        }
+        Vec::new()
+    }
+
+    pub(super) fn save_watchdogs(&self) {
+        let records = self.deps.watchdogs.records();
         self.deps.watchdog_records.send_if_modified(|known| {
-            let has_changed = !known.iter().eq(watchdogs.records());
-            if has_changed {
-                *known = watchdogs.records().cloned().collect();
-            }
+            let has_changed = *known != records;
+            *known = records;
             has_changed
         });
-        alerts.into_iter().for_each(|alert| self.push_own_alert(now, alert));
     }
 
     pub(super) fn publish_stopped_engines(&self, now: Timestamp) {

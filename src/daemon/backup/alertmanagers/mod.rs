@@ -8,6 +8,7 @@ mod edit_log;
 mod handover;
 mod handover_plan;
 pub(in crate::daemon) mod logs;
+mod plans;
 mod rounds;
 mod silence_copy;
 mod silence_owners;

@@ -36,7 +36,7 @@ pub(crate) use self::metrics::Metrics;
 pub(crate) use self::observation::{List, Listed, Observation};
 pub(crate) use self::own_alert::{Raised, silent_labels};
 pub(crate) use self::proof::needs_credentials;
-pub(crate) use self::pushes::Pushes;
+pub(crate) use self::pushes::{Push, Pushes};
 pub(crate) use self::queries::{PolledRules, own_labels};
 pub(crate) use self::rule_labels::RuleLabels;
 pub(crate) use self::rules::{PUSH_PERIOD, Rule, RuleHealth, RuleState};

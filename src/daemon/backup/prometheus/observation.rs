@@ -135,7 +135,7 @@ pub(crate) struct Observation {
     /// The push URLs that Prometheus delivers to, while tocsin cannot connect or log in.
     pub(crate) locked_out: BTreeSet<String>,
     /// Set once a fault has lasted long enough for `RuleEngineSilent`.
-    pub(super) silent: Option<SilentRuleEngine>,
+    pub(crate) silent: Option<SilentRuleEngine>,
     /// When the last poll that read the rules began.
     pub(super) refreshed_at: Option<Instant>,
 }

@@ -14,7 +14,7 @@ pub(crate) struct Pushes(Mutex<BTreeMap<String, Push>>);
 #[derive(Debug, Clone)]
 pub(crate) struct Push {
     /// See [`Alert::sender`]. Empty for the senders that have no name.
-    pub(super) sender: String,
+    pub(crate) sender: String,
     pub(crate) at: Timestamp,
     /// The labels of one of its alerts.
     pub(super) labels: LabelSet,
@@ -45,7 +45,7 @@ impl Pushes {
     }
 
     /// The last push of each sender whose name ends with `suffix`, latest first.
-    pub(super) fn matching(&self, suffix: &str) -> Vec<Push> {
+    pub(crate) fn matching(&self, suffix: &str) -> Vec<Push> {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let mut matching: Vec<Push> =
             all.values().filter(|push| push.sender.ends_with(suffix)).cloned().collect();

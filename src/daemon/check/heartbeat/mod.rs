@@ -64,8 +64,11 @@ impl Heartbeat {
     /// Continues or pauses the heartbeat.
     pub(super) fn follow(&mut self, verdict: &Verdict, prepared: &PreparedDelivery) {
         // With a heartbeat, tocsin is a forwarder only under `Condition::Forwarding`.
-        let is_working =
-            if verdict.forwarder { verdict.is_forwarding() } else { verdict.keeps_heartbeat() };
+        let is_working = if verdict.forwarder {
+            verdict.is_forwarding() && verdict.lost_pages().all(|it| it.keeps_heartbeat)
+        } else {
+            verdict.keeps_heartbeat()
+        };
         if is_working {
             self.beat(prepared);
         } else {
@@ -113,6 +116,7 @@ impl Heartbeat {
             ),
             Some(Ok(at)) if self.next_at.is_none() => {
                 Finding::ok(format!("paused until {condition}; last sent {}", ago(now, *at)))
+                    .about(Subject::Untried)
             }
             Some(Ok(at)) => Finding::ok(format!("last sent {}", ago(now, *at))),
             None => Finding::ok(format!("runs while {condition}; none sent yet"))

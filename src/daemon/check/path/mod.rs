@@ -20,7 +20,7 @@ pub(super) fn with_views(verdict: Verdict, facts: &Facts) -> Verdict {
     let shown = Shown::new(&verdict, facts);
     let path = PagingPath::new(&shown, &verdict, facts);
     let printed = Printed::new(shown, &path, facts);
-    Verdict { path: Some(path), printed: Some(printed), ..verdict }
+    Verdict { path: Some(path), printed, ..verdict }
 }
 
 impl PagingPath {
@@ -91,6 +91,9 @@ fn headline(verdict: &Verdict, facts: &Facts, worst: Option<&Part>) -> (&'static
     }
     if verdict.only_forwards() {
         return match verdict.forwarding_links().map(|(status, _)| status).max() {
+            Some(LinkStatus::Ok | LinkStatus::Warning) if !verdict.passes() => {
+                ("Pages can be lost", LinkStatus::Failed)
+            }
             Some(LinkStatus::Ok | LinkStatus::Warning) => ("Forwarding works", passing),
             Some(LinkStatus::Unknown) | None => ("Forwarding is untested", LinkStatus::Unknown),
             Some(LinkStatus::Failed) => ("Forwarding fails", LinkStatus::Failed),

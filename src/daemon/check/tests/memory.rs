@@ -205,7 +205,7 @@ fn failing_chat_is_a_warning_and_pages_no_one() {
 /// The status of Pagers, on which the picture and the command must agree.
 fn pagers_status(world: &mut World) -> LinkStatus {
     let verdict = world.verdict();
-    let (parts, links) = (verdict.path.unwrap().parts, verdict.printed.unwrap().links);
+    let (parts, links) = (verdict.path.unwrap().parts, verdict.printed.links);
     let part = parts.iter().find(|part| part.id == PartId::Pagers).unwrap();
     let link = links.iter().find(|link| link.id == LinkId::Pagers).unwrap();
     assert_eq!(part.status, link.status);

@@ -58,7 +58,7 @@ pub(crate) enum Subject {
     Link,
     /// A limit of a valid setup, or a state that ends by itself. Nothing needs a repair.
     Normal,
-    /// It passes, but has no evidence yet, so `tocsin check` gives it no tick.
+    /// It passes, but has no evidence or is paused, so `tocsin check` gives it no tick.
     Untried,
     /// A warning that marks no part, because every part works. It is shown under this name.
     Note(&'static str),
@@ -91,7 +91,7 @@ pub struct Finding {
     pub fix: String,
     /// Whether the heartbeat continues although this does not pass.
     #[serde(skip)]
-    pub(super) keeps_heartbeat: bool,
+    pub(crate) keeps_heartbeat: bool,
     #[serde(skip)]
     pub(super) risks: Vec<Risk>,
     #[serde(skip)]

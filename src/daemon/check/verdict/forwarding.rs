@@ -1,6 +1,6 @@
 //! Whether forwarding works: the verdict of `tocsin check --forwarding`.
 
-use super::{Link, LinkId, LinkStatus, Verdict};
+use super::{Finding, Link, LinkId, LinkStatus, Verdict};
 
 impl Verdict {
     /// Returns true if each entry of `alerting.alertmanagers` has an Alertmanager that accepts
@@ -9,6 +9,13 @@ impl Verdict {
     pub fn is_forwarding(&self) -> bool {
         self.has_link(&LinkId::Alertmanagers)
             && self.forwarding_links().all(|(status, _)| status.passes())
+    }
+
+    /// The silent senders and the missed pages. They fail a forwarder's check although it forwards.
+    pub(crate) fn lost_pages(&self) -> impl Iterator<Item = &Finding> {
+        let links = self.links.iter();
+        let links = links.filter(|link| matches!(link.id, LinkId::RuleEngine | LinkId::Pagers));
+        links.flat_map(|link| &link.findings).filter(|it| it.status == LinkStatus::Failed)
     }
 
     /// Each with its [`Link::forwarding_status`].

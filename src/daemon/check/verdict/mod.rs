@@ -48,9 +48,8 @@ pub struct Verdict {
     /// For the web UI. The commands do not read it.
     #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
     pub path: Option<PagingPath>,
-    /// For `tocsin check`. Servers before 0.11.0 omit it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub printed: Option<Printed>,
+    /// For `tocsin check`.
+    pub printed: Printed,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -105,7 +104,7 @@ impl Verdict {
             unmatched_pagers: Vec::new(),
             heartbeat_pending: false,
             path: None,
-            printed: None,
+            printed: Printed::default(),
         }
     }
 
@@ -136,12 +135,23 @@ impl Verdict {
         self.forwarder && self.has_link(&LinkId::Mode)
     }
 
+    /// The result of `tocsin check`.
+    #[must_use]
+    pub fn passes(&self) -> bool {
+        if self.only_forwards() {
+            self.is_forwarding() && self.lost_pages().next().is_none()
+        } else {
+            self.protected
+        }
+    }
+
     /// The first lines of `tocsin check`.
     #[must_use]
     pub fn headlines(&self) -> Vec<String> {
         let mut lines = Vec::new();
         if self.only_forwards() {
-            lines.extend(self.lapse.clone());
+            let lost = self.lost_pages().next().map(|it| format!("FAILED  {}", it.message));
+            lines.extend(lost.or_else(|| self.lapse.clone()));
         } else if self.protected && self.lapse.is_some() {
             // The summary is a failure, which would seem to contradict the verdict beside it.
             lines.extend(["PROTECTED".to_owned(), format!("! {}", self.summary)]);

@@ -23,7 +23,7 @@ pub struct PagingPath {
 }
 
 /// The same findings with the same statuses, by link.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Printed {
     pub(crate) links: Vec<Link>,

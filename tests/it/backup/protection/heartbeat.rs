@@ -89,7 +89,7 @@ fn forwarder(alertmanager: &Sink, switch: &Switch) -> TocsinBuilder {
 async fn a_forwarders_heartbeat_runs_while_forwarding_works() {
     let (alertmanager, switch) = (Sink::start().await, Switch::start().await);
     let tocsin = forwarder(&alertmanager, &switch).start().await;
-    let printed = wait_for_check(&tocsin, 1, SENT).await;
+    let printed = wait_for_check(&tocsin, 0, SENT).await;
     assert!(printed.starts_with("Forwarding works\n"), "{printed}");
 
     alertmanager.set_reply(Reply::Status(503));
@@ -100,7 +100,7 @@ async fn a_forwarders_heartbeat_runs_while_forwarding_works() {
     switch.wait_for_beat().await;
 
     switch.status.store(404, Ordering::Relaxed);
-    wait_for_check(&tocsin, 1, &["Forwarding works, with warnings", "! Heartbeat"]).await;
+    wait_for_check(&tocsin, 0, &["Forwarding works, with warnings", "! Heartbeat"]).await;
     let output = tocsin.command(&["check", "--forwarding"]).await;
     assert!(output.status.success());
     assert!(String::from_utf8_lossy(&output.stdout).contains("404 Not Found"), "{output:?}");

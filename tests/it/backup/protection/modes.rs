@@ -37,16 +37,16 @@ async fn a_command_is_a_sender_until_tocsin_has_receivers() {
     let (alertmanager, pager) = (Sink::start().await, Sink::start().await);
     let mut tocsin =
         TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
-    let printed = wait_for_check(&tocsin, 1, &["? Senders"]).await;
+    let printed = wait_for_check(&tocsin, 0, &["? Senders"]).await;
     assert!(!printed.contains("Prometheus"), "{printed}");
     assert!(tocsin.command(&["alert", "add", "Hello"]).await.status.success());
-    wait_for_check(&tocsin, 1, &["✓ Senders        last pushed"]).await;
+    wait_for_check(&tocsin, 0, &["✓ Senders        last pushed"]).await;
     let senders = &tocsin.json("/api/v1/check").await["path"]["parts"][0];
     assert!(senders["figure"].to_string().contains("Pushed"), "{senders}");
 
     tocsin.stop().await;
     tocsin.start().await;
-    wait_for_check(&tocsin, 1, &["✓ Senders        has pushed before"]).await;
+    wait_for_check(&tocsin, 0, &["✓ Senders        has pushed before"]).await;
 
     tocsin.stop().await;
     tocsin.set_file("am.yml", &paging(&pager, "/pager"));
@@ -64,12 +64,12 @@ async fn a_push_just_before_a_restart_still_counts() {
     let alertmanager = Sink::start().await;
     let mut tocsin =
         TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
-    wait_for_check(&tocsin, 1, &["? Senders"]).await;
+    wait_for_check(&tocsin, 0, &["? Senders"]).await;
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
 
     tocsin.stop().await;
     tocsin.start().await;
-    wait_for_check(&tocsin, 1, &["✓ Senders        has pushed before"]).await;
+    wait_for_check(&tocsin, 0, &["✓ Senders        has pushed before"]).await;
 }
 
 async fn run_a_job(tocsin: &Tocsin) {
@@ -92,8 +92,8 @@ async fn a_forwarder_looks_healthy_while_forwarding_works() {
     );
     assert!(checked.status.success());
     let waited = timeout(DEADLINE, tocsin.command(&["check", "--wait=1h"])).await.expect("an end");
-    assert!(waited.status.code() == Some(1) && waited.stderr.is_empty(), "{waited:?}");
-    let text = wait_for_check(&tocsin, 1, &["Forwarding works\n", "check --forwarding"]).await;
+    assert!(waited.status.success() && waited.stderr.is_empty(), "{waited:?}");
+    let text = wait_for_check(&tocsin, 0, &["Forwarding works\n"]).await;
     assert!(!text.contains("PROTECTED") && !text.contains('✗'), "{text}");
     let verdict = tocsin.json("/api/v1/check").await;
     assert_eq!(

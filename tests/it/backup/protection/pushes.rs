@@ -23,7 +23,7 @@ async fn both_checks_name_the_client_and_the_reason() {
         "rejected a push from cron at 127.0.0.1: alerts in body is required",
     ];
     wait_for_check(&tocsin, 1, &warnings).await;
-    wait_for_check(&tocsin, 1, &["! Senders", "ago; see Pushes"]).await;
+    wait_for_check(&tocsin, 0, &["! Senders", "ago; see Pushes"]).await;
     let output = tocsin.command(&["check", "--forwarding"]).await;
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{text}");
@@ -73,7 +73,7 @@ async fn both_checks_name_a_lost_event_until_it_is_accepted() {
         { "labels": labels, "startsAt": ago(18_000), "endsAt": ago(14_400) },
         { "labels": { "alertname": "Succeeded" }, "endsAt": ago(60) },
     ]);
-    wait_for_check(&tocsin, 1, &["Forwarding works"]).await;
+    wait_for_check(&tocsin, 0, &["Forwarding works"]).await;
     assert_eq!(tocsin.push(&ended).await, Ok(200));
 
     let warning = ["Forwarding works, with warnings", "  LocalTime had already ended on arrival"];

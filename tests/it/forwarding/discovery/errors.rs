@@ -85,9 +85,21 @@ async fn a_target_that_gets_no_alerts_is_named() {
     list(&format!("'{}', 'old:1'", sink.address()));
     wait_for_no_error(&tocsin).await;
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
-    wait_for_check(&tocsin, 1, &["Forwarding works\n", "1 dropped target"]).await;
+    wait_for_check(&tocsin, 0, &["Forwarding works\n", "1 dropped target"]).await;
     let queues = tocsin.printed(&["queues"]).await;
     assert!(queues.contains("\nDropped target: http://old:1/api/v2/alerts\n"), "{queues}");
+}
+
+#[tokio::test]
+async fn a_missing_discovery_file_is_a_warning_although_another_lists_an_alertmanager() {
+    let sink = Sink::start().await;
+    let config = "alerting: {alertmanagers: [{file_sd_configs: [{files: [a.yml, b.yml]}]}]}";
+    let builder =
+        TocsinBuilder::new(config).file("a.yml", format!("- targets: ['{}']", sink.address()));
+    let tocsin = builder.start().await;
+    wait_for_check(&tocsin, 0, &["with warnings", "b.yml is missing"]).await;
+    tocsin.set_file("b.yml", "[]");
+    wait_for_check(&tocsin, 0, &["Forwarding works\n"]).await;
 }
 
 #[tokio::test]
