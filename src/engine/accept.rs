@@ -70,7 +70,7 @@ impl Engine {
     fn make_due_for_alertmanagers(&mut self, put: &PutResult) {
         let Some(stored) = self.alerts.at(put.slot) else { return };
         if stored.origin != Origin::Backup {
-            self.ledger.accept(put.slot, put.change, &self.alerts);
+            self.ledger.accept(put, &self.alerts);
         }
     }
 

@@ -100,8 +100,16 @@ impl Engine {
                 changed.then(|| record::attempted(now, &destination, accepted))
             }
             Input::Restarted { destination, started_at } => {
-                self.ledger.hold_stale_resolves(now, &destination, started_at, &self.alerts);
+                self.ledger.await_other_senders(now, &destination, started_at, &self.alerts);
                 None
+            }
+            Input::Configured { destination, routing } => {
+                self.ledger.set_routing(&destination, routing);
+                None
+            }
+            Input::Removed { destination, outcome } => {
+                let changed = self.ledger.record_removed(&destination, &outcome);
+                changed.then(|| record::removed(now, &destination, &outcome))
             }
             Input::Unreachable(destination) => {
                 let changed = self.note_unreachable(now, &destination);

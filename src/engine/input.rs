@@ -12,13 +12,14 @@ use super::backup::need::overdue::OverdueChanges;
 use super::backup::need::stored_evidence::EvidenceChanges;
 use super::backup::outcome::open::FactChanges;
 use super::cluster::Cluster;
+use super::forwarding::routing::Routing;
 use super::mute::silence::{SilenceChange, SilenceError};
 use super::routing::plan::Plan;
 use super::store::direct_path::DirectPath;
 use crate::engine::routing::alertmanager_entry::EntryKey;
 use crate::model::{
     Accepted, Alert, AlertId, DeliveryId, DeliveryOutcome, Destination, ForwardOutcome, LogEntry,
-    LogKey, Silence, Timestamp,
+    LogKey, RemovedOutcome, Silence, Timestamp,
 };
 
 /// The engine decides from these and their times alone.
@@ -57,6 +58,16 @@ pub enum Input {
         destination: Destination,
         /// By the Alertmanager's clock. After a failover, it is the time of the discovery.
         started_at: Timestamp,
+    },
+    /// An Alertmanager's status has shown a new configuration. It is not recorded.
+    Configured {
+        destination: Destination,
+        routing: Arc<Routing>,
+    },
+    /// An Alertmanager that is no longer discovered has been contacted.
+    Removed {
+        destination: Destination,
+        outcome: RemovedOutcome,
     },
     /// An Alertmanager is failing while events time out there: see `Engine::is_losing_events`.
     Unreachable(Destination),

@@ -60,6 +60,7 @@ pub use dispatch::marker::AlertState;
 pub use dispatch::nflog::alert_hash;
 pub use engine::Engine;
 pub use forwarding::ledger::lost_events::{Loss, LostEvents};
+pub use forwarding::routing::Routing;
 pub use input::{DeliveryInput, Handled, Input, LateResend};
 pub use mute::budget::WorkBudget;
 pub use mute::inhibit::Target;

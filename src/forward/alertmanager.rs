@@ -11,7 +11,6 @@ use tokio::time::Instant;
 pub(super) use self::verdict::RejectedAlert;
 use super::bisect::Bisector;
 use super::chain::PeerInfo;
-use super::deferred::Deferred;
 use super::health::Health;
 use super::identity::{self, Predecessor};
 use super::observed::Observed;
@@ -21,7 +20,8 @@ use super::recovery::Recovery;
 use super::restart::{Handshake, Restart};
 use super::unanswered::Unanswered;
 use crate::model::{
-    Accepted, AlertId, Change, Destination, PendingAlerts, Refill, Sequence, Timestamp,
+    Accepted, AlertId, Contact, Destination, Fetch, GateReason, Held, PendingAlerts, Refill,
+    Sequence, Timestamp, Urgency,
 };
 
 /// The task that is running for an Alertmanager.
@@ -41,10 +41,8 @@ pub(super) struct Batch {
     pub(super) newest: Sequence,
     /// Whether it was rejected, and the verification of that was left for later.
     pub(super) is_unverified: bool,
-    /// Whether an empty list was posted in its place.
-    pub(super) is_held: bool,
-    /// The resolves that were left out, because the process is unidentified.
-    pub(super) deferred: Vec<AlertId>,
+    /// Set if the store has left resolves out.
+    pub(super) held: Option<Held>,
 }
 
 impl Batch {
@@ -62,9 +60,8 @@ impl Batch {
 pub(super) enum Step {
     /// Read its start time, to detect a restart.
     Handshake,
-    /// Fetch up to `limit` of its pending alerts from the store, including the events that have changed
-    /// since a failed request carried them as in `repeat`.
-    FetchBacklog { refill: Refill, limit: usize, repeat: Vec<(AlertId, Change)> },
+    /// Fetch its pending alerts from the store.
+    FetchBacklog(Fetch),
     /// Post an empty list.
     Probe,
     /// Post these alerts.
@@ -75,7 +72,10 @@ pub(super) enum Step {
 pub(super) struct Alertmanager {
     pub(super) destination: Destination,
     pub(super) queue: Queue,
-    deferred: Deferred,
+    /// Why the store holds resolves, and when to ask for them again.
+    held: Option<(GateReason, Instant)>,
+    /// Whether the next batch is a refill.
+    is_refilling: bool,
     pub(super) in_flight: Option<InFlight>,
     restart: Restart,
     recovery: Recovery,
@@ -112,7 +112,8 @@ impl Alertmanager {
             health: Health::new(Arc::clone(&destination.url), now),
             destination,
             queue: Queue::new(capacity),
-            deferred: Deferred::new(capacity),
+            held: None,
+            is_refilling: false,
             in_flight: None,
             restart: Restart::new(started_at),
             recovery: Recovery::Away,
@@ -133,13 +134,30 @@ impl Alertmanager {
         &self.restart
     }
 
-    pub(super) fn is_away(&self) -> bool {
-        self.recovery == Recovery::Away
+    pub(super) fn contact(&self) -> Contact {
+        Contact {
+            is_away: self.recovery == Recovery::Away,
+            is_unidentified: self.observed.holds_resolves(),
+            ..Contact::steady(&self.destination, self.health.healthy_since)
+        }
     }
 
+    /// Why resolves wait, if they do.
+    pub(super) fn gate_reason(&self) -> Option<GateReason> {
+        let refill = self.restart.is_resend_due().then_some(GateReason::Restart);
+        refill.or_else(|| self.held.map(|(reason, _)| reason))
+    }
+
+    /// During an outage, all alerts wait and not only resolves.
     pub(super) fn holds_resolves(&self) -> bool {
-        let is_deferring = !self.deferred.queue.is_empty() && self.observed.holds_resolves();
-        self.restart.holds_resolves() || (is_deferring && !self.is_failing())
+        self.gate_reason().is_some_and(|reason| reason.follows_restart() || !self.is_failing())
+    }
+
+    /// Notes that the store holds resolves. Of two reasons, the earlier check counts.
+    pub(super) fn hold(&mut self, held: Option<Held>, now: Instant) {
+        let Some(Held { reason, check_after }) = held else { return };
+        let (known, at) = self.held.unwrap_or((reason, now + check_after));
+        self.held = Some((known.min(reason), at.min(now + check_after)));
     }
 
     /// The store may have pending alerts for it that no push has announced.
@@ -148,21 +166,21 @@ impl Alertmanager {
     }
 
     /// Queues pushed alerts. Returns how many were left in the store.
-    pub(super) fn push(&mut self, ids: &[AlertId], now: Timestamp) -> usize {
+    pub(super) fn push(&mut self, alerts: &[(AlertId, Urgency)], now: Timestamp) -> usize {
         self.restart.on_push();
-        self.queue.push(ids, now)
+        self.queue.push(alerts, now)
     }
 
     /// The number of waiting alerts, excluding those in flight.
     pub(super) fn len(&self) -> usize {
         let suspects = self.bisector.waiting().filter(|id| !self.queue.contains(*id));
-        self.queue.len() + suspects.count() + self.deferred.queue.count_not_in(&self.queue)
+        self.queue.len() + suspects.count()
     }
 
     /// When the oldest of the waiting alerts was queued.
     pub(super) fn oldest(&self) -> Option<Timestamp> {
         let suspects = self.bisector.waiting().next().and(self.suspects_since);
-        [self.queue.oldest(), self.deferred.queue.oldest(), suspects].into_iter().flatten().min()
+        self.queue.oldest().into_iter().chain(suspects).min()
     }
 
     pub(super) fn is_failing(&self) -> bool {
@@ -187,7 +205,7 @@ impl Alertmanager {
         let probe_at = self.probe_at(probe_interval, now);
         let timers = [
             self.bisector.next_due(),
-            self.restart.hold_check_at(),
+            self.held.map(|(_, at)| at),
             self.repeat_at(),
             Some(probe_at),
         ];
@@ -222,12 +240,10 @@ impl Alertmanager {
             return None;
         }
 
-        if !self.unanswered.is_timing_out() && !self.observed.holds_resolves() {
-            self.needs_backlog |= self.deferred.release(&mut self.queue);
-        }
-
         let needs_backlog = self.needs_backlog
             || self.recovery == Recovery::Returned
+            || self.queue.needs_fill()
+            || self.held.is_some_and(|(_, at)| at <= now)
             || self.repeat_at().is_some_and(|at| at <= now);
         if needs_backlog && !self.restart.is_resend_due() {
             return Some(self.fetch_backlog(now));
@@ -244,47 +260,28 @@ impl Alertmanager {
         if self.restart.is_resend_due() {
             // A queued resolve must not overtake the firing alerts. Nothing is lost, because the
             // store returns the queued alerts too.
-            self.deferred.release(&mut self.queue);
             self.queue.clear();
             self.bisector.reset();
             return Some(self.fetch_backlog(now));
         }
 
-        let is_hold_check_due = self.restart.hold_check_at().is_some_and(|at| at <= now);
-        if self.queue.is_empty() && (is_hold_check_due || self.queue.is_behind()) {
-            return Some(self.fetch_backlog(now));
-        }
-        if is_hold_check_due {
-            // The queue keeps its order, so this only asks whether resolves are still held.
-            return Some(Step::FetchBacklog {
-                refill: Refill::Nothing,
-                limit: 0,
-                repeat: Vec::new(),
-            });
-        }
-
         let is_probe_due =
             probe_interval.is_some_and(|interval| self.probe_at(interval, now) <= now);
+        // Suspects may have used up the queue's share of the backlog.
         self.next_request(max, is_probe_due, now)
+            .or_else(|| self.queue.needs_fill().then(|| self.fetch_backlog(now)))
     }
 
     fn next_request(&mut self, max: usize, is_probe_due: bool, now: Instant) -> Option<Step> {
         self.requested_at = Some(now);
 
-        // While requests time out, new pushes go first. Retries and probes share the remaining turns,
-        // one batch at a time, so that no push waits behind more.
-        let is_timing_out = self.unanswered.is_timing_out();
-        if is_timing_out {
-            // Each batch takes a whole timeout, so a short firing could end behind the resends.
-            self.queue.put_new_firings_first();
-        }
-        if is_timing_out && is_probe_due && self.was_probed && self.queue.is_empty() {
-            self.queue.take_from(&mut self.deferred.queue, max);
-        }
-
-        // Otherwise probes alternate with alerts: an Alertmanager that fails on every queued alert may
-        // still be up.
-        let is_in_doubt = !is_timing_out && (self.is_failing() || self.carries_suspects);
+        // An Alertmanager that fails on every queued alert may still be up, so probes alternate with
+        // alerts. While requests time out, they take turns only from retries.
+        let is_in_doubt = if self.unanswered.is_timing_out() {
+            self.queue.front() == Some(Urgency::Retry)
+        } else {
+            self.is_failing() || self.carries_suspects
+        };
         let probe_goes_first = is_probe_due && is_in_doubt && !self.was_probed;
         if !probe_goes_first && let Some(batch) = self.next_batch(max, now) {
             self.was_probed = false;
@@ -295,17 +292,21 @@ impl Alertmanager {
         is_probe_due.then_some(Step::Probe)
     }
 
-    /// Alerts that are pushed during the fetch are queued, because the store's response may lack them.
     fn fetch_backlog(&mut self, now: Instant) -> Step {
         self.needs_backlog = false;
-        self.queue.set_behind(false);
+        self.held = None;
 
         let refill = match (self.restart.take_refill(), self.recovery.take_return()) {
             (Refill::Nothing, true) => Refill::Missed,
             (refill, _) => refill,
         };
-        let repeat = self.unanswered.take_settled(now);
-        Step::FetchBacklog { refill, limit: self.queue.capacity(), repeat }
+        self.is_refilling |= refill.resends();
+        Step::FetchBacklog(Fetch {
+            turn: self.queue.begin_fill(),
+            timed_out: self.unanswered.timed_out(),
+            settled: self.unanswered.take_settled(now),
+            ..Fetch::new(refill, self.queue.capacity())
+        })
     }
 
     /// Suspects alternate with the other alerts and never share a request with them, so a bad alert
@@ -328,13 +329,12 @@ impl Alertmanager {
 
     /// The next batch from the queue, without suspects.
     fn next_others(&mut self, max: usize, now: Instant) -> Option<Vec<AlertId>> {
-        while !self.queue.is_empty() {
-            let others = self.bisector.filter_out(self.queue.next_batch(max), now);
-            if !others.is_empty() {
-                return Some(others);
-            }
-        }
-        None
+        // An old alert flushes its group at once, so those in a later request would miss that page.
+        let max = if std::mem::take(&mut self.is_refilling) { self.queue.capacity() } else { max };
+        std::iter::repeat_with(|| self.queue.next_batch(max))
+            .take_while(|batch| !batch.is_empty())
+            .map(|batch| self.bisector.filter_out(batch, now))
+            .find(|others| !others.is_empty())
     }
 
     /// Requeues alerts that were not sent, or whose request failed for an unrelated reason.
@@ -346,12 +346,6 @@ impl Alertmanager {
         }
     }
 
-    /// Sets aside alerts of the last batch, until it responds in time and is identified.
-    pub(super) fn defer(&mut self, ids: &[AlertId], now: Timestamp) {
-        self.bisector.forget(ids);
-        self.deferred.add(ids, self.queue.taken_since().unwrap_or(now));
-    }
-
     /// Queues the pending alerts that the store returned.
     pub(super) fn fill_backlog(
         &mut self,
@@ -359,20 +353,14 @@ impl Alertmanager {
         now: Timestamp,
         instant: Instant,
     ) {
-        let was_hold_check = self.restart.hold_check_at().is_some();
-        self.restart.on_backlog(backlog.retry_after, instant);
-
-        if !was_hold_check {
-            self.queue.fill(backlog, now);
-        } else if backlog.retry_after.is_none() {
-            // The queue keeps its order, and the released resolves follow it.
-            self.queue.set_behind(true);
-        }
+        self.hold(backlog.held, instant);
+        self.queue.fill(backlog, now);
+        self.is_refilling &= self.queue.front().is_some();
     }
 
     /// Records a status that was read outside the manager. Unless it shows the known process, the
     /// next request reads its own.
-    pub(super) fn note_status(&mut self, status: StatusResponse) {
+    pub(super) fn note_status(&mut self, status: &StatusResponse) {
         self.observed.record(&self.destination.url, status);
         if let Api::V2 { started_at } = status.api {
             if self.restart.started_at() == Some(started_at) {
@@ -395,6 +383,7 @@ impl Alertmanager {
     ) {
         self.health.mark_healthy(now);
         self.end_timeouts();
+        self.observed.set_listing(None);
 
         let seen_at = self.accepted_at.map(|at| now - (instant - at));
         let predecessor =
@@ -413,10 +402,6 @@ impl Alertmanager {
     /// Forgets alerts that no longer need to be sent.
     pub(super) fn skip(&mut self, batch: &Batch) {
         self.bisector.forget(&batch.ids);
-        if !batch.deferred.is_empty() && self.deferred.is_full() {
-            // The store would return the same held resolves at once. Their release fetches the rest.
-            self.queue.set_behind(false);
-        }
         if self.len() == 0 {
             self.health.mark_unblocked();
         }
@@ -429,7 +414,7 @@ impl Alertmanager {
     /// Recovers from a panic of its task. The alerts in flight are fetched from the store again.
     pub(super) fn task_panicked(&mut self, instant: Instant) {
         self.in_flight = None;
-        self.queue.set_behind(true);
+        self.refetch_backlog();
         self.health.back_off_fully(instant);
     }
 }

@@ -155,11 +155,13 @@ impl StatusResponse {
         let clock_offset = response.date().map(|date| date.unix_seconds() - now.unix_seconds());
         let status = ReportedStatus::decode(&response.body).unwrap_or_default();
         let Some(started_at) = status.started_at else {
-            return Self { api: api_without_status(response), clock_offset, resolve_timeout: None };
+            return Self { api: api_without_status(response), clock_offset, ..Self::default() };
         };
 
         let resolve_timeout = status.config.as_deref().and_then(read_resolve_timeout);
-        Self { api: Api::V2 { started_at }, clock_offset, resolve_timeout }
+        let config = status.config.filter(|_| PeerInfo::of(&response.headers).is_none());
+        let (api, config) = (Api::V2 { started_at }, config.map(Arc::from));
+        Self { api, clock_offset, resolve_timeout, config }
     }
 }
 

@@ -25,8 +25,6 @@ use crate::model::Timestamp;
 
 /// The probe interval while resolves are held. Each probe reads the status first.
 pub(super) const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-/// A proxy's connection outlives a quick restart, so a resolve needs a status no older than this.
-pub(super) const MAX_AGE_FOR_RESOLVES: Duration = Duration::from_secs(5);
 const MAX_HOLD: Duration = Duration::from_secs(25);
 /// A status that hangs must not delay every batch of a storm, so alerts go without one for this long.
 const RETRY_DELAY: Duration = Duration::from_secs(10);

@@ -1,10 +1,10 @@
 //! The notifier manager: its handle, and the task that owns every set, queue and backoff.
 
 mod drain;
-mod hold;
 mod outdated;
 mod probe;
 mod publish;
+mod removed;
 mod responses;
 mod send;
 mod sets;
@@ -28,7 +28,7 @@ use super::post::StatusResponse;
 use super::store::{Options, Prepared, Store};
 use super::view::{Discovered, QueueView};
 use crate::discovery::TargetSets;
-use crate::model::{Accepted, AlertId, Change, Destination};
+use crate::model::{Accepted, AlertId, Destination, Urgency};
 
 /// How many alerts may wait for the manager's task, which never blocks on an Alertmanager. Any
 /// overflow is fetched from the store later.
@@ -57,10 +57,9 @@ struct Shared {
 
 #[derive(Debug, Default)]
 struct Inbox {
-    alerts: Vec<AlertId>,
-    /// Those of `alerts` that have just begun to fire.
-    new_firings: Vec<AlertId>,
-    overflowed: bool,
+    alerts: Vec<(AlertId, Urgency)>,
+    /// The most urgent of the alerts that did not fit.
+    overflow: Option<Urgency>,
     config: Option<Prepared>,
     views: Vec<oneshot::Sender<Vec<QueueView>>>,
     /// See [`Manager::note_status`].
@@ -92,31 +91,25 @@ impl Manager {
     /// Queues a push for every Alertmanager. Never blocks and loses nothing: alerts that do not fit
     /// stay pending in the store.
     pub fn send(&self, states: &[Accepted]) {
-        let new_firings = states.iter().filter(|state| state.change == Some(Change::Firing));
-        self.enqueue(states.iter().map(|state| state.id), new_firings.map(|state| state.id));
+        self.enqueue(states.iter().map(|state| (state.id, Urgency::of(state.change))));
     }
 
     /// Like [`Self::send`], for stored alerts.
     pub fn resend(&self, alerts: Vec<AlertId>) {
-        self.enqueue(alerts.into_iter(), std::iter::empty());
+        self.enqueue(alerts.into_iter().map(|id| (id, Urgency::Resend)));
     }
 
-    fn enqueue(
-        &self,
-        alerts: impl ExactSizeIterator<Item = AlertId>,
-        new_firings: impl Iterator<Item = AlertId>,
-    ) {
+    fn enqueue(&self, alerts: impl ExactSizeIterator<Item = (AlertId, Urgency)>) {
         if alerts.len() == 0 {
             return;
         }
         {
             let mut inbox = self.inbox();
             if inbox.alerts.len() + alerts.len() > MAX_INBOX_ALERTS {
-                inbox.overflowed = true;
+                inbox.overflow = alerts.map(|(_, urgency)| urgency).chain(inbox.overflow).min();
                 self.0.metrics.inbox_overflows.inc();
             } else {
                 inbox.alerts.extend(alerts);
-                inbox.new_firings.extend(new_firings);
             }
         }
         self.set_more();
@@ -208,6 +201,7 @@ impl Manager {
             self.take_inbox(&mut state);
             self.report_destinations(&mut state).await;
             self.send_all(&mut state);
+            self.follow_removed(&mut state).await;
             state.update_resolve_timeouts();
             self.publish(&state);
         }
@@ -235,11 +229,10 @@ impl Manager {
         }
 
         let now = (self.0.options.clock)();
-        let is_pushed = inbox.overflowed || !inbox.alerts.is_empty();
+        let is_pushed = inbox.overflow.is_some() || !inbox.alerts.is_empty();
         for alertmanager in state.active_mut().filter(|_| is_pushed) {
             let was_behind = alertmanager.queue.is_behind();
             let count = alertmanager.push(&inbox.alerts, now);
-            alertmanager.queue.mark_new_firings(&inbox.new_firings);
             if count > 0 && !was_behind {
                 warn!(
                     component = "notifier",
@@ -248,14 +241,14 @@ impl Manager {
                     "Alert notification queue full; the other alerts will be sent later"
                 );
             }
-            if inbox.overflowed {
-                alertmanager.queue.set_behind(true);
+            if let Some(urgency) = inbox.overflow {
+                alertmanager.queue.leave(urgency);
             }
         }
 
         for (destination, status) in inbox.statuses {
             if let Some(alertmanager) = state.find(&destination) {
-                alertmanager.note_status(status);
+                alertmanager.note_status(&status);
             }
         }
 
@@ -283,18 +276,7 @@ impl Manager {
                 }
 
                 let Some(step) = alertmanager.next_step(max, probe_interval, now) else { continue };
-                let to = Recipient {
-                    destination: alertmanager.destination.clone(),
-                    entry: Arc::clone(&entry),
-                    started_at: alertmanager.restart().started_at(),
-                    serving_since: alertmanager.restart().serving_since(),
-                    observed: alertmanager.observed.clone(),
-                    unanswered: alertmanager.unanswered.clone(),
-                    healthy_since: alertmanager.health.healthy_since,
-                    is_failing: alertmanager.is_failing(),
-                    is_away: alertmanager.is_away(),
-                    defers_verification: alertmanager.defers_verification(&step),
-                };
+                let to = Recipient::of(alertmanager, &entry, &step);
 
                 let store = Arc::clone(&self.0.store);
                 let count = if let Step::Post(ids) = &step { ids.len() } else { 0 };
@@ -304,9 +286,7 @@ impl Manager {
                         tasks.spawn(this.with_attempt_report(to.handshake_task(store)))
                     }
                     Step::Probe => tasks.spawn(this.with_attempt_report(self.clone().probe(to))),
-                    Step::FetchBacklog { refill, limit, repeat } => {
-                        tasks.spawn(to.fetch_backlog(store, refill, limit, repeat))
-                    }
+                    Step::FetchBacklog(fetch) => tasks.spawn(to.fetch_backlog(store, fetch)),
                     Step::Post(ids) => {
                         tasks.spawn(this.with_attempt_report(self.clone().send_one(to, ids)))
                     }

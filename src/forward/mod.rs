@@ -7,8 +7,9 @@
 //! A queue holds each alert ID at most once, and the alert's latest state is read from the store
 //! when it is sent. The store tracks which alerts are pending for each Alertmanager.
 //!
-//! A restarted Alertmanager gets the firing alerts again before any resolve. `restart.rs` describes
-//! that sequence, and why it is needed. `recovery.rs` does so for one that returns without a restart.
+//! `queue.rs` has the one order in which an Alertmanager is sent its alerts. The store has the one gate
+//! that holds resolves while the Alertmanager may lack a firing alert. `restart.rs`, `recovery.rs` and
+//! `identity.rs` find out when that is.
 //!
 //! An unknown outcome is a state of its own. `unanswered.rs` handles a request that may still be
 //! applied, and `identity.rs` a process that may have been replaced.
@@ -17,7 +18,6 @@ mod alertmanager;
 mod bisect;
 mod chain;
 mod config;
-mod deferred;
 mod health;
 mod http;
 mod identity;

@@ -1,6 +1,7 @@
 //! What a target's `/api/v2/status` has revealed: whether it is one Alertmanager, and whether its
 //! clock agrees with ours.
 
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -8,14 +9,19 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use super::identity::Identity;
-use super::post::{Api, StatusResponse, Trust};
-use crate::model::{Timestamp, format_duration};
+use super::post::{Api, Listed, StatusResponse, Trust};
+use crate::model::{LabelSet, Timestamp, format_duration};
 
 /// Alerts are valid for minutes, so a larger difference can end them on arrival.
 const MAX_CLOCK_OFFSET_SECONDS: u64 = 60;
+/// A recovery's resolves share one listing, unless they are held for longer than this.
+const MAX_LISTING_AGE: Duration = Duration::from_secs(30);
 const BALANCING_WARNING: &str = "The address balances over several Alertmanagers, so each gets only \
     some of the pushes and can send false resolves. List each replica as a target, \
     unless they replicate alerts as Mimir's do";
+
+/// The alerts that an Alertmanager lists as firing.
+pub(super) type Listing = Arc<HashMap<LabelSet, Listed>>;
 
 /// Shared between the manager and the one task that runs for the target.
 #[derive(Debug, Clone)]
@@ -32,6 +38,8 @@ struct State {
     clock_offset: Option<i64>,
     resolve_timeout: Option<Duration>,
     identity: Identity,
+    config: Option<Arc<str>>,
+    listing: Option<(Instant, Listing)>,
 }
 
 impl State {
@@ -51,7 +59,7 @@ impl Observed {
     }
 
     /// Records a status request to `url`.
-    pub(super) fn record(&self, url: &str, status: StatusResponse) {
+    pub(super) fn record(&self, url: &str, status: &StatusResponse) {
         let mut state = self.state();
         let now = Instant::now();
         state.requested_at = Some(now);
@@ -85,6 +93,21 @@ impl Observed {
         if let (None, Some(offset)) = (previous, offset) {
             warn!(component = "notifier", alertmanager = url, "{}", clock_warning(offset));
         }
+    }
+
+    /// Returns true if the configuration differs from the last one.
+    pub(super) fn is_new_config(&self, config: &Arc<str>) -> bool {
+        self.state().config.replace(Arc::clone(config)).as_ref() != Some(config)
+    }
+
+    pub(super) fn listing(&self) -> Option<Listing> {
+        let state = self.state();
+        let (at, listing) = state.listing.as_ref()?;
+        (at.elapsed() < MAX_LISTING_AGE).then(|| Arc::clone(listing))
+    }
+
+    pub(super) fn set_listing(&self, listing: Option<Listing>) {
+        self.state().listing = listing.map(|listing| (Instant::now(), listing));
     }
 
     /// Whether the status must be read before the next request.
@@ -170,7 +193,7 @@ mod tests {
         let observed = Observed::new(true);
         let warns = |seconds| {
             let api = Api::V2 { started_at: Timestamp::from_unix(seconds, 0) };
-            observed.record("am", StatusResponse { api, ..StatusResponse::default() });
+            observed.record("am", &StatusResponse { api, ..StatusResponse::default() });
             !observed.warnings().is_empty()
         };
         assert_eq!(

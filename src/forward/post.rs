@@ -52,13 +52,15 @@ pub struct PostResponse {
 }
 
 /// The result of `GET /api/v2/status`.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StatusResponse {
     pub api: Api,
     /// How many seconds the `Date` header is ahead of tocsin's clock.
     pub clock_offset: Option<i64>,
     /// `global.resolve_timeout` of its configuration.
     pub resolve_timeout: Option<Duration>,
+    /// Its configuration as YAML. `None` for a tocsin, whose routes are not those behind it.
+    pub config: Option<Arc<str>>,
 }
 
 /// An alert that an Alertmanager lists as firing.

@@ -2,8 +2,8 @@
 //!
 //! Suppose that one replica is cut off, and its peer pages for `a` and `b` in one group. Then `a`
 //! resolves. Alertmanager flushes an old alert's group at once. If the returning replica got the
-//! resolve of `a` before `b`, it would close the incident. So the store holds resolves until the
-//! replica has the firing alerts, as it does after a restart.
+//! resolve of `a` before `b`, it would close the incident. So the store's gate holds resolves
+//! until the replica has the firing alerts.
 //!
 //! The firing alerts are never held, although a replica that has not rejoined its cluster repeats
 //! its peer's pages. A hold of a few seconds can lose a page, or let a group close without them.

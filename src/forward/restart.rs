@@ -8,14 +8,13 @@
 //!    a failover (`identity.rs`).
 //! 2. The [`Resend`] sends the firing alerts again. The store selects them, and calls that a
 //!    *refill*.
-//! 3. The store holds the [`Resolves`] back until the Alertmanager has those alerts, for at most
-//!    15m. The events' earlier resolves also wait for the senders that bypass tocsin.
+//! 3. The store's gate holds the resolves until the Alertmanager has those alerts.
 //!
 //! A script pushes an alert once, so only tocsin can resend it. A rule engine may have restarted with
 //! the Alertmanager, and tocsin's copies of its alerts may be stale. If nothing has been pushed
 //! meanwhile, those wait for the next push.
 //!
-//! Each step has its own phases, because they overlap: a second restart can come during a hold.
+//! Each step has its own phases, because they overlap: a second restart can come before a resend.
 //!
 //! | Step | From | When | To |
 //! |---|---|---|---|
@@ -31,16 +30,9 @@
 //! | | `Due(Events)` | The store is asked for the alerts | `AwaitingPush` |
 //! | | `AwaitingPush` | A push arrives | `Due(RuleEngines)` |
 //! | | any other `Due` | The store is asked for the alerts | `Done` |
-//! | Resolves | any | The store reports that it holds them | `Held` |
-//! | | `Held` | The store reports no hold | `Released` |
-//! | | `Held` | The queue is filled from the store | `Released`, until it responds |
 //!
 //! A request also does its own handshake if it needs a new connection, or if the status is old: see
 //! `Manager::post`. [`super::KnownTargets`] keeps the start times across a restart of tocsin.
-
-use std::time::Duration;
-
-use tokio::time::Instant;
 
 use crate::model::{Refill, Timestamp};
 
@@ -64,16 +56,6 @@ enum Resend {
     AwaitingPush,
 }
 
-/// Whether the store must be asked for resolves that it holds back.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Resolves {
-    Released,
-    /// The store does not announce the end of a hold, so it is asked again at `check_at`.
-    Held {
-        check_at: Instant,
-    },
-}
-
 /// Whether an Alertmanager has accepted everything that was pushed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Traffic {
@@ -91,7 +73,6 @@ pub(super) struct Restart {
     traffic: Traffic,
     handshake: Handshake,
     resend: Resend,
-    resolves: Resolves,
 }
 
 impl Restart {
@@ -102,7 +83,6 @@ impl Restart {
             traffic: Traffic::Busy,
             handshake: Handshake::Due,
             resend: Resend::Done,
-            resolves: Resolves::Released,
         }
     }
 
@@ -117,19 +97,6 @@ impl Restart {
 
     pub(super) fn is_resend_due(&self) -> bool {
         matches!(self.resend, Resend::Due(_))
-    }
-
-    /// When to ask the store whether it still holds the resolves.
-    pub(super) fn hold_check_at(&self) -> Option<Instant> {
-        match self.resolves {
-            Resolves::Held { check_at } => Some(check_at),
-            Resolves::Released => None,
-        }
-    }
-
-    /// Whether resolves wait for firing alerts that it has lost or missed.
-    pub(super) fn holds_resolves(&self) -> bool {
-        self.is_resend_due() || self.resolves != Resolves::Released
     }
 
     pub(super) fn on_push(&mut self) {
@@ -192,20 +159,9 @@ impl Restart {
 
     /// The store is asked for the pending alerts. Returns whose firing alerts it must add.
     pub(super) fn take_refill(&mut self) -> Refill {
-        // If the hold still lasts, `on_backlog` sets it again.
-        self.resolves = Resolves::Released;
-
         let Resend::Due(refill) = self.resend else { return Refill::Nothing };
         self.resend = if refill == Refill::Events { Resend::AwaitingPush } else { Resend::Done };
         refill
-    }
-
-    /// The store has responded. While it holds resolves, it says when to ask again.
-    pub(super) fn on_backlog(&mut self, retry_after: Option<Duration>, now: Instant) {
-        self.resolves = match retry_after {
-            Some(pause) => Resolves::Held { check_at: now + pause },
-            None => Resolves::Released,
-        };
     }
 }
 

@@ -15,6 +15,9 @@ use crate::model::{Accepted, Alert, Relabelled, relabel};
 
 /// How many invalid targets of a set are reported.
 const MAX_ERRORS: usize = 10;
+/// Each Alertmanager has a queue and a state for every alert, so the wrong discovery file would stall
+/// the engine.
+const MAX_TARGETS: usize = 200;
 
 /// The changes found by [`AlertmanagerSet::sync`].
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -127,6 +130,17 @@ impl AlertmanagerSet {
                 };
                 self.errors.push(Failure { source, error: error.to_string() });
             }
+        }
+
+        if active.len() > MAX_TARGETS {
+            let source = format!("the entry at {}", self.entry.config.position);
+            let error = format!(
+                "{} Alertmanagers were discovered, but the limit is {MAX_TARGETS}; keeping the \
+                 previous ones. Check that discovery lists only Alertmanagers",
+                active.len()
+            );
+            self.errors.push(Failure { source, error });
+            active = self.alertmanagers.keys().cloned().collect();
         }
 
         synced.errors.extend(self.errors.iter().filter(|it| !known_errors.contains(it)).cloned());

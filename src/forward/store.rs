@@ -10,7 +10,8 @@ use super::config::SetConfig;
 use super::known_targets::KnownTargets;
 use super::post::{BoxFuture, Post};
 use crate::model::{
-    Accepted, AlertId, Change, Destination, ForwardOutcome, PendingAlerts, Refill, Timestamp,
+    Accepted, AlertId, Contact, Destination, DueStates, Fetch, ForwardOutcome, PendingAlerts,
+    RelabelRule, RemovedOutcome, Timestamp,
 };
 
 /// The wall clock.
@@ -29,31 +30,21 @@ pub trait Store: Send + Sync {
     fn before_first_send(&self, _destination: Destination) -> BoxFuture<()> {
         Box::pin(async {})
     }
+    /// Reports an Alertmanager's configuration, and its entry's `alert_relabel_configs`.
+    fn configured(&self, _at: Destination, _yaml: Arc<str>, _: Vec<RelabelRule>) -> BoxFuture<()> {
+        Box::pin(async {})
+    }
     /// Reports the current Alertmanagers. An entry without targets is listed with an empty URL.
     fn destinations(&self, active: Vec<Destination>) -> BoxFuture<()>;
     /// Reports since when a process serves the address, as its refill begins or resumes.
     fn restarted(&self, destination: Destination, started_at: Timestamp) -> BoxFuture<()>;
-    /// Returns up to `limit` alerts that are pending for `destination`, whose last outage ended at
-    /// `healthy_since`.
-    fn backlog(
-        &self,
-        destination: Destination,
-        healthy_since: Timestamp,
-        refill: Refill,
-        limit: usize,
-    ) -> BoxFuture<PendingAlerts>;
-    /// Returns the latest states of those `ids` that `destination` still needs.
-    fn batch(
-        &self,
-        destination: Destination,
-        ids: Vec<AlertId>,
-        healthy_since: Timestamp,
-    ) -> BoxFuture<Vec<Accepted>>;
-    /// Makes the events due again whose latest change differs from one that a failed request `sent`.
-    fn repeat(&self, destination: Destination, sent: Vec<(AlertId, Change)>) -> BoxFuture<()>;
-    /// Returns true if any firing alert is due for `destination`.
-    fn has_due_firing(&self, destination: Destination, healthy_since: Timestamp)
-    -> BoxFuture<bool>;
+    /// Returns the alerts that are due for an Alertmanager.
+    fn backlog(&self, to: Contact, fetch: Fetch) -> BoxFuture<PendingAlerts>;
+    /// Returns the latest states of those `ids` that the Alertmanager is to be sent now.
+    fn batch(&self, to: Contact, ids: Vec<AlertId>) -> BoxFuture<DueStates>;
+    /// Returns the removed Alertmanagers that still have events, each with the resolves that are due.
+    fn removed(&self) -> BoxFuture<Vec<(Destination, Vec<Accepted>)>>;
+    fn report_removed(&self, destination: Destination, outcome: RemovedOutcome) -> BoxFuture<()>;
     /// Reports what happened to states at `destination`. `notifies` is true if the destination, or
     /// an instance behind it, notifies receivers.
     fn report(

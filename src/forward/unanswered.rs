@@ -29,7 +29,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::model::{Accepted, AlertId, Change, FailureReason, Timestamp};
+use crate::model::{Accepted, AlertId, Change, FailureReason, Timestamp, has_unknown_outcome};
 
 /// The shortest pause after a timeout.
 pub(super) const PAUSE: Duration = Duration::from_millis(500);
@@ -45,7 +45,7 @@ pub(super) enum Effect {
     NotApplied,
     /// tocsin or a proxy has stopped waiting, and the Alertmanager may still be working on it.
     TimedOut,
-    /// tocsin's or a proxy's connection has closed, perhaps after the request had arrived.
+    /// A connection has closed or a server has failed, perhaps after the request had arrived.
     Unknown,
 }
 
@@ -62,7 +62,7 @@ impl Effect {
     pub(super) fn of_status(status: u16) -> Self {
         match status {
             504 => Self::TimedOut,
-            502 => Self::Unknown,
+            _ if has_unknown_outcome(status) => Self::Unknown,
             _ => Self::NotApplied,
         }
     }
@@ -156,6 +156,12 @@ impl Unanswered {
         } else if is_idle && state.settling.is_empty() {
             state.ends = HashMap::new();
         }
+    }
+
+    /// The changes that are not worth another try before all others, because requests time out.
+    pub(super) fn timed_out(&self) -> SentChanges {
+        let state = self.state();
+        if state.target == Target::TimingOut { state.recent.clone() } else { SentChanges::new() }
     }
 
     pub(super) fn repeat_at(&self) -> Option<Instant> {

@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -255,49 +254,6 @@ pub struct ForwardOutcome {
     /// The change that the state carried; `None` for a repeat.
     pub change: Option<Change>,
     pub outcome: ChangeOutcome,
-}
-
-/// Whose alerts a new, restarted or returning Alertmanager is sent before any resolve.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Refill {
-    /// It has not restarted.
-    #[default]
-    Nothing,
-    /// It has returned from an outage, and needs only what it has missed. Resolves wait for that.
-    Missed,
-    /// Only the events. The rule engines may have restarted too.
-    Events,
-    /// The others. This follows [`Self::Events`] at the next push.
-    RuleEngines,
-    All,
-    /// Likewise, but tocsin's own restart has interrupted the refill. The Alertmanager still has
-    /// what it accepted meanwhile.
-    Interrupted,
-}
-
-impl Refill {
-    /// Returns true if the Alertmanager has just been found empty.
-    #[must_use]
-    pub fn is_restart(self) -> bool {
-        matches!(self, Self::Events | Self::All)
-    }
-
-    /// Returns true if the Alertmanager is sent alerts that it had accepted before.
-    #[must_use]
-    pub fn resends(self) -> bool {
-        !matches!(self, Self::Nothing | Self::Missed)
-    }
-}
-
-/// The alerts that are pending for a destination, in send order.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct PendingAlerts {
-    /// At most the requested number of alerts.
-    pub ids: Vec<AlertId>,
-    /// Whether more alerts are pending, to be requested once these are sent.
-    pub more: bool,
-    /// Set while resolves are held back: the delay before the next request.
-    pub retry_after: Option<Duration>,
 }
 
 /// An alert that an Alertmanager rejected permanently.

@@ -5,6 +5,7 @@
 //! it depends on no other.
 
 mod alert;
+mod backlog;
 mod change;
 mod confirmation;
 mod duration;

@@ -8,13 +8,16 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
-use super::mailbox::EngineHandle;
+use super::mailbox::{EngineHandle, ReadState};
+use crate::blocking::run_sized;
 use crate::daemon::backup::alertmanagers::Upstream;
+use crate::daemon::backup::alertmanagers::logs::compile_config;
 use crate::daemon::storage::known_targets;
-use crate::engine::Input;
+use crate::engine::{Input, Routing};
 use crate::forward::{BoxFuture, KnownTargets, Store};
 use crate::model::{
-    Accepted, AlertId, Change, Destination, ForwardOutcome, PendingAlerts, Refill, Timestamp,
+    Accepted, AlertId, Contact, Destination, DueStates, Fetch, ForwardOutcome, PendingAlerts,
+    RelabelRule, RemovedOutcome, Timestamp,
 };
 
 pub(crate) struct ForwardStore {
@@ -28,6 +31,14 @@ impl ForwardStore {
     fn send(&self, input: Input) -> BoxFuture<()> {
         let engine = self.engine.clone();
         Box::pin(async move { engine.send_input(input).await })
+    }
+
+    fn read<T: Default + Send + 'static>(
+        &self,
+        read: impl FnOnce(&ReadState<'_>) -> T + Send + 'static,
+    ) -> BoxFuture<T> {
+        let engine = self.engine.clone();
+        Box::pin(async move { engine.read(read).await.unwrap_or_default() })
     }
 }
 
@@ -51,54 +62,41 @@ impl Store for ForwardStore {
         self.send(Input::Restarted { destination, started_at })
     }
 
-    fn backlog(
+    fn configured(
         &self,
-        destination: Destination,
-        works_since: Timestamp,
-        refill: Refill,
-        limit: usize,
-    ) -> BoxFuture<PendingAlerts> {
+        at: Destination,
+        yaml: Arc<str>,
+        rules: Vec<RelabelRule>,
+    ) -> BoxFuture<()> {
+        let plan = run_sized(yaml.len(), || compile_config(&yaml, None).ok());
+        self.send(Input::Configured { destination: at, routing: Arc::new(Routing { plan, rules }) })
+    }
+
+    fn backlog(&self, to: Contact, fetch: Fetch) -> BoxFuture<PendingAlerts> {
         let engine = self.engine.clone();
         let upstream = Arc::clone(&self.upstream);
         Box::pin(async move {
             // Another rule engine may have resolved an alert that is about to be sent again.
-            if refill.resends() {
+            if fetch.refill.resends() {
                 let asked = engine.read(|state| state.engine.needs_logs_before_refill(state.now));
                 if asked.await == Some(true) {
                     upstream.rounds.read_logs().await;
                 }
             }
-            engine.backlog(destination, works_since, refill, limit).await.unwrap_or_default()
+            engine.backlog(to, fetch).await.unwrap_or_default()
         })
     }
 
-    fn batch(
-        &self,
-        destination: Destination,
-        ids: Vec<AlertId>,
-        works_since: Timestamp,
-    ) -> BoxFuture<Vec<Accepted>> {
-        let engine = self.engine.clone();
-        Box::pin(async move {
-            let batch = engine
-                .read(move |state| state.engine.batch(state.now, &destination, &ids, works_since));
-            batch.await.unwrap_or_default()
-        })
+    fn batch(&self, to: Contact, ids: Vec<AlertId>) -> BoxFuture<DueStates> {
+        self.read(move |state| state.engine.batch(state.now, &to, &ids))
     }
 
-    fn repeat(&self, destination: Destination, sent: Vec<(AlertId, Change)>) -> BoxFuture<()> {
-        let engine = self.engine.clone();
-        Box::pin(async move { engine.repeat(destination, sent).await })
+    fn removed(&self) -> BoxFuture<Vec<(Destination, Vec<Accepted>)>> {
+        self.read(|state| state.engine.last_resolves(state.now))
     }
 
-    fn has_due_firing(&self, destination: Destination, works_since: Timestamp) -> BoxFuture<bool> {
-        let engine = self.engine.clone();
-        Box::pin(async move {
-            let asked = engine.read(move |state| {
-                state.engine.has_due_firing(state.now, &destination, works_since)
-            });
-            asked.await == Some(true)
-        })
+    fn report_removed(&self, destination: Destination, outcome: RemovedOutcome) -> BoxFuture<()> {
+        self.send(Input::Removed { destination, outcome })
     }
 
     fn report(

@@ -19,7 +19,7 @@ use crate::engine::{
 use crate::history::PushOrigin;
 use crate::journal::{Durability, Position};
 use crate::model::{
-    Alert, AlertId, Change, Destination, LabelSet, PendingAlerts, Refill, Silence, Timestamp,
+    Alert, Contact, Destination, Fetch, LabelSet, PendingAlerts, Silence, Timestamp,
 };
 
 /// Senders wait when this many commands are queued.
@@ -73,15 +73,9 @@ pub(crate) enum Command {
         reply: oneshot::Sender<SilenceResult>,
     },
     Backlog {
-        destination: Destination,
-        works_since: Timestamp,
-        refill: Refill,
-        limit: usize,
+        to: Contact,
+        fetch: Fetch,
         reply: oneshot::Sender<PendingAlerts>,
-    },
-    Repeat {
-        destination: Destination,
-        sent: Vec<(AlertId, Change)>,
     },
     Read(Box<dyn FnOnce(&ReadState<'_>) + Send>),
     Confirmed {
@@ -192,21 +186,8 @@ impl EngineHandle {
     }
 
     /// The changes that are pending for an Alertmanager.
-    pub(crate) async fn backlog(
-        &self,
-        destination: Destination,
-        works_since: Timestamp,
-        refill: Refill,
-        limit: usize,
-    ) -> Option<PendingAlerts> {
-        self.request(|reply| Command::Backlog { destination, works_since, refill, limit, reply })
-            .await
-    }
-
-    /// See [`Engine::repeat`].
-    pub(crate) async fn repeat(&self, destination: Destination, sent: Vec<(AlertId, Change)>) {
-        // Fails only during shutdown.
-        drop(self.mailbox.send(Command::Repeat { destination, sent }).await);
+    pub(crate) async fn backlog(&self, to: Contact, fetch: Fetch) -> Option<PendingAlerts> {
+        self.request(|reply| Command::Backlog { to, fetch, reply }).await
     }
 
     /// Runs `read` on the engine task, which does nothing else meanwhile: copy the state there and

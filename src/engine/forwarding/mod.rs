@@ -5,3 +5,4 @@
 
 pub(super) mod ledger;
 mod requests;
+pub(super) mod routing;

@@ -11,47 +11,39 @@ use crate::engine::persist::record;
 use crate::engine::report::Report;
 use crate::engine::store::alerts::{AlertSlot, StoredAlert};
 use crate::model::{
-    Accepted, AlertId, Change, Destination, LabelSet, PendingAlerts, Refill, RejectedAlert,
-    Timestamp,
+    Accepted, AlertId, Contact, Destination, DueStates, Fetch, LabelSet, PendingAlerts, Refill,
+    RejectedAlert, Timestamp,
 };
 
 impl Engine {
-    /// Up to `limit` alerts that are due for a destination. No request to it has failed since
-    /// `works_since`. If it has restarted, `refill` says whose firing alerts are due again.
-    pub fn backlog(
-        &mut self,
-        now: Timestamp,
-        destination: &Destination,
-        works_since: Timestamp,
-        refill: Refill,
-        limit: usize,
-    ) -> PendingAlerts {
-        if refill.resends() {
-            self.refill(now, destination, works_since, refill);
+    /// The most urgent alerts that are due for an Alertmanager.
+    pub fn backlog(&mut self, now: Timestamp, to: &Contact, mut fetch: Fetch) -> PendingAlerts {
+        self.ledger.repeat(&to.destination, &fetch.settled, &self.alerts);
+        if self.ledger.take_relisted(&to.destination) && !fetch.refill.resends() {
+            fetch.refill = Refill::Interrupted;
         }
-        let to = Recipient::new(destination, works_since, &self.delivery.direct);
-        if refill == Refill::Missed {
-            self.ledger.await_missed(now, to, &self.alerts);
+
+        match fetch.refill {
+            Refill::Nothing => {}
+            Refill::Missed => self.ledger.await_missed(now, to, &self.alerts),
+            refill => self.refill(now, to, refill),
         }
-        self.ledger.backlog(now, to, refill, self.delivery.grace, limit, &self.alerts)
+
+        let to = Recipient::new(to, &self.delivery.direct);
+        self.ledger.backlog(now, to, &fetch, self.delivery.grace, &self.alerts)
     }
 
     /// Decides what a restarted Alertmanager gets from tocsin. The pushes that tocsin skips are
     /// excused, or the backup would page for them.
-    fn refill(
-        &mut self,
-        now: Timestamp,
-        destination: &Destination,
-        works_since: Timestamp,
-        refill: Refill,
-    ) {
+    fn refill(&mut self, now: Timestamp, to: &Contact, refill: Refill) {
+        let destination = &to.destination;
         // A replay fires the timers before it applies a record.
         self.poll(now);
         if refill.is_restart() && self.ledger.lose_events(destination) {
             self.revision += 1;
             self.unwritten_records.push(record::restarted(now, destination));
         }
-        let to = Recipient::new(destination, works_since, &self.delivery.direct);
+        let to = Recipient::new(to, &self.delivery.direct);
         let (grace, needs) = (self.delivery.grace, self.delivery.needs.as_ref());
         let has_ended =
             |stored: &StoredAlert| needs.is_some_and(|it| it.evidence.has_ended(stored));
@@ -73,32 +65,16 @@ impl Engine {
         self.ledger.retry(now, wanted, &self.alerts)
     }
 
-    /// Makes the events due again whose latest change differs from one that a failed request `sent`.
-    pub fn repeat(&mut self, destination: &Destination, sent: &[(AlertId, Change)]) {
-        self.ledger.repeat(destination, sent, &self.alerts);
+    /// The latest states of those of `ids` that an Alertmanager is to be sent now.
+    #[must_use]
+    pub fn batch(&self, now: Timestamp, to: &Contact, ids: &[AlertId]) -> DueStates {
+        self.ledger.batch(now, to, ids, &self.alerts)
     }
 
-    /// The latest states of those of `ids` that are still due for a destination.
+    /// The removed Alertmanagers that still have events, each with the resolves that are due.
     #[must_use]
-    pub fn batch(
-        &self,
-        now: Timestamp,
-        destination: &Destination,
-        ids: &[AlertId],
-        works_since: Timestamp,
-    ) -> Vec<Accepted> {
-        self.ledger.batch(now, destination, works_since, ids, &self.alerts)
-    }
-
-    /// Returns true if any firing alert is due for a destination.
-    #[must_use]
-    pub fn has_due_firing(
-        &self,
-        now: Timestamp,
-        destination: &Destination,
-        works_since: Timestamp,
-    ) -> bool {
-        self.ledger.has_due_firing(now, destination, works_since, &self.alerts)
+    pub fn last_resolves(&self, now: Timestamp) -> Vec<(Destination, Vec<Accepted>)> {
+        self.ledger.last_resolves(now, &self.alerts)
     }
 
     /// A request to an Alertmanager has ended. Returns true if that changed any durable state.

@@ -7,6 +7,7 @@ pub(super) mod codec;
 pub(super) mod delivery_record;
 pub(super) mod delivery_snapshot;
 pub(super) mod group_snapshot;
+mod ledger_snapshot;
 pub(super) mod legacy;
 pub(super) mod loader;
 pub(super) mod merge;

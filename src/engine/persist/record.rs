@@ -12,6 +12,7 @@
 //! - 11 rejected: the destination, the alert's id and the reason.
 //! - 14 restarted: the destination, if it had a kept event.
 //! - 15 unreachable: the destination, if a kept event timed out there meanwhile.
+//! - 16 removed: the destination, then its `RemovedOutcome`, as a value.
 //!
 //! Two kinds wrap other records, and have no time:
 //!
@@ -28,12 +29,12 @@ use super::codec::{
 use super::delivery_record::DeliveryRecord;
 use super::legacy::{v2, v5};
 use super::record_kind::{
-    ALERTS, ATTEMPTED, COMPRESSED, DELIVERY, DESTINATIONS, JOINED, OUTCOMES, REJECTED, RESTARTED,
-    UNREACHABLE, begin_record,
+    ALERTS, ATTEMPTED, COMPRESSED, DELIVERY, DESTINATIONS, JOINED, OUTCOMES, REJECTED, REMOVED,
+    RESTARTED, UNREACHABLE, begin_record,
 };
 use crate::engine::forwarding::ledger::RecordedOutcome;
 use crate::lz4::decompress_block;
-use crate::model::{AlertId, Change, ChangeOutcome, Destination, Timestamp};
+use crate::model::{AlertId, Change, ChangeOutcome, Destination, RemovedOutcome, Timestamp};
 
 /// The versions that share this layout. Version 1 has a reader of its own.
 pub(super) const READABLE: RangeInclusive<u8> = v2::VERSION..=VERSION;
@@ -48,6 +49,7 @@ pub(crate) enum Record {
     Attempted { destination: Destination, accepted: bool },
     Restarted(Destination),
     Unreachable(Destination),
+    Removed(Destination, RemovedOutcome),
     Delivery(DeliveryRecord),
 }
 
@@ -104,6 +106,13 @@ pub(crate) fn restarted(now: Timestamp, destination: &Destination) -> Vec<u8> {
 pub(crate) fn unreachable(now: Timestamp, destination: &Destination) -> Vec<u8> {
     let mut writer = begin_record(UNREACHABLE, now);
     write_destination(&mut writer, destination);
+    writer.bytes
+}
+
+pub(crate) fn removed(now: Timestamp, at: &Destination, outcome: &RemovedOutcome) -> Vec<u8> {
+    let mut writer = begin_record(REMOVED, now);
+    write_destination(&mut writer, at);
+    writer.value(outcome);
     writer.bytes
 }
 
@@ -199,6 +208,7 @@ pub(crate) fn decode(record: &[u8]) -> Result<(Timestamp, Record), DecodeError> 
         }
         RESTARTED => Record::Restarted(read_destination(&mut reader)?),
         UNREACHABLE => Record::Unreachable(read_destination(&mut reader)?),
+        REMOVED => Record::Removed(read_destination(&mut reader)?, reader.value("outcome")?),
         REJECTED => {
             let destination = read_destination(&mut reader)?;
             let id = AlertId(reader.number("id")?);

@@ -112,6 +112,9 @@ impl Engine {
             Record::Unreachable(destination) => {
                 replayed.count(self.note_unreachable(now, &destination));
             }
+            Record::Removed(destination, outcome) => {
+                replayed.count(self.ledger.record_removed(&destination, &outcome));
+            }
             Record::Rejected { destination, id, reason } => {
                 replayed.count(self.reject(now, &destination, id, &reason));
             }

@@ -19,6 +19,7 @@
 //! - 27 the direct path, 31 the awaited events, 32 the missed pages and 33 the lost events: likewise.
 //! - 30 kept events: a value that lists for each destination the ids of the kept alerts, each with
 //!   the time at which it times out there. It is absent if there are none.
+//! - 34 forwarding: see `ledger_snapshot`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, BufRead, Read as _};
@@ -33,6 +34,7 @@ use super::codec::{
 };
 use super::delivery_snapshot;
 use super::delivery_snapshot::SILENCE_OWNERS;
+use super::ledger_snapshot::{self, FORWARDING};
 use super::legacy::{self, v9};
 use super::record::READABLE;
 use super::record_kind::DELIVERY;
@@ -114,6 +116,7 @@ impl Snapshot {
         let mut sections = delivery_snapshot::sections(delivery);
         sections.extend(backup_snapshot::sections(delivery, backup));
         sections.extend(backup_snapshot::section(LOST_EVENTS, &ledger.lost_events));
+        sections.extend(ledger_snapshot::section(ledger));
 
         Self {
             version: VERSION,
@@ -248,6 +251,7 @@ impl Snapshot {
                 | OPEN_FIRINGS
                 | AWAITED_EVENTS
                 | MISSED_PAGES
+                | FORWARDING
                 | LOST_EVENTS => snapshot.delivery.push((section, bytes)),
                 _ => {}
             }
@@ -350,6 +354,7 @@ impl Snapshot {
             ..Engine::new(limits)
         };
 
+        ledger_snapshot::restore(&mut engine.ledger, &self.delivery)?;
         if let Some((_, content)) = self.delivery.iter().find(|(it, _)| *it == LOST_EVENTS) {
             engine.ledger.lost_events = Reader::new(content).value("lost events")?;
         }

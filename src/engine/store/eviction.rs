@@ -131,6 +131,7 @@ impl Engine {
     fn is_needed(&self, slot: AlertSlot, stored: &StoredAlert) -> bool {
         self.ledger.is_pending(slot)
             || self.ledger.keeps(slot)
+            || self.ledger.is_at_removed(stored)
             || self.delivery.holds(stored.id, &stored.alert.labels)
     }
 

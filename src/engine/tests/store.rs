@@ -8,8 +8,8 @@ use proptest::prelude::*;
 use crate::engine::persist::record;
 use crate::engine::*;
 use crate::model::{
-    Alert, Change, ChangeOutcome, Destination, ForwardOutcome, LabelSet, Refill, Sequence,
-    Timestamp,
+    Alert, Change, ChangeOutcome, Contact, Destination, Fetch, ForwardOutcome, LabelSet, Refill,
+    Sequence, Timestamp,
 };
 use crate::seeds;
 
@@ -342,7 +342,7 @@ proptest! {
                 (snapshot, records) = (engine.snapshot().into_bytes(), Vec::new());
             }
             if let Step::Backlog { destination: which } = input {
-                engine.backlog(at(now), &destination(NAMES[usize::from(*which)]), at(0), if pause % 2 == 0 { Refill::All } else { Refill::Nothing }, 3);
+                engine.backlog(at(now), &Contact::steady(&destination(NAMES[usize::from(*which)]), at(0)), Fetch::new(if pause % 2 == 0 { Refill::All } else { Refill::Nothing }, 3));
             } else if let Some(event) = event(input, now, &outcomes) {
                 let handled = engine.handle(at(now), event);
                 records.extend(handled.record);

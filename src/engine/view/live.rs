@@ -143,7 +143,7 @@ impl Engine {
             held: self.delivery.held_alerts(now),
             late_events: self.ledger.late_events(&self.alerts, now),
             kept_events,
-            holding_resolves: self.ledger.holding_resolves(),
+            holding_resolves: self.ledger.holding_resolves(now),
             disagreements: self.disagreements.recent(now),
             groups,
             has_outcomes: self.backup.outcomes.is_some(),

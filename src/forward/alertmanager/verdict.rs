@@ -45,6 +45,11 @@ impl Alertmanager {
             self.end_timeouts();
         }
 
+        if let PostVerdict::Failed { .. } = verdict {
+            self.recovery = Recovery::Away;
+            self.observed.set_listing(None);
+        }
+
         match verdict {
             PostVerdict::Delivered | PostVerdict::Looped => {
                 self.mark_accepted(&batch.ids, now, instant);
@@ -58,8 +63,7 @@ impl Alertmanager {
                 self.health.mark_healthy(now);
                 let rejected = self.bisector.record_failure(batch.ids, permanent, instant);
                 // It has accepted the empty list that followed.
-                let has_more = self.has_more();
-                self.recovery.on_accepted(has_more);
+                self.recovery.on_accepted(self.has_more());
 
                 if permanent || rejected.is_some() {
                     self.health.mark_unblocked();
@@ -75,11 +79,6 @@ impl Alertmanager {
                 None
             }
             PostVerdict::Failed { error, blames_server, retry_after } => {
-                self.recovery = Recovery::Away;
-                // The store puts the firing alerts first. Held resolves would otherwise block
-                // them at a target that fails every empty list.
-                self.needs_backlog |= batch.is_held;
-
                 if blames_server {
                     self.put_back(batch.ids, now, instant);
                 } else if (self.health.failures() + 1).is_multiple_of(BISECT_RESET_FAILURES) {
@@ -109,13 +108,13 @@ impl Alertmanager {
         jitter: f64,
         (now, instant): (Timestamp, Instant),
     ) {
-        self.recovery = Recovery::Away;
         self.unanswered.begin_timeouts();
 
-        self.defer(ids, now);
+        self.bisector.forget(ids);
+        self.queue.retry_later(ids, now);
         self.bisector.distrust(instant);
         let suspects = self.bisector.reset();
-        self.defer(&suspects, now);
+        self.queue.retry_later(&suspects, now);
 
         // The wait for the response counts as backoff, so only a proxy's quick 504 adds more.
         let backoff = self.health.next_backoff(None, jitter);
@@ -126,7 +125,8 @@ impl Alertmanager {
 
     pub(super) fn end_timeouts(&mut self) {
         if self.unanswered.end_timeouts() {
-            self.needs_backlog |= self.deferred.release(&mut self.queue);
+            self.queue.end_retries();
+            self.refetch_backlog();
         }
     }
 
@@ -135,9 +135,13 @@ impl Alertmanager {
         self.accepted_at = Some(instant);
 
         let has_more = self.has_more();
+        let is_idle = !has_more && self.gate_reason().is_none();
         self.recovery.on_accepted(has_more);
         self.restart.on_accepted(if has_more { Traffic::Busy } else { Traffic::Idle });
-        self.unanswered.on_accepted(!has_more && !self.restart.holds_resolves(), (now, instant));
+        self.unanswered.on_accepted(is_idle, (now, instant));
+        if is_idle {
+            self.observed.set_listing(None);
+        }
 
         // An accepted probe does not show that alerts get through.
         if !ids.is_empty() {
@@ -147,6 +151,7 @@ impl Alertmanager {
     }
 
     fn has_more(&self) -> bool {
-        self.len() > 0 || self.queue.is_behind()
+        let has_resolves = self.gate_reason().is_some_and(|reason| !reason.follows_restart());
+        self.len() > 0 || self.queue.is_behind() || has_resolves
     }
 }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::Manager;
 use super::send::outcomes;
 use super::state::{Recipient, SendResult};
+use crate::forward::observed::Listing;
 use crate::model::{Accepted, ChangeOutcome};
 
 impl Manager {
@@ -20,22 +21,17 @@ impl Manager {
         let now = (self.0.options.clock)();
         let is_repeat = |state: &Accepted| state.is_late_event && state.change.is_none();
         let is_late = |state: &Accepted| {
-            (to.is_failing || state.alert.updated_at < to.healthy_since || is_repeat(state))
+            (to.is_failing || state.alert.updated_at < to.contact.healthy_since || is_repeat(state))
                 && state.alert.is_resolved_at(now)
         };
         if !states.iter().any(is_late) {
             return Ok(states);
         }
 
-        match to.handshake_before_alerts(&*self.0.store).await {
-            SendResult::Connected if to.observed.holds_resolves() => {
-                return Err(SendResult::Outdated);
-            }
-            SendResult::Connected => {}
-            interrupted => return Err(interrupted),
-        }
-        let firing =
-            to.entry.client.firing(Arc::clone(&to.destination.url), to.entry.config.timeout).await;
+        let firing = match to.observed.listing() {
+            Some(firing) => firing,
+            None => self.list_firing(to).await?,
+        };
 
         let fires_again = |state: &Accepted| {
             let Some(listed) = firing.get(&state.alert.labels) else { return false };
@@ -50,8 +46,21 @@ impl Manager {
         let (outdated, states): (Vec<_>, Vec<_>) = states.into_iter().partition(fires_again);
         if !outdated.is_empty() {
             let outcomes = outcomes(&outdated, ChangeOutcome::Superseded);
-            self.0.store.report(to.destination.clone(), outcomes, true).await;
+            self.0.store.report(to.destination(), outcomes, true).await;
         }
         Ok(states)
+    }
+
+    async fn list_firing(&self, to: &Recipient) -> Result<Listing, SendResult> {
+        match to.handshake_before_alerts(&*self.0.store).await {
+            SendResult::Connected if to.observed.holds_resolves() => Err(SendResult::Outdated),
+            SendResult::Connected => {
+                let url = Arc::clone(&to.contact.destination.url);
+                let firing = Arc::new(to.entry.client.firing(url, to.entry.config.timeout).await);
+                to.observed.set_listing(Some(Arc::clone(&firing)));
+                Ok(firing)
+            }
+            interrupted => Err(interrupted),
+        }
     }
 }

@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use super::Manager;
 use super::state::{Recipient, SendResult, TaskResult};
-use crate::forward::identity::MAX_AGE_FOR_RESOLVES;
 use crate::forward::post::PostVerdict;
-use crate::model::Destination;
+use crate::model::{Destination, FailureReason, Fetch, GateReason, Refill, Urgency};
 
 /// Without a backup: the probe interval, and how old a target's status may be when a request is sent.
 const PROBE_INTERVAL: Duration = Duration::from_secs(30);
@@ -34,16 +33,30 @@ impl Manager {
         self.0.probe_interval.borrow().map_or(MAX_STATUS_AGE, |interval| interval * 7)
     }
 
-    pub(super) fn max_status_age_for_resolves(&self) -> Duration {
-        self.probe_interval().min(MAX_AGE_FOR_RESOLVES)
-    }
-
-    pub(super) async fn probe(self, to: Recipient) -> TaskResult {
+    pub(super) async fn probe(self, mut to: Recipient) -> TaskResult {
         let sent = self.post_probe(&to).await;
+        let is_rejected = matches!(
+            &sent,
+            SendResult::Responded { verdict: PostVerdict::Failed { error, .. }, .. }
+                if matches!(error.reason, FailureReason::ClientError | FailureReason::AuthError)
+        );
+
+        // A target that accepts only alerts cannot show its return with a probe. If it also rejects
+        // a firing alert, its resolves would wait forever.
+        if is_rejected && to.gate_reason == Some(GateReason::Return) {
+            to.contact.is_away = false;
+            let fetch = Fetch::new(Refill::Nothing, self.0.options.max_batch_size);
+            let due = self.0.store.backlog(to.contact.clone(), fetch).await.alerts.into_iter();
+            let ids = Vec::from_iter(due.filter(|it| it.1 == Urgency::Resolve).map(|(id, _)| id));
+            let resolved = self.send_one(to.clone(), ids).await;
+            if let TaskResult::Posted { sent: SendResult::Responded { .. }, .. } = resolved {
+                return resolved;
+            }
+        }
         to.without_alerts(sent)
     }
 
-    pub(super) async fn post_probe(&self, to: &Recipient) -> SendResult {
+    async fn post_probe(&self, to: &Recipient) -> SendResult {
         let mut sent = self.post_empty(to, &self.0.options.id, to.entry.config.timeout).await;
         // No alert is to blame for the failure of an empty list.
         if let SendResult::Responded { verdict, .. } = &mut sent {

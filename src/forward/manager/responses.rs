@@ -15,7 +15,8 @@ use crate::forward::alertmanager::{Alertmanager, Batch, RejectedAlert};
 use crate::forward::health::{LastResponse, OutageChange};
 use crate::forward::post::{ForwardError, PostVerdict};
 use crate::model::{
-    AlertId, ChangeOutcome, Destination, ForwardOutcome, PendingAlerts, Refill, Timestamp,
+    AlertId, ChangeOutcome, Destination, ForwardOutcome, GateReason, PendingAlerts, Refill,
+    Timestamp,
 };
 
 impl Manager {
@@ -66,7 +67,7 @@ impl Manager {
         let Some(alertmanager) = state.find(&destination) else { return };
         let sent_at = alertmanager.in_flight.take().map_or(now, |it| now - (instant - it.since));
         alertmanager.put_back(later, now, instant);
-        alertmanager.defer(&batch.deferred, now);
+        alertmanager.hold(batch.held, instant);
 
         let mut rejected = None;
         match sent {
@@ -223,7 +224,7 @@ fn finish_backlog(
 
     // After a crash during the hold, it must begin again, or a resolve could arrive first.
     let Some(at) = alertmanager.restart().started_at() else { return };
-    if !alertmanager.restart().holds_resolves() {
+    if !alertmanager.gate_reason().is_some_and(GateReason::follows_restart) {
         state.update_known(|known| known.set_refilled(&destination.url, at));
     } else if refill.is_restart() {
         state.update_known(|known| known.set_refilling(&destination.url, at));

@@ -10,8 +10,11 @@ use super::Manager;
 use super::state::{Recipient, SendResult, TaskResult};
 use crate::forward::alertmanager::Batch;
 use crate::forward::post::{PostError, PostRequest, PostVerdict};
+use crate::forward::set::Entry;
 use crate::forward::unanswered::Effect;
-use crate::model::{Accepted, AlertId, ChangeOutcome, ForwardOutcome, Suppression, Timestamp};
+use crate::model::{
+    Accepted, AlertId, ChangeOutcome, DueStates, ForwardOutcome, Suppression, Timestamp,
+};
 
 /// Timeout of the empty request that diagnoses a failure.
 const EMPTY_POST_TIMEOUT: Duration = Duration::from_secs(2);
@@ -38,46 +41,18 @@ enum Content {
 impl Manager {
     /// Sends the latest states of these alerts to one Alertmanager, and reports the outcomes to the
     /// store.
-    pub(super) async fn send_one(self, to: Recipient, mut ids: Vec<AlertId>) -> TaskResult {
-        let (store, destination) = (&self.0.store, &to.destination);
-        let states = store.batch(destination.clone(), ids.clone(), to.healthy_since).await;
+    pub(super) async fn send_one(self, to: Recipient, ids: Vec<AlertId>) -> TaskResult {
+        let store = &self.0.store;
+        let DueStates { states, held } = store.batch(to.contact.clone(), ids.clone()).await;
         let (states, dropped) = to.entry.relabel(states);
         if !dropped.is_empty() {
             let outcomes = outcomes(&dropped, ChangeOutcome::Suppressed(Suppression::Relabel));
-            store.report(destination.clone(), outcomes, true).await;
+            store.report(to.destination(), outcomes, true).await;
         }
 
-        let (states, deferred) = self.defer_resolves(&to, states);
-        let deferred = Batch::of(&deferred).ids;
-        ids.retain(|id| !deferred.contains(id));
-
-        let mut result = self.send_or_hold(to, ids, states).await;
-        if let TaskResult::Posted { batch, .. } = &mut result {
-            batch.deferred = deferred;
-        }
-        result
-    }
-
-    /// Sends `states`, except for the resolves that must follow other firing alerts.
-    async fn send_or_hold(
-        &self,
-        to: Recipient,
-        mut ids: Vec<AlertId>,
-        states: Vec<Accepted>,
-    ) -> TaskResult {
-        let (mut states, mut held) = self.hold_resolves(&to, states).await;
-        if states.is_empty() && !held.is_empty() {
-            match self.probe_instead(&to).await {
-                Some(sent) => return to.probed(Batch::of(&held).ids, sent),
-                None => states = std::mem::take(&mut held),
-            }
-        }
-
-        let held = Batch::of(&held).ids;
-        ids.retain(|id| !held.contains(id));
         let mut result = self.send_states(to, ids, states).await;
-        if let TaskResult::Posted { later, .. } = &mut result {
-            later.extend(held);
+        if let TaskResult::Posted { batch, .. } = &mut result {
+            batch.held = held;
         }
         result
     }
@@ -89,7 +64,7 @@ impl Manager {
         ids: Vec<AlertId>,
         states: Vec<Accepted>,
     ) -> TaskResult {
-        let (store, destination) = (&self.0.store, &to.destination);
+        let (store, own) = (&self.0.store, &self.0.options.id);
         let states = match self.without_outdated(&to, states).await {
             Ok(states) if states.is_empty() => return to.unsent(ids, SendResult::Nothing),
             Ok(states) => states,
@@ -97,12 +72,7 @@ impl Manager {
         };
 
         let (states, later) = first_request(states);
-        let through = states.first().and_then(|first| first.path.clone());
-        let own = &self.0.options.id;
-        let path = match through {
-            Some(through) => Arc::from(format!("{through},{own}")),
-            None => Arc::clone(own),
-        };
+        let path = self.path_of(&states);
 
         let sent = self.post_alerts(&to, &states, &path).await;
         let is_unverified = sent.is_rejected() && to.defers_verification;
@@ -123,16 +93,25 @@ impl Manager {
             };
             if let Some(outcome) = outcome {
                 let notifies = tocsin.as_ref().is_none_or(|tocsin| tocsin.notifies(own));
-                store.report(destination.clone(), outcomes(&states, outcome), notifies).await;
+                store.report(to.destination(), outcomes(&states, outcome), notifies).await;
             }
         }
         let batch = Batch { is_unverified, ..Batch::of(&states) };
-        TaskResult::Posted { destination: to.destination, batch, later, sent }
+        TaskResult::Posted { destination: to.contact.destination, batch, later, sent }
     }
 
-    fn body(&self, to: &Recipient, states: &[Accepted]) -> Bytes {
+    /// The `Tocsin-Path` of a request with these states.
+    pub(super) fn path_of(&self, states: &[Accepted]) -> Arc<str> {
+        let own = &self.0.options.id;
+        match states.first().and_then(|first| first.path.as_ref()) {
+            Some(through) => Arc::from(format!("{through},{own}")),
+            None => Arc::clone(own),
+        }
+    }
+
+    pub(super) fn body(&self, entry: &Entry, states: &[Accepted]) -> Bytes {
         let mut json_cache = self.0.json_cache.lock().unwrap_or_else(PoisonError::into_inner);
-        json_cache.body(states, to.entry.relabels())
+        json_cache.body(states, entry.relabels())
     }
 
     async fn post_alerts(
@@ -144,7 +123,7 @@ impl Manager {
         let now = (self.0.options.clock)();
         let has_resolve = states.iter().any(|state| state.alert.is_resolved_at(now));
         let payload = Payload {
-            body: self.body(to, states),
+            body: self.body(&to.entry, states),
             content: if has_resolve { Content::Resolves } else { Content::Firing },
             valid_until: first_timeout(states),
         };
@@ -170,8 +149,8 @@ impl Manager {
     }
 
     /// Posts `payload`. A handshake precedes each new connection and follows each failure, because a
-    /// restarted Alertmanager must get the firing alerts first. It is also repeated periodically,
-    /// because a connection to a proxy outlives the Alertmanager behind it.
+    /// restarted Alertmanager must get the firing alerts first. A connection to a proxy outlives
+    /// the Alertmanager behind it, so a handshake also precedes each resolve, and is repeated periodically.
     ///
     /// The handshake can take seconds, or hours if the machine sleeps. So the payload is checked again
     /// after it.
@@ -194,18 +173,16 @@ impl Manager {
         let client = &to.entry.client;
         let started = Instant::now();
         let mut request = PostRequest {
-            url: Arc::clone(&to.destination.url),
+            url: Arc::clone(&to.contact.destination.url),
             body,
             timeout,
             path,
             may_connect: false,
         };
 
-        let max_status_age = match content {
-            Content::Resolves => self.max_status_age_for_resolves(),
-            Content::Empty | Content::Firing => self.max_status_age(),
-        };
-        let may_have_restarted = to.is_failing || to.observed.is_due(max_status_age);
+        let may_have_restarted = to.is_failing
+            || content == Content::Resolves
+            || to.observed.is_due(self.max_status_age());
         let mut response = if may_have_restarted {
             Err(PostError::NoConnection)
         } else {
@@ -246,7 +223,7 @@ impl Manager {
         match probed {
             SendResult::Responded {
                 verdict: PostVerdict::Delivered | PostVerdict::Looped, ..
-            } => self.report_attempt(&to.destination, &probed).await,
+            } => self.report_attempt(&to.contact.destination, &probed).await,
             SendResult::Responded {
                 verdict: PostVerdict::Rejected { error, .. },
                 tocsin,
@@ -295,7 +272,7 @@ impl Manager {
 
         let timeout = to.entry.config.timeout.min(EMPTY_POST_TIMEOUT);
         let probed = self.post_empty(to, path, timeout).await;
-        self.report_attempt(&to.destination, &probed).await;
+        self.report_attempt(&to.contact.destination, &probed).await;
 
         let verdict = match probed {
             SendResult::Responded {
@@ -311,7 +288,7 @@ impl Manager {
 }
 
 /// Splits off the alerts that cannot share the first request.
-fn first_request(states: Vec<Accepted>) -> (Vec<Accepted>, Vec<AlertId>) {
+pub(super) fn first_request(states: Vec<Accepted>) -> (Vec<Accepted>, Vec<AlertId>) {
     // An old alert flushes its group at once. A late event that came just after it would time out
     // before the next flush.
     let goes_first = |state: &Accepted| state.is_late_event && state.alert.timeout;
@@ -322,8 +299,14 @@ fn first_request(states: Vec<Accepted>) -> (Vec<Accepted>, Vec<AlertId>) {
 
     // A request has one `Tocsin-Path` header.
     let (path, are_late) = (leader.path.clone(), goes_first(leader));
-    let (first, others): (Vec<_>, Vec<_>) =
-        states.into_iter().partition(|state| state.path == path && goes_first(state) == are_late);
+    let (mut first, mut others) = (Vec::with_capacity(states.len()), Vec::new());
+    for state in states {
+        // The firing alerts come first, and no resolve may overtake one of them.
+        let is_resolve = state.alert.ends_at <= state.alert.updated_at;
+        let fits = state.path == path && goes_first(&state) == are_late;
+        if fits && (others.is_empty() || !is_resolve) { &mut first } else { &mut others }
+            .push(state);
+    }
     (first, others.iter().map(|state| state.id).collect())
 }
 

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use tokio::task::JoinSet;
+use tokio::time::Instant;
 use tracing::{error, warn};
 
 use super::Manager;
@@ -60,6 +62,7 @@ impl Manager {
     }
 
     pub(super) fn apply(&self, state: &mut State, config: Prepared) {
+        state.is_configured = true;
         let mut old = std::mem::take(&mut state.sets);
         let mut positions = BTreeMap::new();
         for (config, client) in config.sets {
@@ -140,10 +143,14 @@ impl Manager {
         active.extend(leaving.cloned());
         active.sort_unstable();
 
-        if state.reported != active {
+        // The store may have restored destinations, so the first list is reported even if it is empty.
+        if state.is_configured && state.reported.as_ref() != Some(&active) {
             self.0.store.destinations(active.clone()).await;
-            state.reported = active;
+            state.reported = Some(active);
             state.refetch_backlogs(None);
+
+            // One that is listed again gets its states from its queue, so the running round ends.
+            (state.removed_at, state.removed_tasks) = (Some(Instant::now()), JoinSet::new());
         }
     }
 }

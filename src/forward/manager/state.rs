@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use crate::config::ConfigHash;
 use crate::discovery::TargetSets;
-use crate::forward::alertmanager::{Alertmanager, Batch};
+use crate::forward::alertmanager::{Alertmanager, Batch, Step};
 use crate::forward::chain::PeerInfo;
 use crate::forward::known_targets::KnownTargets;
 use crate::forward::observed::Observed;
@@ -19,7 +19,10 @@ use crate::forward::set::{AlertmanagerSet, Entry};
 use crate::forward::store::Store;
 use crate::forward::unanswered::Unanswered;
 use crate::forward::view::QueueView;
-use crate::model::{AlertId, Change, Destination, FailureReason, PendingAlerts, Refill, Timestamp};
+use crate::model::{
+    AlertId, Contact, Destination, FailureReason, Fetch, GateReason, PendingAlerts, Refill,
+    Timestamp,
+};
 
 #[derive(Debug)]
 pub(super) struct State {
@@ -32,14 +35,18 @@ pub(super) struct State {
     pub(super) targets: TargetSets,
     pub(super) tasks: JoinSet<TaskResult>,
     pub(super) random: fastrand::Rng,
+    pub(super) is_configured: bool,
     /// The destinations last reported to the store.
-    pub(super) reported: Vec<Destination>,
+    pub(super) reported: Option<Vec<Destination>>,
+    /// When the removed Alertmanagers are next contacted, and the tasks that do so.
+    pub(super) removed_at: Option<Instant>,
+    pub(super) removed_tasks: JoinSet<()>,
 }
 
 /// What a spawned task needs to know about its Alertmanager.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Recipient {
-    pub(super) destination: Destination,
+    pub(super) contact: Contact,
     pub(super) entry: Arc<Entry>,
     /// The start time of its known process.
     pub(super) started_at: Option<Timestamp>,
@@ -47,27 +54,46 @@ pub(super) struct Recipient {
     pub(super) serving_since: Option<Timestamp>,
     pub(super) observed: Observed,
     pub(super) unanswered: Unanswered,
-    /// When its last outage ended.
-    pub(super) healthy_since: Timestamp,
     /// Whether the last request failed.
     pub(super) is_failing: bool,
-    /// Whether it has accepted no POST since its discovery or its last failure.
-    pub(super) is_away: bool,
+    pub(super) gate_reason: Option<GateReason>,
     /// Whether a rejection is verified only once the other parts of the batch have been tried.
     pub(super) defers_verification: bool,
 }
 
 impl Recipient {
+    pub(super) fn of(alertmanager: &Alertmanager, entry: &Arc<Entry>, step: &Step) -> Self {
+        Self {
+            contact: alertmanager.contact(),
+            entry: Arc::clone(entry),
+            started_at: alertmanager.restart().started_at(),
+            serving_since: alertmanager.restart().serving_since(),
+            observed: alertmanager.observed.clone(),
+            unanswered: alertmanager.unanswered.clone(),
+            is_failing: alertmanager.is_failing(),
+            gate_reason: alertmanager.gate_reason(),
+            defers_verification: alertmanager.defers_verification(step),
+        }
+    }
+
+    pub(super) fn destination(&self) -> Destination {
+        self.contact.destination.clone()
+    }
+
     /// Opens a connection and checks for a restart. Then lets the store hand over what the
     /// Alertmanager needs before alerts.
     pub(super) async fn handshake(&self, store: &dyn Store) -> SendResult {
-        let url = &self.destination.url;
+        let url = &self.contact.destination.url;
         let status =
             match self.entry.client.status(Arc::clone(url), self.entry.config.timeout).await {
                 Ok(status) => status,
                 Err(error) => return SendResult::Unreachable(error),
             };
-        self.observed.record(url, status);
+        self.observed.record(url, &status);
+        if let Some(config) = status.config.filter(|it| self.observed.is_new_config(it)) {
+            let rules = self.entry.config.alert_relabel_configs.clone();
+            store.configured(self.destination(), config, rules).await;
+        }
 
         let result = match status.api {
             Api::V2 { started_at } if self.observed.is_new_process(started_at, self.started_at) => {
@@ -77,7 +103,7 @@ impl Recipient {
             Api::V2 { .. } | Api::Other | Api::Missing | Api::Unknown => SendResult::Connected,
         };
 
-        store.before_first_send(self.destination.clone()).await;
+        store.before_first_send(self.destination()).await;
         result
     }
 
@@ -87,7 +113,11 @@ impl Recipient {
             Some(known) if started_at > known => "Alertmanager has restarted",
             Some(_) => "Another Alertmanager has taken over the address",
         };
-        tracing::info!(component = "notifier", alertmanager = &*self.destination.url, "{message}");
+        tracing::info!(
+            component = "notifier",
+            alertmanager = &*self.contact.destination.url,
+            "{message}"
+        );
     }
 
     /// Like [`Self::handshake`], unless one has just gone without a status and pushes still work.
@@ -99,25 +129,16 @@ impl Recipient {
     }
 
     /// Fetches the Alertmanager's pending alerts from the store.
-    pub(super) async fn fetch_backlog(
-        self,
-        store: Arc<dyn Store>,
-        refill: Refill,
-        limit: usize,
-        repeat: Vec<(AlertId, Change)>,
-    ) -> TaskResult {
-        if !repeat.is_empty() {
-            store.repeat(self.destination.clone(), repeat).await;
-        }
+    pub(super) async fn fetch_backlog(self, store: Arc<dyn Store>, fetch: Fetch) -> TaskResult {
+        let (destination, refill) = (self.destination(), fetch.refill);
         if let Some(since) = self.serving_since
             && (refill.is_restart() || refill == Refill::Interrupted)
         {
-            store.restarted(self.destination.clone(), since).await;
+            store.restarted(self.destination(), since).await;
         }
 
-        let backlog =
-            store.backlog(self.destination.clone(), self.healthy_since, refill, limit).await;
-        TaskResult::Backlog { destination: self.destination, refill, backlog }
+        let backlog = store.backlog(self.contact, fetch).await;
+        TaskResult::Backlog { destination, refill, backlog }
     }
 
     /// A handshake without alerts: on first contact, and after an outage.
@@ -153,22 +174,10 @@ impl Recipient {
         self.unsent(Vec::new(), sent)
     }
 
-    /// The result of an empty list that was posted in place of the `held` alerts.
-    pub(super) fn probed(self, held: Vec<AlertId>, sent: SendResult) -> TaskResult {
-        let (batch, later) = match &sent {
-            // They count as errors, as if the request had carried them.
-            SendResult::Responded { verdict: PostVerdict::Failed { .. }, .. } => {
-                (Batch { ids: held, is_held: true, ..Batch::default() }, Vec::new())
-            }
-            _ => (Batch::default(), held),
-        };
-        TaskResult::Posted { destination: self.destination, batch, later, sent }
-    }
-
     /// The result for alerts that no request has carried.
     pub(super) fn unsent(self, ids: Vec<AlertId>, sent: SendResult) -> TaskResult {
         TaskResult::Posted {
-            destination: self.destination,
+            destination: self.contact.destination,
             batch: Batch { ids, ..Batch::default() },
             later: Vec::new(),
             sent,
@@ -229,7 +238,10 @@ impl State {
             targets: TargetSets::new(),
             tasks: JoinSet::new(),
             random: fastrand::Rng::with_seed(seed),
-            reported: Vec::new(),
+            is_configured: false,
+            reported: None,
+            removed_at: None,
+            removed_tasks: JoinSet::new(),
         }
     }
 
@@ -281,6 +293,7 @@ impl State {
         self.active()
             .filter(is_free)
             .filter_map(|alertmanager| alertmanager.next_timeout(now, probe_interval))
+            .chain(self.removed_at)
             .min()
     }
 

@@ -283,14 +283,8 @@ impl EngineTask {
             Command::ExpireSilence { id, reply } => {
                 let _gone = reply.send(self.expire_silence(now, id));
             }
-            Command::Backlog { destination, works_since, refill, limit, reply } => {
-                let _gone = reply.send(self.deps.engine.backlog(
-                    now,
-                    &destination,
-                    works_since,
-                    refill,
-                    limit,
-                ));
+            Command::Backlog { to, fetch, reply } => {
+                let _gone = reply.send(self.deps.engine.backlog(now, &to, fetch));
             }
             Command::Read(read) => {
                 read(&ReadState {
@@ -305,7 +299,6 @@ impl EngineTask {
                 self.confirmed(now, reports, inputs);
                 let _gone = reply.send(());
             }
-            Command::Repeat { destination, sent } => self.deps.engine.repeat(&destination, &sent),
             Command::RetryRejected { wanted, reply } => {
                 let retried = self.deps.engine.retry_rejected(now, &wanted);
                 let _gone = reply.send(retried.len());

@@ -110,7 +110,7 @@ impl StatusReader {
         let response = client.status().await?;
         let status = run_sized(response.body.len(), || StatusResponse::of(&response, clock::now()));
         // There is no subscriber with `--delivery.local=always`.
-        drop(self.responses.send((client.destination(), status)));
+        drop(self.responses.send((client.destination(), status.clone())));
         match status.api {
             Api::V2 { .. } => Ok(response.body),
             _ => Err("the response is not an Alertmanager's status".to_owned()),

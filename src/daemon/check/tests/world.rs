@@ -25,9 +25,9 @@ use crate::engine::{
     Reading, Scheduled, Series, SeriesCounts, StoreLimits, UnknownReason, VirtualRun, alert_hash,
 };
 use crate::model::{
-    Alert, ChangeOutcome, DeliveryOutcome, Destination, FailureReason, ForwardOutcome,
-    IntegrationId, LabelSet, MatcherMode, NameValidation, Notification, Refill, Timestamp,
-    UpstreamMute,
+    Alert, ChangeOutcome, Contact, DeliveryOutcome, Destination, FailureReason, Fetch,
+    ForwardOutcome, IntegrationId, LabelSet, MatcherMode, NameValidation, Notification, Refill,
+    Timestamp, UpstreamMute,
 };
 
 const START: Timestamp = Timestamp::from_unix(1_767_700_800, 0);
@@ -263,10 +263,17 @@ impl World {
         let (destination, accepted) = (destination(), self.alertmanager.is_up);
         let ids = self
             .engine
-            .backlog(self.now, &destination, Timestamp::ZERO, Refill::Nothing, usize::MAX)
-            .ids;
+            .backlog(
+                self.now,
+                &Contact::steady(&destination, Timestamp::ZERO),
+                Fetch::new(Refill::Nothing, usize::MAX),
+            )
+            .ids();
         if accepted && !ids.is_empty() {
-            let states = self.engine.batch(self.now, &destination, &ids, Timestamp::ZERO);
+            let states = self
+                .engine
+                .batch(self.now, &Contact::steady(&destination, Timestamp::ZERO), &ids)
+                .states;
             let outcomes = states.iter().map(|state| ForwardOutcome {
                 id: state.id,
                 sequence: state.sequence,

@@ -4,26 +4,28 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Ledger;
+use super::gate::{CHECK_INTERVAL, GROUPING_DELAY};
 use super::recipient::Recipient;
-use super::refill::{GROUPING_DELAY, HOLD_CHECK_INTERVAL};
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{
-    Accepted, Alert, AlertId, Change, Destination, PendingAlerts, Refill, Sequence, Timestamp,
+    Accepted, Alert, AlertId, Change, Contact, Destination, DueStates, Fetch, GateReason, Held,
+    PendingAlerts, Refill, Sequence, Timestamp, Urgency,
 };
 
 /// An event that has waited this long in a queue counts as late.
-const MAX_QUEUE_TIME: Duration = Duration::from_secs(10);
+pub(super) const MAX_QUEUE_TIME: Duration = Duration::from_secs(10);
 
-/// The order in which alerts get a place in a queue that cannot hold all.
+/// An alert's place among those of its urgency. Resends take turns, so that none starves while they
+/// outrun the Alertmanager.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Rank {
-    Change { is_resolve: bool, at: Sequence },
-    Resend { had_turn: bool, id: AlertId },
+enum Place {
+    Change(Sequence),
+    Resend { had_turn: bool },
 }
 
 impl Ledger {
-    /// Returns true if the alert's latest state must be sent to a destination.
+    /// Returns true if the alert's latest state must be sent to a destination, once the gate lets it.
     pub(super) fn is_due(
         &self,
         index: usize,
@@ -39,8 +41,7 @@ impl Ledger {
 
         let alert = &stored.alert;
         if stored.phase == Change::Resolved {
-            let is_stale = state.stale_resolves.is_some_and(|stale| stale.contains(stored));
-            return state.resolves_held_until.is_none() && !is_stale;
+            return true;
         }
 
         // A timeout is never sent. The Alertmanager either has the same `endsAt` or does not know
@@ -54,19 +55,6 @@ impl Ledger {
         // alert.
         let would_extend = alert.timeout && alert.updated_at < works_since;
         !(would_extend && self.has_newest(state.destination.set, slot))
-    }
-
-    pub(in crate::engine) fn has_due_firing(
-        &self,
-        now: Timestamp,
-        destination: &Destination,
-        works_since: Timestamp,
-        alerts: &Alerts,
-    ) -> bool {
-        let Some(index) = self.index_of(destination) else { return false };
-        alerts.slots().any(|(slot, stored)| {
-            stored.phase == Change::Firing && self.is_due(index, works_since, slot, stored, now)
-        })
     }
 
     /// Makes the events due again that a failed request would undo, if it were applied late. `sent` has
@@ -106,57 +94,58 @@ impl Ledger {
         self.of_entry(set).any(|state| state.progress(slot).has_latest_state())
     }
 
-    /// Up to `limit` alerts that are due for a destination. Firing alerts come before resolved
-    /// ones, and each kind is ordered by its last change.
+    /// The most urgent alerts that are due for a destination.
     pub(in crate::engine) fn backlog(
         &mut self,
         now: Timestamp,
         to: Recipient<'_>,
-        refill: Refill,
+        fetch: &Fetch,
         grace: RestartGrace,
-        limit: usize,
         alerts: &Alerts,
     ) -> PendingAlerts {
-        let Some(index) = self.index_of(to.destination) else { return PendingAlerts::default() };
+        let Contact { destination, healthy_since, .. } = to.contact;
+        let Some(index) = self.index_of(destination) else { return PendingAlerts::default() };
+        self.open_gate(now, index, to, grace, alerts);
+
+        let passage = self.passage(now, index, to.contact, None, alerts);
+        let (mut due, mut held) = (Vec::new(), None);
+        for (slot, stored) in alerts.slots() {
+            if !self.is_due(index, *healthy_since, slot, stored, now) {
+                continue;
+            }
+            match passage.holds(stored) {
+                Some(reason) => held = Some(reason),
+                None => due.push((self.rank(now, index, fetch, slot, stored), stored.id)),
+            }
+        }
+
+        let left = (due.len() > fetch.limit).then(|| due.select_nth_unstable(fetch.limit).1.0.0);
+        due.truncate(fetch.limit);
+        due.sort_unstable();
 
         // A hold usually ends with the refill, so the first check comes early.
-        let interval = if refill == Refill::Nothing { HOLD_CHECK_INTERVAL } else { GROUPING_DELAY };
-        let held_for = self.check_hold(now, index, to, grace, alerts);
-        let stale_held_for = self.check_stale_resolves(now, index, alerts);
-        let ask_again = held_for.or(stale_held_for).map(|held_for| held_for.min(interval));
-
-        let mut due: Vec<(AlertSlot, &StoredAlert)> = (alerts.slots())
-            .filter(|(slot, stored)| self.is_due(index, to.works_since, *slot, stored, now))
-            .collect();
-        let more = due.len() > limit;
-        if more {
-            self.take_turns(index, &mut due, limit);
-        }
-
-        due.sort_unstable_by_key(|(_, stored)| (stored.phase == Change::Resolved, stored.changed));
-        PendingAlerts {
-            ids: due.into_iter().map(|(_, stored)| stored.id).collect(),
-            more,
-            retry_after: ask_again,
-        }
+        let interval =
+            if fetch.refill == Refill::Nothing { CHECK_INTERVAL } else { GROUPING_DELAY };
+        let alerts = due.into_iter().map(|((urgency, _), id)| (id, urgency)).collect();
+        PendingAlerts { alerts, left, held: passage.report(held, interval) }
     }
 
-    /// Shortens `due` to `limit` alerts. Pending changes get a place first. Resends take turns, so
-    /// that none starves while they outrun the Alertmanager.
-    fn take_turns(&mut self, index: usize, due: &mut Vec<(AlertSlot, &StoredAlert)>, limit: usize) {
-        let state = &mut self.destinations[index];
-        let rank = |(slot, stored): &(AlertSlot, &StoredAlert)| {
-            if state.is_pending(*slot) {
-                Rank::Change { is_resolve: stored.phase == Change::Resolved, at: stored.changed }
-            } else {
-                Rank::Resend { had_turn: stored.id <= state.turn, id: stored.id }
-            }
-        };
-
-        due.select_nth_unstable_by_key(limit, rank);
-        due.truncate(limit);
-        if let Some(Rank::Resend { id, .. }) = due.iter().map(rank).max() {
-            state.turn = id;
+    fn rank(
+        &self,
+        now: Timestamp,
+        index: usize,
+        fetch: &Fetch,
+        slot: AlertSlot,
+        stored: &StoredAlert,
+    ) -> (Urgency, Place) {
+        let state = &self.destinations[index];
+        let is_lost = state.progress(slot).is_awaited() && state.gate.has(GateReason::Restart, now);
+        if (state.is_pending(slot) || is_lost)
+            && !fetch.timed_out.contains(&(stored.id, stored.phase))
+        {
+            (Urgency::of(Some(stored.phase)), Place::Change(stored.changed))
+        } else {
+            (Urgency::Resend, Place::Resend { had_turn: stored.id <= fetch.turn })
         }
     }
 
@@ -166,12 +155,12 @@ impl Ledger {
     pub(in crate::engine) fn batch(
         &self,
         now: Timestamp,
-        destination: &Destination,
-        works_since: Timestamp,
+        to: &Contact,
         ids: &[AlertId],
         alerts: &Alerts,
-    ) -> Vec<Accepted> {
-        let Some(index) = self.index_of(destination) else { return Vec::new() };
+    ) -> DueStates {
+        let Some(index) = self.index_of(&to.destination) else { return DueStates::default() };
+        let works_since = to.healthy_since;
         let mut due = Vec::with_capacity(ids.len());
         for slot in ids.iter().filter_map(|id| alerts.slot_of_id(*id)) {
             let Some(stored) = alerts.at(slot) else { continue };
@@ -181,6 +170,7 @@ impl Ledger {
         }
         due.sort_unstable_by_key(|(slot, it)| (it.phase == Change::Resolved, it.changed, *slot));
         due.dedup_by_key(|(slot, _)| *slot);
+        let held = self.hold_resolves(now, index, to, &mut due, alerts);
 
         let state = |(slot, stored): (AlertSlot, &StoredAlert)| {
             let is_late_event =
@@ -194,7 +184,28 @@ impl Ledger {
                 path: stored.path.clone(),
             }
         };
-        due.into_iter().map(state).collect()
+        DueStates { states: due.into_iter().map(state).collect(), held }
+    }
+
+    /// Takes the resolves out of a request that the gate holds.
+    fn hold_resolves(
+        &self,
+        now: Timestamp,
+        index: usize,
+        to: &Contact,
+        due: &mut Vec<(AlertSlot, &StoredAlert)>,
+        alerts: &Alerts,
+    ) -> Option<Held> {
+        if due.iter().all(|(_, stored)| stored.phase == Change::Firing) {
+            return None;
+        }
+
+        let mut slots = Vec::from_iter(due.iter().map(|(slot, _)| *slot));
+        slots.sort_unstable();
+        let passage = self.passage(now, index, to, Some(&slots), alerts);
+        let reason = due.iter().filter_map(|(_, stored)| passage.holds(stored)).min()?;
+        due.retain(|(_, stored)| passage.holds(stored).is_none());
+        passage.report(Some(reason), CHECK_INTERVAL)
     }
 }
 

@@ -49,8 +49,14 @@ impl Ledger {
         let mut missing: Vec<&Destination> = active.iter().filter(is_new).collect();
         let changed = !(gone.is_empty() && missing.is_empty());
 
+        let added = missing.clone();
+
         // A successor takes over the pending changes, which would otherwise be lost.
-        for succession in [Succession::SameUrl, Succession::SameEntry, Succession::NewEntry] {
+        missing.retain(|new| !self.inherit(new, Succession::SameUrl, &mut gone, active));
+        for state in gone.iter().filter(|state| !may_return(&state.destination, active)) {
+            self.note_removed(state, alerts);
+        }
+        for succession in [Succession::SameEntry, Succession::NewEntry] {
             missing.retain(|new| !self.inherit(new, succession, &mut gone, active));
         }
 
@@ -59,9 +65,15 @@ impl Ledger {
         // The waiting destinations already hold the pending changes, so no placeholder is needed.
         missing.retain(|new| waiting.is_empty() || !new.url.is_empty());
         self.destinations.extend(waiting);
-        for new in missing {
-            let state = self.initial_state(new, alerts, now);
-            self.destinations.push(state);
+        for of_entry in missing.chunk_by(|left, right| left.set == right.set) {
+            let state = self.initial_state(of_entry[0], alerts, now);
+            self.destinations.extend(of_entry.iter().map(|new| DestinationState {
+                destination: Destination::clone(new),
+                ..state.clone()
+            }));
+        }
+        for new in added {
+            self.relist(now, new, active, alerts);
         }
 
         for state in gone {

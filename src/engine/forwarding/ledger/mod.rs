@@ -14,7 +14,8 @@
 //! | the alert resolved a minute ago | a firing is superseded or unnoticed |
 //! | a firing alert's `endsAt` passes | expired (too late) or unnoticed |
 //! | the same, but `kept_events` keeps it | none yet |
-//! | a resolve is older than `StoreLimits::end_expiry` | expired (too late) |
+//! | another Alertmanager of the entry has accepted a firing without `endsAt` | superseded |
+//! | a resolve is older than `StoreLimits::end_expiry`, and an event's firing would be over | expired (too late) |
 //! | the Alertmanager is removed, and its entry has others | superseded |
 //! | the Alertmanager restarts, and another has accepted the direct firing | superseded |
 //! | the entry is removed, and has no successor | expired (destination gone) |
@@ -32,6 +33,8 @@
 
 mod backlog;
 mod discovery;
+pub(crate) mod ended;
+mod gate;
 pub(crate) mod kept_event_state;
 mod kept_events;
 pub(crate) mod lost_events;
@@ -39,19 +42,23 @@ pub(crate) mod progress;
 pub(crate) mod recipient;
 mod refill;
 mod rejected;
-mod stale_resolves;
+pub(crate) mod removed;
 pub(crate) mod state;
 pub(crate) mod unnoticed;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::backlog::MAX_QUEUE_TIME;
+use self::ended::EndedFiring;
 use self::lost_events::{Loss, LostEvents};
 use self::progress::Progress;
+use self::removed::Removed;
 use self::state::DestinationState;
 use self::unnoticed::Unnoticed;
-use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
+use super::routing::Routing;
+use crate::engine::store::alerts::{AlertSlot, Alerts, PutResult, StoredAlert};
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{
     AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome, RejectedAlert,
@@ -77,6 +84,9 @@ pub struct Ledger {
     rejected: VecDeque<RejectedAlert>,
     pub(in crate::engine) unnoticed: Option<Unnoticed>,
     pub(in crate::engine) lost_events: LostEvents,
+    pub(in crate::engine) ended: BTreeMap<AlertId, EndedFiring>,
+    /// Oldest first.
+    pub(in crate::engine) removed: Vec<Removed>,
 }
 
 impl Ledger {
@@ -123,16 +133,25 @@ impl Ledger {
     }
 
     /// The push URLs of the Alertmanagers whose resolves are held back.
-    pub(in crate::engine) fn holding_resolves(&self) -> Vec<Arc<str>> {
-        let holding = self
-            .destinations
-            .iter()
-            .filter(|state| state.resolves_held_until.is_some() || state.stale_resolves.is_some());
+    pub(in crate::engine) fn holding_resolves(&self, now: Timestamp) -> Vec<Arc<str>> {
+        let holding = self.destinations.iter().filter(|it| it.gate.reasons(now).next().is_some());
         holding.map(|state| Arc::clone(&state.destination.url)).collect()
     }
 
     fn of_entry(&self, set: [u8; 16]) -> impl Iterator<Item = &DestinationState> {
         self.destinations.iter().filter(move |state| state.destination.set == set)
+    }
+
+    pub(in crate::engine) fn set_routing(&mut self, of: &Destination, routing: Arc<Routing>) {
+        if let Some(index) = self.index_of(of) {
+            self.destinations[index].routing = Some(routing);
+        }
+    }
+
+    /// An entry's Alertmanagers usually have one configuration.
+    fn routing(&self, set: [u8; 16]) -> &Routing {
+        let known = self.of_entry(set).filter_map(|state| state.routing.as_deref());
+        known.min_by_key(|routing| routing.plan.is_none()).unwrap_or(Routing::UNKNOWN)
     }
 
     /// The outcome of a firing that one Alertmanager missed: `noticed` if any Alertmanager of the
@@ -188,12 +207,8 @@ impl Ledger {
     }
 
     /// Marks a new state as due for every destination.
-    pub(in crate::engine) fn accept(
-        &mut self,
-        slot: AlertSlot,
-        change: Option<Change>,
-        alerts: &Alerts,
-    ) {
+    pub(in crate::engine) fn accept(&mut self, put: &PutResult, alerts: &Alerts) {
+        let PutResult { slot, change, .. } = *put;
         let Some(stored) = alerts.at(slot) else { return };
         let now = stored.alert.updated_at;
         if change == Some(Change::Firing) {
@@ -205,6 +220,12 @@ impl Ledger {
             }
             self.close_firing(now, alerts, slot, ChangeOutcome::Superseded);
             self.close_resolve(slot, ChangeOutcome::Superseded);
+            self.ended.remove(&stored.id);
+        }
+        if let (Some(Change::Resolved), Some(firing)) = (change, &put.previous)
+            && stored.is_event()
+        {
+            self.ended.insert(stored.id, EndedFiring::of(firing));
         }
 
         for state in &mut self.destinations {
@@ -361,17 +382,22 @@ impl Ledger {
         now: Timestamp,
     ) {
         self.expire_events(alerts, end_expiry, grace, now);
+        self.expire_removed(alerts, now);
+        self.ended.retain(|id, ended| now < ended.valid_until && alerts.get_by_id(*id).is_some());
         if self.destinations.iter().all(|state| state.balance.pending == 0) {
             return;
         }
 
+        self.close_needless_firings(alerts, now);
         let too_late = ChangeOutcome::Expired(Expiry::TooLate);
         for (slot, stored) in alerts.slots().filter(|(_, stored)| stored.alert.is_resolved_at(now))
         {
             let resolved_for = now.since(stored.resolved_at());
             match stored.phase {
                 Change::Firing => self.close_firing(now, alerts, slot, too_late),
-                Change::Resolved if resolved_for >= end_expiry => {
+                Change::Resolved
+                    if resolved_for >= end_expiry && !self.ended.contains_key(&stored.id) =>
+                {
                     self.close_firing(now, alerts, slot, ChangeOutcome::Superseded);
                     self.close_resolve(slot, too_late);
                 }
@@ -383,15 +409,32 @@ impl Ledger {
         }
     }
 
+    /// A firing without `endsAt` is not retried once another Alertmanager of the entry has it.
+    fn close_needless_firings(&mut self, alerts: &Alerts, now: Timestamp) {
+        let is_waiting = |it: &StoredAlert| {
+            it.phase == Change::Firing
+                && it.alert.timeout
+                && it.alert.updated_at + MAX_QUEUE_TIME < now
+        };
+        for index in 0..self.destinations.len() {
+            let state = &self.destinations[index];
+            let needless = Vec::from_iter(state.pending_firings().filter(|slot| {
+                alerts.at(*slot).is_some_and(is_waiting)
+                    && self.of_entry(state.destination.set).any(|it| it.has_accepted(*slot))
+            }));
+            for slot in needless {
+                let superseded = ChangeOutcome::Superseded;
+                self.destinations[index].record_outcome(slot, Change::Firing, superseded);
+            }
+        }
+    }
+
     pub(in crate::engine) fn set_clock_back(&mut self, by: Duration) {
         self.lost_events.values_mut().for_each(|lost| lost.at = lost.at - by);
         for state in &mut self.destinations {
             state.kept_events.values_mut().for_each(|kept| kept.set_clock_back(by));
             state.refilled_at = state.refilled_at - by;
-            state.resolves_held_until = state.resolves_held_until.map(|until| until - by);
-            if let Some(stale) = &mut state.stale_resolves {
-                stale.held_until = stale.held_until - by;
-            }
+            state.gate.set_clock_back(by);
         }
     }
 

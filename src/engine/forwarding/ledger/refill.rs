@@ -1,7 +1,5 @@
-//! The *refill* of a restarted Alertmanager: the firing alerts that it is sent again, and the hold
-//! on resolves until it has them. `src/forward/restart.rs` drives the sequence.
-//!
-//! One that returns without a restart gets the same hold, for the firing alerts that it has missed.
+//! The *refill* of a restarted Alertmanager: the firing alerts that it is sent again, and that the
+//! gate waits for. `src/forward/restart.rs` drives the sequence.
 
 use std::time::Duration;
 
@@ -14,19 +12,6 @@ use crate::model::{AlertId, Change, ChangeOutcome, Destination, Refill, Timestam
 
 /// How long rule engines keep resending a resolved alert.
 const RESOLVE_RESEND_WINDOW: Duration = Duration::from_mins(15);
-/// The longest that resolves are held back from a restarted Alertmanager.
-const MAX_HOLD: Duration = Duration::from_mins(15);
-/// Likewise after an outage. A firing alert that keeps failing must not delay them for longer.
-const MAX_HOLD_AFTER_OUTAGE: Duration = Duration::from_secs(25);
-/// A hold that runs out ends this much sooner. The refill starts the Alertmanager's flushes, and 15m is
-/// a multiple of the usual `group_interval`. A replica that flushed just before a resolve would reopen
-/// the incident that a peer closes while it waits for its turn.
-const FLUSH_MARGIN: Duration = Duration::from_secs(10);
-pub(super) const HOLD_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// The time between an alert and those that must follow it. Alertmanager processes alerts
-/// concurrently and flushes an old alert's group at once, so an alert can overtake one that arrived
-/// just before it.
-pub(super) const GROUPING_DELAY: Duration = Duration::from_millis(300);
 /// A direct alert that is valid for no longer than this is about to be resent. That covers rules
 /// with intervals of up to 5m, whose alerts would otherwise overtake their inhibitors.
 const MAX_SKIPPED_VALIDITY: Duration = Duration::from_mins(21);
@@ -82,7 +67,7 @@ impl Ledger {
         alerts: &Alerts,
         has_ended: impl Fn(&StoredAlert) -> bool,
     ) {
-        let Some(index) = self.index_of(to.destination) else { return };
+        let Some(index) = self.index_of(&to.contact.destination) else { return };
         let mut has_lost_firing = false;
         for (slot, stored) in alerts.slots() {
             if stored.is_event() && refill == Refill::RuleEngines {
@@ -115,30 +100,9 @@ impl Ledger {
         }
 
         self.destinations[index].refilled_at = now;
-        self.destinations[index].resolves_held_until =
-            has_lost_firing.then_some(now + MAX_HOLD - FLUSH_MARGIN);
-    }
-
-    /// Holds the resolves of an Alertmanager that has returned, until it has the due firing alerts.
-    pub(in crate::engine) fn await_missed(
-        &mut self,
-        now: Timestamp,
-        to: Recipient<'_>,
-        alerts: &Alerts,
-    ) {
-        let Some(index) = self.index_of(to.destination) else { return };
-
-        // The hold after a restart may still be running, and keeps what it waits for.
-        let running = self.destinations[index].resolves_held_until.filter(|until| now < *until);
-        for (slot, stored) in alerts.slots() {
-            let is_missed = stored.phase == Change::Firing
-                && self.is_due(index, to.works_since, slot, stored, now);
-            let progress = self.destinations[index].progress_mut(slot);
-            progress.set_awaited(is_missed || (running.is_some() && progress.is_awaited()));
+        if has_lost_firing {
+            self.destinations[index].gate.on_lost_firings(now);
         }
-
-        self.destinations[index].resolves_held_until =
-            running.max(Some(now + MAX_HOLD_AFTER_OUTAGE));
     }
 
     fn need_of_event(
@@ -177,7 +141,9 @@ impl Ledger {
         alerts: &Alerts,
     ) -> (Vec<AlertId>, Vec<RecordedOutcome>) {
         let (mut skipped, mut recorded) = (Vec::new(), Vec::new());
-        let Some(index) = self.index_of(to.destination) else { return (skipped, recorded) };
+        let Some(index) = self.index_of(&to.contact.destination) else {
+            return (skipped, recorded);
+        };
         let set = self.destinations[index].destination.set;
 
         for (slot, stored) in alerts.slots().filter(|(_, stored)| to.is_direct_firing(stored)) {
@@ -191,7 +157,9 @@ impl Ledger {
                     recorded.push(RecordedOutcome { id, change, outcome });
                 }
                 skipped.push(id);
-            } else if may_skip(*progress, stored) && stored.alert.updated_at < to.works_since {
+            } else if may_skip(*progress, stored)
+                && stored.alert.updated_at < to.contact.healthy_since
+            {
                 // Only once, or an Alertmanager in a crash loop would keep the backup from paging.
                 if !progress.is_skipped() {
                     skipped.push(stored.id);
@@ -221,44 +189,5 @@ impl Ledger {
                 state.progress_mut(slot).skip();
             }
         }
-    }
-
-    /// Ends the hold on resolves once every awaited firing alert has been accepted or rejected, or has
-    /// timed out. A direct alert is awaited even after its timeout, because a restarted Prometheus
-    /// sends nothing for the rule's `for`. Returns how long the hold may still last.
-    pub(super) fn check_hold(
-        &mut self,
-        now: Timestamp,
-        index: usize,
-        to: Recipient<'_>,
-        grace: RestartGrace,
-        alerts: &Alerts,
-    ) -> Option<Duration> {
-        let state = &self.destinations[index];
-        let mut until = state.resolves_held_until?;
-        let is_awaited = |(slot, stored): (AlertSlot, &StoredAlert)| {
-            if !state.progress(slot).is_awaited() {
-                return false;
-            }
-            let alert = &stored.alert;
-            let may_be_resent = !stored.is_event()
-                && grace.is_restored(alert, now + FLUSH_MARGIN)
-                && grace.is_firing(alert, now);
-            let is_valid = stored.is_firing_at(now) && !alert.timeout;
-            may_be_resent
-                || is_valid
-                || to.is_direct_firing(stored)
-                || self.is_due(index, to.works_since, slot, stored, now)
-        };
-        if !alerts.slots().any(is_awaited) {
-            until = until.min(now + GROUPING_DELAY);
-        }
-
-        if until <= now {
-            self.destinations[index].resolves_held_until = None;
-            return None;
-        }
-        self.destinations[index].resolves_held_until = Some(until);
-        Some(until.since(now))
     }
 }

@@ -1,11 +1,14 @@
 //! One destination's progress with each alert, and its balance.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use super::gate::Gate;
 use super::kept_event_state::Kept;
 use super::progress::Progress;
-use crate::engine::store::alerts::{AlertSlot, StoredAlert};
-use crate::model::{AlertId, Balance, Change, ChangeOutcome, Destination, Sequence, Timestamp};
+use crate::engine::forwarding::routing::Routing;
+use crate::engine::store::alerts::AlertSlot;
+use crate::model::{Balance, Change, ChangeOutcome, Destination, Timestamp};
 
 /// One destination's part of the ledger.
 #[derive(Debug, Clone)]
@@ -19,26 +22,10 @@ pub(crate) struct DestinationState {
     pub(super) seen_at: Timestamp,
     /// When it was last found to have restarted. Not durable.
     pub(super) refilled_at: Timestamp,
-    /// The last resend that a full queue had room for. The next ones follow it. Not durable.
-    pub(super) turn: AlertId,
-    /// Set while resolves wait for the firing alerts that it has lost or missed. Not durable.
-    pub(super) resolves_held_until: Option<Timestamp>,
-    /// Set while those are held. Not durable.
-    pub(super) stale_resolves: Option<StaleResolves>,
-}
-
-/// See [`super::stale_resolves`].
-#[derive(Debug, Clone, Copy)]
-pub(super) struct StaleResolves {
-    /// The last push before the restart was found.
-    pub(super) last_push: Sequence,
-    pub(super) held_until: Timestamp,
-}
-
-impl StaleResolves {
-    pub(super) fn contains(self, stored: &StoredAlert) -> bool {
-        stored.phase == Change::Resolved && stored.is_event() && stored.newest <= self.last_push
-    }
+    /// Whether it has yet to be refilled after it was listed again. Not durable.
+    pub(super) is_relisted: bool,
+    pub(super) gate: Gate,
+    pub(super) routing: Option<Arc<Routing>>,
 }
 
 impl DestinationState {
@@ -50,9 +37,9 @@ impl DestinationState {
             kept_events: BTreeMap::new(),
             seen_at: Timestamp::ZERO,
             refilled_at: Timestamp::ZERO,
-            turn: AlertId(0),
-            resolves_held_until: None,
-            stale_resolves: None,
+            is_relisted: false,
+            gate: Gate::default(),
+            routing: None,
         }
     }
 
@@ -80,6 +67,11 @@ impl DestinationState {
 
     pub(crate) fn is_pending(&self, slot: AlertSlot) -> bool {
         self.progress(slot).has_pending_change()
+    }
+
+    pub(super) fn pending_firings(&self) -> impl Iterator<Item = AlertSlot> {
+        let all = if self.balance.pending == 0 { &[] } else { &self.progress[..] };
+        (0..).zip(all).filter(|(_, it)| it.is_pending(Change::Firing)).map(|(slot, _)| slot)
     }
 
     pub(super) fn keeps(&self, slot: AlertSlot) -> bool {

@@ -12,8 +12,8 @@ use crate::engine::engine::Engine;
 use crate::engine::input::{DeliveryInput, Input};
 use crate::engine::store::limits::StoreLimits;
 use crate::model::{
-    Accepted, Alert, AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome,
-    LabelSet, Refill, Suppression, Timestamp,
+    Accepted, Alert, AlertId, Balance, Change, ChangeOutcome, Contact, Destination, Expiry, Fetch,
+    ForwardOutcome, LabelSet, Refill, Suppression, Timestamp,
 };
 use crate::seeds;
 
@@ -55,16 +55,18 @@ impl Fixture {
     }
 
     fn due(&mut self, now: i64, to: &Destination) -> Vec<Accepted> {
-        let backlog = self.0.backlog(at(now), to, at(0), Refill::Nothing, 100);
-        self.0.batch(at(now), to, &backlog.ids, at(0))
+        let backlog =
+            self.0.backlog(at(now), &Contact::steady(to, at(0)), Fetch::new(Refill::Nothing, 100));
+        self.0.batch(at(now), &Contact::steady(to, at(0)), &backlog.ids()).states
     }
 
     fn names(&mut self, now: i64, to: &Destination) -> Vec<String> {
-        let backlog = self.0.backlog(at(now), to, at(0), Refill::Nothing, 100);
+        let backlog =
+            self.0.backlog(at(now), &Contact::steady(to, at(0)), Fetch::new(Refill::Nothing, 100));
         let name = |id: &AlertId| {
             self.0.alerts().get_by_id(*id).expect("the alert is stored").alert.name().to_owned()
         };
-        backlog.ids.iter().map(name).collect()
+        backlog.ids().iter().map(name).collect()
     }
 
     fn report(&mut self, now: i64, to: &Destination, states: &[Accepted], outcome: ChangeOutcome) {
@@ -211,8 +213,9 @@ fn firing_alerts_are_sent_first_and_timeouts_never() {
     }
     assert_eq!(fixture.names(10, &am), ["stays", "times out", "over"]);
     assert_eq!(fixture.names(31, &am), ["stays", "over"]);
-    let backlog = fixture.0.backlog(at(31), &am, at(0), Refill::Nothing, 1);
-    assert_eq!((backlog.ids.len(), backlog.more), (1, true));
+    let backlog =
+        fixture.0.backlog(at(31), &Contact::steady(&am, at(0)), Fetch::new(Refill::Nothing, 1));
+    assert_eq!((backlog.ids().len(), backlog.left.is_some()), (1, true));
 }
 
 #[test]
@@ -224,15 +227,28 @@ fn a_restarted_alertmanager_gets_the_alerts_received_since_startup() {
     }
     let all = fixture.due(0, &am);
     fixture.report(0, &am, &all, ChangeOutcome::Delivered);
-    assert!(fixture.0.backlog(at(5), &am, at(0), Refill::Nothing, 10).ids.is_empty());
-    assert_eq!(fixture.0.backlog(at(5), &am, at(0), Refill::All, 10).ids.len(), 2);
+    assert!(
+        fixture
+            .0
+            .backlog(at(5), &Contact::steady(&am, at(0)), Fetch::new(Refill::Nothing, 10))
+            .ids()
+            .is_empty()
+    );
+    assert_eq!(
+        fixture
+            .0
+            .backlog(at(5), &Contact::steady(&am, at(0)), Fetch::new(Refill::All, 10))
+            .ids()
+            .len(),
+        2
+    );
     fixture.report(5, &am, &all, ChangeOutcome::Delivered);
     // A resolve that the Alertmanager may not have notified is resent after the firing alerts.
     fixture.push(6, alert("a", 0, 6));
     let resolved = fixture.due(6, &am);
     fixture.report(6, &am, &resolved, ChangeOutcome::Delivered);
-    let first = fixture.0.backlog(at(7), &am, at(0), Refill::All, 10);
-    assert_eq!((first.ids.len(), first.more, first.retry_after.is_some()), (1, false, true));
+    let first = fixture.0.backlog(at(7), &Contact::steady(&am, at(0)), Fetch::new(Refill::All, 10));
+    assert_eq!((first.ids().len(), first.left.is_some(), first.held.is_some()), (1, false, true));
     assert_eq!(fixture.names(7, &am), ["b"]);
     fixture.report(7, &am, &all[1..], ChangeOutcome::Delivered);
     assert!(fixture.names(7, &am).is_empty(), "resolves wait for GROUPING_DELAY");
@@ -241,7 +257,13 @@ fn a_restarted_alertmanager_gets_the_alerts_received_since_startup() {
     let cluster = Cluster::default();
     let stopped_at = at(60);
     fixture.0.handle(at(60), Input::Delivery(DeliveryInput::Started { cluster, stopped_at }));
-    assert!(fixture.0.backlog(at(61), &am, at(0), Refill::All, 10).ids.is_empty());
+    assert!(
+        fixture
+            .0
+            .backlog(at(61), &Contact::steady(&am, at(0)), Fetch::new(Refill::All, 10))
+            .ids()
+            .is_empty()
+    );
     fixture.push(62, alert("b", 0, 700));
     assert_eq!(fixture.names(63, &am), ["b"]);
 }
@@ -252,12 +274,12 @@ fn resends_of_alerts_that_a_restarted_alertmanager_has_accepted_do_not_hold_reso
     let mut fixture = Fixture::with(std::slice::from_ref(&am));
     fixture.push(0, alert("firing", 0, 600));
     fixture.push(0, alert("resolved", 0, 0));
-    fixture.0.backlog(at(1), &am, at(0), Refill::All, 10);
+    fixture.0.backlog(at(1), &Contact::steady(&am, at(0)), Fetch::new(Refill::All, 10));
     let refill = fixture.due(1, &am);
     fixture.report(1, &am, &refill, ChangeOutcome::Delivered);
     fixture.push(2, alert("firing", 0, 700));
     assert_eq!(fixture.names(2, &am), ["firing"]);
-    assert_eq!(fixture.names(3, &am), ["firing", "resolved"]);
+    assert_eq!(fixture.names(3, &am), ["resolved", "firing"]);
 }
 
 /// After a crash, the records show what was accepted, and resends are not retried.
@@ -304,7 +326,10 @@ fn a_resend_does_not_move_an_alert_within_its_request() {
     let ids: Vec<AlertId> =
         ["a", "b", "c"].map(|name| fixture.push(0, alert(name, 0, 600))).to_vec();
     fixture.push(1, alert("a", 0, 700));
-    let batch = fixture.0.batch(at(2), &am, &[ids[0], ids[2], ids[1], ids[2]], at(0));
+    let batch = fixture
+        .0
+        .batch(at(2), &Contact::steady(&am, at(0)), &[ids[0], ids[2], ids[1], ids[2]])
+        .states;
     assert_eq!(batch.iter().map(|state| state.id).collect::<Vec<_>>(), ids);
 }
 
@@ -501,13 +526,14 @@ impl Simulation {
         }
         let backlog = self.engine.backlog(
             at(self.now),
-            &self.destination,
-            at(0),
-            if self.has_restarted { Refill::All } else { Refill::Nothing },
-            limit,
+            &Contact::steady(&self.destination, at(0)),
+            Fetch::new(if self.has_restarted { Refill::All } else { Refill::Nothing }, limit),
         );
-        let states = self.engine.batch(at(self.now), &self.destination, &backlog.ids, at(0));
-        assert_eq!(states.len(), backlog.ids.len());
+        let states = self
+            .engine
+            .batch(at(self.now), &Contact::steady(&self.destination, at(0)), &backlog.ids())
+            .states;
+        assert_eq!(states.len(), backlog.ids().len());
         self.has_restarted &= !arrives;
         if arrives {
             for state in &states {

@@ -16,7 +16,8 @@ use crate::engine::persist::record::Record;
 use crate::engine::store::timeout_grace::Extension;
 use crate::lz4::Compressor;
 use crate::model::{
-    Alert, AlertId, Change, ChangeOutcome, DeliveryId, DeliveryOutcome, Expiry, Timestamp,
+    Alert, AlertId, Change, ChangeOutcome, DeliveryId, DeliveryOutcome, Expiry, RemovedOutcome,
+    Timestamp,
 };
 
 pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
@@ -37,6 +38,10 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
         ("restarted".to_owned(), record::restarted(at(10), &destination())),
     ];
     samples.extend(outcomes());
+    for (name, outcome) in variants!(RemovedOutcome: Resolved(vec![AlertId(7)]), Gone) {
+        samples
+            .push((format!("removed/{name}"), record::removed(at(10), &destination(), &outcome)));
+    }
     let marks = DeliveryInput::Evidence(Box::new(super::evidence::later_marks()));
     samples.push((
         "deadline-marks".to_owned(),
@@ -52,7 +57,7 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
 /// above.
 #[test]
 fn every_record_kind_and_entry_has_a_sample() {
-    let mut seen = [false; 11];
+    let mut seen = [false; 12];
     for (_, bytes) in samples() {
         match record::decode(record::parts(&bytes).unwrap()[0]).unwrap().1 {
             Record::Alerts { entries, .. } => entries.iter().for_each(|entry| match entry {
@@ -68,9 +73,10 @@ fn every_record_kind_and_entry_has_a_sample() {
             Record::Attempted { .. } => seen[8] = true,
             Record::Restarted(_) => seen[9] = true,
             Record::Unreachable(_) => seen[10] = true,
+            Record::Removed(..) => seen[11] = true,
         }
     }
-    assert_eq!(seen, [true; 11]);
+    assert_eq!(seen, [true; 12]);
 }
 
 /// Sets each bit of an entry's tag on its own, then all changes together.

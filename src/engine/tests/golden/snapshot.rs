@@ -131,6 +131,9 @@ pub(super) fn engine() -> Engine {
         let lost = json!({"at": at(68), "loss": loss, "label_sets": [7]});
         engine.ledger.lost_events.insert(name.to_owned(), serde_json::from_value(lost).unwrap());
     }
+    let removed = json!([[destination(), {"7": at(69)}, true]]);
+    engine.ledger.removed = serde_json::from_value(removed).unwrap();
+    engine.ledger.ended.insert(alerts[1].id, serde_json::from_value(json!([at(70)])).unwrap());
     engine.backup.missed.candidates.insert(FiringKey::new(alerts[2].id, at(58)));
     engine.backup.missed.queues = super::records::missed_queues();
     engine

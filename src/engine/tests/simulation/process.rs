@@ -18,8 +18,8 @@ use crate::forward::{
     BoxFuture, KnownTargets, Manager, Metrics, Options, Post, Prepared, QueueView, SetConfig, Store,
 };
 use crate::model::{
-    Accepted, Alert, AlertId, Change, Destination, ForwardOutcome, LabelSet, PendingAlerts, Refill,
-    Timestamp,
+    Accepted, Alert, AlertId, Contact, Destination, DueStates, Fetch, ForwardOutcome, LabelSet,
+    PendingAlerts, RemovedOutcome, Timestamp,
 };
 
 /// The virtual time in which the forwarders run.
@@ -104,7 +104,7 @@ impl Process {
         })
     }
 
-    fn handle(&self, event: Input) -> BoxFuture<()> {
+    pub(crate) fn handle(&self, event: Input) -> BoxFuture<()> {
         self.call(|sim| drop(sim.handle(event)))
     }
 }
@@ -128,31 +128,20 @@ impl Store for Process {
         self.handle(Input::Restarted { destination, started_at })
     }
 
-    fn backlog(
-        &self,
-        to: Destination,
-        since: Timestamp,
-        refill: Refill,
-        limit: usize,
-    ) -> BoxFuture<PendingAlerts> {
-        self.call(move |sim| sim.engine.backlog(sim.now, &to, since, refill, limit))
+    fn backlog(&self, to: Contact, fetch: Fetch) -> BoxFuture<PendingAlerts> {
+        self.call(move |sim| sim.engine.backlog(sim.now, &to, fetch))
     }
 
-    fn batch(
-        &self,
-        to: Destination,
-        ids: Vec<AlertId>,
-        since: Timestamp,
-    ) -> BoxFuture<Vec<Accepted>> {
-        self.call(move |sim| sim.engine.batch(sim.now, &to, &ids, since))
+    fn batch(&self, to: Contact, ids: Vec<AlertId>) -> BoxFuture<DueStates> {
+        self.call(move |sim| sim.engine.batch(sim.now, &to, &ids))
     }
 
-    fn repeat(&self, to: Destination, sent: Vec<(AlertId, Change)>) -> BoxFuture<()> {
-        self.call(move |sim| sim.engine.repeat(&to, &sent))
+    fn removed(&self) -> BoxFuture<Vec<(Destination, Vec<Accepted>)>> {
+        self.call(|sim| sim.engine.last_resolves(sim.now))
     }
 
-    fn has_due_firing(&self, to: Destination, since: Timestamp) -> BoxFuture<bool> {
-        self.call(move |sim| sim.engine.has_due_firing(sim.now, &to, since))
+    fn report_removed(&self, destination: Destination, outcome: RemovedOutcome) -> BoxFuture<()> {
+        self.handle(Input::Removed { destination, outcome })
     }
 
     fn report(

@@ -10,6 +10,7 @@ use super::link::{Passage, Request, Response};
 use super::{Alertmanager, Link};
 use crate::engine::tests::sim::secs;
 use crate::engine::tests::simulation::process::Process;
+use crate::engine::{Input, Routing};
 use crate::forward::{
     Api, BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, PostResponse,
     StatusResponse,
@@ -114,6 +115,18 @@ impl Client {
         }
     }
 
+    /// A simulated Alertmanager has a plan, and no YAML to put into its status.
+    async fn report_config(&self, url: &str) {
+        let configured = self.at(url, |it| {
+            let routing =
+                Routing { plan: it.sim.engine.delivery().plan().cloned(), rules: Vec::new() };
+            Some(Input::Configured { destination: it.destination.clone(), routing: routing.into() })
+        });
+        if let Some(input) = configured {
+            self.process.handle(input).await;
+        }
+    }
+
     async fn wait(&self, length: Duration) {
         sleep(length).await;
         self.process.runs().await;
@@ -206,6 +219,9 @@ impl Post for Client {
         Box::pin(async move {
             let response = this.get(&url, timeout).await;
             let status = status_result(response, this.at(&url, |it| it.reported_start()))?;
+            if let Api::V2 { .. } = status.api {
+                this.report_config(&url).await;
+            }
             this.note_status(url, status.api);
             Ok(status)
         })

@@ -23,7 +23,7 @@ async fn a_resolve_waits_for_the_status_that_reveals_a_restart() {
     sleep(15 * SECOND).await;
     assert_eq!(rig.network.names("am").split_off(2), ["c"]);
     let view = rig.manager.queues().await.remove(0);
-    assert_eq!((view.length, view.holds_resolves, view.failing), (1, true, false));
+    assert_eq!((view.holds_resolves, view.failing), (true, false));
 
     rig.network.set("am", Behavior::Up);
     sleep(6 * SECOND).await;
@@ -67,10 +67,10 @@ async fn a_storm_waits_only_once_for_a_status_that_hangs() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_resolve_finds_a_restart_behind_a_proxy_after_five_seconds() {
+async fn a_resolve_finds_a_restart_behind_a_proxy_at_once() {
     let rig = Rig::with(&["am"], |_| {}).await;
     rig.push(rig.firing(["a", "b"].map(String::from)));
-    sleep(5 * SECOND).await;
+    rig.settle().await;
     rig.network.started.lock().unwrap().insert("am".to_owned(), 1);
     rig.push(rig.resolved(["b".to_owned()]));
     sleep(2 * SECOND).await;

@@ -1,7 +1,9 @@
 //! Tests of the manager in virtual time, with mock Alertmanagers and the engine as the store.
 
+mod convergence;
 mod identity;
 mod interruptions;
+mod order;
 mod outages;
 mod probes;
 mod rejections;
@@ -31,9 +33,9 @@ use crate::forward::post::{
 };
 use crate::forward::store::Clock;
 use crate::model::{
-    Accepted, Alert, Change, ChangeOutcome, Destination, FailureReason, ForwardOutcome, LabelSet,
-    NameValidation, PendingAlerts, Refill, RelabelAction, RelabelConfig, RelabelRule, Suppression,
-    Timestamp,
+    Accepted, Alert, ChangeOutcome, Contact, Destination, DueStates, FailureReason, Fetch,
+    ForwardOutcome, LabelSet, NameValidation, PendingAlerts, Refill, RelabelAction, RelabelConfig,
+    RelabelRule, RemovedOutcome, Suppression, Timestamp,
 };
 
 /// How a mock Alertmanager responds.
@@ -92,6 +94,8 @@ struct Network {
     firing_until: Mutex<Option<Timestamp>>,
     /// The URL of each status request.
     status_requests: Mutex<Vec<String>>,
+    /// How often the firing alerts were listed.
+    listings: Mutex<usize>,
 }
 
 impl Network {
@@ -319,6 +323,7 @@ impl Post for Client {
     }
 
     fn firing(&self, _url: Arc<str>, _timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>> {
+        *self.0.listings.lock().unwrap() += 1;
         let firing = self.0.firing.lock().expect("lock is not poisoned");
         let labels = |name: &str| LabelSet::from_iter([("alertname", name)]);
         let since = *self.0.firing_since.lock().expect("lock is not poisoned");
@@ -360,41 +365,21 @@ impl Store for EngineStore {
         self.handle(Input::Restarted { destination, started_at })
     }
 
-    fn backlog(
-        &self,
-        to: Destination,
-        healthy_since: Timestamp,
-        refill: Refill,
-        limit: usize,
-    ) -> BoxFuture<PendingAlerts> {
-        let mut engine = self.engine.lock().expect("lock is not poisoned");
-        Box::pin(std::future::ready(engine.backlog(
-            (self.clock)(),
-            &to,
-            healthy_since,
-            refill,
-            limit,
-        )))
+    fn backlog(&self, to: Contact, fetch: Fetch) -> BoxFuture<PendingAlerts> {
+        let backlog = self.engine.lock().unwrap().backlog((self.clock)(), &to, fetch);
+        Box::pin(std::future::ready(backlog))
     }
 
-    fn batch(
-        &self,
-        to: Destination,
-        ids: Vec<AlertId>,
-        healthy_since: Timestamp,
-    ) -> BoxFuture<Vec<Accepted>> {
-        let engine = self.engine.lock().expect("lock is not poisoned");
-        Box::pin(std::future::ready(engine.batch((self.clock)(), &to, &ids, healthy_since)))
+    fn batch(&self, to: Contact, ids: Vec<AlertId>) -> BoxFuture<DueStates> {
+        Box::pin(std::future::ready(self.engine.lock().unwrap().batch((self.clock)(), &to, &ids)))
     }
 
-    fn repeat(&self, to: Destination, sent: Vec<(AlertId, Change)>) -> BoxFuture<()> {
-        self.engine.lock().expect("lock is not poisoned").repeat(&to, &sent);
-        Box::pin(async {})
+    fn removed(&self) -> BoxFuture<Vec<(Destination, Vec<Accepted>)>> {
+        Box::pin(std::future::ready(self.engine.lock().unwrap().last_resolves((self.clock)())))
     }
 
-    fn has_due_firing(&self, to: Destination, healthy_since: Timestamp) -> BoxFuture<bool> {
-        let engine = self.engine.lock().expect("lock is not poisoned");
-        Box::pin(std::future::ready(engine.has_due_firing((self.clock)(), &to, healthy_since)))
+    fn report_removed(&self, destination: Destination, outcome: RemovedOutcome) -> BoxFuture<()> {
+        self.handle(Input::Removed { destination, outcome })
     }
 
     fn report(

@@ -128,7 +128,7 @@ async fn an_old_resolve_does_not_follow_a_newer_firing() {
 
 /// `a` and `b` fire. The Alertmanager stops, `b` resolves, and both programs restart. Returns how
 /// many alerts the Alertmanager had received until then.
-async fn both_restart_with_a_pending_resolve() -> (Rig, usize) {
+pub(super) async fn both_restart_with_a_pending_resolve() -> (Rig, usize) {
     let rig = Rig::with(&["am"], |_| {}).await;
     rig.push(rig.firing(["a", "b"].map(String::from)));
     rig.settle().await;

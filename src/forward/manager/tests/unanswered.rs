@@ -52,8 +52,8 @@ async fn new_alerts_overtake_resends_while_every_request_times_out() {
     rig.push(rig.firing(numbered(16..22)));
     sleep(120 * SECOND).await;
 
-    // The first batch of resends was in flight before any request had timed out.
-    let expected = [0..4, 16..20, 4..6, 20..22, 6..16].into_iter().flat_map(numbered);
+    // A request lists its alerts by their last change.
+    let expected = [16..20, 0..2, 20..22, 2..16].into_iter().flat_map(numbered);
     assert_eq!(rig.network.names("am")[16..38], Vec::from_iter(expected));
 }
 
@@ -84,7 +84,9 @@ async fn an_event_is_repeated_once_if_a_failed_request_may_still_undo_it() {
         (Behavior::Status(502), 1),
         (Behavior::Status(504), 1),
         (Behavior::FailsOn("job", 0), 1),
-        (Behavior::Status(503), 0),
+        (Behavior::Status(500), 1),
+        (Behavior::Status(503), 1),
+        (Behavior::Status(429), 0),
         (Behavior::Down, 0),
     ] {
         let rig = Rig::with(&["am"], |_| {}).await;

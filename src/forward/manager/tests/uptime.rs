@@ -79,18 +79,6 @@ async fn probes_do_not_repeat_a_status_that_another_task_reads() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_resolve_finds_a_restart_behind_a_proxy_after_one_probe_interval() {
-    let rig = Rig::with(&["am"], |_| {}).await;
-    rig.manager.set_probe_interval(Some(Duration::from_secs(10)));
-    rig.push(rig.firing(["a", "b"].map(String::from)));
-    tokio::time::sleep(Duration::from_secs(15)).await;
-    rig.network.started.lock().unwrap().insert("am".to_owned(), 1);
-    rig.push(rig.resolved(["b".to_owned()]));
-    tokio::time::sleep(Duration::from_secs(5)).await;
-    assert_eq!(rig.network.names("am").split_off(2), ["a", "b"]);
-}
-
-#[tokio::test(start_paused = true)]
 async fn an_older_process_in_another_tasks_status_shows_a_load_balancer() {
     let rig = Rig::with(&["am"], |_| {}).await;
     rig.settle().await;

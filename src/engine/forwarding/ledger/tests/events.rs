@@ -39,8 +39,12 @@ fn a_corrected_clock_moves_the_timeout_of_a_kept_event() {
         let probe = Input::Attempted { destination: am.clone(), accepted: true };
         fixture.0.handle(at(restarts_at - 1), probe);
 
-        let backlog = fixture.0.backlog(at(restarts_at), &am, at(0), Refill::All, 10);
-        assert_eq!(backlog.ids.len(), resent, "restarted after {restarts_at}s");
+        let backlog = fixture.0.backlog(
+            at(restarts_at),
+            &Contact::steady(&am, at(0)),
+            Fetch::new(Refill::All, 10),
+        );
+        assert_eq!(backlog.ids().len(), resent, "restarted after {restarts_at}s");
     }
 }
 
@@ -57,8 +61,9 @@ fn a_resolve_with_a_fixed_date_ages_from_its_arrival() {
     assert_eq!(fixture.names(300, &down), ["a"]);
     fixture.send(300, &down, ChangeOutcome::Delivered);
 
-    let backlog = fixture.0.backlog(at(600), &up, at(0), Refill::All, 10);
-    assert_eq!(backlog.ids.len(), 1, "it is still stored, and is repeated after a restart");
+    let backlog =
+        fixture.0.backlog(at(600), &Contact::steady(&up, at(0)), Fetch::new(Refill::All, 10));
+    assert_eq!(backlog.ids().len(), 1, "it is still stored, and is repeated after a restart");
 }
 
 #[test]
@@ -155,7 +160,13 @@ fn an_accepted_event_is_kept_once_a_repeat_omits_its_end() {
     fixture.push(0, event("a", -5, 60));
     fixture.send(0, &am, ChangeOutcome::Delivered);
     let id = fixture.push(10, open_ended(10));
-    assert_eq!(fixture.0.backlog(at(320), &am, at(320), Refill::All, 10).ids, [id]);
+    assert_eq!(
+        fixture
+            .0
+            .backlog(at(320), &Contact::steady(&am, at(320)), Fetch::new(Refill::All, 10))
+            .ids(),
+        [id]
+    );
 }
 
 /// Alertmanager would read it as a resolve.
@@ -186,7 +197,13 @@ fn a_failed_request_does_not_show_that_an_event_has_had_its_timeout() {
     let id = fixture.push(0, open_ended(0));
     fixture.send(0, &am, ChangeOutcome::Delivered);
     fixture.0.handle(at(310), Input::Attempted { destination: am.clone(), accepted: false });
-    assert_eq!(fixture.0.backlog(at(320), &am, at(320), Refill::All, 10).ids, [id]);
+    assert_eq!(
+        fixture
+            .0
+            .backlog(at(320), &Contact::steady(&am, at(320)), Fetch::new(Refill::All, 10))
+            .ids(),
+        [id]
+    );
 }
 
 /// With an old start, it would flush its group before the other events arrive.
@@ -205,7 +222,7 @@ fn after_a_restart_resolves_wait_for_a_kept_event_that_has_timed_out() {
     let mut fixture = Fixture::with(std::slice::from_ref(&am));
     fixture.push(0, open_ended(0));
     fixture.push(400, alert("ended", 0, 400));
-    fixture.0.backlog(at(400), &am, at(400), Refill::All, 10);
+    fixture.0.backlog(at(400), &Contact::steady(&am, at(400)), Fetch::new(Refill::All, 10));
     assert_eq!(fixture.names(410, &am), ["a"]);
 
     fixture.send(410, &am, ChangeOutcome::Delivered);
@@ -219,9 +236,9 @@ fn a_resolve_that_is_the_first_push_after_a_restart_waits_for_a_lost_event() {
     let mut fixture = Fixture::with(std::slice::from_ref(&am));
     fixture.push(0, event("a", 0, 600));
     fixture.send(0, &am, ChangeOutcome::Delivered);
-    fixture.0.backlog(at(10), &am, at(10), Refill::Events, 10);
+    fixture.0.backlog(at(10), &Contact::steady(&am, at(10)), Fetch::new(Refill::Events, 10));
     fixture.push(11, alert("ended", 0, 11));
-    fixture.0.backlog(at(11), &am, at(10), Refill::RuleEngines, 10);
+    fixture.0.backlog(at(11), &Contact::steady(&am, at(10)), Fetch::new(Refill::RuleEngines, 10));
     assert_eq!(fixture.names(20, &am), ["a"]);
 
     fixture.send(20, &am, ChangeOutcome::Delivered);

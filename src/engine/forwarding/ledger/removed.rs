@@ -1,0 +1,165 @@
+//! Remembers the Alertmanagers that are no longer discovered, and the events that they have.
+//!
+//! A replica that has left discovery may keep running, or return. A rule engine's alerts time out
+//! there, but a job's alert is valid for a year. Without its resolve, the replica pages for a job that
+//! has recovered, and takes the job's next failure for a repeat.
+//!
+//! So it gets the resolves of its events, and nothing else. If it is listed again, it also gets all
+//! that it has missed. Snapshots store [`Removed`], so its fields are part of the journal format.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::Ledger;
+use super::state::DestinationState;
+use crate::engine::store::alerts::{Alerts, StoredAlert};
+use crate::model::{Accepted, AlertId, Change, Destination, RemovedOutcome, Timestamp};
+
+/// Beyond this, the one that was removed first is forgotten.
+const MAX_REMOVED: usize = 200;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Removed {
+    destination: Destination,
+    /// The events that it may have as firing, each with the end that it knows.
+    events: BTreeMap<AlertId, Timestamp>,
+    /// Whether the same process has responded ever since.
+    is_running: bool,
+}
+
+impl Ledger {
+    pub(super) fn note_removed(&mut self, state: &DestinationState, alerts: &Alerts) {
+        if state.destination.url.is_empty() {
+            return;
+        }
+
+        let mut events = BTreeMap::new();
+        for (slot, stored) in alerts.slots().filter(|(_, stored)| stored.is_event()) {
+            // The request of a pending firing may have been applied.
+            let progress = state.progress(slot);
+            let has_firing = progress.has_accepted_firing() || progress.is_pending(Change::Firing);
+            let end = match stored.phase {
+                Change::Firing => Some(stored.valid_until()),
+                Change::Resolved if progress.has_accepted_change() => None,
+                Change::Resolved => self.ended.get(&stored.id).map(|it| it.valid_until),
+            };
+            events.extend(end.filter(|_| has_firing).map(|end| (stored.id, end)));
+        }
+
+        let destination = state.destination.clone();
+        self.removed.push(Removed { destination, events, is_running: true });
+        self.removed.drain(..self.removed.len().saturating_sub(MAX_REMOVED));
+    }
+
+    /// If a new destination was listed before, makes the changes pending that it has missed. Its
+    /// process may be the known one, so the forwarder would not refill it.
+    pub(super) fn relist(
+        &mut self,
+        now: Timestamp,
+        new: &Destination,
+        active: &[Destination],
+        alerts: &Alerts,
+    ) {
+        let is_same = |Removed { destination: old, .. }: &Removed| {
+            old.url == new.url && (old.set == new.set || active.iter().all(|it| it.set != old.set))
+        };
+        let (Some(position), Some(index)) =
+            (self.removed.iter().position(is_same), self.index_of(new))
+        else {
+            return;
+        };
+
+        let (removed, state) = (self.removed.remove(position), &mut self.destinations[index]);
+        state.is_relisted = true;
+        for (slot, stored) in alerts.slots().filter(|(_, stored)| stored.is_event()) {
+            let is_missed = match stored.phase {
+                Change::Firing => stored.is_firing_at(now) && !stored.alert.timeout,
+                Change::Resolved => removed.events.contains_key(&stored.id),
+            };
+            if is_missed && !state.progress(slot).is_pending(stored.phase) {
+                state.progress_mut(slot).withdraw_acceptance();
+                state.add_pending(slot, stored.phase);
+            }
+            if is_missed && stored.phase == Change::Resolved {
+                state.progress_mut(slot).on_delivered(Change::Firing);
+            }
+        }
+    }
+
+    /// Returns true once for an Alertmanager that is listed again.
+    pub(in crate::engine) fn take_relisted(&mut self, destination: &Destination) -> bool {
+        let index = self.index_of(destination);
+        index.is_some_and(|index| std::mem::take(&mut self.destinations[index].is_relisted))
+    }
+
+    /// The removed Alertmanagers that run and have events, each with the resolves that are due.
+    pub(in crate::engine) fn last_resolves(
+        &self,
+        now: Timestamp,
+        alerts: &Alerts,
+    ) -> Vec<(Destination, Vec<Accepted>)> {
+        let resolves = |Removed { destination, events, .. }: &Removed| {
+            let stored = events.keys().filter_map(|id| alerts.get_by_id(*id));
+            let mut resolved = Vec::from_iter(stored.filter(|it| it.phase == Change::Resolved));
+            if !resolved.is_empty() {
+                // It gets no new alerts, so a resolve would close the incident of one that fires.
+                let routing = self.routing(destination.set);
+                let firing = alerts.iter().filter(|it| it.is_firing_at(now));
+                let open: BTreeSet<_> =
+                    firing.flat_map(|it| routing.groups(&it.alert.labels)).collect();
+                resolved
+                    .retain(|it| !routing.groups(&it.alert.labels).any(|it| open.contains(&it)));
+            }
+            (destination.clone(), resolved.into_iter().map(resolve).collect())
+        };
+        self.removed
+            .iter()
+            .filter(|it| it.is_running && !it.events.is_empty())
+            .map(resolves)
+            .collect()
+    }
+
+    /// Returns false if that Alertmanager has been listed again.
+    pub(in crate::engine) fn record_removed(
+        &mut self,
+        destination: &Destination,
+        outcome: &RemovedOutcome,
+    ) -> bool {
+        let Some(removed) = self.removed.iter_mut().find(|it| it.destination == *destination)
+        else {
+            return false;
+        };
+        match outcome {
+            RemovedOutcome::Resolved(ids) => {
+                ids.iter().for_each(|id| _ = removed.events.remove(id))
+            }
+            RemovedOutcome::Gone => removed.is_running = false,
+        }
+        true
+    }
+
+    /// Returns true if a removed Alertmanager may still need the alert's resolve.
+    pub(in crate::engine) fn is_at_removed(&self, stored: &StoredAlert) -> bool {
+        stored.is_event() && self.removed.iter().any(|it| it.events.contains_key(&stored.id))
+    }
+
+    /// Forgets the events that have timed out there.
+    pub(super) fn expire_removed(&mut self, alerts: &Alerts, now: Timestamp) {
+        for removed in &mut self.removed {
+            removed.events.retain(|id, end| now < *end && alerts.get_by_id(*id).is_some());
+        }
+    }
+}
+
+fn resolve(stored: &StoredAlert) -> Accepted {
+    Accepted {
+        id: stored.id,
+        sequence: stored.newest,
+        alert: Arc::clone(&stored.alert),
+        change: Some(Change::Resolved),
+        path: stored.path.clone(),
+        is_late_event: true,
+    }
+}
