@@ -10,6 +10,10 @@ use crate::model::{Alert, Change, PagesMissed, Timestamp};
 /// A rule engine sets `endsAt` four resends ahead. An alert that is valid for longer than this comes
 /// from a rule with a long interval, and its next push may be an hour away.
 const MAX_VALIDITY_IF_RESENT_SOON: Duration = Duration::from_mins(10);
+/// An alert that links to a rule and is valid for longer than this is an event until it is resent. It
+/// may be a script's that links to a graph, and tocsin would never resend that. Rules with intervals
+/// of up to 15m stay below this.
+const MAX_UNPROVEN_VALIDITY: Duration = Duration::from_mins(61);
 
 /// What the origin of an alert depends on, besides the alert.
 #[derive(Debug, Clone, Copy)]
@@ -21,14 +25,25 @@ pub(in crate::engine) struct Origins<'a> {
 impl Origins<'_> {
     /// Sets the origin of an alert that has just been put.
     pub(in crate::engine) fn classify(self, alerts: &mut Alerts, put: &PutResult) {
-        let Some(origin) = alerts.origin_mut(put.slot) else { return };
-        let previous = put.previous.as_ref().map(|_| *origin);
-        *origin = self.of(&put.received, put.change, previous);
+        let Some(stored) = alerts.at(put.slot) else { return };
+        let (alert, previous) = (&put.received, put.previous.as_ref().map(|_| stored.origin));
+
+        let is_short = stored.validity() <= MAX_UNPROVEN_VALIDITY;
+        // A script that fails again gives a new start, or none.
+        let is_resend = put.change.is_none()
+            && (previous == Some(Origin::RuleEngine)
+                || put.previous.as_ref().is_some_and(|old| old.starts_at == alert.starts_at));
+        let is_rule = (is_short || is_resend) && self.is_from_rule_engine(alert);
+
+        if let Some(origin) = alerts.origin_mut(put.slot) {
+            *origin = self.of(alert, is_rule, put.change, previous);
+        }
     }
 
     /// Sets the origins that an older release has not stored.
     pub(in crate::engine) fn classify_all(self, alerts: &mut Alerts) {
-        let all = alerts.slots().map(|(slot, stored)| (slot, self.of(&stored.alert, None, None)));
+        let of = |alert: &Alert| self.of(alert, self.is_from_rule_engine(alert), None, None);
+        let all = alerts.slots().map(|(slot, stored)| (slot, of(&stored.alert)));
         for (slot, found) in Vec::from_iter(all) {
             if let Some(origin) = alerts.origin_mut(slot) {
                 *origin = found;
@@ -37,14 +52,20 @@ impl Origins<'_> {
     }
 
     /// The origin of an alert after a push, which caused this `change` to a `previous` state.
-    fn of(self, alert: &Alert, change: Option<Change>, previous: Option<Origin>) -> Origin {
+    fn of(
+        self,
+        alert: &Alert,
+        is_rule: bool,
+        change: Option<Change>,
+        previous: Option<Origin>,
+    ) -> Origin {
         if let Some(of_firing) = previous
             && alert.is_resolved_at(alert.updated_at)
         {
             return of_firing;
         }
 
-        if self.is_from_rule_engine(alert) {
+        if is_rule {
             return Origin::RuleEngine;
         }
         if PagesMissed::of(&alert.labels).is_some() {

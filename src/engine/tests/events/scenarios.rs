@@ -1,9 +1,9 @@
 //! What the simulation's checker does not see: times, texts, and the limits of the promise.
 
 use super::sender::DAY;
-use super::site::{definition, ending, event, notified, with_link, world};
+use super::site::{definition, ending, event, notified, restart, with_link, world};
 use crate::engine::Input;
-use crate::engine::tests::sim::{Answer, START, Sim, labels, secs};
+use crate::engine::tests::sim::{Answer, RULE_LINK, START, Sim, labels, secs};
 use crate::engine::tests::world::{
     MINUTE, NOTHING, PROMETHEUS, Views, alert, transcript, upstream,
 };
@@ -207,4 +207,25 @@ fn events_with_only_an_end_page_together_after_an_outage() {
     world.restart_alertmanagers();
     world.run(4);
     assert_eq!(notified(&world), ["a b c"]);
+}
+
+/// A script that fails again gives a new start. A rule engine repeats its start, and will also
+/// resend the alert after the restarts, by when tocsin's copy may be stale.
+#[test]
+fn a_long_alert_with_a_rules_link_is_an_event_until_it_is_resent() {
+    for (starts, is_event) in [(&[0][..], true), (&[0, 2], true), (&[0, 0], false)] {
+        let mut world = world(false, 1);
+        for start in starts {
+            let (start, now) = (START + secs(start * MINUTE), world.now());
+            world.push(vec![alert("a", RULE_LINK, (start, now + secs(DAY)), now)]);
+            world.wait(2 * MINUTE);
+        }
+
+        world.kill_alertmanagers();
+        world.kill_sidecar();
+        restart(&mut world);
+        world.wait(MINUTE);
+        let received = world.alertmanagers[0].sim.engine.alerts().len();
+        assert_eq!(received, usize::from(is_event), "{starts:?}");
+    }
 }
