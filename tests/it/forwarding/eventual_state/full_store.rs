@@ -94,3 +94,21 @@ async fn events_that_wait_for_a_dead_alertmanager_do_not_lock_out_the_backup() {
     .await;
     hook.wait_for_body(|body| body["commonLabels"]["alertname"] == "Critical").await;
 }
+
+#[tokio::test]
+async fn a_noisy_rule_does_not_lock_out_another() {
+    let alertmanager = mock_alertmanager().await;
+    let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()])
+        .flag(format!("--alerts.max={CAPACITY}"))
+        .start()
+        .await;
+    let noise = Vec::from_iter((0..=CAPACITY).map(|it| fires_long(&it.to_string(), "Slow")));
+    assert_eq!(tocsin.push(&json!(noise)).await, Ok(503));
+
+    push(&tocsin, &[fires_long("shop", "SiteDown")]).await;
+    eventually("the other rule's alert at the Alertmanager", || async {
+        sent(&alertmanager).contains(&"SiteDown firing".to_owned()).then_some(())
+    })
+    .await;
+    tocsin.assert_balance().await;
+}
