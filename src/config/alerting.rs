@@ -1,14 +1,16 @@
 //! The `alerting` section of a `prometheus.yml`.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::Serialize;
 
 use super::discovery::{SdConfig, StaticConfig};
 use super::hash::ConfigHash;
-use super::http::{HttpClientConfig, SigV4Config};
+use super::http::{HeaderValue, HttpClientConfig, SigV4Config};
 use super::position::Position;
 use super::relabel::RelabelConfigs;
+use super::tenant;
 use super::warning::{Warning, WarningCode};
 use super::yaml::Fields;
 use crate::model::NameValidation;
@@ -50,7 +52,14 @@ impl AlertmanagerConfig {
     /// Identifies the entry. Entries with the same hash form one set.
     #[must_use]
     pub fn hash(&self) -> ConfigHash {
-        ConfigHash::of(self)
+        // A reload keeps a set whose hash is unchanged. The implicit rules can change with a
+        // tenant's file or with another entry, although this entry's text does not.
+        let rules = &self.alert_relabel_configs;
+        match tenant::header(&self.http_client) {
+            Some(HeaderValue::File(_)) => ConfigHash::of(&(self, rules.tenant())),
+            None if rules.has_implicit() => ConfigHash::of(&(self, tenant::TENANT_LABEL)),
+            _ => ConfigHash::of(self),
+        }
     }
 
     /// The lint findings for static targets on Alertmanager's gossip port.
@@ -81,7 +90,22 @@ impl AlertingConfig {
         let entries = fields
             .non_null_items("alertmanagers", "empty or null alertmanager entry")
             .filter_map(|entry| entry.fields(|fields| AlertmanagerConfig::decode(fields, names)));
-        Self { alert_relabel_configs, alertmanagers: entries.collect() }
+        let mut config = Self { alert_relabel_configs, alertmanagers: entries.collect() };
+
+        let tenants = config.tenants().len();
+        for entry in &mut config.alertmanagers {
+            if entry.alert_relabel_configs.select_tenant(tenants, &entry.position).is_err() {
+                let message = format!("the {} of an entry is too long", tenant::TENANT_HEADER);
+                fields.error_at_keys(&["alertmanagers"], &message);
+            }
+        }
+        config
+    }
+
+    /// The tenants that the entries send.
+    #[must_use]
+    pub fn tenants(&self) -> BTreeSet<&str> {
+        self.alertmanagers.iter().filter_map(|entry| entry.alert_relabel_configs.tenant()).collect()
     }
 }
 
@@ -94,7 +118,7 @@ impl AlertmanagerConfig {
             "that is Thanos's format: move the keys of http_config into the entry",
         );
 
-        let config = Self {
+        let mut config = Self {
             scheme: fields.get_or("scheme", "http".to_owned()),
             path_prefix: fields.get_or_default("path_prefix"),
             timeout: fields.get_or("timeout", Duration::from_secs(10)),
@@ -115,6 +139,7 @@ impl AlertmanagerConfig {
             sigv4: fields.block("sigv4", |fields| SigV4Config::decode(fields, "aps")),
             position: fields.position(),
         };
+        config.alert_relabel_configs.set_tenant(tenant::sent_by(&config.http_client));
 
         if config.sigv4.is_some() && config.http_client.authentication.is_some() {
             let message = "set only one of basic_auth, authorization, oauth2 and sigv4";

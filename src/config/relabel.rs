@@ -9,7 +9,7 @@ use smol_str::SmolStr;
 use super::expand::expand;
 use super::warning::WarningCode;
 use super::yaml::{Decode, Fields, Value};
-use super::{Position, label_name};
+use super::{Position, label_name, tenant};
 use crate::model::{
     NameValidation, Regex, RelabelAction, RelabelConfig, RelabelError, RelabelRule,
 };
@@ -21,6 +21,10 @@ pub struct RelabelConfigs {
     written: Vec<RelabelConfig>,
     positions: Vec<Position>,
     names: NameValidation,
+    /// The tenant that the entry sends.
+    tenant: Option<String>,
+    /// How many of the first rules are those of `tenant::rules`. They are neither printed nor hashed.
+    implicit: usize,
 }
 
 impl RelabelConfigs {
@@ -40,6 +44,43 @@ impl RelabelConfigs {
     #[must_use]
     pub fn positions(&self) -> &[Position] {
         &self.positions
+    }
+
+    /// Names the rule at this index of an entry's `alert_relabel_configs`, as the file has it.
+    #[must_use]
+    pub fn alert_rule_name(&self, rule: usize) -> String {
+        match rule.checked_sub(self.implicit) {
+            Some(index) => format!("alert_relabel_configs[{index}]"),
+            None => format!("http_headers.{}", tenant::TENANT_HEADER),
+        }
+    }
+
+    pub(super) fn has_implicit(&self) -> bool {
+        self.implicit > 0
+    }
+
+    pub(super) fn tenant(&self) -> Option<&str> {
+        self.tenant.as_deref()
+    }
+
+    pub(super) fn set_tenant(&mut self, tenant: Option<String>) {
+        self.tenant = tenant;
+    }
+
+    /// Adds the rules for the tenant of the entry at `position`. They come first, because a written
+    /// rule could remove the tenant's label.
+    pub(super) fn select_tenant(
+        &mut self,
+        tenants: usize,
+        position: &Position,
+    ) -> Result<(), RelabelError> {
+        for config in tenant::rules(self.tenant(), tenants)? {
+            self.rules.insert(self.implicit, config.compile(self.names)?);
+            self.written.insert(self.implicit, config);
+            self.positions.insert(self.implicit, position.clone());
+            self.implicit += 1;
+        }
+        Ok(())
     }
 
     /// Decodes the list at `key`. `null_rule` is the error message for a null element.
@@ -162,14 +203,14 @@ impl Decode for Regex {
 
 impl fmt::Debug for RelabelConfigs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_list().entries(&self.written).finish()
+        f.debug_list().entries(&self.written[self.implicit..]).finish()
     }
 }
 
 impl Serialize for RelabelConfigs {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer
-            .collect_seq(self.written.iter().map(|config| HashedRule { config, names: self.names }))
+        let written = self.written[self.implicit..].iter();
+        serializer.collect_seq(written.map(|config| HashedRule { config, names: self.names }))
     }
 }
 

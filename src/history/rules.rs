@@ -245,7 +245,7 @@ impl Rules {
         let (_, entry) = self.0.alertmanagers.iter().find(|(hash, _)| *hash.as_bytes() == set)?;
         let configs = &entry.alert_relabel_configs;
         let Relabelled::Dropped { rule } = relabel(configs.rules(), labels) else { return None };
-        Some(Rule::new(format!("alert_relabel_configs[{rule}]"), configs.positions().get(rule)?))
+        Some(Rule::new(configs.alert_rule_name(rule), configs.positions().get(rule)?))
     }
 
     #[must_use]

@@ -20,12 +20,14 @@ use crate::api::http::request_body::BodyLimits;
 use crate::api::http::response::{self, Response};
 use crate::api::metrics::ApiMetrics;
 use crate::blocking::run_sized;
+use crate::config::TENANT_LABEL;
 use crate::daemon::{Handle, IntakeRules, PushOutcome, clock, is_alert_expire};
 use crate::explain::RelabelDrops;
 use crate::forward::{leads_through, tocsin_path};
 use crate::history::PushOrigin;
 use crate::model::{
-    Alert, LabelSet, MatcherMode, RequestError, Timestamp, decode_alerts, format_label_set,
+    Alert, LabelSet, LabelSetBuilder, MatcherMode, RequestError, Timestamp, decode_alerts,
+    format_label_set,
 };
 use crate::net::Peer;
 use crate::spool::{is_job, restored_end};
@@ -47,6 +49,8 @@ struct Push<'a> {
     daemon: &'a Handle,
     metrics: &'a ApiMetrics,
     client: &'a str,
+    /// See [`Handle::tenant_of`].
+    tenant: Option<&'a str>,
 }
 
 impl Intake {
@@ -87,11 +91,11 @@ impl Intake {
         request: Request<impl IncomingBody>,
     ) -> Response {
         let client = sender(&request);
-        let push = Push { api, daemon, metrics, client: &client };
+        let push = Push { api, daemon, metrics, client: &client, tenant: None };
         let path = tocsin_path(request.headers());
         let not_acceptable = response::check_accept(request.headers());
         let waited = request.extensions().get::<Arc<Waited>>().cloned();
-        daemon.note_tenant(request.headers());
+        let tenant = daemon.tenant_of(request.headers());
         let turns = self.turns.as_ref().filter(|_| is_job(&client));
         let turn = turns.map(|turns| turns.of(&request, daemon));
 
@@ -115,6 +119,10 @@ impl Intake {
             return reject_loop(api, metrics, &path);
         }
 
+        let push = match &tenant {
+            Ok(tenant) => Push { tenant: tenant.as_deref(), ..push },
+            Err(error) => return self.reject_tenant(push, &error.to_string(), body.as_ref()),
+        };
         let mut batch = match self.decode(push, body.as_ref()) {
             Ok(batch) => batch,
             Err(error) => {
@@ -146,7 +154,7 @@ impl Intake {
         client: &str,
         body: Result<Vec<u8>, String>,
     ) -> bool {
-        let push = Push { api: PushApi::V2, daemon, metrics, client };
+        let push = Push { api: PushApi::V2, daemon, metrics, client, tenant: None };
         match body.and_then(|body| self.decode(push, &body).map_err(|error| error.message)) {
             Ok(batch) => {
                 let response = self.store(push, batch, Arc::default()).await;
@@ -168,6 +176,12 @@ impl Intake {
         let mut batch = run_sized(body.len(), || accept(push, body, &rules, &self.drops, now))?;
         push.daemon.record_dropped(std::mem::take(&mut batch.dropped), &rules, now);
         Ok(batch)
+    }
+
+    /// Not a 400, after which a chained tocsin would drop the alerts instead of retrying them.
+    fn reject_tenant(&self, push: Push<'_>, reason: &str, body: &[u8]) -> Response {
+        self.record(push, Rejection::of_request(StatusCode::FORBIDDEN, reason, body));
+        push.api.error(StatusCode::FORBIDDEN, reason)
     }
 
     fn record(&self, push: Push<'_>, rejection: Rejection) {
@@ -265,7 +279,7 @@ fn accept(
     drops: &RelabelDrops,
     now: Timestamp,
 ) -> Result<Batch, RequestError> {
-    let Push { api, daemon, metrics, client } = push;
+    let Push { api, daemon, metrics, client, tenant } = push;
     let posted = decode_alerts(body)?;
 
     let mut batch = Batch {
@@ -302,6 +316,7 @@ fn accept(
         let dropped_by = if is_relabelled { None } else { rules.relabel(&mut alert.labels) };
         match dropped_by {
             None => {
+                set_tenant(&mut alert.labels, tenant);
                 batch.push.relabelled(before, &alert.labels);
                 batch.alerts.push(alert);
             }
@@ -320,4 +335,13 @@ fn accept(
     }
     metrics.count_received(api.name(), firing, resolved, batch.invalid.len() as u64);
     Ok(batch)
+}
+
+/// This follows relabelling, which could otherwise remove the label or name another tenant.
+fn set_tenant(labels: &mut LabelSet, tenant: Option<&str>) {
+    if let Some(tenant) = tenant {
+        let mut builder = LabelSetBuilder::new(labels);
+        builder.set(TENANT_LABEL, tenant);
+        *labels = builder.build();
+    }
 }

@@ -1,9 +1,13 @@
 //! A multi-tenant Alertmanager, such as Cortex's, which takes the tenant from `X-Scope-OrgID`.
 
-use reqwest::Method;
-use serde_json::json;
+use std::collections::BTreeSet;
 
-use crate::harness::{MockServer, Tocsin, TocsinBuilder, eventually, firing, ok, wait_for_check};
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use crate::harness::{
+    MockServer, Tocsin, TocsinBuilder, ago, eventually, firing, ok, wait_for_check,
+};
 
 const NOT_CONFIGURED: &str = "the Alertmanager is not configured";
 
@@ -57,24 +61,97 @@ async fn an_entry_that_fails_is_not_hidden_by_another_with_the_same_url() {
     assert!(queues.contains("\n  entry      prometheus.yml:4"), "{queues}");
 }
 
-async fn push_as(tocsin: &Tocsin, tenant: &str) {
+async fn try_push(tocsin: &Tocsin, tenant: &str, alert: Value) -> (u16, String) {
     let request = tocsin.request(Method::POST, "/api/v2/alerts").header("X-Scope-OrgID", tenant);
-    assert_eq!(request.json(&firing(0..1)).send().await.expect("a response").status(), 200);
+    let response = request.json(&[alert]).send().await.expect("a response");
+    (response.status().as_u16(), response.text().await.expect("a body"))
+}
+
+fn named(name: &str) -> Value {
+    json!({ "labels": { "alertname": name }, "endsAt": "2100-01-01T00:00:00Z" })
+}
+
+async fn push_as(tocsin: &Tocsin, tenant: &str, name: &str) {
+    assert_eq!(try_push(tocsin, tenant, named(name)).await, (200, String::new()));
+}
+
+/// Waits until exactly these alerts have been sent. Each is its tenant and its label values.
+async fn wait_for_sent(alertmanager: &MockServer, expected: &[&str]) {
+    let sent = eventually("the alerts at the Alertmanager", || async {
+        let mut sent = BTreeSet::new();
+        for request in alertmanager.requests().iter().filter(|it| it.method == "POST") {
+            for alert in serde_json::from_slice::<Vec<Value>>(&request.body).ok()? {
+                let values = alert["labels"].as_object()?.values().filter_map(Value::as_str);
+                let values = Vec::from_iter(values).join(" ");
+                sent.insert(format!("{}: {values}", request.header("x-scope-orgid")));
+            }
+        }
+        expected.iter().all(|it| sent.contains(*it)).then_some(sent)
+    });
+    assert_eq!(Vec::from_iter(sent.await), expected);
 }
 
 #[tokio::test]
-async fn the_check_fails_for_a_second_tenant_that_no_entry_sends() {
+async fn a_tenants_alerts_go_only_to_its_own_entries() {
     let alertmanager = start_alertmanager().await;
-    let headers = ["X-Scope-OrgID: {secrets: [a]}", "x-scope-orgid: {files: [tenant]}"];
-    let tocsin = with_entries(&alertmanager, &headers).file("tenant", "b\n").start().await;
-    for tenant in ["a", "b"] {
-        push_as(&tocsin, tenant).await;
-    }
+    let headers = ["X-Scope-OrgID: {secrets: [a.b]}", "x-scope-orgid: {files: [tenant]}", ""];
+    let tocsin = with_entries(&alertmanager, &headers).file("tenant", "a-b\n").start().await;
+    push_as(&tocsin, "a.b", "First").await;
+    push_as(&tocsin, "a-b", "Second").await;
+    push_as(&tocsin, "", "Shared").await;
+
+    let without_tenant = [": Shared", ": a-b Second", ": a.b First"];
+    let with_tenant = ["a-b: Second", "a-b: Shared", "a.b: First", "a.b: Shared"];
+    wait_for_sent(&alertmanager, &[&without_tenant[..], &with_tenant].concat()).await;
     eventually("forwarding works", || async { is_forwarding(&tocsin).await.then_some(()) }).await;
 
-    push_as(&tocsin, "c").await;
+    let (status, cause) = try_push(&tocsin, "c", named("Third")).await;
+    assert!(status == 403 && cause.contains(r#"sends the tenant \"c\""#), "{status} {cause}");
     wait_for_check(&tocsin, 1, &["Forwarding fails: no entry sends the tenant \"c\","]).await;
-    assert!(!is_forwarding(&tocsin).await);
+    assert_eq!(tocsin.json("/api/v2/alerts").await.as_array().map(Vec::len), Some(3));
+}
+
+#[tokio::test]
+async fn one_tenant_does_not_resolve_anothers_alert_with_equal_labels() {
+    let alertmanager = start_alertmanager().await;
+    let headers = ["X-Scope-OrgID: {values: [a]}", "X-Scope-OrgID: {values: [b]}"];
+    let tocsin = with_entries(&alertmanager, &headers).start().await;
+    for tenant in ["a", "b"] {
+        push_as(&tocsin, tenant, "Down").await;
+    }
+    wait_for_sent(&alertmanager, &["a: Down", "b: Down"]).await;
+
+    let mut resolve = named("Down");
+    resolve["endsAt"] = ago(0).into();
+    assert_eq!(try_push(&tocsin, "a", resolve).await.0, 200);
+    assert_eq!(tocsin.firing("__tenant__").await, ["b"]);
+}
+
+#[tokio::test]
+async fn the_only_entry_renames_other_tenants_until_its_own_has_pushed() {
+    let alertmanager = start_alertmanager().await;
+    let headers = ["X-Scope-OrgID: {values: [ops]}", ""];
+    let tocsin = with_entries(&alertmanager, &headers).start().await;
+    push_as(&tocsin, "anonymous", "Load").await;
+    push_as(&tocsin, "fake", "Errors").await;
+    wait_for_sent(&alertmanager, &[": Errors", ": Load", "ops: Errors", "ops: Load"]).await;
+    eventually("forwarding works", || async { is_forwarding(&tocsin).await.then_some(()) }).await;
+
+    push_as(&tocsin, "ops", "Own").await;
+    assert_eq!(try_push(&tocsin, "fake", named("Errors")).await.0, 403);
+    wait_for_check(&tocsin, 1, &[r#"sends the tenant "anonymous", "fake","#]).await;
+}
+
+#[tokio::test]
+async fn a_reload_follows_a_tenants_file() {
+    let alertmanager = start_alertmanager().await;
+    let headers = ["X-Scope-OrgID: {values: [a]}", "X-Scope-OrgID: {files: [tenant]}"];
+    let tocsin = with_entries(&alertmanager, &headers).file("tenant", "b").start().await;
+    std::fs::write(tocsin.directory().join("tenant"), "c").expect("a writable file");
+    assert_eq!(tocsin.reload().await.0, 200);
+
+    push_as(&tocsin, "c", "Down").await;
+    wait_for_sent(&alertmanager, &["c: Down"]).await;
 }
 
 #[tokio::test]
@@ -82,9 +159,9 @@ async fn two_tenants_are_a_warning_if_no_entry_sends_any() {
     let alertmanager = start_alertmanager().await;
     let tocsin = with_entries(&alertmanager, &[""]).start().await;
     for tenant in ["a", "b"] {
-        push_as(&tocsin, tenant).await;
+        push_as(&tocsin, tenant, "Down").await;
     }
     let warning = "! Pushes         tocsin merges the alerts of the tenants \"a\", \"b\"";
-    wait_for_check(&tocsin, 1, &["Forwarding works, with warnings", warning]).await;
+    wait_for_check(&tocsin, 0, &["Forwarding works, with warnings", warning]).await;
     assert!(is_forwarding(&tocsin).await);
 }

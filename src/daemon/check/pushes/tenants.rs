@@ -1,126 +1,111 @@
-//! Notices when the alerts of several tenants are merged.
+//! Decides which tenant a push belongs to, and reports the tenants that are rejected or merged.
+//! `config::tenant` leads a tenant's alerts to its entries.
 //!
-//! Cortex's ruler pushes every tenant's alerts to the same URL, and names the tenant in a header.
-//! tocsin drops that header, and sends the one in each entry's `http_headers`. So if the only entry
-//! sends the tenant `a`, the alerts of `b` page `a`, and `b` gets nothing.
+//! A tenant that no entry sends is rejected, because its alerts would page another tenant. The
+//! exception is a renaming. A ruler without tenancy makes up a name, such as `fake`, and the only
+//! entry sends `ops`. That differs from a missing entry in that `ops` never pushes itself.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use crate::config::{Config, HeaderValue, text_file};
-use crate::daemon::check::verdict::{Finding, list};
-use crate::model::Timestamp;
+use http::HeaderMap;
 
-pub(crate) const TENANT_HEADER: &str = "X-Scope-OrgID";
-/// For how long a tenant's push counts.
+use crate::config::Config;
+pub(crate) use crate::config::TENANT_HEADER;
+use crate::daemon::Handle;
+use crate::daemon::check::verdict::{Finding, list};
+use crate::model::{Timestamp, truncate_for_display};
+
+/// For how long a tenant's push counts in the check.
 const PERIOD: Duration = Duration::from_hours(1);
 const MAX_TENANTS: usize = 1000;
-/// Cortex and Loki allow no longer name.
-const MAX_NAME_BYTES: usize = 150;
+
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "no entry of alerting.alertmanagers sends the tenant {0:?}; add one with that {TENANT_HEADER} \
+     in its http_headers"
+)]
+pub(crate) struct UnknownTenant(String);
 
 /// When each tenant last pushed, since startup.
 #[derive(Debug, Default)]
 pub(in crate::daemon::check) struct Tenants(Mutex<BTreeMap<String, Timestamp>>);
 
 impl Tenants {
+    fn last_pushes(&self) -> MutexGuard<'_, BTreeMap<String, Timestamp>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(in crate::daemon::check) fn record(&self, tenant: &str, at: Timestamp) {
-        if tenant.is_empty() || tenant.len() > MAX_NAME_BYTES {
+        if tenant.is_empty() {
             return;
         }
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.insert(tenant.to_owned(), at);
+        let mut all = self.last_pushes();
+        all.insert(truncate_for_display(tenant).into_owned(), at);
         if all.len() > MAX_TENANTS {
             let oldest = all.values().min().copied();
             all.retain(|_, at| Some(*at) != oldest);
         }
     }
 
+    /// Which of the `sent` tenants gets the alerts that are pushed under this name.
+    fn recipient<'a>(&self, name: &str, sent: &BTreeSet<&'a str>) -> Option<&'a str> {
+        let is_renaming = |only: &&str| {
+            sent.len() == 1 && !only.is_empty() && !self.last_pushes().contains_key(*only)
+        };
+        sent.get(name).copied().or_else(|| sent.first().copied().filter(is_renaming))
+    }
+
     /// Only warns if no entry sends a tenant, because the Alertmanager then merges them anyway.
-    /// This blocks, because a header's value may be in a file.
     pub(in crate::daemon::check) fn finding(
         &self,
         config: &Config,
         now: Timestamp,
     ) -> Option<Finding> {
-        let pushed = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        if pushed.len() < 2 {
-            return None;
-        }
-
         let sent = sent_tenants(config);
-        let merged = merged(&pushed, &sent, now)?;
-        Some(if sent.is_empty() {
-            Finding::warning(
-                format!(
-                    "tocsin merges the alerts of the tenants {merged}, because it ignores {TENANT_HEADER}"
-                ),
-                "Give each tenant's alerts a label of their own. Otherwise one tenant can resolve another's.",
-            )
-        } else {
+        let mut unsent = self.last_pushes().clone();
+        unsent.retain(|name, at| now.since(*at) < PERIOD && self.recipient(name, &sent).is_none());
+        let names = list(unsent.keys().map(|name| format!("{name:?}")));
+
+        if sent.is_empty() {
+            return (unsent.len() > 1).then(|| {
+                Finding::warning(
+                    format!(
+                        "tocsin merges the alerts of the tenants {names}, because no entry sends {TENANT_HEADER}"
+                    ),
+                    "Give each tenant's alerts a label of their own. Otherwise one tenant can resolve another's.",
+                )
+            });
+        }
+        (!unsent.is_empty()).then(|| {
             Finding::failed(
-                format!(
-                    "no entry sends the tenant {merged}, whose alerts go to another tenant or to none"
-                ),
-                &format!(
-                    "Label each tenant's alerts, and give each tenant an entry with its {TENANT_HEADER} \
-                     and with alert_relabel_configs that keep only its alerts."
-                ),
+                format!("no entry sends the tenant {names}, whose pushes are rejected"),
+                &format!("Give each tenant an entry with its {TENANT_HEADER} in http_headers."),
             )
         })
     }
 }
 
-/// Lists the tenants that have pushed lately and that no entry sends. A lone tenant does not count:
-/// a ruler without tenancy makes up a name, which an entry may well replace.
-fn merged(
-    pushed: &BTreeMap<String, Timestamp>,
-    sent: &BTreeSet<String>,
-    now: Timestamp,
-) -> Option<String> {
-    let recent = pushed.iter().filter(|(_, at)| now.since(**at) < PERIOD);
-    let unsent = Vec::from_iter(recent.map(|(name, _)| name).filter(|name| !sent.contains(*name)));
-
-    let has_sent_tenant = pushed.keys().any(|name| sent.contains(name));
-    let is_merged = unsent.len() + usize::from(has_sent_tenant) >= 2;
-    is_merged.then(|| list(unsent.into_iter().map(|name| format!("{name:?}"))))
+fn sent_tenants(config: &Config) -> BTreeSet<&str> {
+    config.prometheus.as_ref().map(|file| file.alerting.tenants()).unwrap_or_default()
 }
 
-/// An unreadable file is left out, because it makes the entry's requests fail.
-fn sent_tenants(config: &Config) -> BTreeSet<String> {
-    let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
-    let headers = entries.flat_map(|entry| &entry.http_client.http_headers);
-    let headers = headers.filter(|header| header.name.eq_ignore_ascii_case(TENANT_HEADER));
+impl Handle {
+    /// The tenant that a push's alerts belong to. `None` unless both the push and an entry name one.
+    pub(crate) fn tenant_of(&self, headers: &HeaderMap) -> Result<Option<String>, UnknownTenant> {
+        let Some(name) = headers.get(TENANT_HEADER).filter(|name| !name.is_empty()) else {
+            return Ok(None);
+        };
+        self.note_tenant(headers);
 
-    let read = |value: &HeaderValue| match value {
-        HeaderValue::Plain(text) => Some(text.clone()),
-        HeaderValue::Secret(secret) => Some(secret.expose().to_owned()),
-        HeaderValue::File(path) => Some(text_file::read(path).ok()?.trim().to_owned()),
-    };
-    headers.flat_map(|header| &header.values).filter_map(read).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_second_tenant_that_pushed_lately_and_has_no_entry_is_merged() {
-        let now = Timestamp::from_unix(1_000_000, 0);
-        // Each tenant pushed so many minutes ago.
-        for (pushed, sent, expected) in [
-            (&[("a", 0), ("b", 0)][..], &["a"][..], Some(r#""b""#)),
-            (&[("a", 600), ("b", 59)], &["a"], Some(r#""b""#)),
-            (&[("a", 0), ("b", 60)], &["a"], None),
-            (&[("a", 0), ("b", 0)], &["a", "b"], None),
-            (&[("fake", 0), ("old", 60)], &["a"], None),
-            (&[("a", 0), ("b", 0)], &[], Some(r#""a", "b""#)),
-        ] {
-            let at =
-                |(name, ago): &(&str, u64)| ((*name).to_owned(), now - Duration::from_mins(*ago));
-            let sent = sent.iter().map(ToString::to_string).collect();
-            let found = merged(&pushed.iter().map(at).collect(), &sent, now);
-            assert_eq!(found.as_deref(), expected, "{pushed:?} {sent:?}");
+        let name = String::from_utf8_lossy(name.as_bytes());
+        let prepared = self.prepared.borrow();
+        let sent = sent_tenants(&prepared.config);
+        match self.check.tenants.recipient(&name, &sent) {
+            Some(tenant) => Ok(Some(tenant.to_owned())),
+            None if sent.is_empty() => Ok(None),
+            None => Err(UnknownTenant(truncate_for_display(&name).into_owned())),
         }
     }
 }

@@ -12,7 +12,6 @@ const OFF_THE_WORKER: &[&str] = &[
     "api/http/web_config.rs",
     "config/",
     "daemon/actor/stepped_clock.rs",
-    "daemon/check/pushes/tenants.rs",
     "daemon/check/settings.rs",
     "daemon/check/storage.rs",
     "daemon/host/",
