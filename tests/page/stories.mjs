@@ -82,7 +82,7 @@ const stories = {
     await page.goto(`${url}#/alerts`);
     await row(page, 'CheckoutErrorRateHigh').getByRole('link', { name: 'CheckoutErrorRateHigh' }).click();
     await page.locator('.verdict', { hasText: 'pagerduty-sre was notified' }).waitFor();
-    await page.locator('.timeline').getByText('Could not notify slack-payments').first().waitFor();
+    await page.locator('.timeline').getByText('May have notified slack-payments').first().waitFor();
     await page.getByRole('link', { name: 'History' }).click();
     await page.getByRole('button', { name: 'Silenced' }).click();
     await page.locator('.log a', { hasText: 'NodeDown' }).first().click();
