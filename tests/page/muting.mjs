@@ -224,9 +224,11 @@ async function formAgreesWithCommand({ page, open, tocsin }) {
     }
 
     const saved = await active(tocsin);
-    const [fromCommand, fromForm] = ['command', 'form'].map(by => saved.find(({ comment }) => comment === `${by} ${index}`)?.matchers);
+    // The form lists a repeated matcher once.
+    const matchersBy = author => new Set(saved.find(one => one.comment === `${author} ${index}`)?.matchers.map(one => JSON.stringify(one)));
+    const [fromCommand, fromForm] = ['command', 'form'].map(matchersBy);
     assert.deepEqual(fromForm, fromCommand, words.join(' '));
-    outcomes.add(Boolean(fromForm));
+    outcomes.add(fromForm.size > 0);
     await open('silences');
     await page.getByRole('heading', { name: 'Silences', exact: true }).waitFor();
   }
