@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, HashSet};
+use std::ops::RangeInclusive;
 
 use rusqlite::{Connection, OptionalExtension as _, Row};
 
@@ -174,100 +175,103 @@ impl History {
 
 fn find(history: &History, search: &Search) -> Result<SearchResult, HistoryError> {
     let connection = &history.open()?;
-    let listed = NotificationOutcome::ALL.map(|outcome| search.lists(outcome));
     let receiver = search.receiver.as_deref().map(notified::receiver_hash);
-    let since = search.since.map_or(i64::MIN, millis);
-    let until = search.until.map_or(i64::MAX, millis);
-    let hours_from = search.hours_from.map_or(i64::MAX, millis);
+    let earliest =
+        search.since.unwrap_or_default().min(search.hours_from.unwrap_or(Timestamp::MAX));
+    let mut tally = Tally::new(search);
+    let since = tally.hours_from.min(*tally.period.start());
 
-    // An alert that fired after `until` cannot be in a notification from before it.
-    let fired_until = if search.hours_from.is_some() { i64::MAX } else { until };
+    // An alert that fired after the period cannot be in a notification from within it.
+    let fired_until = if search.hours_from.is_some() { i64::MAX } else { *tally.period.end() };
     let is_any = search.labels.is_empty() && search.text.is_empty();
     let wanted =
         (!is_any).then(|| alerts::searched(connection, &search.labels, &search.text, fired_until));
     let wanted = wanted.transpose()?;
 
-    let earliest =
-        search.since.unwrap_or_default().min(search.hours_from.unwrap_or(Timestamp::MAX));
     let lists_firings = search.with_firings && receiver.is_none() && !search.only_failures;
-    let firing_alerts = wanted.as_ref().filter(|_| lists_firings);
-    let period = (since.min(hours_from), fired_until);
-    let firings = firing_alerts.map(|alerts| Firings::read(connection, alerts, period));
-    let mut firings = firings.transpose()?.unwrap_or_default();
+    let firings = wanted.as_ref().filter(|_| lists_firings);
+    let firings = firings.map(|alerts| Firings::read(connection, alerts, (since, fired_until)));
+    let mut firings = firings.transpose()?;
 
     let limit = search.limit.unwrap_or(DEFAULT_LIMIT).min(MAX_LIMIT);
-    let (mut counts, mut hours) = ([0; NotificationOutcome::ALL.len()], BTreeMap::new());
-    let mut newest = NewestRows::new(limit + EXTRA_ROWS);
-    let mut matches = 0_u64;
-    // Returns true if the result lists it.
-    let mut tally = |outcome: NotificationOutcome, at: i64, count: u64| {
-        let (is_listed, is_in_period) = (listed[outcome as usize], (since..=until).contains(&at));
-        counts[outcome as usize] += if is_in_period { count } else { 0 };
-        if is_listed && at >= hours_from {
-            *hours.entry((at - hours_from).cast_unsigned() / 3_600_000).or_default() += 1;
-        }
-        is_listed && is_in_period
-    };
-
-    notified::visit(connection, since.min(hours_from), |entry, alerts| {
+    let (mut newest, mut matches) = (NewestRows::new(limit + EXTRA_ROWS), 0_u64);
+    let is_match = |alert| wanted.as_ref().is_none_or(|wanted| wanted.contains_key(&alert));
+    notified::visit(connection, since, |entry, alerts| {
+        let firing = || alerts.iter().filter(|(_, is_firing)| *is_firing).map(|(alert, _)| alert);
         let is_wanted = receiver.is_none_or(|receiver| entry.receiver == receiver)
             && (entry.has_failed || entry.outcome.is_overdue() || !search.only_failures)
-            && wanted
-                .as_ref()
-                .is_none_or(|wanted| alerts.iter().any(|(alert, _)| wanted.contains_key(&alert)));
-        if is_wanted && firing_alerts.is_some() && !is_routine(entry.outcome) {
-            for (alert, _) in alerts.iter().filter(|(_, is_firing)| *is_firing) {
-                firings.mention(alert, entry.at);
-            }
+            && (is_any || alerts.iter().any(|(alert, _)| is_match(alert)));
+        if let Some(firings) = firings.as_mut().filter(|_| is_wanted && !is_routine(entry.outcome))
+        {
+            firing().for_each(|alert| firings.mention(alert, entry.at));
         }
-        if is_wanted && tally(entry.outcome, entry.at, 1) {
+        if is_wanted && tally.add(entry.outcome, entry.at, 1) {
             matches += 1;
-            let has_firing_match = wanted.as_ref().is_none_or(|wanted| {
-                alerts.iter().any(|(alert, firing)| firing && wanted.contains_key(&alert))
-            });
-            newest.push((entry.at, entry.id, has_firing_match));
+            newest.push((entry.at, entry.id, is_any || firing().any(is_match)));
         }
     })?;
 
     let (mut entries, shown) = page(connection, newest, limit)?;
-    let judged = outcomes::entries(connection, search, since.min(hours_from), wanted.as_ref())?;
+    let mut derived = outcomes::entries(connection, search, since, wanted.as_ref())?;
     let (unforwarded, lacks_unforwarded) =
         history.unforwarded(search, earliest, wanted.as_ref())?;
-    let mut derived = Vec::from_iter(judged.into_iter().chain(unforwarded));
-    let lacks_firings = firings.is_incomplete;
-    if firing_alerts.is_some() {
+    derived.extend(unforwarded);
+    let lacks_firings = firings.as_ref().is_some_and(|firings| firings.is_incomplete);
+    if let Some(firings) = firings {
         derived.extend(firings.entries_besides(connection, &derived)?);
         derived.extend(history.dropped_entries(search, earliest)?);
     }
-    entries.extend(derived.into_iter().filter(|it| tally(it.outcome, millis(it.at), it.count)));
+    entries.extend(derived.into_iter().filter(|it| tally.add(it.outcome, millis(it.at), it.count)));
 
     entries.sort_by_key(|entry| Reverse(entry.at));
     let more = matches.saturating_sub(shown) + entries.len().saturating_sub(limit) as u64;
     entries.truncate(limit);
     add_names(connection, &mut entries, wanted.as_ref())?;
     name_reminders(connection, &mut entries)?;
-
-    let result = SearchResult {
-        entries,
-        more,
-        hours,
-        lacks_unforwarded,
-        lacks_firings,
-        ..SearchResult::default()
-    };
-    Ok(with_counts(result, search, &counts))
+    Ok(SearchResult { entries, more, lacks_unforwarded, lacks_firings, ..tally.into_result() })
 }
 
-/// `counts` is indexed by outcome.
-fn with_counts(result: SearchResult, search: &Search, counts: &[u64]) -> SearchResult {
-    let count = |outcome: NotificationOutcome| counts[outcome as usize];
-    let is_unconfirmed = count(NotificationOutcome::UpstreamWaiting) > 0
-        && count(NotificationOutcome::UpstreamConfirmed) == 0;
-    let counted = NotificationOutcome::ALL
-        .into_iter()
-        .filter(|outcome| count(*outcome) > 0 && (!is_routine(*outcome) || search.lists(*outcome)));
-    let counts = counted.map(|outcome| (outcome.as_str(), count(outcome))).collect();
-    SearchResult { counts, is_unconfirmed, ..result }
+/// Counts the matches by outcome and by hour. Times are in milliseconds.
+struct Tally {
+    period: RangeInclusive<i64>,
+    hours_from: i64,
+    /// This and `counts` are indexed by outcome.
+    listed: [bool; NotificationOutcome::ALL.len()],
+    counts: [u64; NotificationOutcome::ALL.len()],
+    hours: BTreeMap<u64, u64>,
+}
+
+impl Tally {
+    fn new(search: &Search) -> Self {
+        Self {
+            period: search.since.map_or(i64::MIN, millis)..=search.until.map_or(i64::MAX, millis),
+            hours_from: search.hours_from.map_or(i64::MAX, millis),
+            listed: NotificationOutcome::ALL.map(|outcome| search.lists(outcome)),
+            counts: [0; NotificationOutcome::ALL.len()],
+            hours: BTreeMap::new(),
+        }
+    }
+
+    /// Returns true if the result lists the match.
+    fn add(&mut self, outcome: NotificationOutcome, at: i64, count: u64) -> bool {
+        let (is_listed, is_in_period) = (self.listed[outcome as usize], self.period.contains(&at));
+        self.counts[outcome as usize] += if is_in_period { count } else { 0 };
+        if is_listed && at >= self.hours_from {
+            *self.hours.entry((at - self.hours_from).cast_unsigned() / 3_600_000).or_default() += 1;
+        }
+        is_listed && is_in_period
+    }
+
+    fn into_result(self) -> SearchResult {
+        let count = |outcome: NotificationOutcome| self.counts[outcome as usize];
+        let is_unconfirmed = count(NotificationOutcome::UpstreamWaiting) > 0
+            && count(NotificationOutcome::UpstreamConfirmed) == 0;
+        let counted = NotificationOutcome::ALL.into_iter().filter(|outcome| {
+            count(*outcome) > 0 && (!is_routine(*outcome) || self.listed[*outcome as usize])
+        });
+        let counts = counted.map(|outcome| (outcome.as_str(), count(outcome))).collect();
+        SearchResult { counts, hours: self.hours, is_unconfirmed, ..SearchResult::default() }
+    }
 }
 
 /// An Alertmanager reports a silence only by its ID. The author is known if tocsin has copied it.

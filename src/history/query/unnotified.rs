@@ -25,7 +25,6 @@ use crate::model::{
 const MAX_FIRINGS: usize = 20_000;
 
 /// The firings that match a search.
-#[derive(Default)]
 pub(super) struct Firings {
     /// Sorted by alert and arrival. The outcome is `None` once another entry mentions the firing.
     all: Vec<(Span, Option<NotificationOutcome>)>,
