@@ -7,16 +7,16 @@ import { askForAuthor, knownAuthor } from './author.js';
 import { icon } from './icons.js';
 import { linkify } from './links.js';
 import { matchersFor, printMatchers } from './matchers.js';
-import { age, message, number, plural, waitingFor } from './parts.js';
+import { age, choiceButton, message, number, plural, waitingFor } from './parts.js';
 import { differingFirst, plainLabels } from './row_labels.js';
 import { draw } from './screen.js';
 import { isReadOnly, serverUser } from './settings.js';
-import { duration } from './time.js';
+import { HOUR, duration } from './time.js';
 import { groupStatus } from './verdict.js';
 import { write } from './writes.js';
 
 const LABEL_PREFIX = 'label.';
-const LENGTHS = [30 * 60_000, 2 * 3_600_000, LONGEST];
+const LENGTHS = [30 * 60_000, 2 * HOUR, LONGEST];
 
 let chosenLength = LONGEST;
 
@@ -152,11 +152,10 @@ function actions(group, params, feed) {
 
 /** @param {number} length */
 function lengthChoice(length) {
-  const choose = () => {
+  return choiceButton(duration(length), length === chosenLength, () => {
     chosenLength = length;
     draw();
-  };
-  return html`<button class="choice" aria-pressed=${length === chosenLength} @click=${choose}>${duration(length)}</button>`;
+  });
 }
 
 function authorLine() {

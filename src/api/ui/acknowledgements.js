@@ -3,19 +3,16 @@
 import { html } from './html.js';
 import { icon } from './icons.js';
 import { byAuthor, distance } from './parts.js';
-import { clock, now, toMs } from './time.js';
+import { minute, now, toMs } from './time.js';
 
 /**
  * @typedef {{ to: string, at: string, when: string }} Escalation
  *
  * @typedef {object} Acknowledgement
- * @property {string} id The ID of its silence.
  * @property {string} by
  * @property {string} comment
  * @property {string} at
  * @property {string} until
- * @property {number} alerts How many of the selected alerts it covers.
- * @property {number} others How many other alerts it covers.
  */
 
 export const ANY_STATE = 'firing,acknowledged,silenced,inhibited,muted';
@@ -48,7 +45,7 @@ export function acknowledgementList(acknowledgements) {
       ${icon('acknowledged')}
       <p>
         Acknowledged${byAuthor(by)} ${distance(at, 1)} ago
-        <small><bdi>${comment && `${comment} · `}</bdi>expires ${clock(until, { seconds: false })}</small>
+        <small><bdi>${comment && `${comment} · `}</bdi>expires ${minute(until)}</small>
       </p>
     </li>
   `;
@@ -57,7 +54,7 @@ export function acknowledgementList(acknowledgements) {
 
 /** @param {Escalation} escalation */
 export function escalationNotice({ to, at, when }) {
-  const time = toMs(at) > now() ? html`at ${clock(at, { seconds: false })} (in ${distance(at)})` : 'now';
+  const time = toMs(at) > now() ? html`at ${minute(at)} (in ${distance(at)})` : 'now';
   const unless = when === 'undelivered' ? 'delivered or acknowledged' : 'acknowledged';
   return html`<p class="caution">${icon('pending')}<span>Escalates to <b>${to}</b> ${time} unless ${unless}.</span></p>`;
 }

@@ -7,11 +7,11 @@ import { send } from './feed.js';
 import { fromApi, matchersFor, narrowed, printMatchers } from './matchers.js';
 import { number, plural } from './parts.js';
 import { attempt, showToast } from './screen.js';
-import { now } from './time.js';
+import { HOUR, now } from './time.js';
 import { currentSilence, write } from './writes.js';
 
 /** Whoever has forgotten an alert is notified again after this time. */
-export const LONGEST = 8 * 3_600_000;
+export const LONGEST = 8 * HOUR;
 
 function select(queries) {
   return Promise.all(queries.map(query => send('GET', acknowledgementsUrl(query))));
@@ -19,7 +19,7 @@ function select(queries) {
 
 /** Acknowledges the alerts that the queries to `GET /api/v1/acknowledgements` select. */
 export function acknowledgeSelected(queries, feed) {
-  if (queries.length) write(JSON.stringify(queries), feed, async () => acknowledgement(await select(queries)));
+  return write(JSON.stringify(queries), feed, async () => acknowledgement(await select(queries)));
 }
 
 /** The plan for the alerts of these responses. Only the server can tell which matchers select no other alert. */
@@ -42,7 +42,7 @@ export async function acknowledgement(selections, length = LONGEST) {
 
 /** Removes every acknowledgement of the alerts that the queries select. */
 export function unacknowledge(queries, feed) {
-  write(`undo ${JSON.stringify(queries)}`, feed, async () => {
+  return write(`undo ${JSON.stringify(queries)}`, feed, async () => {
     // Each response counts the other queries' alerts among the `others`.
     const others = new Map();
     for (const { id, alerts, others: count } of (await select(queries)).flatMap(one => one.acknowledgements))

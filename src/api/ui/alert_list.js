@@ -115,9 +115,9 @@ function checkbox(group, name) {
 
 function quickButtons(group, name, feed) {
   const isUndo = isAcknowledged(group);
-  const [action, key, change] = isUndo ? ['Unacknowledge', 'u', unacknowledgeGroups] : ['Acknowledge', 'a', acknowledgeGroups];
+  const [action, key, change] = isUndo ? ['Unacknowledge', 'u', unacknowledge] : ['Acknowledge', 'a', acknowledgeSelected];
   const acknowledgeButton = html`
-    <button aria-label="${action} ${name}" title="${action} (${key})" @click=${() => change([group], feed)}>
+    <button aria-label="${action} ${name}" title="${action} (${key})" @click=${() => changeGroups(change, [group], feed)}>
       ${icon(isUndo ? 'unacknowledge' : 'acknowledged')}
     </button>
   `;
@@ -180,8 +180,8 @@ export function selectionBar(groups, feed) {
     draw();
   };
   const acknowledgeButton = chosen.every(isAcknowledged)
-    ? html`<button @click=${() => unacknowledgeGroups(chosen, feed)}>Unacknowledge <kbd>u</kbd></button>`
-    : html`<button class="main" @click=${() => acknowledgeGroups(chosen, feed)}>Acknowledge <kbd>a</kbd></button>`;
+    ? html`<button @click=${() => changeGroups(unacknowledge, chosen, feed)}>Unacknowledge <kbd>u</kbd></button>`
+    : html`<button class="main" @click=${() => changeGroups(acknowledgeSelected, chosen, feed)}>Acknowledge <kbd>a</kbd></button>`;
   return html`
     <div class="selection" role="toolbar" aria-label="Selection">
       <b>${plural(countAlerts(chosen), 'alert')} in ${plural(chosen.length, 'group')}</b>
@@ -196,16 +196,11 @@ export function toggleSelected(key) {
   if (key && canSilence) toggle(selected, key);
 }
 
-export function acknowledgeChosen(key, feed) {
+/** `change` is `acknowledgeSelected` or `unacknowledge`. */
+export function changeChosen(change, key, feed) {
   const alert = chosenAlert(key, feed);
-  if (alert) acknowledgeSelected([alertQuery(alert)], feed);
-  else acknowledgeGroups(chosenGroups(key, feed), feed);
-}
-
-export function unacknowledgeChosen(key, feed) {
-  const alert = chosenAlert(key, feed);
-  if (alert) unacknowledge([alertQuery(alert)], feed);
-  else unacknowledgeGroups(chosenGroups(key, feed), feed);
+  if (alert) change([alertQuery(alert)], feed);
+  else changeGroups(change, chosenGroups(key, feed), feed);
 }
 
 export function silenceChosen(key, feed) {
@@ -239,19 +234,15 @@ function chosenGroups(key, feed) {
   return chosen.length ? chosen : groups.filter(group => group.key === key);
 }
 
-function acknowledgeGroups(groups, feed) {
-  selected.clear();
-  acknowledgeSelected(groups.map(rowQuery), feed);
+/** The selection's bar stays until the end, or a double tap would hit the row below it. */
+async function changeGroups(change, groups, feed) {
+  if (groups.length) await change(groups.map(rowQuery), feed);
+  for (const { key } of groups) selected.delete(key);
 }
 
 function isAcknowledged({ count, notifications }) {
   const lines = notifications.filter(({ state }) => state === 'acknowledged');
   return lines.reduce((sum, line) => sum + (line.count ?? count), 0) === count;
-}
-
-function unacknowledgeGroups(groups, feed) {
-  selected.clear();
-  if (groups.length) unacknowledge(groups.map(rowQuery), feed);
 }
 
 /** Selects a row's alerts under the view's filters. If the row lists them all, one that has joined since is left out. */

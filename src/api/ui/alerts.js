@@ -1,24 +1,15 @@
 // The alerts that are firing now, with the answer to "was anybody notified?" in every row.
 
 import { html } from './html.js';
-import { copyLink } from './actions.js';
+import { acknowledgeSelected, copyLink, unacknowledge } from './actions.js';
 import { linkTo, openLink } from './address.js';
-import {
-  DEFAULT_STATES,
-  acknowledgeChosen,
-  alertList,
-  selectionBar,
-  silenceChosen,
-  toggleSelected,
-  unacknowledgeChosen,
-  unfreeze,
-} from './alert_list.js';
+import { DEFAULT_STATES, alertList, changeChosen, selectionBar, silenceChosen, toggleSelected, unfreeze } from './alert_list.js';
 import { currentPath, pathPicture } from './check.js';
 import { icon } from './icons.js';
 import { narrowed, printMatchers } from './matchers.js';
 import { filterButton, message, nameList, number, plural, waitingFor } from './parts.js';
 import { draw } from './screen.js';
-import { fieldHints, filterRequest, searchField } from './search.js';
+import { fieldHints, searchField } from './search.js';
 import { canAcknowledge, canSilence } from './settings.js';
 import { missedPages } from './strip.js';
 import { unreadableWarnings } from './upstream.js';
@@ -47,7 +38,7 @@ export const alerts = {
     const query = new URLSearchParams({ limit: PAGE_SIZE });
     for (const name of ['filter', 'text', 'receiver', 'state', 'group', 'limit', 'expand', 'open', 'offset'])
       if (params.has(name)) query.set(name, params.get(name));
-    return { groups: `api/v1/groups?${query}`, ...filterRequest(params.get('filter')) };
+    return { groups: `api/v1/groups?${query}` };
   },
 
   enter: unfreeze,
@@ -70,8 +61,8 @@ export const alerts = {
 
   keys: {
     x: key => toggleSelected(key),
-    a: (key, feed) => canAcknowledge && acknowledgeChosen(key, feed),
-    u: (key, feed) => canAcknowledge && unacknowledgeChosen(key, feed),
+    a: (key, feed) => canAcknowledge && changeChosen(acknowledgeSelected, key, feed),
+    u: (key, feed) => canAcknowledge && changeChosen(unacknowledge, key, feed),
     s: (key, feed) => canSilence && silenceChosen(key, feed),
     c: copyLink,
   },

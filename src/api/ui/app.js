@@ -16,14 +16,14 @@ import { onDemand } from './on_demand.js';
 import { currentRow, followPanel } from './panel_focus.js';
 import { message } from './parts.js';
 import { draw, flushDraw, setPage, showToast, toast } from './screen.js';
-import { resetFields } from './search.js';
+import { filterRequest, resetFields } from './search.js';
 import { canAcknowledge, canSilence, forwardsOnly, hasHistory, seesNotifications } from './settings.js';
-import { silenceForm } from './silence_form.js';
 import { followStrips } from './strip.js';
-import { clock, duration, now, zone } from './time.js';
+import { clock, duration, minute, now, zone } from './time.js';
 import { writing } from './writes.js';
 
 const ICON = new URL('icon.svg', import.meta.url).href;
+const silenceForm = onDemand(async () => (await import('./silence_form.js')).silenceForm);
 /** Where alerts are only forwarded, there are no routes, unless the Alertmanagers' are read. */
 const VIEWS = {
   alerts,
@@ -66,6 +66,8 @@ const MISSING = {
 const phone = matchMedia('(max-width: 760px)');
 const feed = new Feed(showResponse, 'check');
 let address = readAddress();
+/** The last address outside the silence form. */
+let outsideForm;
 let navigatedHash;
 let isAfterG = false;
 
@@ -81,7 +83,7 @@ function page() {
       <nav aria-label="Views">${TABS.map(tabLink)}</nav>
       ${headerVerdict(currentPath(feed))}
       <button class="quiet" title="Switch between local time and UTC" @click=${switchZone}>
-        ${clock(now(), { seconds: false })} ${zone.shortName}
+        ${minute(now())} ${zone.shortName}
       </button>
       <button class="quiet" aria-label="Switch theme" title="Switch between light and dark theme" @click=${switchTheme}>
         ${icon('theme')}
@@ -167,9 +169,11 @@ function navigate() {
   address = readAddress();
   const view = currentView();
   if (before.view !== address.view) resetFields();
-  view.enter?.(address, before);
+  if (view !== silenceForm) outsideForm = address;
+  view.enter?.(address, before, outsideForm);
   const explained = panelRequests(address.params);
-  feed.request({ ...view.requests(address), ...explained, check: CHECK_URL }, view.intervals);
+  const filter = address.view !== 'routes' && filterRequest(address.params.get('filter'));
+  feed.request({ ...filter, ...view.requests(address), ...explained, check: CHECK_URL }, view.intervals);
   if (before.view !== address.view) scrollTo(0, 0);
   draw();
   followPanel(address.view, explained.alert && `${address.params.get('alert')} ${address.params.get('time')}`);

@@ -20,8 +20,7 @@ const OUTCOMES = {
   pending: 'Not accepted yet; tocsin is retrying',
 };
 const NOT_FAILING = { status: 'ok', message: 'Not failing' };
-const COMPLETE =
-  'Every accepted change (an alert firing or resolving) is accounted for.';
+const COMPLETE = 'Every accepted change (an alert firing or resolving) is accounted for.';
 
 export const delivery = {
   title: () => 'Delivery',
@@ -150,13 +149,12 @@ function pagerTable(pagers, findings) {
 }
 
 function pagerRow({ name, receiver, lastPageAt, untested, missedAt, findings }, hasTimes) {
-  const link = `#/${hasHistory ? 'history' : 'alerts'}?receiver=${encodeURIComponent(receiver)}`;
   const healthy = untested ? { status: 'unknown', message: 'No page seen yet' } : NOT_FAILING;
   const usual = missedAt ? { status: 'warning', message: 'May be failing' } : healthy;
   const last = lastPageAt ? html`${distance(lastPageAt, 1)} ago` : 'None';
   return html`
     <tr>
-      <th scope="row"><a href=${link}>${name}</a></th>
+      <th scope="row">${receiverLink(receiver, name)}</th>
       <td data-name="State">${state(findings, usual)}</td>
       ${hasTimes && html`<td data-name="Last confirmed page"><span>${last}</span></td>`}
     </tr>
@@ -177,14 +175,17 @@ function receiverTable({ receivers, started }, findings) {
   `;
 }
 
+function receiverLink(receiver, text = receiver) {
+  return html`<a href="#/${hasHistory ? 'history' : 'alerts'}?receiver=${encodeURIComponent(receiver)}">${text}</a>`;
+}
+
 function receiverRow(one) {
-  const link = `#/${hasHistory ? 'history' : 'alerts'}?receiver=${encodeURIComponent(one.name)}`;
   const usual = one.lastAt ? NOT_FAILING : { status: 'unknown', message: 'Nothing delivered yet' };
   const details = one.failingSince && html`<small>${plural(one.attempts, 'attempt')} in ${distance(one.failingSince)}</small>`;
   const last = ({ integration, at }) => html`<div class="one-line">${integration}: ${at ? html`${distance(at, 1)} ago` : 'never'}</div>`;
   return html`
     <tr>
-      <th scope="row"><a href=${link}>${one.name}</a></th>
+      <th scope="row">${receiverLink(one.name)}</th>
       <td data-name="State">${state(one.findings, one.error ? { status: 'failed', message: one.error } : usual)}</td>
       <td data-name="Last delivered"><div>${one.integrations.length ? one.lastDelivered.map(last) : 'No integrations'}</div></td>
       <td data-name="Notifications" class="number">${number(one.notified)}</td>

@@ -116,6 +116,10 @@ export function filterButton(name, count, isOn, choose) {
   return html`<button class="filter" aria-pressed=${isOn} @click=${choose}>${name} <b>${number(count)}</b></button>`;
 }
 
+export function choiceButton(text, isOn, choose) {
+  return html`<button type="button" class="choice" aria-pressed=${isOn} @click=${choose}>${text}</button>`;
+}
+
 /** Annotations are written by others: only what a browser may open becomes a link. */
 export function safeLink(address, text) {
   if (!/^https?:\/\//.test(address ?? '')) return null;

@@ -8,9 +8,9 @@ import { loadStyles } from './on_demand.js';
 import { number, plural, waitingFor, withCode } from './parts.js';
 import { barTable, figure, hourChart } from './report_charts.js';
 import { differingFirst, ownLabels, plainLabels } from './row_labels.js';
-import { fieldHints, filterRequest, readField, resetFields } from './search.js';
+import { fieldHints, readField, resetFields } from './search.js';
 import { seesNotifications } from './settings.js';
-import { clock, duration, now, toMs, zone } from './time.js';
+import { HOUR, duration, minute, now, toMs, zone } from './time.js';
 import { timeField } from './time_field.js';
 import { PAGE_OUTCOMES } from './verdict.js';
 
@@ -57,7 +57,6 @@ import { PAGE_OUTCOMES } from './verdict.js';
  * @property {Record<string, number>} more How many rows each list omits.
  */
 
-const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
 const WEEK_DAYS = 7;
 const PERIODS = [1, WEEK_DAYS, 14, 30];
@@ -103,7 +102,7 @@ export const report = {
     const query = new URLSearchParams({ tz: zone.name, ...filtersOf(params) });
     if (until) query.set('until', iso(until));
     if (days !== WEEK_DAYS) query.set('since', iso((until ?? now()) - days * DAY));
-    return { report: `api/v1/report?${query}`, ...filterRequest(params.get('filter')) };
+    return { report: `api/v1/report?${query}` };
   },
 
   enter: () => {
@@ -283,27 +282,24 @@ function rows(items) {
 /** @param {Outage} outage */
 function outageRow({ alertmanager, since, until, ongoing, error }) {
   const open = ongoing ? 'Still down' : 'Down until it left discovery';
-  return html`
-    <li>
-      ${icon('outage')}
-      <p>${alertmanager.replace(/^https?:\/\//, '')}</p>
-      <p class="outcome">${until ? `Down for ${duration(toMs(until) - toMs(since))}` : open}<small>${error}</small></p>
-      <time class="faint" datetime=${since}>${dayAndTime(since)}</time>
-    </li>
-  `;
+  const outcome = until ? `Down for ${duration(toMs(until) - toMs(since))}` : open;
+  return listRow('outage', since, alertmanager.replace(/^https?:\/\//, ''), [outcome, error]);
 }
 
 /** @param {FallbackPage} page */
 function fallbackRow(page) {
-  return html`
-    <li>
-      ${icon('notified')}
-      ${alertCell(page)}
-      <p class="outcome">Sent to <b>${page.receiver}</b></p>
-      <time class="faint" datetime=${page.at}>${dayAndTime(page.at)}</time>
-    </li>
-  `;
+  return listRow('notified', page.at, alertCell(page), [html`Sent to <b>${page.receiver}</b>`]);
 }
+
+/** @type {(picture: string, at: string, subject: unknown, outcome: unknown[], tone?: string) => unknown} */
+const listRow = (picture, at, subject, [outcome, detail], tone) => html`
+  <li data-tone=${tone}>
+    ${icon(picture)}
+    <p>${subject}</p>
+    <p class="outcome">${outcome}<small>${detail}</small></p>
+    <time class="faint" datetime=${at}>${dayAndTime(at)}</time>
+  </li>
+`;
 
 /**
  * Names a row's alerts, with a link to their history at that time.
@@ -314,12 +310,12 @@ function alertCell({ at, alertname, alerts }, unit = 'alert', labels = {}) {
   const around = { since: iso(toMs(at) - HOUR), at: iso(toMs(at) + HOUR) };
   const link = linkTo('history', new URLSearchParams({ ...around, ...filterFor({ alertname, ...labels }) }));
   const others = Object.entries(labels).filter(([name]) => name !== 'alertname').map(pair => pair.join('='));
-  return html`<p><a href=${link}>${alertname || UNNAMED}</a> <small>${alerts > 1 ? plural(alerts, unit) : others.join(' ')}</small></p>`;
+  return html`<a href=${link}>${alertname || UNNAMED}</a> <small>${alerts > 1 ? plural(alerts, unit) : others.join(' ')}</small>`;
 }
 
 /** @param {string} time */
 function dayAndTime(time) {
-  const text = clock(time, { seconds: false });
+  const text = minute(time);
   return text.includes(',') ? text : `today, ${text}`;
 }
 
@@ -378,29 +374,15 @@ function card(title, body, total, omitted = 0) {
 /** @param {Paged} row */
 function pagedRow({ pageOutcome, pageTone, pageReason, alertname, firings, lastAt, examples }) {
   const { name, picture } = PAGE_OUTCOMES[pageOutcome];
-  return html`
-    <li data-tone=${pageTone}>
-      ${icon(picture)}
-      ${alertCell({ at: lastAt, alertname, alerts: firings }, 'firing', firings === 1 ? examples[0]?.labels : undefined)}
-      <p class="outcome"><b>${name}</b><small>${withCode(pageReason)}</small></p>
-      <time class="faint" datetime=${lastAt}>${dayAndTime(lastAt)}</time>
-    </li>
-  `;
+  const subject = alertCell({ at: lastAt, alertname, alerts: firings }, 'firing', firings === 1 ? examples[0]?.labels : undefined);
+  return listRow(picture, lastAt, subject, [html`<b>${name}</b>`, withCode(pageReason)], pageTone);
 }
 
 /** @param {Problem} problem */
 function problemRow({ kind, at, sender, receiver, integration, alertname, alerts, delaySeconds, error, mayHaveArrived, pagedInstead, pager }) {
   const failure = mayHaveArrived ? 'May not have been delivered' : 'Not delivered';
   const outcome = kind === 'late' ? `${seconds(delaySeconds ?? 0)} late` : failure;
-  return html`
-    <li>
-      ${icon(kind === 'late' ? 'warning' : 'failed')}
-      ${alertCell({ at, alertname, alerts })}
-      <p class="outcome">
-        ${outcome}: <b>${[receiver, integration].filter(Boolean).join('/') || 'no receiver'}</b>${sender === 'alertmanager' && ', by Alertmanager'}${pager === false && ' (not a pager)'}
-        <small>${error}${pagedInstead.length > 0 && `; ${pagedInstead.join(', ')} paged instead`}</small>
-      </p>
-      <time class="faint" datetime=${at}>${dayAndTime(at)}</time>
-    </li>
-  `;
+  const text = html`${outcome}: <b>${[receiver, integration].filter(Boolean).join('/') || 'no receiver'}</b>${sender === 'alertmanager' && ', by Alertmanager'}${pager === false && ' (not a pager)'} `;
+  const detail = [error, pagedInstead.length > 0 && `; ${pagedInstead.join(', ')} paged instead`];
+  return listRow(kind === 'late' ? 'warning' : 'failed', at, alertCell({ at, alertname, alerts }), [text, detail]);
 }

@@ -5,17 +5,16 @@ import { countsOf } from './actions.js';
 import { askAgain, linkTo, openLink, replaceLink } from './address.js';
 import { authorField, knownAuthor } from './author.js';
 import { fromApi, printMatcher, printMatchers, toApi } from './matchers.js';
-import { plural, waitingFor } from './parts.js';
+import { caution, choiceButton, plural, waitingFor } from './parts.js';
 import { showToast } from './screen.js';
 import { fieldHints, filterRequest, readField, resetFields } from './search.js';
 import { forwardsOnly } from './settings.js';
 import { previewOf, previewRequests } from './silence_preview.js';
-import { clock, duration, now, toMs } from './time.js';
+import { HOUR, duration, minute, now, toMs } from './time.js';
 import { timeField } from './time_field.js';
 import { continueInAlertmanager, onlyLocalRoutes } from './upstream.js';
 import { currentSilence, hasChanged, write } from './writes.js';
 
-const HOUR = 3_600_000;
 const DURATIONS = [HOUR / 2, HOUR, 2 * HOUR, 8 * HOUR, 24 * HOUR, 7 * 24 * HOUR];
 /** What people write most, for those who have one hand free. */
 const COMMENTS = ['Working on it', 'Maintenance', 'Known issue'];
@@ -32,14 +31,12 @@ let origin;
 export const silenceForm = {
   title: () => heading(),
 
-  enter: ({ view, params }, before) => {
+  enter: ({ view, params }, before, opener) => {
     const [id, filter] = [params.get('id') ?? undefined, params.get('filter') ?? ''];
     if (before.view === view && draft.id === id && (id || draft.filter === filter)) return;
     // On a phone the last message would lie on the form's buttons.
-    if (!before.view.startsWith('silences/')) {
-      showToast();
-      origin = linkTo(before.view, before.params, { alert: null, time: null, id: null });
-    }
+    showToast();
+    origin = opener && linkTo(opener.view, opener.params, { alert: null, time: null, id: null });
     [draft, edits] = [{ ...EMPTY, id, filter, comment: params.get('comment') ?? '', isLoading: Boolean(id || filter) }, {}];
     if (draft.isLoading) load(draft);
   },
@@ -59,10 +56,8 @@ function heading() {
 function halves(feed, expected) {
   return html`
     <div class="halves">
-      ${form(feed)}
-      <section class="preview" aria-label="Preview" aria-live="polite">
-        ${previewOf(chosenMatchers(), expected, feed)}
-      </section>
+      ${form(feed, expected)}
+      <section class="preview" aria-label="Preview" aria-live="polite">${previewOf(chosenMatchers(), feed)}</section>
     </div>
   `;
 }
@@ -127,13 +122,14 @@ function missing() {
   return endsAt() <= startsAt() && 'The end must be after the start.';
 }
 
-function form(feed) {
+function form(feed, expected) {
   const { data, isWaiting } = feed.get('preview');
   const type = event => {
     resetFields();
     change({ typed: event.target.value });
   };
   const elsewhere = data?.elsewhere ?? [];
+  const filter = printMatchers(chosenMatchers());
   const isUpstream = forwardsOnly || elsewhere.length > 0;
   return html`
     <form class="form" @submit=${event => save(event, feed)}>
@@ -148,14 +144,14 @@ function form(feed) {
         </div>
         ${fieldHints(feed)}
       </fieldset>
-      ${data?.unmuted && onlyLocalRoutes(data.unmuted, printMatchers(chosenMatchers()))}
-      ${isUpstream ? data && continueInAlertmanager(elsewhere, printMatchers(chosenMatchers())) : details(data?.alerts, isWaiting)}
+      ${data?.unmuted && onlyLocalRoutes(data.unmuted, filter)}
+      ${isUpstream ? data && continueInAlertmanager(elsewhere, filter) : details(data?.alerts, expected, isWaiting)}
     </form>
   `;
 }
 
 /** Until the preview is current, the button would name the wrong number of alerts. */
-function details(alerts, isWaiting) {
+function details(alerts, expected, isWaiting) {
   const reason = missing();
   const create = isScheduled() ? 'Schedule silence' : alerts ? `Silence ${plural(alerts, 'alert')}` : 'Create silence';
   const type = event => change({ comment: event.target.value });
@@ -178,6 +174,7 @@ function details(alerts, isWaiting) {
     <div class="choices" role="group" aria-label="Suggested comments">${COMMENTS.map(commentChoice)}</div>
     ${authorField(draft.silence?.createdBy)}
     <div class="buttons">
+      ${alerts > expected && caution(`You selected ${plural(expected, 'alert')}. These matchers also match ${alerts - expected} more.`)}
       <button class="main" ?disabled=${reason || isWaiting}>${draft.id ? 'Save' : create}</button>
       <a class="button" href=${origin ?? '#/silences'}>Cancel</a>
       ${reason && html`<small>${reason}</small>`}
@@ -200,20 +197,12 @@ function matcherChoices() {
 }
 
 function commentChoice(comment) {
-  const choose = () => change({ comment });
-  return html`
-    <button type="button" class="choice" aria-pressed=${draft.comment === comment} @click=${choose}>${comment}</button>
-  `;
+  return choiceButton(comment, draft.comment === comment, () => change({ comment }));
 }
 
 function durationChoice(length) {
-  const choose = () => change({ duration: length, endsAt: undefined });
   const isChosen = !draft.endsAt && draft.duration === length;
-  return html`
-    <button type="button" class="choice" aria-pressed=${isChosen} @click=${choose}>
-      ${duration(length)}
-    </button>
-  `;
+  return choiceButton(duration(length), isChosen, () => change({ duration: length, endsAt: undefined }));
 }
 
 async function addMatchers(event) {
@@ -232,7 +221,7 @@ function save(event, feed) {
   event.preventDefault();
   const { silence: before, comment } = draft;
   const length = duration(endsAt() - Math.max(now(), startsAt()));
-  const start = isScheduled() && clock(startsAt(), { seconds: false });
+  const start = isScheduled() && minute(startsAt());
   const after = {
     ...before,
     matchers: toApi(chosenMatchers()),

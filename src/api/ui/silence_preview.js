@@ -3,12 +3,11 @@
 import { html, keyed } from './html.js';
 import { icon } from './icons.js';
 import { printMatchers } from './matchers.js';
-import { caution, message, nameList, number, plural, waitingFor } from './parts.js';
+import { message, nameList, number, plural, waitingFor } from './parts.js';
 import { alertNames, differingFirst, leadingSummary, ownLabels, plainLabels } from './row_labels.js';
 import { confirms, forwardsOnly, hasHistory } from './settings.js';
-import { clock, now } from './time.js';
+import { HOUR, minute, now } from './time.js';
 
-const HOUR = 3_600_000;
 const WEEK = 7 * 24 * HOUR;
 const NOTIFICATIONS_SHOWN = 10;
 
@@ -21,22 +20,19 @@ export function previewRequests(matchers) {
   };
 }
 
-/** Whoever chose `expected` alerts is warned if the labels match more. */
-export function previewOf(matchers, expected, feed) {
+export function previewOf(matchers, feed) {
   if (!matchers.length) return message('No matchers yet', 'Add a matcher to preview the alerts that it silences.');
   const answer = feed.get('preview');
   return html`
-    ${answer.data ? alertsNow(answer.data, expected) : waitingFor(answer)}
+    ${answer.data ? alertsNow(answer.data) : waitingFor(answer)}
     ${lastWeek(feed.get('lastWeek'), matchers)}
   `;
 }
 
-function alertsNow({ alerts, sample }, expected) {
-  const others = `You selected ${plural(expected, 'alert')}. These matchers also match ${number(alerts - expected)} more.`;
+function alertsNow({ alerts, sample }) {
   const sorted = differingFirst(sample.map(one => one.labels));
   return html`
     <h2>${alerts ? html`Matches <b>${plural(alerts, 'firing alert')}</b>` : 'Matches no firing alerts'}</h2>
-    ${alerts > expected && caution(others)}
     <ul class="sample">
       ${sample.map(one => keyed(one.fingerprint, alertRow(one, sorted)))}
       ${alerts > sample.length && html`<li><p class="faint">and ${number(alerts - sample.length)} more</p></li>`}
@@ -85,7 +81,7 @@ function notificationRow(entry) {
     <li>
       ${icon('notified')}
       <p class="names">${alertNames(entry)} ${nameList(receivers, 2)}</p>
-      <p class="faint"><time datetime=${at}>${clock(at, { seconds: false })}</time> <bdi>${leadingSummary(entry)}</bdi></p>
+      <p class="faint"><time datetime=${at}>${minute(at)}</time> <bdi>${leadingSummary(entry)}</bdi></p>
     </li>
   `;
 }

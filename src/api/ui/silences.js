@@ -8,14 +8,13 @@ import { icon } from './icons.js';
 import { linkify } from './links.js';
 import { fromApi, printMatcher, printMatchers } from './matchers.js';
 import { byAuthor, caution, distance, message, number, plural, waitingFor } from './parts.js';
-import { fieldHints, filterRequest, searchField } from './search.js';
+import { fieldHints, searchField } from './search.js';
 import { canSilence, forwardsOnly } from './settings.js';
 import { linkToRenew } from './silence_form.js';
-import { clock, now, toMs } from './time.js';
+import { HOUR, clock, minute, now, toMs } from './time.js';
 import { openInAlertmanager, unreadableWarnings } from './upstream.js';
 import { write } from './writes.js';
 
-const HOUR = 3_600_000;
 const SOON = HOUR / 2;
 const STATES = { active: 'Active', pending: 'Scheduled', expired: 'Expired' };
 const EXPIRY = {
@@ -27,11 +26,7 @@ const EXPIRED_SHOWN = 20;
 
 export const silences = {
   title: () => 'Silences',
-  requests: ({ params }) => ({
-    ...(!forwardsOnly && { silences: 'api/v2/silences' }),
-    silenced: 'api/v1/silenced',
-    ...filterRequest(params.get('filter')),
-  }),
+  requests: () => ({ ...(!forwardsOnly && { silences: 'api/v2/silences' }), silenced: 'api/v1/silenced' }),
 
   show: (feed, { view, params }) => {
     const effects = feed.get('silenced').data;
@@ -138,7 +133,7 @@ function effect(unmuted, muted, verb) {
 
 function extend(before, feed) {
   const endsAt = new Date(toMs(before.endsAt) + HOUR);
-  const done = () => `Silenced until ${clock(endsAt, { seconds: false })}.`;
+  const done = () => `Silenced until ${minute(endsAt)}.`;
   write(before.id, feed, () => ({ changes: [{ before, after: { ...before, endsAt } }], done }));
 }
 

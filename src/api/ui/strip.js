@@ -5,7 +5,7 @@ import { Feed } from './feed.js';
 import { number, plural } from './parts.js';
 import { draw } from './screen.js';
 import { confirms, hasHistory } from './settings.js';
-import { clock, now, toMs } from './time.js';
+import { minute, now, toMs } from './time.js';
 
 /**
  * @typedef {Record<'firing' | 'started' | 'muted' | 'pages' | 'missed', number[]>} Strip A count per slot, oldest first.
@@ -139,7 +139,7 @@ function firstRecordedSlot({ since, recordedSince, slotSeconds }) {
  * @param {number} slot
  */
 function slotTime({ since, slotSeconds }, slot) {
-  return clock(toMs(since) + slot * slotSeconds * 1000, { seconds: false });
+  return minute(toMs(since) + slot * slotSeconds * 1000);
 }
 
 /**
@@ -164,6 +164,6 @@ function describe({ firing, started, muted, pages, missed }, timeline) {
   // Without their log, the Alertmanagers' pages leave no record.
   else if (!confirms) sentences.push('No page recorded.');
   if (total(missed)) sentences.push(`${plural(total(missed), 'failed page')}, ${last(missed)}.`);
-  if (firstRecordedSlot(timeline) > 0) sentences.push(`Unknown before ${clock(timeline.recordedSince, { seconds: false })}.`);
+  if (firstRecordedSlot(timeline) > 0) sentences.push(`Unknown before ${minute(timeline.recordedSince)}.`);
   return sentences.join(' ');
 }

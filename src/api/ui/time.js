@@ -1,5 +1,6 @@
 // Times as people read them. The zone is the browser's unless UTC is chosen.
 
+export const HOUR = 3_600_000;
 const UNITS = [
   ['d', 86_400],
   ['h', 3600],
@@ -68,12 +69,16 @@ export function fromField(text) {
 }
 
 /** `14:02:11`, or `16 Dec, 22:10` if it is not today. */
-export function clock(time, { seconds = true } = {}) {
-  const { second, minute, day } = formats();
+export function clock(time, precision = 'second') {
+  const { minute, day, [precision]: today } = formats();
   const at = toMs(time);
   if (Number.isNaN(at)) return String(time);
   if (day.format(at) !== day.format(now())) return `${day.format(at)}, ${minute.format(at)}`;
-  return (seconds ? second : minute).format(at);
+  return today.format(at);
+}
+
+export function minute(time) {
+  return clock(time, 'minute');
 }
 
 /** Making a format takes far longer than using it. */

@@ -28,9 +28,7 @@ export function continueInAlertmanager(alertmanagers, filter) {
 export function onlyLocalRoutes(alertmanagers, filter) {
   return html`
     <div class="unmuted">
-      <p class="caution">
-        ${icon('warning')}This mutes only tocsin's local routes. To mute Alertmanager too, add the silence there as well.
-      </p>
+      ${caution("This mutes only tocsin's local routes. By default, a silence in Alertmanager mutes both paths.")}
       ${formLinks(alertmanagers, filter, 'Open')}
     </div>
   `;
@@ -55,8 +53,6 @@ export function openInAlertmanager({ id, url }) {
 
 /** @param {{ alertmanager: string, error: string }[]} [unreadable] */
 export function unreadableWarnings(unreadable = []) {
-  return unreadable.map(
-    ({ alertmanager, error }) =>
-      html`<p class="caution note">${icon('warning')}Cannot read the silences of ${alertmanager}: ${error}</p>`,
-  );
+  const lines = unreadable.map(one => caution(`Cannot read the silences of ${one.alertmanager}: ${one.error}`));
+  return html`<div class="hints">${lines}</div>`;
 }
