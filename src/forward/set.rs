@@ -11,7 +11,7 @@ use super::post::Post;
 use super::target::{alertmanagers_from_group, is_own};
 use super::view::TargetRule;
 use crate::discovery::{Failure, TargetGroup};
-use crate::model::{Accepted, Alert, Relabelled, relabel};
+use crate::model::{Accepted, Alert, RelabelRule, relabel_for_entry};
 
 /// How many invalid targets of a set are reported.
 const MAX_ERRORS: usize = 10;
@@ -35,6 +35,8 @@ pub(super) struct Synced {
 pub(super) struct Entry {
     pub(super) config: SetConfig,
     pub(super) client: Arc<dyn Post>,
+    /// The `alert_relabel_configs` of every entry.
+    all_rules: Arc<[Vec<RelabelRule>]>,
 }
 
 impl Entry {
@@ -46,14 +48,15 @@ impl Entry {
 
         let (mut kept, mut dropped) = (Vec::with_capacity(states.len()), Vec::new());
         for mut state in states {
-            match relabel(&self.config.alert_relabel_configs, &state.alert.labels) {
-                Relabelled::Kept(labels) if !labels.is_empty() => {
+            let all = self.all_rules.iter().map(Vec::as_slice);
+            match relabel_for_entry(&self.config.alert_relabel_configs, all, &state.alert.labels) {
+                Some(labels) => {
                     if labels != state.alert.labels {
                         state.alert = Arc::new(Alert { labels, ..Alert::clone(&state.alert) });
                     }
                     kept.push(state);
                 }
-                Relabelled::Kept(_) | Relabelled::Dropped { .. } => dropped.push(state),
+                None => dropped.push(state),
             }
         }
         (kept, dropped)
@@ -82,13 +85,19 @@ pub(super) struct AlertmanagerSet {
 impl AlertmanagerSet {
     pub(super) fn new(config: SetConfig, client: Arc<dyn Post>) -> Self {
         Self {
-            entry: Arc::new(Entry { config, client }),
+            entry: Arc::new(Entry { config, client, all_rules: Arc::default() }),
             alertmanagers: BTreeMap::new(),
             dropped: Vec::new(),
             dropped_by: BTreeSet::new(),
             errors: Vec::new(),
             resolve_timeout: None,
         }
+    }
+
+    /// An unchanged entry outlives a reload, which may change the others.
+    pub(super) fn set_all_rules(&mut self, all_rules: Arc<[Vec<RelabelRule>]>) {
+        let (config, client) = (self.entry.config.clone(), Arc::clone(&self.entry.client));
+        self.entry = Arc::new(Entry { config, client, all_rules });
     }
 
     /// The Alertmanagers that alerts are sent to.

@@ -65,6 +65,8 @@ impl Manager {
         state.is_configured = true;
         let mut old = std::mem::take(&mut state.sets);
         let mut positions = BTreeMap::new();
+        let all_rules: Arc<[_]> =
+            config.sets.iter().map(|(set, _)| set.alert_relabel_configs.clone()).collect();
         for (config, client) in config.sets {
             let hash = config.hash;
             if let Some(first) = positions.get(&hash) {
@@ -89,7 +91,8 @@ impl Manager {
                 state.targets.entry(hash.to_string()).or_insert(known);
             }
 
-            let set = old.remove(&hash).unwrap_or_else(|| AlertmanagerSet::new(config, client));
+            let mut set = old.remove(&hash).unwrap_or_else(|| AlertmanagerSet::new(config, client));
+            set.set_all_rules(Arc::clone(&all_rules));
             state.sets.insert(hash, set);
         }
 

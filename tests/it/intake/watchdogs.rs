@@ -203,3 +203,23 @@ async fn relabeling_cannot_drop_the_alert_for_an_overdue_job() {
     let _tocsin = builder.start().await;
     assert_eq!(alertmanager.wait_for(1).await[0]["labels"]["expected"], "export");
 }
+
+#[tokio::test]
+async fn every_entry_gets_an_own_alert_only_if_none_would_keep_it() {
+    let (prod, dev) = (Sink::start().await, Sink::start().await);
+    let entries = [(&prod, "prod"), (&dev, "dev")].map(|(sink, env)| {
+        json!({
+            "static_configs": [{ "targets": [sink.address()] }],
+            "alert_relabel_configs": [{ "action": "keep", "source_labels": ["env"], "regex": env }],
+        })
+    });
+    let jobs = "expected_alerts:\n\
+                - {name: owned, matchers: [alertname=A], within: 1s, labels: {env: prod}}\n\
+                - {name: unowned, matchers: [alertname=B], within: 3s}";
+    let builder =
+        TocsinBuilder::new(&json!({ "alerting": { "alertmanagers": entries } }).to_string());
+    let _tocsin = builder.file("jobs.yml", jobs).flag("--config.file=jobs.yml").start().await;
+    prod.wait_for(2).await;
+    dev.wait_for(1).await;
+    assert!(dev.accepted_labels("expected").iter().all(|name| name == "unowned"));
+}
