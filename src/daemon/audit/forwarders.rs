@@ -6,7 +6,6 @@
 use std::collections::BTreeSet;
 
 use serde::Deserialize as _;
-use serde_json::Value;
 use tokio::task::JoinSet;
 
 use super::read::{MAX_ALERTMANAGERS, STATUS, base};
@@ -57,9 +56,8 @@ struct Forwarder {
 
 /// `None` unless the server is a tocsin that has an Alertmanager.
 async fn read(client: Client) -> Option<Forwarder> {
-    let decode = |body: &[u8]| serde_json::from_slice::<Value>(body).map_err(|it| it.to_string());
-    let queues = client.read("/api/v1/queues", decode).await.ok()?;
-    let queues = queues["data"]["alertmanagers"].as_array().filter(|all| !all.is_empty())?;
+    let queues = client.queues().await;
+    let queues = queues["alertmanagers"].as_array().filter(|all| !all.is_empty())?;
     let targets =
         queues.iter().filter_map(|queue| queue["alertmanager"].as_str()).map(base).collect();
 

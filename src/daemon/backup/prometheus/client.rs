@@ -219,13 +219,17 @@ impl Client {
         response.is_ok_and(|response| PeerInfo::of(&response.headers).is_some())
     }
 
-    /// Returns true for a tocsin sidecar that has no Alertmanager. This sends no credentials.
-    pub(crate) async fn forwards_nowhere(&self) -> bool {
+    /// A tocsin's queues, or null. This sends no credentials.
+    pub(crate) async fn queues(&self) -> Value {
         let response =
             get(&self.plain, &format!("{}/api/v1/queues", self.base), STATUS_TIMEOUT).await;
-        let Ok(response) = response else { return false };
-        let body: Value = serde_json::from_slice(&response.body).unwrap_or_default();
-        let queues = &body["data"];
+        let body = response.ok().and_then(|it| serde_json::from_slice::<Value>(&it.body).ok());
+        body.unwrap_or_default()["data"].clone()
+    }
+
+    /// Returns true for a tocsin sidecar that has no Alertmanager.
+    pub(crate) async fn forwards_nowhere(&self) -> bool {
+        let queues = self.queues().await;
         (queues["forwards"] == true || queues["shadow"] == true)
             && queues["alertmanagers"].as_array().is_some_and(Vec::is_empty)
     }

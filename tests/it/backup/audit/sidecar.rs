@@ -185,7 +185,7 @@ async fn the_audit_follows_a_tocsin_with_local_routes_to_its_alertmanagers() {
     let prometheus = setup.prometheus(&[tocsin.address()]).await;
 
     let printed = audit(&prometheus.address(), &[]).await;
-    printed.assert(1, &["oncall (pagerduty) 1 DiskFull", "no one 1 ReplicaLag"]);
+    printed.assert(0, &["oncall (pagerduty) 1 DiskFull", "ReplicaLag may reach no one"]);
     assert!(
         !printed.text.contains("local") && !printed.text.contains("--delivery"),
         "{}",
