@@ -68,7 +68,7 @@ async fn a_day_brings_a_snapshot_and_ends_the_warning_of_a_rejected_push() {
     let mut tocsin = start(TocsinBuilder::forwarding_to(&[sink.address().to_string()])).await;
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
     assert_eq!(tocsin.push(&json!({})).await, Ok(400));
-    wait_for_check(&tocsin, 1, &["! Pushes"]).await;
+    wait_for_check(&tocsin, 0, &["! Pushes"]).await;
 
     let snapshots = async || {
         tocsin.metric("tocsin_journal_total", &["event=\"snapshot\""]).await.unwrap_or(0.0)

@@ -22,7 +22,7 @@ async fn both_checks_name_the_client_and_the_reason() {
         "rejected a push from export at 127.0.0.1: ExportFailed: ",
         "rejected a push from cron at 127.0.0.1: alerts in body is required",
     ];
-    wait_for_check(&tocsin, 1, &warnings).await;
+    wait_for_check(&tocsin, 0, &warnings).await;
     wait_for_check(&tocsin, 0, &["! Senders", "ago; see Pushes"]).await;
     let output = tocsin.command(&["check", "--forwarding"]).await;
     let text = String::from_utf8_lossy(&output.stdout);
@@ -77,9 +77,9 @@ async fn both_checks_name_a_lost_event_until_it_is_accepted() {
     assert_eq!(tocsin.push(&ended).await, Ok(200));
 
     let warning = ["Forwarding works, with warnings", "  LocalTime had already ended on arrival"];
-    wait_for_check(&tocsin, 1, &warning).await;
+    wait_for_check(&tocsin, 0, &warning).await;
     tocsin.crash_and_restart().await;
-    wait_for_check(&tocsin, 1, &warning).await;
+    wait_for_check(&tocsin, 0, &warning).await;
     assert!(tocsin.printed(&["check", "--forwarding"]).await.contains(warning[1]));
     let path = &tocsin.json("/api/v1/check").await["path"];
     assert!(path["worst"].is_null() && path["notes"].to_string().contains("LocalTime"), "{path}");

@@ -46,7 +46,7 @@ async fn a_discovery_error_is_shown_until_it_is_fixed_or_its_section_removed() {
 async fn an_invalid_file_warns_of_a_restart_and_an_emptied_one_is_named() {
     let sink = Sink::start().await;
     let tocsin = TocsinBuilder::forwarding_to(&[sink.address().to_string()]).start().await;
-    wait_for_check(&tocsin, 1, &["1 of 1 accept alerts"]).await;
+    wait_for_check(&tocsin, 0, &["1 of 1 accept alerts"]).await;
     tocsin.set_file("alertmanagers.json", "[{");
     wait_for_error(&tocsin, "would lose them at a restart").await;
     tocsin.wait_for_log(&["alertmanagers.json", "would lose them at a restart"]).await;
@@ -70,17 +70,17 @@ async fn a_target_that_gets_no_alerts_is_named() {
     let entry = "file_sd_configs: [{files: ['targets/*.yml']}]\n\
                  relabel_configs: [{action: drop, source_labels: [__address__], regex: 'old:.*'}]";
     let tocsin = TocsinBuilder::new(&alertmanagers(entry)).start().await;
-    let is_named = async |error: &str| {
+    let is_named = async |code, error: &str| {
         wait_for_error(&tocsin, error).await;
-        wait_for_check(&tocsin, 1, &[error]).await;
+        wait_for_check(&tocsin, code, &[error]).await;
     };
     let list = |targets: &str| tocsin.set_file("targets/a.yml", &format!("- targets: [{targets}]"));
-    is_named("targets/*.yml: matches no file").await;
+    is_named(1, "targets/*.yml: matches no file").await;
     std::fs::create_dir(tocsin.directory().join("targets")).expect("a directory");
     list(&format!("'{0}', 'http://{0}'", sink.address()));
-    is_named(&format!("a.yml: \"http://{}\" is not a valid hostname", sink.address())).await;
+    is_named(0, &format!("a.yml: \"http://{}\" is not a valid hostname", sink.address())).await;
     list("'a:1,b:1'");
-    is_named("\"a:1,b:1\" is not a valid address").await;
+    is_named(1, "\"a:1,b:1\" is not a valid address").await;
 
     list(&format!("'{}', 'old:1'", sink.address()));
     wait_for_no_error(&tocsin).await;
