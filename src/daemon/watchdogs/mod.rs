@@ -9,8 +9,6 @@
 //! - Only a person or a successor ends the watch. Labels change when a pod is replaced, so a new
 //!   Watchdog replaces one that is late. It never replaces a silent one, because adding an unrelated
 //!   rule engine would then resolve the page for a dead one.
-//!
-//! Pure, apart from the log: the time is an argument.
 
 mod alert;
 pub(super) mod state_file;
@@ -26,7 +24,7 @@ pub(crate) use self::stopped::StoppedEngine;
 pub(crate) use self::watchdog::Record;
 use self::watchdog::Watchdog;
 use crate::engine::RULE_ENGINE_SILENT;
-use crate::model::{Alert, Timestamp};
+use crate::model::{Alert, LabelSet, Timestamp};
 
 /// Any client can push Watchdogs, and all of them are stored.
 pub(crate) const MAX_WATCHDOGS: usize = 2_000;
@@ -59,7 +57,6 @@ impl Watchdogs {
         Self { names, all, ..Self::default() }
     }
 
-    /// What must survive a restart.
     pub(crate) fn records(&self) -> Vec<Record> {
         self.all.iter().filter(|it| it.is_watched).map(|it| it.record.clone()).collect()
     }
@@ -99,7 +96,9 @@ impl Watchdogs {
                     resolved.extend(self.record_firing(now, alert));
                 }
             } else if is_by_person || alert.name() == RULE_ENGINE_SILENT {
-                resolved.extend(self.remove(now, |it| it.is_ended_by(&alert.labels)));
+                let has = |labels: &LabelSet| *labels == alert.labels;
+                let is_ended = |it: &Watchdog| has(&it.labels) || it.raised().iter().any(has);
+                resolved.extend(self.remove(now, is_ended));
             }
         }
         resolved
@@ -118,7 +117,8 @@ impl Watchdogs {
 
         let polled = self.polled.clone();
         let mut alerts = self.remove(now, |it| {
-            it.was_never_resent(now) || Some(it.record.sender.as_str()) == polled.as_deref()
+            let was_never_resent = !it.is_watched && it.has_timed_out(now);
+            was_never_resent || Some(it.record.sender.as_str()) == polled.as_deref()
         });
         while let Some((new, old)) = self.find_succession(now) {
             self.all[new].record.is_new = false;

@@ -131,15 +131,6 @@ impl Watchdog {
         is_due
     }
 
-    /// Returns true if these are the labels of this Watchdog or of its `RuleEngineSilent`.
-    pub(super) fn is_ended_by(&self, labels: &LabelSet) -> bool {
-        self.labels == *labels || self.raised().is_some_and(|raised| raised == *labels)
-    }
-
-    pub(super) fn was_never_resent(&self, now: Timestamp) -> bool {
-        !self.is_watched && self.has_timed_out(now)
-    }
-
     /// Two Watchdogs that began together, or that ran side by side for a validity, come from two
     /// rule engines.
     pub(super) fn may_succeed(&self, old: &Self) -> bool {
@@ -188,7 +179,7 @@ impl Watchdog {
         self.is_watched && self.record.silent.is_none() && self.has_timed_out(now)
     }
 
-    fn has_timed_out(&self, now: Timestamp) -> bool {
+    pub(super) fn has_timed_out(&self, now: Timestamp) -> bool {
         now >= self.waits_since + self.record.validity
     }
 
