@@ -16,7 +16,7 @@ use super::terminal::Screen;
 use super::time::{Since, parse_since, parse_time};
 use crate::history::Zone;
 use crate::model::{self, Got, PageOutcome, format_duration, printable, printable_line};
-use crate::report::response::{self, Named, Outage, PagedRow, Pair, Problem};
+use crate::report::response::{self, Named, NamedFirings, Outage, PagedRow, Pair, Problem};
 
 const CHAT_COUNTS: &str = "Messages to chat count as pages. --receiver selects one pager.";
 
@@ -121,6 +121,7 @@ impl Layout<'_> {
 
         let sections = [
             format!("{mark}On-call report, {since} to {until} ({zone})\n"),
+            self.firings("Reached no one", &report.unreached, report.more.unreached),
             first,
             second,
             self.not_forwarded(),
@@ -188,10 +189,14 @@ impl Layout<'_> {
         else {
             return String::new();
         };
-        let rows = not_forwarded.iter().map(|row| {
+        self.firings("Not forwarded", not_forwarded, more.not_forwarded)
+    }
+
+    fn firings(self, heading: &str, rows: &[NamedFirings], more: usize) -> String {
+        let rows = rows.iter().map(|row| {
             vec![self.quote(&row.alertname), row.firings.to_string(), self.time(&row.last_at)]
         });
-        self.table(&["Not forwarded", "Firings", "Last"], rows.collect(), more.not_forwarded)
+        self.table(&[heading, "Firings", "Last"], rows.collect(), more)
     }
 
     /// In text, a row's reason is below it.
@@ -281,6 +286,7 @@ impl Layout<'_> {
             add("Not delivered", totals.undelivered);
         }
         add("Not forwarded", totals.not_forwarded);
+        add("Reached no one", totals.unreached);
         add("Firings", totals.firings);
         add("Flaps", totals.flaps);
         add("Acknowledged firings", totals.acknowledged);

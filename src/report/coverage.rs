@@ -121,7 +121,7 @@ impl RecordedPeriod {
 }
 
 /// Returns true if tocsin sends every notification itself.
-fn delivers(rules: &Rules) -> bool {
+pub(super) fn delivers(rules: &Rules) -> bool {
     let options = rules.plan().map(|plan| plan.options());
     options.is_some_and(|options| !options.shadow && !options.is_backup())
 }

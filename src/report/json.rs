@@ -8,15 +8,18 @@ mod should_have_paged;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::coverage::{CURRENT, Counts, Periods, RecordedPeriod};
+use super::coverage::{CURRENT, Counts, Periods, RecordedPeriod, delivers};
 use super::problems::{self, TroubledPage};
 use super::response::{
-    self, BackupPage, Escalation, Flapping, MorePages, Named, NotForwarded, PageLists, PageTotal,
+    self, BackupPage, Escalation, Flapping, MorePages, Named, NamedFirings, PageLists, PageTotal,
     Paging, Pair, Report, Unnotified,
 };
-use super::rows::{MAX_ALERTS, MAX_ROWS, Tally, alertname, first, first_name, labels, shown};
+use super::rows::{
+    MAX_ALERTS, MAX_ROWS, Shortened, Tally, alertname, first, first_name, labels, shown,
+};
 use super::should_page::Paged;
 use super::unnotified::UnnotifiedFiring;
+use super::unreached;
 use super::{Request, unnotified};
 use crate::engine::Pagers;
 use crate::history::{
@@ -82,12 +85,15 @@ pub(super) fn render(
         report.paging = Some(count_pages(request, activity, &sent, &pages));
     }
 
+    let has_local_routes = delivers(&request.rules);
+    let mut all = Vec::new();
     if let Some(paging) = &request.scope.paging {
-        let firings = activity.paged_firings(paging, request.until).filter_map(|firing| {
-            let must_page = activity.must_page.contains(&firing.alert);
-            Paged::new(firing, must_page)
-        });
-        let mut all = Vec::from_iter(firings);
+        let firings =
+            activity.paged_firings(paging, has_local_routes, request.until).filter_map(|firing| {
+                let must_page = activity.must_page.contains(&firing.alert);
+                Paged::new(firing, must_page)
+            });
+        all.extend(firings);
         all.sort_by_key(|paged| (paged.at, paged.firing.alert));
         should_have_paged::add_outcome_totals(&mut report, &all, &alerts);
         should_have_paged::add_table(&mut report, activity, &all, &alerts);
@@ -98,7 +104,16 @@ pub(super) fn render(
     add_unnotified(&mut report, request, activity, &pages);
     add_firings(&mut report, activity, &alerts);
     add_acknowledgements(&mut report, activity, &alerts);
-    add_not_forwarded(&mut report, activity, &forwarding);
+    let (total, list) = by_name(activity, &activity.not_forwarded, &forwarding);
+    (report.totals.not_forwarded, report.not_forwarded) = (total, list.rows);
+    report.more.not_forwarded = list.more;
+
+    // One receiver's pages do not show who got a firing.
+    if has_local_routes && request.scope.receiver.is_none() {
+        let (total, list) = by_name(activity, &unreached::find(activity, &all), &forwarding);
+        (report.totals.unreached, report.unreached) = (total, list.rows);
+        report.more.unreached = list.more;
+    }
     report
 }
 
@@ -239,12 +254,16 @@ fn add_problems(report: &mut Report, request: &Request, activity: &Activity, per
     }
 }
 
-fn add_not_forwarded(report: &mut Report, activity: &Activity, periods: &Periods) {
-    let counts = periods.count(activity.not_forwarded.iter().map(|(_, at)| *at));
-    report.totals.not_forwarded = periods.pair(counts);
+/// Counts firings, each an alert with its arrival, and lists them by `alertname`.
+fn by_name(
+    activity: &Activity,
+    firings: &[(u64, Timestamp)],
+    periods: &Periods,
+) -> (Pair, Shortened<NamedFirings>) {
+    let counts = periods.count(firings.iter().map(|(_, at)| *at));
 
     let mut rows: BTreeMap<&str, Firings> = BTreeMap::new();
-    for &(alert, at) in &activity.not_forwarded {
+    for &(alert, at) in firings {
         if periods.of(at) == Some(CURRENT) {
             rows.entry(alertname(activity, alert)).or_default().add(at);
         }
@@ -252,13 +271,12 @@ fn add_not_forwarded(report: &mut Report, activity: &Activity, periods: &Periods
 
     let mut rows = Vec::from_iter(rows);
     rows.sort_by_key(|(_, firings)| Reverse(firings.last_at));
-    let list = first(MAX_ROWS, rows, |(name, firings)| NotForwarded {
+    let list = first(MAX_ROWS, rows, |(name, firings)| NamedFirings {
         alertname: shown(name),
         firings: firings.count,
         last_at: firings.last_at.to_rfc3339_millis(),
     });
-    report.not_forwarded = list.rows;
-    report.more.not_forwarded = list.more;
+    (periods.pair(counts), list)
 }
 
 fn add_unnotified(report: &mut Report, request: &Request, activity: &Activity, periods: &Periods) {

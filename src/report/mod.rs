@@ -10,6 +10,7 @@ pub(crate) mod response;
 mod rows;
 mod should_page;
 mod unnotified;
+mod unreached;
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;

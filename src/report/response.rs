@@ -31,7 +31,8 @@ pub(crate) struct Report {
     pub(crate) problems: Vec<Problem>,
     pub(crate) outages: Vec<Outage>,
     pub(crate) unnotified: Vec<Unnotified>,
-    pub(crate) not_forwarded: Vec<NotForwarded>,
+    pub(crate) not_forwarded: Vec<NamedFirings>,
+    pub(crate) unreached: Vec<NamedFirings>,
     pub(crate) flapping: Vec<Flapping>,
     pub(crate) more: More,
 }
@@ -56,6 +57,7 @@ pub(crate) struct Totals {
     pub(crate) late: Pair,
     pub(crate) undelivered: Pair,
     pub(crate) not_forwarded: Pair,
+    pub(crate) unreached: Pair,
     pub(crate) firings: Pair,
     pub(crate) flaps: Pair,
     pub(crate) acknowledged: Pair,
@@ -78,6 +80,7 @@ pub(crate) struct More {
     pub(crate) outages: usize,
     pub(crate) unnotified: usize,
     pub(crate) not_forwarded: usize,
+    pub(crate) unreached: usize,
     pub(crate) flapping: usize,
 }
 
@@ -198,7 +201,7 @@ pub(crate) struct Unnotified {
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(crate) struct NotForwarded {
+pub(crate) struct NamedFirings {
     pub(crate) alertname: String,
     pub(crate) firings: u64,
     pub(crate) last_at: String,

@@ -22,6 +22,7 @@ impl Paged {
             PageReason::BackupPaged(_, cause) if is_repeat(&firing, cause) => Got::Pager,
             _ => judgment.got(must_page)?,
         };
+        let got = if got == Got::NoOne && !firing.local.is_empty() { Got::Local } else { got };
         let at = if got == Got::Pager { firing.paged_at } else { firing.backup_paged_at };
         Some(Self {
             outcome: judgment.outcome(),
@@ -37,6 +38,7 @@ impl Paged {
             (Got::Backup, AtBackup::Paged(receivers, _)) => {
                 receivers.iter().map(|it| &**it).collect()
             }
+            (Got::Local, _) => self.firing.local.iter().map(|name| name.as_str()).collect(),
             (Got::Pager, _) => {
                 let paged =
                     facts.pagers.iter().filter(|page| page.evidence == PageEvidence::Logged);

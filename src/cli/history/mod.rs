@@ -134,6 +134,9 @@ impl History {
             render(&response, self.failed, Screen::stdout())
         };
         print!("{}", printable(&shown));
+        if self.failed && !self.json && self.receiver.is_none() {
+            self.print_unreached(&query);
+        }
         print_notes(&response);
         if !self.json && events(&response).next().is_none() {
             let what = if self.failed { "failure in this period" } else { "entry in this period" };
@@ -146,6 +149,31 @@ impl History {
             self.follow(&query, events(&before).chain(events(&response)));
         }
         Ok(ExitCode::SUCCESS)
+    }
+
+    /// A failure on one path says nothing about the other, so the report has to join them.
+    fn print_unreached(&self, query: &[(&'static str, String)]) {
+        let end = self.until.unwrap_or_else(jiff::Timestamp::now);
+        let mut query = Vec::from_iter(query.iter().filter(|(name, _)| *name == "filter").cloned());
+        let since = self.since.start(end).unwrap_or_default().max(jiff::Timestamp::UNIX_EPOCH);
+        query.push(("since", since.to_string()));
+        query.extend(self.until.map(|until| ("until", until.to_string())));
+
+        let report = match self.connection.get_ok("/api/v1/report", &query) {
+            Ok(report) => report,
+            Err(error) => {
+                let note = format!("Note: Cannot tell which alerts reached no one: {error:#}");
+                return terminal::note(&printable_line(&note));
+            }
+        };
+        let name = |row: &Value| format!("{} ×{}", text(&row["alertname"]), row["firings"]);
+        let mut names = Vec::from_iter(list(&report["unreached"]).map(name));
+        let more = report["more"]["unreached"].as_u64().filter(|more| *more > 0);
+        names.extend(more.map(|more| format!("and {more} more")));
+        if !names.is_empty() {
+            let line = printable_line(&format!("Reached no one: {}", names.join(", ")));
+            print!("{}", Screen::stdout().fit(&(line + "\n")));
+        }
     }
 
     fn fetch(

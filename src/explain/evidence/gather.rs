@@ -175,7 +175,7 @@ fn older_facts(
     let scope = Scope { alert: Some(alert), paging: Some(Arc::clone(paging)), ..Scope::default() };
     let activity =
         read(sources, |history| history.activity(&(evidence.began..=end), Duration::MAX, &scope))?;
-    let firings = activity.iter().flat_map(|activity| activity.paged_firings(paging, end));
+    let firings = activity.iter().flat_map(|activity| activity.paged_firings(paging, false, end));
     let begun = firings.filter(|it| it.alert == alert && it.times.began() <= evidence.began);
     Ok(begun.last().map(|firing| firing.facts))
 }

@@ -413,6 +413,7 @@ pub(crate) struct VisitedChange {
     pub(crate) at: i64,
     /// The location of the alert's content. `None` for a resolve.
     pub(crate) texts: Option<ContentLocation>,
+    pub(crate) is_timeout: bool,
 }
 
 /// Visits all changes, newest first.
@@ -442,6 +443,7 @@ pub(crate) fn visit_back<E: From<rusqlite::Error>>(
                 since: change.since,
                 at: change.at(),
                 texts,
+                is_timeout: change.kind == ChangeKind::TimedOut as u8,
             })?;
         }
     }

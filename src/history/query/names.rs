@@ -9,9 +9,9 @@ use rusqlite::Connection;
 use super::alerts::labels_of;
 use super::search::SearchEntry;
 use crate::history::format::schema::millis;
-use crate::history::format::{details, notified};
+use crate::history::format::{blocks, details, notified};
 use crate::history::write::receiver_tests::RECEIVER_TEST;
-use crate::model::{Fingerprint, HashedMap, LabelSet, truncate_for_display};
+use crate::model::{Fingerprint, HashedMap, LabelSet, NotificationReason, truncate_for_display};
 
 /// How many names an entry lists.
 const MAX_NAMES: usize = 100;
@@ -57,6 +57,8 @@ pub(super) fn add_names(
     let labels = labels_of(connection, all.copied(), located)?;
     let find_labels = |alert: u64| labels.get(&alert).and_then(Option::as_ref);
 
+    name_timeouts(connection, entries, &alerts)?;
+
     // The entry of a dropped alert has its name already.
     for entry in entries.iter_mut().filter(|entry| entry.names.is_empty()) {
         let mut listed = alerts.remove(&entry.id.cast_unsigned()).unwrap_or_default();
@@ -86,6 +88,45 @@ pub(super) fn add_names(
             .and_then(|stored| details::decode_group_labels(stored, entry.labels.as_ref()));
     }
     Ok(())
+}
+
+/// A receiver gets a resolve for an alert that has timed out, although its problem may remain.
+/// `alerts` has those of each entry, by its ID.
+fn name_timeouts(
+    connection: &Connection,
+    entries: &mut [SearchEntry],
+    alerts: &HashedMap<Vec<(u64, bool)>>,
+) -> rusqlite::Result<()> {
+    // For each alert, the entries whose resolve has not been found yet.
+    let mut open: HashedMap<Vec<usize>> = HashedMap::default();
+    let mut left = Vec::new();
+    for (index, entry) in entries.iter().enumerate() {
+        let is_resolve = entry.why == NotificationReason::AllAlertsResolved.as_str();
+        let listed = alerts.get(&entry.id.cast_unsigned()).filter(|_| is_resolve);
+        listed
+            .into_iter()
+            .flatten()
+            .for_each(|(alert, _)| open.entry(*alert).or_default().push(index));
+        left.push(listed.map_or(0, Vec::len));
+    }
+
+    // `Err(None)` ends the scan early.
+    let scan = blocks::visit_back(connection, |change| -> Result<(), Option<rusqlite::Error>> {
+        if let Some(waiting) = open.get_mut(&change.alert).filter(|_| change.texts.is_none()) {
+            let ended =
+                Vec::from_iter(waiting.extract_if(.., |it| change.at <= millis(entries[*it].at)));
+            if waiting.is_empty() {
+                open.remove(&change.alert);
+            }
+            for index in ended.into_iter().filter(|_| change.is_timeout) {
+                left[index] -= 1;
+                let which = if left[index] == 0 { "timed out" } else { "resolved or timed out" };
+                entries[index].why = format!("all alerts {which}");
+            }
+        }
+        if open.is_empty() { Err(None) } else { Ok(()) }
+    });
+    scan.err().flatten().map_or(Ok(()), Err)
 }
 
 /// Counts alerts by name. The names are sorted by their most relevant alert, then largest first.

@@ -1,4 +1,5 @@
 //! Decodes the facts of a firing from the rows that releases before 0.7.0 wrote in their place.
+//! A tocsin with local routes records no facts either.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,8 +25,11 @@ pub(super) struct FiringRows<'a> {
     pub(super) times: RecordedFiring,
     pub(super) facts: Option<&'a Arc<FiringFacts>>,
     pub(super) observed: Vec<&'a Observed>,
-    /// The notifications by tocsin and its peers.
+    /// The backup's notifications, by tocsin and its peers.
     pub(super) own: Vec<&'a ActivityRecord>,
+    /// Those of local routes.
+    pub(super) local: Vec<&'a ActivityRecord>,
+    pub(super) has_local_routes: bool,
     pub(super) is_forwarded: bool,
     /// When the backup last found it muted.
     pub(super) muted_at: Option<Timestamp>,
@@ -119,6 +123,9 @@ impl FiringRows<'_> {
         let was_due = is_overdue || !self.is_forwarded;
         if let Some(first) = delivered.clone().next() {
             AtBackup::Paged(receivers.into_iter().collect(), cause(first))
+        } else if self.has_local_routes && self.own.is_empty() {
+            let is_muted = self.was_last_muted() && !is_overdue;
+            if is_muted { AtBackup::Held(Hold::UnnamedMute) } else { AtBackup::Absent }
         } else if self.has_open_incident && was_due {
             AtBackup::OpenIncident(Vec::new())
         } else if let Some(failed) = self.own.first() {

@@ -1,7 +1,9 @@
 //! The firings of a period that may have had to page, each with its facts.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
+
+use smol_str::SmolStr;
 
 use super::activity::Activity;
 use super::activity::record::{ActivityRecord, Trouble};
@@ -20,6 +22,8 @@ pub struct PagedFiring {
     /// The first page to a pager, and to the backup.
     pub paged_at: Option<Timestamp>,
     pub backup_paged_at: Option<Timestamp>,
+    /// The receivers that local routes have notified of it.
+    pub local: BTreeSet<SmolStr>,
 }
 
 impl Activity {
@@ -65,9 +69,10 @@ impl Activity {
     pub(crate) fn paged_firings(
         &self,
         paging: &Paging,
+        has_local_routes: bool,
         until: Timestamp,
     ) -> impl Iterator<Item = PagedFiring> {
-        let all = Firings::of(self).0.into_iter();
+        let all = Firings::of(self, has_local_routes).0.into_iter();
         let all = all.flat_map(|(alert, firings)| firings.into_iter().map(move |it| (alert, it)));
         all.map(move |(alert, rows)| {
             let decoded = || {
@@ -82,6 +87,9 @@ impl Activity {
                 facts: rows.facts.cloned().unwrap_or_else(decoded),
                 paged_at: rows.pages().next().map(|page| page.at),
                 backup_paged_at: rows.own.iter().filter_map(|page| page.delivered_at).min(),
+                local: (rows.local.iter().filter(|page| page.delivered_at.is_some()))
+                    .map(|page| page.receiver.clone())
+                    .collect(),
             }
         })
     }
@@ -91,7 +99,7 @@ impl Activity {
 struct Firings<'a>(HashedMap<Vec<FiringRows<'a>>>);
 
 impl<'a> Firings<'a> {
-    fn of(activity: &'a Activity) -> Self {
+    fn of(activity: &'a Activity, has_local_routes: bool) -> Self {
         let own = || activity.notifications.iter().filter(|record| !record.is_upstream());
         let at_pagers = activity.observed.iter().filter(|one| one.pager.is_some());
         let facts_of =
@@ -118,9 +126,13 @@ impl<'a> Firings<'a> {
                     last.is_forwarded |= is_forwarded;
                     last.facts = facts.or(last.facts);
                 }
-                _ => {
-                    firings.push(FiringRows { times, facts, is_forwarded, ..FiringRows::default() })
-                }
+                _ => firings.push(FiringRows {
+                    times,
+                    facts,
+                    is_forwarded,
+                    has_local_routes,
+                    ..FiringRows::default()
+                }),
             }
         }
 
@@ -128,8 +140,13 @@ impl<'a> Firings<'a> {
             all.update(one.alert, one.at, |firing| firing.observed.push(one));
         }
         for record in own() {
+            // A peer's row does not say whether it paged as a backup.
+            let is_local =
+                !record.is_backup && (has_local_routes || record.sender == Sender::Tocsin);
             for alert in record.counted() {
-                all.update(alert, record.at, |firing| firing.own.push(record));
+                all.update(alert, record.at, |firing| {
+                    if is_local { &mut firing.local } else { &mut firing.own }.push(record);
+                });
             }
         }
         for &(alert, at) in &activity.muted {

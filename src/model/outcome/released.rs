@@ -19,6 +19,8 @@ use crate::model::log_entry::IntegrationId;
 #[serde(rename_all = "snake_case")]
 pub enum Got {
     NoOne,
+    /// Only the receivers of local routes.
+    Local,
     Backup,
     #[default]
     Unknown,

@@ -31,14 +31,19 @@ struct RowKey<'a> {
 impl<'a> RowKey<'a> {
     fn of(paged: &'a Paged, activity: &'a Activity) -> Self {
         let is_undue = paged.outcome == PageOutcome::NoPageDue;
-        let is_missed = matches!(paged.got, Got::NoOne | Got::Backup) && !is_undue;
+        let is_missed = matches!(paged.got, Got::NoOne | Got::Local | Got::Backup) && !is_undue;
+        let (mut outcome, receivers) = (paged.firing.facts.judge().worded(), paged.receivers());
+        if paged.got == Got::Local {
+            let names = Vec::from_iter(receivers.iter().copied()).join(", ");
+            outcome.reason = format!("{} A local route notified {names}.", outcome.reason);
+        }
         Self {
             is_undue,
             got: paged.got,
             missed_minute: is_missed.then(|| Reverse(paged.at.unix_seconds() / 60)),
             alertname: alertname(activity, paged.firing.alert),
-            outcome: paged.firing.facts.judge().worded(),
-            receivers: paged.receivers(),
+            outcome,
+            receivers,
         }
     }
 }

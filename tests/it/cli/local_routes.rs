@@ -5,7 +5,7 @@ use tokio::process::Command;
 
 use crate::harness::{
     Alertmanager, Release, Reply, Sink, Tocsin, TocsinBuilder, binary, eventually, free_addr,
-    wait_for_check,
+    wait_for_check, wait_for_pages,
 };
 
 /// Forwards to `alertmanager`, and sends each alert to `pager` unless it matches `discarded`.
@@ -185,4 +185,56 @@ async fn a_page_that_reached_no_one_fails_the_check_until_the_pager_delivers() {
 
     on_call.set_reply(Reply::Ok);
     wait_for_check(&tocsin, 0, &["✓ Pagers"]).await;
+}
+
+#[tokio::test]
+async fn the_postmortem_names_what_reached_no_one_in_an_outage() {
+    let (tocsin, alertmanager, pager) = start().await;
+    alertmanager.set_reply(Reply::Status(400));
+    fire(&tocsin, "DiskFull", "critical").await;
+    fire(&tocsin, "CertExpiring", "warning").await;
+    wait_for_pages(&pager, "/", &["+DiskFull"]).await;
+    wait_for_output(&tocsin, &["history"], "first notification").await;
+    tocsin.printed(&["alert", "expire", "alertname=~.+"]).await;
+
+    wait_for_output(&tocsin, &["history", "--failed"], "\nReached no one: CertExpiring ×1\n").await;
+    let report = tocsin.printed(&["report"]).await;
+    let table = report.split("\n\n").find(|table| table.starts_with("Reached no one"));
+    assert!(
+        table.is_some_and(|it| it.contains("CertExpiring") && !it.contains("DiskFull")),
+        "{report}"
+    );
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn the_report_calls_no_local_route_a_backup() {
+    let (tocsin, _alertmanager, _sinks) = with_broken_pager().await;
+    fire(&tocsin, "DiskFull", "critical").await;
+    fire(&tocsin, "DbDown", "warning").await;
+    wait_for_output(&tocsin, &["history", "--failed"], "\nReached no one: DbDown ×1\n").await;
+    let report = wait_for_output(&tocsin, &["report"], "A local route notified pager.").await;
+    assert!(!report.contains("Backup paged") && !report.contains("was due"), "{report}");
+    let report = tocsin.json("/api/v1/report").await;
+    assert_eq!(report["pageOutcomes"]["missed"]["current"], 2, "{report}");
+}
+
+#[tokio::test]
+async fn the_history_tells_a_timeout_from_a_resolve() {
+    let pager = Sink::start().await;
+    let routes = json!({
+        "route": { "receiver": "a", "group_by": ["alertname"], "group_wait": "0s", "group_interval": "1s" },
+        "receivers": [{ "name": "a", "webhook_configs": [{ "url": format!("http://{}/", pager.address()) }] }],
+    });
+    let tocsin = TocsinBuilder::new(&routes.to_string()).start().await;
+    fire(&tocsin, "Repaired", "critical").await;
+    fire(&tocsin, "Forgotten", "critical").await;
+    eventually("both pages", || async { (pager.count() == 2).then_some(()) }).await;
+    tocsin.printed(&["alert", "expire", "Repaired"]).await;
+    let soon = (jiff::Timestamp::now() + std::time::Duration::from_secs(5)).to_string();
+    let labels = json!({ "alertname": "Forgotten", "severity": "critical" });
+    assert_eq!(tocsin.push(&json!([{ "labels": labels, "endsAt": soon }])).await, Ok(200));
+
+    wait_for_output(&tocsin, &["history", "Repaired"], "all alerts resolved").await;
+    wait_for_output(&tocsin, &["history", "Forgotten"], "all alerts timed out").await;
 }
