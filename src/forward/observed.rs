@@ -158,9 +158,9 @@ impl Observed {
         let state = self.state();
         let mut warnings = Vec::new();
         if state.lacks_api && !state.is_replaced {
-            let warning = "The target does not serve /api/v2/status, so tocsin cannot tell whether \
-                           an Alertmanager receives the alerts. Check the address, the credentials \
-                           and any proxy";
+            let warning = "The target does not serve /api/v2/status to tocsin, which therefore \
+                           cannot tell whether an Alertmanager receives the alerts. Check the \
+                           credentials, the address and any proxy";
             warnings.push(warning.to_owned());
         }
         warnings.extend(state.clock_offset.map(clock_warning));
