@@ -37,7 +37,7 @@ pub(super) struct Connection {
     )]
     url: String,
     /// File with the CA, client certificate and credentials, in http_config format. Also read from
-    /// TOCSIN_HTTP_CONFIG_FILE or amtool's configuration file.
+    /// TOCSIN_HTTP_CONFIG_FILE.
     #[arg(long = "http.config.file", value_name = "FILE", help_heading = HEADING)]
     http_config: Option<OsString>,
     /// Timeout for a response.
@@ -108,7 +108,8 @@ impl Connection {
         let response =
             runtime.block_on(client.send(request)).with_context(|| self.no_response())?;
         if !response.status.is_success() {
-            bail!("{} returned {} for DELETE {path}", self.display_url(), response.status_text());
+            let reason = serde_json::from_slice(&response.body).unwrap_or_default();
+            return self.check_status(response.status, &reason);
         }
         Ok(())
     }

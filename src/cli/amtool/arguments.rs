@@ -3,19 +3,21 @@
 //! a configuration file.
 //!
 //! The files are `$HOME/.config/amtool/config.yml` and `/etc/amtool/config.yml`. Each maps flag
-//! names to values, and the first takes precedence. The environment overrides both. tocsin's own
-//! commands get their client settings in the same way.
+//! names to values, and the first takes precedence. The environment overrides both.
+//!
+//! Those files usually name an Alertmanager, and `tocsin alert expire` must not go there. So they are
+//! read only if the program's name is `amtool`.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use clap::Command;
+use url::Url;
 
 use crate::config::yaml::{Decode as _, read};
 use crate::config::{ConfigError, text_file};
 use crate::daemon::SIDECAR_ADDRESS;
-use crate::model::printable;
 
 /// A command with its subcommands.
 struct Node {
@@ -78,6 +80,9 @@ const VARIABLES: [(&str, &str); 3] = [
     (HTTP_CONFIG, "TOCSIN_HTTP_CONFIG_FILE"),
 ];
 
+/// The flags that the environment or one file sets.
+type Settings = BTreeMap<String, String>;
+
 /// Moves the command to the front, adds default subcommands and adds the flags from the environment
 /// and the configuration files. Without a URL, `alert` and `silence` use the local sidecar.
 pub(in crate::cli) fn normalise(
@@ -85,7 +90,7 @@ pub(in crate::cli) fn normalise(
     program: fn() -> Command,
 ) -> Result<Vec<OsString>, ConfigError> {
     let Some((path, rest)) = command_first(&arguments) else {
-        return Ok(with_client_flags(arguments, program, &files(), from_environment()));
+        return Ok(with_client_flags(arguments, program));
     };
 
     let program = program();
@@ -95,30 +100,22 @@ pub(in crate::cli) fn normalise(
         command = child;
     }
 
-    // The environment overrides the files, and the command line overrides both.
-    let mut defaults = defaults()?;
-    let is_amtool = arguments.first().is_some_and(|name| Path::new(name).ends_with("amtool"));
-    if !is_amtool && matches!(path[..], ["alert" | "silence", ..]) {
-        defaults
-            .entry(ALERTMANAGER_URL.to_owned())
-            .or_insert_with(|| format!("http://{SIDECAR_ADDRESS}"));
+    let mut sources: Vec<Settings> = vec![from_environment().collect()];
+    if arguments.first().is_some_and(|name| Path::new(name).ends_with("amtool")) {
+        sources.extend(from_files(&files())?);
+    } else if matches!(path[..], ["alert" | "silence", ..]) {
+        sources.push([(ALERTMANAGER_URL.to_owned(), format!("http://{SIDECAR_ADDRESS}"))].into());
     }
 
     let mut normalised: Vec<OsString> = arguments.first().cloned().into_iter().collect();
     normalised.extend(path.iter().map(OsString::from));
-    normalised.extend(missing_flags(&defaults, command, &rest));
+    normalised.extend(missing_flags(sources, command, &rest));
     normalised.extend(rest);
     Ok(normalised)
 }
 
-/// Adds the client settings to a command that has `--tocsin.url`. Of amtool's settings it gets only
-/// `http.config.file`: amtool's URL usually names an Alertmanager.
-fn with_client_flags(
-    mut arguments: Vec<OsString>,
-    program: fn() -> Command,
-    files: &[PathBuf],
-    environment: impl IntoIterator<Item = (String, String)>,
-) -> Vec<OsString> {
+/// Adds the environment's flags to a command that has `--tocsin.url`.
+fn with_client_flags(mut arguments: Vec<OsString>, program: fn() -> Command) -> Vec<OsString> {
     let name = arguments.get(1).and_then(|name| name.to_str());
     let Some(name) = name.filter(|name| !name.starts_with('-')) else { return arguments };
     let program = program();
@@ -126,15 +123,9 @@ fn with_client_flags(
         command.get_arguments().any(|flag| flag.get_long() == Some(TOCSIN_URL))
     };
     let Some(command) = program.find_subcommand(name).filter(connects) else { return arguments };
-    // These commands may not need the file, and it may be readable only by root.
-    let mut defaults = from_files(files).unwrap_or_else(|error| {
-        eprintln!("Warning: ignoring amtool's configuration: {}", printable(&error.to_string()));
-        BTreeMap::new()
-    });
-    defaults.retain(|flag, _| flag == HTTP_CONFIG);
-    defaults.extend(environment);
+
     let rest = arguments.split_off(2);
-    arguments.extend(missing_flags(&defaults, command, &rest));
+    arguments.extend(missing_flags(vec![from_environment().collect()], command, &rest));
     arguments.extend(rest);
     arguments
 }
@@ -188,14 +179,11 @@ fn command_first(arguments: &[OsString]) -> Option<(Vec<&'static str>, Vec<OsStr
     Some((path, rest))
 }
 
-/// The flags of `command` that are in `defaults` but not in `given`.
-fn missing_flags(
-    defaults: &BTreeMap<String, String>,
-    command: &Command,
-    given: &[OsString],
-) -> Vec<OsString> {
+/// The flags of `command` that are in `sources` but not in `given`.
+fn missing_flags(sources: Vec<Settings>, command: &Command, given: &[OsString]) -> Vec<OsString> {
     let given: Vec<&str> =
         given.iter().filter_map(|word| word.to_str()).take_while(|word| *word != "--").collect();
+    let defaults = merge(sources, given_url(&given));
 
     let known = command.get_arguments().filter_map(|argument| {
         let long = argument.get_long()?;
@@ -222,11 +210,36 @@ fn missing_flags(
     known.collect()
 }
 
-/// The flags that the configuration files and the environment set.
-pub(in crate::cli) fn defaults() -> Result<BTreeMap<String, String>, ConfigError> {
-    let mut defaults = from_files(&files())?;
-    defaults.extend(from_environment());
-    Ok(defaults)
+/// Merges the sources, of which the first takes precedence. One that names a server gives its
+/// credentials to no other.
+fn merge(sources: Vec<Settings>, given_url: Option<&str>) -> Settings {
+    let mut url = given_url.map(str::to_owned);
+    let mut merged = Settings::new();
+    for mut source in sources {
+        if let Some(own) = source.get(ALERTMANAGER_URL)
+            && !is_same_server(own, url.get_or_insert_with(|| own.clone()))
+        {
+            source.remove(HTTP_CONFIG);
+        }
+        source.append(&mut merged);
+        merged = source;
+    }
+    merged
+}
+
+fn given_url<'a>(given: &[&'a str]) -> Option<&'a str> {
+    given.iter().enumerate().rev().find_map(|(index, &word)| {
+        let (flag, value) = match word.split_once('=') {
+            Some(pair) => pair,
+            None => (word, *given.get(index + 1)?),
+        };
+        [ALERTMANAGER_URL, TOCSIN_URL].contains(&flag.strip_prefix("--")?).then_some(value)
+    })
+}
+
+fn is_same_server(one: &str, other: &str) -> bool {
+    let origins = Url::parse(one).and_then(|one| Ok((one.origin(), Url::parse(other)?.origin())));
+    one == other || origins.is_ok_and(|(one, other)| one == other)
 }
 
 /// The flags that the environment sets. An empty variable counts as unset.
@@ -243,24 +256,22 @@ fn files() -> Vec<PathBuf> {
     home.into_iter().chain([PathBuf::from("/etc/amtool/config.yml")]).collect()
 }
 
-/// Merges the files that exist. The first takes precedence.
-fn from_files(files: &[PathBuf]) -> Result<BTreeMap<String, String>, ConfigError> {
-    let mut all = BTreeMap::new();
-    for file in files.iter().filter(|file| file.exists()) {
-        for (name, value) in load(file)? {
-            let name = if name == "comment_required" { "require-comment".to_owned() } else { name };
-            all.entry(name).or_insert(value);
-        }
-    }
-    Ok(all)
+/// Reads the files that exist.
+fn from_files(files: &[PathBuf]) -> Result<Vec<Settings>, ConfigError> {
+    files.iter().filter(|file| file.exists()).map(|file| load(file)).collect()
 }
 
-fn load(file: &Path) -> Result<BTreeMap<String, String>, ConfigError> {
+fn load(file: &Path) -> Result<Settings, ConfigError> {
     let text = text_file::read(file).map_err(|error| ConfigError::read(file, error))?;
     if text.trim().is_empty() {
-        return Ok(BTreeMap::new());
+        return Ok(Settings::new());
     }
-    read(file, &text, BTreeMap::decode)
+
+    let mut settings = read(file, &text, Settings::decode)?;
+    if let Some(value) = settings.remove("comment_required") {
+        settings.insert("require-comment".to_owned(), value);
+    }
+    Ok(settings)
 }
 
 #[cfg(test)]
@@ -300,20 +311,6 @@ mod tests {
     }
 
     #[test]
-    fn own_commands_get_only_the_http_config_from_amtools_file() {
-        let directory = tempfile::tempdir().unwrap();
-        let files = [directory.path().join("config.yml")];
-        let text = "alertmanager.url: http://a\ntimeout: 1s\nhttp.config.file: c.yml\n";
-        std::fs::write(&files[0], text).unwrap();
-        let completed = |command: &str| {
-            let words = ["tocsin", command].map(OsString::from).to_vec();
-            with_client_flags(words, CommandLine::command, &files, BTreeMap::new())
-        };
-        assert_eq!(completed("queues"), ["tocsin", "queues", "--http.config.file=c.yml"]);
-        assert_eq!(completed("replay"), ["tocsin", "replay"]);
-    }
-
-    #[test]
     fn config_files_supply_missing_flags() {
         let directory = tempfile::tempdir().unwrap();
         let file = |name: &str, text: &str| {
@@ -330,7 +327,7 @@ mod tests {
         let program = CommandLine::command();
         let command = program.find_subcommand("silence").unwrap().find_subcommand("add").unwrap();
         let given = ["-ojson", "foo"].map(OsString::from);
-        let mut flags = missing_flags(&defaults, command, &given);
+        let mut flags = missing_flags(defaults, command, &given);
         flags.sort();
         assert_eq!(
             flags,

@@ -61,7 +61,7 @@ pub(super) struct Amtool {
         help_heading = HEADING)]
     verbose: bool,
     /// URL of tocsin or Alertmanager: http://HOST:PORT, optionally with USER:PASSWORD@ before the
-    /// host, or unix:PATH. Also read from TOCSIN_URL or amtool's configuration file. `tocsin alert`
+    /// host, or unix:PATH. Also read from TOCSIN_URL. `tocsin alert`
     /// and `tocsin silence` default to the local sidecar, 127.0.0.1:9095.
     #[arg(long = "alertmanager.url", alias = "tocsin.url", value_name = "URL",
         help_heading = HEADING)]
@@ -74,7 +74,7 @@ pub(super) struct Amtool {
         help_heading = HEADING)]
     pub(super) timeout: Duration,
     /// File with the CA, client certificate and credentials, in http_config format. Also read from
-    /// TOCSIN_HTTP_CONFIG_FILE or amtool's configuration file.
+    /// TOCSIN_HTTP_CONFIG_FILE.
     #[arg(long = "http.config.file", value_name = "FILE", help_heading = HEADING)]
     http_config: Option<OsString>,
     /// Warn if the Alertmanager is too old for negative matchers.

@@ -280,7 +280,8 @@ async fn flags_come_from_amtools_file_and_the_command_line_wins() {
     std::fs::write(file.join("config.yml"), text).expect("the file");
     let run = async |arguments: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
-        let command = command.args(arguments).env("HOME", home.path()).kill_on_drop(true);
+        let command =
+            command.arg0("amtool").args(arguments).env("HOME", home.path()).kill_on_drop(true);
         let output = command.output().await.expect("the binary");
         assert!(output.status.success(), "{arguments:?}: {output:?}");
         String::from_utf8(output.stdout).expect("UTF-8")
@@ -294,7 +295,8 @@ async fn flags_come_from_amtools_file_and_the_command_line_wins() {
 
     std::fs::write(home.path().join("bad.json"), r#"[{"comment":"no matchers"}]"#).expect("a file");
     let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
-    let command = command.args(["silence", "import", "bad.json"]).current_dir(home.path());
+    let command =
+        command.arg0("amtool").args(["silence", "import", "bad.json"]).current_dir(home.path());
     let output =
         command.env("HOME", home.path()).kill_on_drop(true).output().await.expect("the binary");
     assert_eq!(output.status.code(), Some(1));

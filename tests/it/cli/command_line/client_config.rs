@@ -1,4 +1,4 @@
-//! Every command connects with the same settings, from flags, the environment or amtool's file.
+//! Every command connects with the same settings, from flags or the environment.
 
 use std::collections::BTreeSet;
 use std::process::Output;
@@ -7,7 +7,7 @@ use tokio::process::Command;
 
 use crate::backup::protection::mock_prometheus;
 use crate::harness::{
-    Authority, LOOPBACK, Sink, Tocsin, TocsinBuilder, eventually, in_own_network,
+    Authority, LOOPBACK, Sink, Tocsin, TocsinBuilder, binary, eventually, in_own_network,
 };
 
 /// A server, with `client.yml` in its directory, which is also the commands' home.
@@ -46,10 +46,24 @@ impl Server {
     }
 
     async fn run(&self, line: &str, environment: &[(&str, &str)]) -> Output {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
-        command.args(line.split(' ')).current_dir(self.tocsin.directory()).kill_on_drop(true);
+        self.run_as("tocsin", line, environment).await
+    }
+
+    async fn run_as(&self, program: &str, line: &str, environment: &[(&str, &str)]) -> Output {
+        let mut command = Command::new(binary());
+        command
+            .arg0(program)
+            .args(line.split(' '))
+            .current_dir(self.tocsin.directory())
+            .kill_on_drop(true);
         command.env_clear().env("HOME", self.tocsin.directory()).envs(environment.iter().copied());
         command.output().await.expect("the binary")
+    }
+
+    fn set_amtools_file(&self, text: &str) {
+        std::fs::create_dir_all(self.tocsin.directory().join(".config/amtool"))
+            .expect("a directory");
+        self.tocsin.set_file(".config/amtool/config.yml", text);
     }
 
     async fn assert_every_command_works(&self) {
@@ -160,42 +174,58 @@ async fn every_command_works_with_a_password_file() {
 #[tokio::test]
 async fn flags_override_the_environment_which_overrides_amtools_file() {
     let server = Server::with_password().await;
-    std::fs::create_dir_all(server.tocsin.directory().join(".config/amtool")).expect("a directory");
-    let set_amtool = |text: &str| server.tocsin.set_file(".config/amtool/config.yml", text);
     let url = server.url.as_str();
+    for (in_file, in_environment, flag, code) in [
+        ("client.yml", "", "", 0),
+        ("client.yml", "wrong.yml", "", 1),
+        ("wrong.yml", "client.yml", "", 0),
+        ("wrong.yml", "wrong.yml", " --http.config.file client.yml", 0),
+        ("client.yml", "client.yml", " --http.config.file=", 1),
+    ] {
+        server.set_amtools_file(&format!(
+            "alertmanager.url: {url}/wrong\nhttp.config.file: {in_file}"
+        ));
+        let environment = [("TOCSIN_URL", url), ("TOCSIN_HTTP_CONFIG_FILE", in_environment)];
+        let output = server.run_as("amtool", &format!("alert query{flag}"), &environment).await;
+        let case = format!("{flag}, {in_file}, {in_environment}: {output:?}");
+        assert_eq!(output.status.code(), Some(code), "{case}");
+        assert_eq!(String::from_utf8_lossy(&output.stderr).contains("401"), code == 1, "{case}");
+    }
+
+    let with_login = url.replace("//", "//me:some-secret@");
     for command in ["rejected retry", "alert query"] {
-        for (in_file, in_environment, flag, code) in [
-            ("client.yml", "", "", 0),
-            ("client.yml", "wrong.yml", "", 1),
-            ("wrong.yml", "client.yml", "", 0),
-            ("wrong.yml", "wrong.yml", " --http.config.file client.yml", 0),
-            ("client.yml", "client.yml", " --http.config.file=", 1),
-        ] {
-            set_amtool(&format!("alertmanager.url: {url}/wrong\nhttp.config.file: {in_file}\n"));
-            let environment = [("TOCSIN_URL", url), ("TOCSIN_HTTP_CONFIG_FILE", in_environment)];
-            let output = server.run(&format!("{command}{flag}"), &environment).await;
-            let case = format!("{command}{flag}, {in_file}, {in_environment}: {output:?}");
-            assert_eq!(output.status.code(), Some(code), "{case}");
-            assert_eq!(
-                String::from_utf8_lossy(&output.stderr).contains("401"),
-                code == 1,
-                "{case}"
-            );
-        }
         for flag in ["tocsin.url", "alertmanager.url"] {
-            let line = format!("{command} --{flag}={url}");
+            let line = format!("{command} --{flag}={with_login}");
             let output = server.run(&line, &[("TOCSIN_URL", "not a URL")]).await;
             assert!(output.status.success(), "{line}: {output:?}");
         }
     }
+}
 
-    // A password in the URL is enough, whatever amtool's file holds.
-    let line = format!("queues --tocsin.url={}", url.replace("//", "//me:some-secret@"));
-    for text in ["http.config.file: wrong.yml\n", "- not a mapping\n"] {
-        set_amtool(text);
-        let output = server.run(&line, &[]).await;
-        assert!(output.status.success(), "{text}: {output:?}");
+#[tokio::test]
+async fn credentials_go_only_to_the_server_that_they_were_configured_for() {
+    let (server, other) = (Server::with_password().await, Sink::start().await);
+    let (url, other_url) = (server.url.as_str(), format!("http://{}", other.address()));
+    server.set_amtools_file(&format!("alertmanager.url: {url}\nhttp.config.file: client.yml"));
+    let with_login = [("TOCSIN_URL", url), ("TOCSIN_HTTP_CONFIG_FILE", "client.yml")];
+    let redirected = [("TOCSIN_URL", other_url.as_str())];
+
+    for (program, line, environment) in [
+        ("tocsin", format!("queues --tocsin.url={other_url}"), &[][..]),
+        ("tocsin", format!("queues --tocsin.url {other_url}"), &with_login[..]),
+        ("tocsin", format!("alert --alertmanager.url={other_url}"), &with_login[..]),
+        ("amtool", format!("--alertmanager.url {other_url} alert"), &[][..]),
+        ("amtool", "alert".to_owned(), &redirected[..]),
+    ] {
+        let before = other.received().len();
+        server.run_as(program, &line, environment).await;
+        let requests = other.received().split_off(before);
+        let has_login = requests.iter().any(|it| it.headers.contains_key("authorization"));
+        assert!(!requests.is_empty() && !has_login, "{program} {line}: {requests:?}");
     }
+
+    let same_server = format!("queues --tocsin.url={url}/");
+    assert!(server.run(&same_server, &with_login).await.status.success());
 }
 
 #[tokio::test]
@@ -221,7 +251,8 @@ async fn alert_and_silence_default_to_the_local_sidecar() {
 
         std::fs::create_dir_all(home.join(".config/amtool")).expect("a directory");
         tocsin.set_file(".config/amtool/config.yml", "alertmanager.url: http://127.0.0.1:9093");
-        assert!(run("tocsin", "silence").await.contains("127.0.0.1:9093"));
+        assert!(run("tocsin", "silence").await.contains("planned"));
+        assert!(run("/bin/amtool", "silence").await.contains("127.0.0.1:9093"));
     })
     .await;
 }
