@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::model::write_json;
+use crate::model::{printable_line, write_json};
 
 /// A text table. Every cell, including the last, is padded to its column's width plus two spaces.
 #[derive(Debug)]
@@ -14,7 +14,7 @@ impl Table {
     }
 
     pub(in crate::cli) fn row(&mut self, cells: impl IntoIterator<Item = String>) {
-        self.0.push(cells.into_iter().collect());
+        self.0.push(cells.into_iter().map(|cell| printable_line(&cell)).collect());
     }
 
     pub(in crate::cli) fn text(&self) -> String {
@@ -52,10 +52,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cells_are_padded() {
+    fn cells_are_padded_and_stay_on_their_line() {
         let mut table = Table::new(&["ID", "Comment"]);
-        table.row(["é-long".to_owned(), "x".to_owned()]);
-        assert_eq!(table.text(), "ID      Comment  \né-long  x        \n");
+        table.row(["é-long".to_owned(), "x\ny".to_owned()]);
+        assert_eq!(table.text(), "ID      Comment  \né-long  x y      \n");
         assert_eq!(json_line(&["<a&b>"]).unwrap(), r#"["\u003ca\u0026b\u003e"]"#);
     }
 }
