@@ -9,6 +9,7 @@ mod ui_files;
 pub mod v1;
 pub mod v2;
 
+pub use self::http::access::Members;
 pub use self::http::cors::Origins;
 pub use self::http::get_limit::GetLimit;
 pub use self::http::request_body::BodyLimits;

@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 use std::error::Error;
+use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -17,6 +18,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::http::access::{self, Loopback, Members};
 use super::http::backlog::{Backlog, WAKEUP_INTERVAL, Waited};
 use super::http::body::IncomingBody;
 use super::http::cache::ListCache;
@@ -63,6 +65,8 @@ pub struct ApiConfig {
     pub intake: Intake,
     pub limits: BodyLimits,
     pub origins: Origins,
+    /// Who has full access on loopback. `None` in standalone mode, where every client has.
+    pub members: Option<Members>,
     /// The web UI's static files.
     pub page: UiFiles,
     /// `--web.user-from`
@@ -96,7 +100,12 @@ impl Api {
         Self { config, id, tables: Arc::default(), lists: ListCache::default() }
     }
 
-    pub async fn handle(&self, request: Request<impl IncomingBody>) -> Response {
+    /// `anonymous` is the connection of a loopback client that has not logged in.
+    async fn handle(
+        &self,
+        request: Request<impl IncomingBody>,
+        anonymous: Option<Loopback>,
+    ) -> Response {
         let started = Instant::now();
         let method = request.method().clone();
         let path = routed_path(&self.config.route_prefix, &method, request.uri().path());
@@ -113,7 +122,7 @@ impl Api {
         let accepts_gzip = accepts_gzip(&request);
 
         let mut response = match found {
-            Ok(route) => self.respond(route, request).await,
+            Ok(route) => self.respond(route, request, anonymous).await,
             Err(no_route) => self.respond_unrouted(no_route, &path, in_api_v2, request).await,
         };
 
@@ -135,13 +144,35 @@ impl Api {
         if accepts_gzip { compress::gzip(response) } else { response }
     }
 
-    async fn respond(&self, route: Route, request: Request<impl IncomingBody>) -> Response {
+    async fn respond(
+        &self,
+        route: Route,
+        request: Request<impl IncomingBody>,
+        anonymous: Option<Loopback>,
+    ) -> Response {
         if let Some(err) = self.config.origins.check(&request) {
             let client = request.extensions().get().copied();
             refusals::log("Rejected a browser's request", client, &err);
             return response::json_string(StatusCode::FORBIDDEN, &err);
         }
+
+        if let Some((members, connection)) = self.config.members.as_ref().zip(anonymous)
+            && !access::is_open(route, request.uri().query())
+        {
+            let foreign_host = self.config.origins.check_host(&request);
+            if let Some(err) = members.check(connection).await.or(foreign_host) {
+                return self.respond_to_outside_user(route, connection, &err);
+            }
+        }
         self.run_handler(route, request).await
+    }
+
+    fn respond_to_outside_user(&self, route: Route, connection: Loopback, err: &str) -> Response {
+        if route == Route::Status {
+            return status::without_config(&self.config.daemon, err);
+        }
+        refusals::log("Rejected a local request", Some(Peer::Tcp(connection.client)), &err);
+        response::json_string(StatusCode::FORBIDDEN, err)
     }
 
     /// Responds to a request that matches no route. API v2 has its own format for errors.
@@ -372,6 +403,15 @@ fn silence_id(path: &str) -> &str {
     path.trim_end_matches('/').rsplit('/').next().unwrap_or_default()
 }
 
+/// What the connections of one listener share.
+struct Server {
+    api: Arc<Api>,
+    web: Arc<WebConfig>,
+    /// The listener's address, if it is on loopback.
+    loopback: Option<SocketAddr>,
+    stop: CancellationToken,
+}
+
 /// Serves the listener's connections until `stop` is cancelled, then waits for the requests in
 /// flight. The caller sets the deadline for that wait.
 pub async fn serve(
@@ -380,12 +420,16 @@ pub async fn serve(
     web: Arc<WebConfig>,
     stop: CancellationToken,
 ) {
+    let loopback =
+        listener.local_addr().filter(|address| address.ip().to_canonical().is_loopback());
+    let server = Arc::new(Server { api, web, loopback, stop });
+
     let mut connections = JoinSet::new();
     let mut backlog = Backlog::at_startup();
     loop {
         backlog.before_accept(&listener);
         let accepted = tokio::select! {
-            () = stop.cancelled() => break,
+            () = server.stop.cancelled() => break,
             connection = listener.accept() => Some(connection),
             // Reap finished tasks.
             Some(_ended) = connections.join_next() => None,
@@ -395,8 +439,7 @@ pub async fn serve(
 
         let Some(connection) = accepted else { continue };
         let (waited, turn) = backlog.begin_turn(&connection).unzip();
-        let (api, web) = (Arc::clone(&api), Arc::clone(&web));
-        connections.spawn(serve_connection(connection, waited, api, web, stop.clone()));
+        connections.spawn(serve_connection(connection, waited, Arc::clone(&server)));
         if let Some(turn) = turn {
             turn.ended().await;
         }
@@ -411,15 +454,12 @@ pub async fn serve(
 async fn serve_connection(
     connection: Connection,
     waited: Option<Arc<Waited>>,
-    api: Arc<Api>,
-    web: Arc<WebConfig>,
-    stop: CancellationToken,
+    server: Arc<Server>,
 ) {
     let peer = connection.peer();
     let activity = connection.activity();
     let monitor = SendMonitor::default();
-    let metrics = api.config.metrics.clone();
-    let get_limit = api.config.get_limit.clone();
+    let ApiConfig { metrics, get_limit, .. } = &server.api.config;
     let header_timeout = async {
         tokio::time::sleep(HEADER_TIMEOUT).await;
         if activity.has_received_request() {
@@ -431,7 +471,7 @@ async fn serve_connection(
     // Poll requests first, so that one that has just arrived is seen before any timeout.
     let ended = tokio::select! {
         biased;
-        ended = serve_requests(connection, waited, &activity, &monitor, api, web, stop) => ended,
+        ended = serve_requests(connection, waited, &activity, &monitor, &server) => ended,
         () = activity.evicted() => {
             metrics.displaced.inc();
             Err("closed to admit a new connection (--web.max-connections)".into())
@@ -457,20 +497,17 @@ async fn serve_requests(
     waited: Option<Arc<Waited>>,
     activity: &Activity,
     monitor: &SendMonitor,
-    api: Arc<Api>,
-    web: Arc<WebConfig>,
-    stop: CancellationToken,
+    server: &Arc<Server>,
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
     let peer = connection.peer();
     connection.first_bytes().await?;
-    let connection = ClientStream::new(web.handshake(connection).await?, monitor.clone());
+    let connection = ClientStream::new(server.web.handshake(connection).await?, monitor.clone());
     let stream = connection.share();
 
     let waited = Mutex::new(waited);
     let service = service_fn(|mut request: Request<Incoming>| {
         let waited = waited.lock().ok().and_then(|mut waited| waited.take());
-        let api = Arc::clone(&api);
-        let web = Arc::clone(&web);
+        let server = Arc::clone(server);
         let activity = activity.clone();
         let monitor = monitor.clone();
         let is_http1 = request.version() <= Version::HTTP_11;
@@ -491,12 +528,14 @@ async fn serve_requests(
 
             let mut response = tokio::select! {
                 biased;
-                response = handle_guarded(&api, &web, request, peer) => response,
+                response = handle_guarded(&server, request, peer) => response,
                 response = cancel_if_closed(watched) => response,
             };
             if response.status() == StatusCode::UNAUTHORIZED {
                 // A tocsin that finds this one in Prometheus's list has no credentials for it.
-                response.headers_mut().insert(HeaderName::from_static(TOCSIN_ID), api.id.clone());
+                response
+                    .headers_mut()
+                    .insert(HeaderName::from_static(TOCSIN_ID), server.api.id.clone());
             }
             if is_http1 && activity.is_near_limit() {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
@@ -518,7 +557,7 @@ async fn serve_requests(
     let mut serving = pin!(serving);
     tokio::select! {
         ended = serving.as_mut() => ended,
-        () = stop.cancelled() => {
+        () = server.stop.cancelled() => {
             serving.as_mut().graceful_shutdown();
             serving.await
         }
@@ -538,19 +577,20 @@ async fn cancel_if_closed(stream: Option<SharedStream<Connection>>) -> Response 
 }
 
 /// Handles a request, unless the users or the rate limit in `--web.config.file` reject it.
-async fn handle_guarded(
-    api: &Api,
-    web: &WebConfig,
-    request: Request<Incoming>,
-    peer: Peer,
-) -> Response {
+async fn handle_guarded(server: &Server, request: Request<Incoming>, peer: Peer) -> Response {
     // Another tocsin probes with an empty list, which loses no alert.
     let has_alerts = is_push(request.method(), request.uri().path())
         && request.body().size_hint().upper().is_none_or(|bytes| bytes > "[]".len() as u64);
     let agent = request.headers().get(USER_AGENT).cloned();
     let has_credentials = request.headers().contains_key(AUTHORIZATION);
 
-    let response = web.guard(request, peer, |request| api.handle(request)).await;
+    let Server { api, web, loopback, .. } = server;
+    let loopback = match (peer, *loopback) {
+        (Peer::Tcp(client), Some(server)) => Some(Loopback { client, server }),
+        _ => None,
+    };
+    let handler = |request, has_login: bool| api.handle(request, loopback.filter(|_| !has_login));
+    let response = web.guard(request, peer, handler).await;
     let status = response.status();
     if has_alerts && matches!(status, StatusCode::UNAUTHORIZED | StatusCode::TOO_MANY_REQUESTS) {
         let client = describe_client(agent.as_ref(), Some(&peer));

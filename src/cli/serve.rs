@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::listen::{bind, external_url, is_standalone, own_names, route_prefix};
 use crate::api::{
-    Api, ApiConfig, ApiMetrics, BodyLimits, GetLimit, Intake, Origins, SpoolTask, UiFiles,
+    Api, ApiConfig, ApiMetrics, BodyLimits, GetLimit, Intake, Members, Origins, SpoolTask, UiFiles,
     WebConfig, serve,
 };
 use crate::daemon::{Daemon, Options, SIDECAR_ADDRESS, flush_log, start_logging, systemd};
@@ -107,18 +107,22 @@ pub(super) async fn serve_on(
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
     tracing::info!(version = env!("CARGO_PKG_VERSION"), "Starting tocsin");
-    if is_standalone(&options) {
+    let is_standalone = is_standalone(&options);
+    // Gossip is not authenticated by default, so its port opens only on request.
+    if is_standalone && options.cluster != Options::default().cluster {
         options.cluster = options.cluster.with_default_listen_address();
     }
     let web =
         Arc::new(WebConfig::load(options.web_config_file.as_deref()).context("--web.config.file")?);
+    let members = (!is_standalone).then(|| Members::new(options.socket_group.as_deref()));
+    let members = members.transpose().context("--web.socket-group")?;
     let external_url = external_url(&options, &listeners);
     let registry = Registry::new();
     let addresses = listeners.iter().filter_map(Listener::local_addr).collect();
     let daemon = Daemon::start(&options, files, addresses, &external_url, &registry).await?;
 
     let stop_serving = CancellationToken::new();
-    let mut config = api_config(&options, &daemon, &external_url, registry)?;
+    let mut config = api_config(&options, &daemon, members, &external_url, registry)?;
     if let Some(address) = spool {
         let (daemon, metrics) = (Arc::clone(&config.daemon), config.metrics.clone());
         SpoolTask { address, daemon, metrics, web: Arc::clone(&web) }
@@ -154,6 +158,7 @@ pub(super) async fn serve_on(
 fn api_config(
     options: &Options,
     daemon: &Daemon,
+    members: Option<Members>,
     external_url: &str,
     registry: Registry,
 ) -> anyhow::Result<ApiConfig> {
@@ -168,6 +173,7 @@ fn api_config(
             own_names(external_url),
             options.ui_mode,
         ),
+        members,
         page: UiFiles::new(options.ui_mode, options.ui_folder.clone()),
         user_source: options.user_source.clone(),
         get_limit: GetLimit::new(options.get_concurrency),

@@ -9,10 +9,13 @@ pub(crate) use super::client::{TokenSource, authority, status_text};
 pub(crate) use super::clock::now;
 pub use super::error::NetError;
 pub use super::host::host_name;
+#[cfg(target_os = "linux")]
+pub(crate) use super::listen::socket_owner;
 pub use super::listen::{
     ActiveRequest, Activity, ClientSocket, Connection, ConnectionLimit, ListenAddress, Listener,
     Peer, SocketOptions, systemd_listeners,
 };
+pub(crate) use super::listen::{group_id, group_name, is_in_group};
 pub use super::peer_tls::PeerTls;
 pub use super::redact::Redactor;
 pub(crate) use super::reread::Rereader;

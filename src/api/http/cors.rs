@@ -7,8 +7,8 @@
 //! the external URL is tocsin's own, whatever a proxy makes of `Host`. For any other,
 //! `Sec-Fetch-Site` decides if it is present. Over plain HTTP there is only `Origin`, which must
 //! equal `Host`. A site can point its own name at tocsin's address (DNS rebinding), so that host
-//! must also be a name that no other site can control. Other clients send neither header, and their
-//! `Host` is not checked.
+//! must also be a name that no other site can control. Other clients send neither header. Their
+//! `Host` matters only on a sidecar's loopback port; see [`super::access`].
 
 use http::header::{
     ACCESS_CONTROL_ALLOW_CREDENTIALS, ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS,
@@ -72,8 +72,7 @@ impl Origins {
         }
 
         let origin = origin.unwrap_or("another site");
-        let authority = request.uri().authority().map(|authority| authority.as_str());
-        let host = authority.or_else(|| text(HOST.as_str())).unwrap_or_default();
+        let host = host(request);
         let is_host =
             origin.split_once("://").is_some_and(|(_, page)| page.eq_ignore_ascii_case(host));
         let is_external = self.external.as_deref() == Some(origin);
@@ -100,6 +99,16 @@ impl Origins {
                  set it in --web.external-url. Otherwise allow it with --web.cors.origin."
             )),
         }
+    }
+
+    /// Returns the reason to reject a request whose `Host` another site may control.
+    pub(crate) fn check_host<B>(&self, request: &Request<B>) -> Option<String> {
+        let host = host(request);
+        (!self.is_trusted_host(host)).then(|| {
+            format!(
+                "{host:?} is not a known hostname of this tocsin. Set it in --web.external-url."
+            )
+        })
     }
 
     /// Returns true if `host`, from the `Host` header, cannot be the result of DNS rebinding.
@@ -146,6 +155,17 @@ impl Origins {
         }
         response
     }
+}
+
+/// HTTP/2 has the host in the URL. It is empty if the request names none.
+fn host<B>(request: &Request<B>) -> &str {
+    let header = || request.headers().get(HOST).map(|host| host.to_str().unwrap_or("?"));
+    request
+        .uri()
+        .authority()
+        .map(|authority| authority.as_str())
+        .or_else(header)
+        .unwrap_or_default()
 }
 
 pub(crate) fn is_preflight(method: &Method, headers: &HeaderMap) -> bool {

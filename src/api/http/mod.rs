@@ -1,5 +1,6 @@
 //! What all endpoints share: routing, limits, authentication, compression and caching.
 
+pub mod access;
 pub(crate) mod backlog;
 mod bare_query;
 pub mod body;

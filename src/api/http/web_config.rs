@@ -129,13 +129,14 @@ impl WebConfig {
         })
     }
 
-    /// Passes a request to `handler` if it is allowed. As in exporter-toolkit, the rate limit comes
-    /// first, and the configured headers are also set when authentication fails.
+    /// Passes a request to `handler` if it is allowed, and tells it whether the client has logged in.
+    /// As in exporter-toolkit, the rate limit comes first, and the configured headers are also set
+    /// when authentication fails.
     pub(crate) async fn guard<B, F>(
         &self,
         request: Request<B>,
         peer: Peer,
-        handler: impl FnOnce(Request<B>) -> F,
+        handler: impl FnOnce(Request<B>, bool) -> F,
     ) -> Response
     where
         F: Future<Output = Response>,
@@ -153,7 +154,7 @@ impl WebConfig {
         };
         let mut response =
             match settings.auth.check(request.headers().get(AUTHORIZATION), &from).await {
-                Ok(()) => handler(request).await,
+                Ok(()) => handler(request, settings.requires_login()).await,
                 Err(error) => {
                     // A browser's first GET never has credentials.
                     if request.method() == Method::POST {

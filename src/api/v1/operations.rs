@@ -15,7 +15,7 @@ use crate::blocking::run_blocking;
 use crate::daemon::{Handle, JobStatus, Queues};
 use crate::engine::PendingChange;
 use crate::explain::{RelabelDrop, RelabelDrops};
-use crate::model::{Change, MatcherMode, Timestamp};
+use crate::model::{Change, MatcherMode, Timestamp, printable_line};
 
 const MAX_PENDING_CHANGES: usize = 100;
 /// Among how many pending changes the most severe are sought. The engine waits while they are copied.
@@ -39,11 +39,8 @@ pub fn healthy() -> Response {
 pub(crate) async fn ready(daemon: &Handle, query: Option<&str>) -> Response {
     let readiness = daemon.readiness();
     let status = if readiness.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-    let verbose = query.is_some_and(|query| {
-        url::form_urlencoded::parse(query.as_bytes()).any(|(name, _)| name == "verbose")
-    });
     let summary = if readiness.ready { "OK" } else { "Service Unavailable" };
-    if !verbose {
+    if !is_verbose(query) {
         return response::text(status, summary);
     }
     let mut body = format!("{summary}\n");
@@ -52,10 +49,15 @@ pub(crate) async fn ready(daemon: &Handle, query: Option<&str>) -> Response {
     for (part, state) in readiness.details.into_iter().chain(health).chain(check) {
         body.push_str(&part);
         body.push_str(": ");
-        body.push_str(&state);
+        body.push_str(&printable_line(&state));
         body.push('\n');
     }
     response::text(status, body)
+}
+
+pub(crate) fn is_verbose(query: Option<&str>) -> bool {
+    let mut parameters = url::form_urlencoded::parse(query.unwrap_or_default().as_bytes());
+    parameters.any(|(name, _)| name == "verbose")
 }
 
 /// `POST /-/reload`. Waits for the reload, and responds as Prometheus does.

@@ -1,6 +1,7 @@
 //! `GET /api/v2/status`.
 
 use http::StatusCode;
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::api::http::response::{self, Response};
@@ -9,10 +10,21 @@ use crate::gossip::ClusterView;
 
 /// Returns the cluster status, configuration, start time and version, and when tocsin notifies.
 pub(crate) fn show(daemon: &Handle) -> Response {
+    respond(daemon, &daemon.configuration(), daemon.delivery_status())
+}
+
+/// What a forwarder needs to notice a restart. A YAML comment says why the rest is missing.
+pub(crate) fn without_config(daemon: &Handle, why: &str) -> Response {
+    let mut delivery = daemon.delivery_status();
+    delivery.integrations.clear();
+    respond(daemon, &format!("# The configuration is hidden. {why}\n"), delivery)
+}
+
+fn respond(daemon: &Handle, config: &str, delivery: impl Serialize) -> Response {
     let body = json!({
         "cluster": cluster(daemon.cluster()),
-        "config": { "original": daemon.configuration() },
-        "tocsin": daemon.delivery_status(),
+        "config": { "original": config },
+        "tocsin": delivery,
         "uptime": daemon.started().to_rfc3339_millis(),
         "versionInfo": {
             "branch": "tocsin",

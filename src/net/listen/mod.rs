@@ -5,8 +5,11 @@
 
 mod address;
 mod connection;
+mod groups;
 mod limit;
 mod listener;
+#[cfg(target_os = "linux")]
+mod owner;
 #[cfg(test)]
 mod tests;
 mod unix;
@@ -14,6 +17,9 @@ mod unix;
 pub use address::ListenAddress;
 pub(super) use connection::Stream;
 pub use connection::{ClientSocket, Connection, Peer};
+pub(crate) use groups::{group_id, group_name, is_in_group};
 pub use limit::{ActiveRequest, Activity, ConnectionLimit};
 pub use listener::{Listener, systemd_listeners};
+#[cfg(target_os = "linux")]
+pub(crate) use owner::socket_owner;
 pub use unix::SocketOptions;

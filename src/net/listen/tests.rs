@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpStream, UnixStream};
 
-use super::unix::find_group;
+use super::groups::find_group;
 use super::*;
 use crate::net::NetError;
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::time::timeout;
 
+use super::groups::group_id;
 use crate::net::NetError;
 
 /// How long to probe an existing socket file. On timeout it counts as in use, because a full
@@ -87,21 +88,4 @@ async fn remove_stale(path: &Path) -> Result<(), NetError> {
         Ok(Err(error)) if error.kind() == io::ErrorKind::PermissionDenied => Err(failed(error)),
         Ok(_) | Err(_) => Err(NetError::SocketInUse { path: path.to_owned() }),
     }
-}
-
-fn group_id(name: &str) -> Result<u32, NetError> {
-    if let Ok(id) = name.parse() {
-        return Ok(id);
-    }
-    let unknown = || NetError::UnknownGroup { group: name.to_owned() };
-    let groups = fs::read_to_string("/etc/group").map_err(|_error| unknown())?;
-    find_group(&groups, name).ok_or_else(unknown)
-}
-
-/// Finds a group ID in the contents of `/etc/group` (`name:password:GID:users`).
-pub(super) fn find_group(groups: &str, name: &str) -> Option<u32> {
-    groups.lines().find_map(|line| {
-        let mut fields = line.split(':');
-        (fields.next() == Some(name)).then(|| fields.nth(1)?.trim().parse().ok()).flatten()
-    })
 }

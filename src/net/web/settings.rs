@@ -21,8 +21,7 @@ pub struct WebSettings {
     pub limiter: Option<RateLimiter>,
     /// Basic authentication.
     pub auth: WebAuth,
-    /// Whether the server requests client certificates.
-    requests_client_cert: bool,
+    client_auth: ClientAuth,
     /// Added to every response.
     pub headers: HeaderMap,
 }
@@ -51,17 +50,14 @@ impl WebSettings {
             tls: config.tls.as_ref().map(|tls| TlsServer::new(tls, config.http2)).transpose()?,
             limiter: config.rate_limit.map(|limit| RateLimiter::new(limit, Instant::now())),
             auth: WebAuth::new(&config),
-            requests_client_cert: config
-                .tls
-                .as_ref()
-                .is_some_and(|tls| tls.client_auth != ClientAuth::None),
+            client_auth: config.tls.as_ref().map_or(ClientAuth::None, |tls| tls.client_auth),
             headers: response_headers(&config),
         })
     }
 
-    /// Returns true if clients are asked for a password or a certificate.
+    /// Returns true if every client must prove who it is, with a password or a certificate.
     pub(crate) fn requires_login(&self) -> bool {
-        self.auth.is_required() || self.requests_client_cert
+        self.auth.is_required() || self.client_auth == ClientAuth::RequireAndVerify
     }
 
     /// Returns true if these settings drop authentication, TLS or client certificates that `other`
@@ -70,6 +66,6 @@ impl WebSettings {
     pub fn is_less_secure_than(&self, other: &Self) -> bool {
         (other.auth.is_required() && !self.auth.is_required())
             || (other.tls.is_some() && self.tls.is_none())
-            || (other.requests_client_cert && !self.requests_client_cert)
+            || (other.client_auth != ClientAuth::None && self.client_auth == ClientAuth::None)
     }
 }

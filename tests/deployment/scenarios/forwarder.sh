@@ -81,7 +81,12 @@ step_healthy_jobs_notify_no_one() {
 
 step_the_jobs_user_cannot_read_secrets() {
   sudo -u www-data test -e /etc/tocsin/fallback.yml -a ! -r /etc/tocsin/fallback.yml -a ! -r /etc/tocsin/heartbeat.url
-  fails curl -sS --unix-socket /run/tocsin/tocsin.sock localhost/-/ready
+  fails sudo -u www-data curl -sS --unix-socket /run/tocsin/tocsin.sock localhost/-/ready
+}
+
+step_the_jobs_user_cannot_read_alerts() {
+  prints 'usermod -aG tocsin' sudo -u www-data curl -sS localhost:9095/api/v2/alerts
+  curl -fsS localhost:9095/api/v2/alerts
 }
 
 has_restarted() { [ "$(service_property NRestarts)" -ge "$1" ]; }

@@ -22,6 +22,12 @@ step_the_recipe_works_under_the_restricted_profile() {
   retry grep /ping/TOKEN /run/requests
 }
 
+step_the_web_ui_works_over_a_port_forward() {
+  timeout 600 kubectl port-forward prometheus-0 9095 &
+  retry prints Steady curl -fsS localhost:9095/api/v1/groups
+  kill $!
+}
+
 step_a_rejected_page_reaches_the_backup_from_each_replica() {
   revoke_the_pagers_key
   set_missed 1

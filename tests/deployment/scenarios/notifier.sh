@@ -51,7 +51,7 @@ step_a_full_disk_pages_on_both_paths_and_resolves() {
 
 step_only_the_group_can_push_and_it_cannot_read_the_routes() {
   local request=(curl -fsS --unix-socket /run/tocsin/tocsin.sock localhost/api/v2/alerts --json '[]')
-  fails "${request[@]}"
+  fails sudo -u www-data "${request[@]}"
   sudo usermod -aG tocsin www-data
   sudo -u www-data "${request[@]}"
   sudo -u www-data test -e /etc/tocsin/routes.yml -a ! -r /etc/tocsin/routes.yml
@@ -64,6 +64,7 @@ step_after_a_reboot_the_rule_engine_pushes_again() {
 
   sudo sed -i 's/^VALIDITY = .*/VALIDITY = timedelta(seconds=40)/' /usr/local/bin/rule_engine.py
   sudo systemctl restart rule-engine
+  tocsin alert expire Watchdog
   retry sudo jq -e '.. | objects | select(.validity) | .validity.secs <= 40' /var/lib/tocsin/watchdogs.json
   sudo systemctl disable rule-engine
 }

@@ -57,7 +57,21 @@ step_a_reinstallation_starts_the_service() {
   received 1 '/backup .*:Missed'
 }
 
+# 127.0.0.2 stands for any address that the default socket lacks.
+listens_everywhere() {
+  curl -fsS 127.0.0.2:9095/-/ready
+  curl -fsS --unix-socket /run/tocsin/tocsin.sock localhost/-/ready
+}
+
+step_the_drop_in_opens_the_port_and_keeps_the_unix_socket() {
+  fails curl -sS 127.0.0.2:9095/-/ready
+  guide_open_the_port
+  listens_everywhere
+  retry tocsin check --wait=2m
+}
+
 step_after_a_reboot_the_incident_stays_open() {
+  listens_everywhere
   retry tocsin check --wait=2m
   retry prints '"Missed"' curl -fsS localhost:9090/api/v1/alerts
   sleep 70 # the backup's group_interval

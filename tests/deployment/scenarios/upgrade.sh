@@ -34,6 +34,12 @@ step_the_upgrade_keeps_the_files_the_flags_and_a_pending_alert() {
   retry is_forwarded Pending
 }
 
+step_a_user_must_join_the_group() {
+  fails tocsin queues
+  sudo usermod -aG tocsin user
+  tocsin queues
+}
+
 step_the_recipes_add_to_the_old_flags() {
   guide_run_it_as_a_service
   guide_add_local_routes

@@ -1,4 +1,4 @@
-//! The `--cluster.*` durations: zero values, and the deadline for DNS.
+//! The `--cluster.*` flags: when they open the port, zero durations, and the deadline for DNS.
 
 use serde_json::json;
 
@@ -69,6 +69,23 @@ async fn a_silent_resolver_delays_neither_notifications_nor_other_peers() {
         ])
         .await;
         tocsin.wait_for_log(&["--cluster.peers-resolve-timeout"]).await;
+    })
+    .await;
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn the_gossip_port_opens_only_with_a_cluster_flag() {
+    in_own_network(module_path!(), "the_gossip_port_opens_only_with_a_cluster_flag", async {
+        shell("ip address add 10.0.0.1/24 dev lo; ip route add default dev lo src 10.0.0.1").await;
+        let sink = Sink::start().await;
+        let is_open = || std::net::TcpStream::connect("127.0.0.1:9094").is_ok();
+
+        // This default value keeps the harness from disabling clustering.
+        let _alone = start(&sink, &["--cluster.label=".to_owned()]).await;
+        assert!(!is_open());
+        let _first = start(&sink, &["--cluster.advertise-address=10.0.0.1:9094".to_owned()]).await;
+        assert!(is_open());
     })
     .await;
 }

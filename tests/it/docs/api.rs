@@ -13,7 +13,7 @@ const OUTSIDE: [&str; 8] =
     ["Root", "UiFile", "Healthy", "Ready", "Reload", "Metrics", "RemovedV1", "OpenApi"];
 
 /// The names of the variants of `Route`.
-fn routes_in_the_code() -> BTreeSet<String> {
+pub(crate) fn routes_in_the_code() -> BTreeSet<String> {
     let source = read("src/api/http/route.rs");
     let (_, rest) = source.split_once(" enum Route {").expect("the enum");
     let (variants, _) = rest.split_once("\n}").expect("its end");
@@ -22,7 +22,7 @@ fn routes_in_the_code() -> BTreeSet<String> {
 }
 
 /// Routes a documented endpoint such as `GET /api/v1/history/{id}`, and returns the variant's name.
-fn resolve(endpoint: &str) -> String {
+pub(crate) fn resolve(endpoint: &str) -> String {
     let (method, path) = endpoint.split_once(' ').expect("a method and a path");
     match route(&method.parse().expect("a method"), &path.replace(['{', '}'], "")) {
         Ok(route) => format!("{route:?}").chars().take_while(|c| c.is_alphanumeric()).collect(),

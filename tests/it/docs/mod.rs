@@ -1,7 +1,7 @@
 //! Checks the documentation against the code. The pages are read at run time, so editing one needs
 //! no rebuild.
 
-mod api;
+pub(crate) mod api;
 mod flags;
 pub(crate) mod markdown;
 mod metrics;

@@ -195,8 +195,8 @@ impl Tocsin {
         let mut words = self.launch.launcher.iter().chain([&binary]);
         let stdin =
             self.launch.stdin.as_ref().map(|stdin| stdin.try_clone().expect("a descriptor"));
-        // With an `alertmanager.yml`, clustering is on by default, and all tests would share its
-        // port.
+        // `TOCSIN_BINARY` may be a release that clusters by default, on a port that all tests
+        // would share.
         let in_cluster = self.launch.flags.iter().any(|flag| flag.starts_with("--cluster."));
         let cluster = (!in_cluster).then_some("--cluster.listen-address=");
         let has_storage = self.launch.flags.iter().any(|flag| flag.starts_with("--storage.path="));

@@ -56,6 +56,18 @@ async fn a_missing_heartbeat_notifies_and_resolves_after_a_restart() {
 }
 
 #[tokio::test]
+async fn a_name_cannot_forge_a_line_of_the_readiness() {
+    let expected = EXPECTED.replace("name: eu", r#"name: "eu\nforged: \e[2J""#);
+    let tocsin = with_tocsin_yml(TocsinBuilder::forwarding_to(&[]), &expected).start().await;
+    let ready = eventually("the alert is missing", || async {
+        tocsin.get("/-/ready?verbose").await.filter(|ready| ready.contains("is missing"))
+    })
+    .await;
+    assert!(ready.contains(r"eu forged: \u001b[2J is missing"), "{ready}");
+    assert!(!ready.contains("\nforged") && !ready.contains('\u{1b}'), "{ready}");
+}
+
+#[tokio::test]
 async fn a_sidecar_forwards_the_alert_until_the_entry_is_removed() {
     let alertmanager = Sink::start().await;
     let builder = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]);

@@ -1,5 +1,6 @@
 //! The running server: its listeners, APIs, metrics and clock.
 
+mod access;
 mod alertmanager_metrics;
 mod api_v2;
 mod clock;

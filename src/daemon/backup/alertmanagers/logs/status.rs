@@ -94,6 +94,11 @@ fn check_tocsin(status: Option<&DeliveryStatus>) -> Result<(), UnknownReason> {
             "the target is a tocsin that changes the alerts' labels",
             "start it with --alerts.relabel=false, and relabel here",
         )),
+        // A configuration has at least one receiver.
+        Some(status) if status.integrations.is_empty() => Err(UnknownReason::new(
+            "the target is a tocsin that hides its configuration from this one",
+            "add this tocsin's user to the target's group",
+        )),
         Some(_) => Ok(()),
     }
 }
@@ -267,6 +272,7 @@ inhibit_rules:
             (true, "tocsin", Value::Null, "upgrade it"),
             (true, "tocsin", tocsin("shadow", false), "does not itself notify"),
             (true, "tocsin", tocsin("always", true), "--alerts.relabel=false"),
+            (true, "tocsin", tocsin("always", false), "the target's group"),
         ] {
             let mut response = response();
             response["versionInfo"]["branch"] = if is_tocsin { "tocsin" } else { "HEAD" }.into();
