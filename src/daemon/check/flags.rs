@@ -1,6 +1,6 @@
 //! Finds flags that are valid but do not mean what their author meant, as is done for files.
 //!
-//! Compose, Kubernetes and systemd keep quotes that a shell would remove. Such a command line still
+//! Compose and Kubernetes keep quotes that a shell would remove. Such a command line still
 //! starts, because earlier releases accepted it.
 
 use crate::daemon::Options;
