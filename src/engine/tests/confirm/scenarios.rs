@@ -3,7 +3,7 @@
 use crate::engine::tests::sim::{Answer, matcher, receiver, secs};
 use crate::engine::tests::stages::interval;
 use crate::engine::tests::world::{Link, NOTHING, World, upstream};
-use crate::engine::{InhibitRuleDefinition, PlanDefinition, RouteDefinition};
+use crate::engine::{DeliveryInput, InhibitRuleDefinition, Input, PlanDefinition, RouteDefinition};
 use crate::model::Regex;
 
 /// One Alertmanager, to which the alert `a` has just been sent.
@@ -117,6 +117,30 @@ fn an_alert_that_should_notify_no_one_is_not_overdue() {
         world.run(50);
         assert!(world.states("a")[0].starts_with(state), "{:?}", world.states("a"));
         assert_eq!(world.pages(), NOTHING);
+    }
+}
+
+#[test]
+fn one_clusters_silence_does_not_excuse_anothers_lost_page() {
+    for (is_copy, is_in_both, pages) in [(true, false, 1), (true, true, 0), (false, false, 0)] {
+        let mut world = World::new(&upstream(), 1);
+        let silence = world.silence("a", 3600);
+        world.add_entry(&upstream());
+        if is_in_both {
+            world.silence("a", 3600);
+        }
+
+        if is_copy {
+            let keys = world.sidecar.engine.delivery().silences().table().owners().entries();
+            let owners = DeliveryInput::SilenceOwners(vec![("a-3600".into(), keys)]);
+            world.sidecar.handle(Input::Delivery(owners));
+        }
+        world.sidecar.handle(Input::Delivery(silence));
+
+        world.answer("team", Answer::Refuse);
+        world.fire("a");
+        world.run(10);
+        assert_eq!(world.pages().len(), pages, "copy: {is_copy}, in both: {is_in_both}");
     }
 }
 
