@@ -95,9 +95,9 @@ impl Intake {
         let path = tocsin_path(request.headers());
         let not_acceptable = response::check_accept(request.headers());
         let waited = request.extensions().get::<Arc<Waited>>().cloned();
-        let tenant = daemon.tenant_of(request.headers());
         let turns = self.turns.as_ref().filter(|_| is_job(&client));
         let turn = turns.map(|turns| turns.of(&request, daemon));
+        let tenant = daemon.tenant_of(request.headers()).await;
 
         let body = match limits.read(request).await {
             Ok(body) => body,

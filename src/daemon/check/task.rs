@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::HeaderMap;
 use prometheus::{IntGauge, IntGaugeVec, Registry};
 use tokio::sync::{Notify, Semaphore, mpsc, oneshot, watch};
 use tokio::task::spawn_blocking;
@@ -17,7 +16,7 @@ use super::facts::Facts;
 use super::heartbeat::{Condition, Heartbeat};
 use super::path::with_views;
 use super::pushes::RejectedPushes;
-use super::pushes::tenants::{TENANT_HEADER, Tenants};
+use super::pushes::tenants::Tenants;
 use super::verdict::{Finding, Link, LinkId, Risk, Verdict};
 use super::{flags, setup};
 use crate::daemon::backup::prometheus::Pushes;
@@ -55,13 +54,6 @@ impl Handle {
     /// Makes the check warn of a push that was rejected in whole or in part.
     pub(crate) fn warn_of_rejected_push(&self, client: &str, reason: &str) {
         self.check.rejected.record(client, reason, clock::now());
-    }
-
-    /// Tells the check which tenant a push with these headers came from, if it names one.
-    pub(crate) fn note_tenant(&self, headers: &HeaderMap) {
-        if let Some(tenant) = headers.get(TENANT_HEADER).and_then(|value| value.to_str().ok()) {
-            self.check.tenants.record(tenant, clock::now());
-        }
     }
 
     /// Checks every link. With `refresh`, rereads Prometheus first.
@@ -127,7 +119,7 @@ impl CheckTask {
             )?,
             rule_table: TableCache::default(),
             rejected: RejectedPushes::default(),
-            tenants: Tenants::default(),
+            tenants: Tenants::new(&options.storage_path),
             command_pushes: Pushes::default(),
             drill: Arc::new(Semaphore::new(1)),
             drilled: Arc::default(),

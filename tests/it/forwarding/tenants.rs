@@ -131,7 +131,7 @@ async fn one_tenant_does_not_resolve_anothers_alert_with_equal_labels() {
 async fn the_only_entry_renames_other_tenants_until_its_own_has_pushed() {
     let alertmanager = start_alertmanager().await;
     let headers = ["X-Scope-OrgID: {values: [ops]}", ""];
-    let tocsin = with_entries(&alertmanager, &headers).start().await;
+    let mut tocsin = with_entries(&alertmanager, &headers).start().await;
     push_as(&tocsin, "anonymous", "Load").await;
     push_as(&tocsin, "fake", "Errors").await;
     wait_for_sent(&alertmanager, &[": Errors", ": Load", "ops: Errors", "ops: Load"]).await;
@@ -140,6 +140,11 @@ async fn the_only_entry_renames_other_tenants_until_its_own_has_pushed() {
     push_as(&tocsin, "ops", "Own").await;
     assert_eq!(try_push(&tocsin, "fake", named("Errors")).await.0, 403);
     wait_for_check(&tocsin, 1, &[r#"sends the tenant "anonymous", "fake","#]).await;
+
+    let file = tocsin.directory().join("data/tenants.json");
+    eventually("the tenant is stored", || async { file.exists().then_some(()) }).await;
+    tocsin.crash_and_restart().await;
+    assert_eq!(try_push(&tocsin, "fake", named("Errors")).await.0, 403);
 }
 
 #[tokio::test]

@@ -3,18 +3,21 @@
 //!
 //! A tenant that no entry sends is rejected, because its alerts would page another tenant. The
 //! exception is a renaming. A ruler without tenancy makes up a name, such as `fake`, and the only
-//! entry sends `ops`. That differs from a missing entry in that `ops` never pushes itself.
+//! entry sends `ops`. That differs from a missing entry in that `ops` has never pushed itself,
+//! which `tenants.json` remembers across restarts.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use http::HeaderMap;
+use tokio::sync::{OnceCell, watch};
 
-use crate::config::Config;
-pub(crate) use crate::config::TENANT_HEADER;
-use crate::daemon::Handle;
+use crate::config::{Config, TENANT_HEADER};
 use crate::daemon::check::verdict::{Finding, list};
+use crate::daemon::storage::json_file::JsonFile;
+use crate::daemon::{Handle, clock};
 use crate::model::{Timestamp, truncate_for_display};
 
 /// For how long a tenant's push counts in the check.
@@ -28,19 +31,34 @@ const MAX_TENANTS: usize = 1000;
 )]
 pub(crate) struct UnknownTenant(String);
 
-/// When each tenant last pushed, since startup.
-#[derive(Debug, Default)]
-pub(in crate::daemon::check) struct Tenants(Mutex<BTreeMap<String, Timestamp>>);
+#[derive(Debug)]
+pub(in crate::daemon::check) struct Tenants {
+    /// When each tenant last pushed, since startup.
+    last_pushes: Mutex<BTreeMap<String, Timestamp>>,
+    /// The tenants that have ever pushed while an entry sent them. The first tenant's push reads them.
+    real: OnceCell<watch::Sender<BTreeSet<String>>>,
+    file: JsonFile,
+}
 
 impl Tenants {
-    fn last_pushes(&self) -> MutexGuard<'_, BTreeMap<String, Timestamp>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(in crate::daemon::check) fn new(storage: &Path) -> Self {
+        let file = JsonFile::new(storage.join("tenants.json"), "intake", "the list of tenants");
+        Self { last_pushes: Mutex::default(), real: OnceCell::new(), file }
     }
 
-    pub(in crate::daemon::check) fn record(&self, tenant: &str, at: Timestamp) {
-        if tenant.is_empty() {
-            return;
-        }
+    /// Reads the file, and keeps it up to date.
+    async fn load(&self) -> watch::Sender<BTreeSet<String>> {
+        let stored = self.file.load("a tenant without an entry may count as renamed").await;
+        let (real, changes) = watch::channel(stored.unwrap_or_default());
+        tokio::spawn(self.file.clone().save_changes(changes));
+        real
+    }
+
+    fn last_pushes(&self) -> MutexGuard<'_, BTreeMap<String, Timestamp>> {
+        self.last_pushes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn record(&self, tenant: &str, at: Timestamp) {
         let mut all = self.last_pushes();
         all.insert(truncate_for_display(tenant).into_owned(), at);
         if all.len() > MAX_TENANTS {
@@ -51,9 +69,8 @@ impl Tenants {
 
     /// Which of the `sent` tenants gets the alerts that are pushed under this name.
     fn recipient<'a>(&self, name: &str, sent: &BTreeSet<&'a str>) -> Option<&'a str> {
-        let is_renaming = |only: &&str| {
-            sent.len() == 1 && !only.is_empty() && !self.last_pushes().contains_key(*only)
-        };
+        let has_pushed = |name: &str| self.real.get().is_some_and(|it| it.borrow().contains(name));
+        let is_renaming = |only: &&str| sent.len() == 1 && !only.is_empty() && !has_pushed(only);
         sent.get(name).copied().or_else(|| sent.first().copied().filter(is_renaming))
     }
 
@@ -93,16 +110,25 @@ fn sent_tenants(config: &Config) -> BTreeSet<&str> {
 
 impl Handle {
     /// The tenant that a push's alerts belong to. `None` unless both the push and an entry name one.
-    pub(crate) fn tenant_of(&self, headers: &HeaderMap) -> Result<Option<String>, UnknownTenant> {
+    pub(crate) async fn tenant_of(
+        &self,
+        headers: &HeaderMap,
+    ) -> Result<Option<String>, UnknownTenant> {
         let Some(name) = headers.get(TENANT_HEADER).filter(|name| !name.is_empty()) else {
             return Ok(None);
         };
-        self.note_tenant(headers);
+        let tenants = &self.check.tenants;
+        let real = tenants.real.get_or_init(|| tenants.load()).await;
 
         let name = String::from_utf8_lossy(name.as_bytes());
         let prepared = self.prepared.borrow();
         let sent = sent_tenants(&prepared.config);
-        match self.check.tenants.recipient(&name, &sent) {
+        if sent.contains(&*name) {
+            real.send_if_modified(|real| real.insert(name.clone().into_owned()));
+        }
+        tenants.record(&name, clock::now());
+
+        match tenants.recipient(&name, &sent) {
             Some(tenant) => Ok(Some(tenant.to_owned())),
             None if sent.is_empty() => Ok(None),
             None => Err(UnknownTenant(truncate_for_display(&name).into_owned())),
