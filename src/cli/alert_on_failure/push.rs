@@ -92,6 +92,8 @@ impl<'a> Outbox<'a> {
                 match client.post_alerts_with(alerts, Some((spool::RUN_PARAMETER, run))).await {
                     // That tocsin has another spool, as in a container.
                     Err(ApiError::Unexpected { status: StatusCode::GONE, .. }) => {}
+                    // The URL would put the file's private name into the job's log.
+                    Err(ApiError::Send { source, .. }) => return Err(source.into()),
                     posted => return Ok(posted?),
                 }
             }

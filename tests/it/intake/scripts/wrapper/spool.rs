@@ -101,6 +101,7 @@ async fn results_from_a_downtime_apply_in_order_with_their_own_times() {
         let warning = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success() && warning.lines().count() == 1, "{output:?}");
         assert!(warning.contains("The result waits in /var/spool/tocsin"), "{warning}");
+        assert!(!warning.contains(&spooled()[0]), "{warning}");
 
         let mut runs = Vec::new();
         for job in ["false", "true", "false", "true", "false"] {
