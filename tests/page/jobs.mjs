@@ -10,7 +10,12 @@ const MARKUP = '<img src=x onerror=alert(1)> nightly_export_of_every_order_to_th
 const DAY = 86_400_000;
 
 const entry = (name, alertname, within = '27h') => ({ name, matchers: [`alertname=${alertname}`], count_resolved: true, within });
-const run = (alertname, hasFailed) => ({ labels: { alertname }, endsAt: new Date(Date.now() + (hasFailed ? DAY : -DAY)) });
+const run = (alertname, hasFailed, db = 'orders') => ({
+  labels: { alertname, db },
+  annotations: { summary: `The job exited with status ${hasFailed ? 3 : 0}` },
+  endsAt: new Date(Date.now() + (hasFailed ? DAY : -DAY)),
+  startsAt: new Date(Date.now() - DAY * 2),
+});
 
 /** One job in each state, and `more` that succeed. */
 async function startWithJobs(alertmanager, more) {
@@ -30,6 +35,7 @@ async function startWithJobs(alertmanager, more) {
   };
   const tocsin = await startTocsin({ files });
   await tocsin.push([run('Dump', true), ...['Export', 'Markup', 'Prune', ...others].map(name => run(name, false))]);
+  await tocsin.push([run('Dump', false, 'users')]);
   return tocsin;
 }
 
@@ -54,6 +60,9 @@ async function checkJobs(page, tocsin, count, folder) {
 
   if (names.length < count) await section.getByRole('button', { name: `Show all ${count} jobs` }).click();
   await rows.nth(count - 1).waitFor();
+
+  await rows.nth(1).getByRole('link', { name: 'Show the alert' }).click();
+  await page.getByText('The job exited with status 3').first().waitFor();
 }
 
 export function testJobs(browser, { address }, folder, report) {

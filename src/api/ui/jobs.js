@@ -60,11 +60,14 @@ function jobRow(job) {
 
 /** @param {Job} job */
 function result({ lastRunAt, failed, matchers, overdue }) {
+  if (failed) {
+    const line = findingLine({ status: 'failed', message: 'Failed' });
+    return html`${line}<small><a href=${linkTo('alerts', { filter: matchers })}>Show the alert</a></small>`;
+  }
   if (!lastRunAt) {
     const line = findingLine({ status: 'unknown', message: 'No run seen yet' });
     return html`${line}<small>Nothing has matched ${matchers}</small>`;
   }
-  if (failed) return findingLine({ status: 'failed', message: 'Failed' });
 
   const message = failed === false ? 'Succeeded' : 'Arrived';
   // An old success is no reason for a green mark.

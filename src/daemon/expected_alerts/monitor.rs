@@ -26,7 +26,8 @@ pub(crate) type States = BTreeMap<String, State>;
 pub(crate) struct State {
     pub(crate) first_loaded: i64,
     pub(crate) last_received: Option<i64>,
-    /// With `count_resolved`: whether the last match was firing. 0.11.0 did not store it.
+    /// With `count_resolved`: whether a matching alert fired after the last match. 0.11.0 did not
+    /// store it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) last_failed: Option<bool>,
     /// Whether a crash may have lost matches of up to [`MAX_UNSAVED`] after `last_received`.
@@ -83,6 +84,8 @@ pub(crate) struct Monitor {
     states: States,
     resumed_at: Timestamp,
     resend_at: Timestamp,
+    /// The indexes of the entries for which the last push was a success.
+    succeeded: Vec<usize>,
 }
 
 impl Monitor {
@@ -151,7 +154,8 @@ impl Monitor {
     /// Records a push.
     pub(crate) fn receive(&mut self, now: Timestamp, alerts: &[Alert]) -> Vec<Alert> {
         let mut resolved = Vec::new();
-        for entry in &self.entries {
+        self.succeeded.clear();
+        for (index, entry) in self.entries.iter().enumerate() {
             let matches = |alert: &Alert| entry.matchers.matches(&alert.labels);
             let Some(first) = alerts.iter().position(matches) else { continue };
             let is_firing =
@@ -165,9 +169,20 @@ impl Monitor {
                 state.may_be_stale = false;
                 state.missing = false;
                 resolved.push(state.resolve(now));
+                self.succeeded.extend((!is_firing).then_some(index));
             }
         }
         resolved
+    }
+
+    /// Follows [`Self::receive`], once the push is stored. One entry can match several runs, such as
+    /// a dump of each database, and the success of one must not hide the failure of another.
+    pub(crate) fn keep_failed(&mut self, has_firing_alert: impl Fn(&Matchers) -> bool) {
+        for entry in self.succeeded.drain(..).filter_map(|index| self.entries.get(index)) {
+            if let Some(state) = self.states.get_mut(&entry.name) {
+                state.last_failed = Some(has_firing_alert(&entry.matchers));
+            }
+        }
     }
 
     /// Raises the alerts of entries that are overdue, and resends those of missing ones.

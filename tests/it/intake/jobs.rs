@@ -40,7 +40,7 @@ async fn the_check_names_the_jobs_that_are_overdue_or_have_matched_nothing() {
 
     let line = "! Jobs           3 watched; overdue: stopped; no run seen yet: mistyped\n";
     let parts = [line, "Forwarding works, with warnings", "! Senders", "see Jobs", "cron line"];
-    wait_for_check(&tocsin, 1, &parts).await;
+    wait_for_check(&tocsin, 0, &parts).await;
     tocsin.wait_for_log(&["expected_alerts is overdue", "stopped"]).await;
     let output = tocsin.command(&["check", "--forwarding"]).await;
     assert!(output.status.success(), "{output:?}");
@@ -67,7 +67,7 @@ async fn a_missing_alert_marks_senders_as_failed_and_gets_no_advice_about_cron()
     let tocsin = forwarder(&alertmanager, &[]).file("jobs.yml", entry).start().await;
 
     let parts = ["✗ Senders", "overdue: eu; not arrived yet: eu", "sender runs"];
-    let text = wait_for_check(&tocsin, 1, &parts).await;
+    let text = wait_for_check(&tocsin, 0, &parts).await;
     assert!(!text.contains("cron") && !text.contains(" job"), "{text}");
     let output = tocsin.command(&["check", "--forwarding"]).await;
     assert!(output.status.success(), "{output:?}");
@@ -85,6 +85,22 @@ async fn expiring_a_jobs_alert_is_no_run_but_adding_its_resolve_is() {
 
     tocsin.printed(&["alert", "add", "export", "--end=-1m"]).await;
     assert_eq!(listed(&tocsin).await[0]["failed"], false);
+}
+
+#[tokio::test]
+async fn a_job_has_failed_while_any_of_its_alerts_fires() {
+    let alertmanager = Sink::start().await;
+    let tocsin = forwarder(&alertmanager, &[("dump", "27h")]).start().await;
+    let dump = async |database: &str, job: &str| {
+        let mut command = Command::new(binary());
+        command.args(["alert-on-failure", "dump", database, "--", job]);
+        command.env("TOCSIN_URL", tocsin.url("")).output().await.expect("the wrapper");
+        listed(&tocsin).await[0]["failed"].take()
+    };
+
+    assert_eq!(dump("db=orders", "false").await, true);
+    assert_eq!(dump("db=users", "true").await, true);
+    assert_eq!(dump("db=orders", "true").await, false);
 }
 
 #[tokio::test]

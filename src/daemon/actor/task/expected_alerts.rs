@@ -14,6 +14,10 @@ impl EngineTask {
     /// Pushes the monitor's alerts. Its state changes only when it returns some, or at a reload.
     pub(super) fn raise_missing_alerts(&mut self, now: Timestamp, alerts: Vec<Alert>) {
         if !alerts.is_empty() {
+            let stored = self.deps.engine.alerts();
+            self.deps.expected_alerts.keep_failed(|matchers| {
+                stored.iter().any(|it| it.is_firing_at(now) && matchers.matches(&it.alert.labels))
+            });
             self.publish_expected_alerts();
         }
         alerts.into_iter().for_each(|alert| self.raise_alert(now, alert));
