@@ -4,6 +4,8 @@
 //! The file `cluster-contact` in the data directory records the last state exchange. A peer that
 //! was down for longer than the retention pulls state before it pushes its own.
 
+mod name;
+
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +16,9 @@ use prometheus::{IntGauge, Registry};
 use tokio::sync::{Notify, watch};
 use tokio_util::task::AbortOnDropHandle;
 
+use self::name::OldestName;
 use super::actor::mailbox::EngineHandle;
+use super::reload::delivery::DeliverySwitch;
 use super::storage::json_file::{DISK_TIMEOUT, JsonFile};
 use super::storage::state_files::SharedState;
 use super::{DeliveryMode, Options, clock};
@@ -77,6 +81,7 @@ pub(crate) struct ClusterPeer {
     peer: Peer,
     broadcaster: Broadcaster,
     contact: JsonFile,
+    oldest_name: OldestName,
 }
 
 impl ClusterPeer {
@@ -140,7 +145,7 @@ impl ClusterPeer {
             silences: peer.add_state(StateKey::Silences),
             log: peer.add_state(StateKey::Log),
         };
-        Ok(Some(Self { peer, broadcaster, contact }))
+        Ok(Some(Self { peer, broadcaster, contact, oldest_name: OldestName::default() }))
     }
 
     pub(crate) fn broadcaster(&self) -> Broadcaster {
@@ -188,11 +193,54 @@ impl ClusterPeer {
             };
             tokio::join!(
                 settling,
-                forward_updates(&this.broadcaster.silences, &engine, silence_input),
-                forward_updates(&this.broadcaster.log, &engine, log_input),
+                this.forward_updates(&this.broadcaster.silences, &engine, silence_input),
+                this.forward_updates(&this.broadcaster.log, &engine, log_input),
                 persist_contact(&this.peer, &this.contact),
             );
         })))
+    }
+
+    /// The task that agrees with the peers on the name in the group keys, unless a flag sets it.
+    pub(super) fn agree_on_name(
+        &self,
+        options: &Options,
+        delivery: &Arc<DeliverySwitch>,
+    ) -> Option<impl Future<Output = ()> + use<>> {
+        let log = self.broadcaster.log.clone();
+        let announce = move |key: &LogKey, entry: LogEntry| {
+            broadcast(&log, statepb::encode_log_entry(key, &entry))
+        };
+        let storage = options.storage_path.clone();
+        let agree = || self.oldest_name.clone().agree(Arc::clone(delivery), storage, announce);
+        options.fallback_name.is_none().then(agree)
+    }
+
+    async fn forward_updates(
+        &self,
+        channel: &Channel,
+        engine: &EngineHandle,
+        input: fn(&Bytes) -> Result<DeliveryInput, statepb::StateError>,
+    ) {
+        loop {
+            for entry in channel.changes().await {
+                let bytes = entry.bytes.clone();
+                // Compiling a silence's regexes can be slow.
+                match tokio::task::spawn_blocking(move || input(&bytes)).await {
+                    Ok(Ok(DeliveryInput::PeerEntry { key, .. }))
+                        if self.oldest_name.receive(&key) => {}
+                    Ok(Ok(input)) => engine.send_input(Input::Delivery(input)).await,
+                    Err(_stopping) => return,
+                    Ok(Err(err)) => {
+                        tracing::warn!(
+                            component = "cluster",
+                            key = %entry.key,
+                            %err,
+                            "Ignoring an invalid entry from a peer"
+                        );
+                    }
+                }
+            }
+        }
     }
 
     pub(crate) fn has_failed_peers(&self) -> bool {
@@ -249,31 +297,6 @@ fn entries(state: &SharedState) -> Vec<Entry> {
         );
         Vec::new()
     })
-}
-
-async fn forward_updates(
-    channel: &Channel,
-    engine: &EngineHandle,
-    input: fn(&Bytes) -> Result<DeliveryInput, statepb::StateError>,
-) {
-    loop {
-        for entry in channel.changes().await {
-            let bytes = entry.bytes.clone();
-            // Compiling a silence's regexes can be slow.
-            match tokio::task::spawn_blocking(move || input(&bytes)).await {
-                Ok(Ok(input)) => engine.send_input(Input::Delivery(input)).await,
-                Err(_stopping) => return,
-                Ok(Err(err)) => {
-                    tracing::warn!(
-                        component = "cluster",
-                        key = %entry.key,
-                        %err,
-                        "Ignoring an invalid entry from a peer"
-                    );
-                }
-            }
-        }
-    }
 }
 
 fn silence_input(bytes: &Bytes) -> Result<DeliveryInput, statepb::StateError> {

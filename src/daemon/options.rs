@@ -46,7 +46,7 @@ pub(crate) fn is_alert_expire(client: &str) -> bool {
 }
 
 /// Boolean flags, which can be negated as `--no-FLAG`.
-pub const BOOLEAN_FLAGS: [&str; 12] = [
+pub const BOOLEAN_FLAGS: [&str; 13] = [
     "alertmanager.drain-notification-queue-on-shutdown",
     "alerts.relabel",
     "auto-gomemlimit",
@@ -58,6 +58,7 @@ pub const BOOLEAN_FLAGS: [&str; 12] = [
     "log.silences",
     "notify.allow-exec",
     "notify.resolve-when-muted",
+    "silences.copy",
     "web.systemd-socket",
 ];
 
@@ -85,7 +86,7 @@ pub struct Options {
         default_value_if("prometheus_url", ArgPredicate::IsPresent, None))]
     pub config_files: Vec<PathBuf>,
 
-    /// When tocsin notifies the receivers of its alertmanager.yml. backup: only for alerts that no
+    /// When tocsin notifies the receivers of its alertmanager.yml. fallback: only for alerts that no
     /// Alertmanager accepts or delivers, or for all if tocsin does not forward. always: for all alerts.
     /// shadow: never, but `tocsin history` shows what it would have sent.
     #[arg(long = "delivery.local", help_heading = CONFIGURATION, value_name = "WHEN",
@@ -95,7 +96,7 @@ pub struct Options {
     /// URL of the Prometheus to protect. tocsin pages when it is down, and turns on
     /// --delivery.confirm. Without a prometheus.yml, tocsin forwards to its Alertmanagers.
     #[arg(long = "prometheus.url", help_heading = CONFIGURATION, value_name = "URL",
-        value_parser = ServerUrl::PROMETHEUS)]
+        value_parser = ServerUrl::PROMETHEUS, overrides_with = "prometheus_url")]
     pub prometheus_url: Option<Url>,
 
     /// File with the CA and the credentials for --prometheus.url, in http_config format.
@@ -293,11 +294,12 @@ pub struct Options {
     pub alerts_gc_interval: Option<Duration>,
 
     /// Keep a firing alert firing for this long after its endsAt, so that a restart of Prometheus
-    /// does not resolve it. 15m suits Prometheus's defaults. An explicit resolve applies at once.
-    /// In a sidecar, this also changes what the Alertmanagers send.
+    /// does not resolve it. An explicit resolve applies at once. A value applies to every sender,
+    /// locally and in the Alertmanagers. Default: 15m for a rule engine's alerts, in local routes
+    /// and wherever tocsin knows that it is their only path to the Alertmanagers.
     #[arg(long = "alerts.timeout-grace", help_heading = ALERTS, value_name = "DURATION",
-        default_value = "0s", value_parser = parse_grace)]
-    pub timeout_grace: Duration,
+        value_parser = parse_grace)]
+    pub timeout_grace: Option<Duration>,
 
     /// Alerts that --alerts.timeout-grace does not extend, besides the dead man's switches:
     /// AlertName or 'Name{label="value"}'. Repeatable.
@@ -352,9 +354,9 @@ pub struct Options {
         default_value = "2m", value_parser = parse_positive)]
     pub fallback_after: Duration,
 
-    /// The name in the group label tocsin="fallback:NAME" of the backup's pages. Instances with the
-    /// same name share their incidents. Default: the host name and four random characters, kept in
-    /// --storage.path. In a cluster, the default is --cluster.label, or else "cluster".
+    /// The name in the group label tocsin="fallback:NAME" of the backup's pages, and in the group
+    /// keys of local routes. Instances with the same name share their incidents. Default: the host
+    /// name and four random characters, kept in --storage.path. A cluster agrees on a random name.
     #[arg(long = "delivery.fallback-name", help_heading = DELIVERY, value_name = "NAME",
         value_parser = fallback_name::parse)]
     pub fallback_name: Option<Arc<str>>,
@@ -426,6 +428,13 @@ pub struct Options {
     #[arg(long = "heartbeat.http.config.file", help_heading = HEARTBEAT, value_name = "FILE")]
     pub heartbeat_http_config: Option<PathBuf>,
 
+    /// Let the Alertmanagers' silences mute the local routes too. Disable this for routes that must
+    /// be independent of them.
+    #[arg(long = "silences.copy", help_heading = NOTIFICATIONS, num_args = 0..=1,
+        require_equals = true, default_missing_value = "true", default_value_t = true,
+        action = clap::ArgAction::Set, value_name = "BOOL")]
+    pub copy_silences: bool,
+
     /// Maximum number of silences, including expired ones. 0 means unlimited.
     #[arg(long = "silences.max-silences", help_heading = NOTIFICATIONS, value_name = "N",
         default_value_t = 0, value_parser = negative_is_zero(str::parse::<usize>))]
@@ -448,11 +457,11 @@ pub struct Options {
     pub max_aggregation_groups: usize,
 
     /// Send the resolve for an alert that was notified as firing, even if it has since been
-    /// silenced, inhibited or muted.
+    /// silenced, inhibited or muted. Default: true for local routes. A backup always sends it.
     #[arg(long = "notify.resolve-when-muted", help_heading = NOTIFICATIONS, num_args = 0..=1,
-        require_equals = true, default_missing_value = "true", default_value_t = false,
-        action = clap::ArgAction::Set, value_name = "BOOL")]
-    pub resolve_when_muted: bool,
+        require_equals = true, default_missing_value = "true", action = clap::ArgAction::Set,
+        value_name = "BOOL")]
+    pub resolve_when_muted: Option<bool>,
 
     /// Allow `exec_configs` to run programs. Without this flag the configuration loads with a
     /// warning, and their notifications fail.
@@ -576,12 +585,12 @@ impl Options {
         }
     }
 
-    /// The engine's options, unless tocsin is a backup.
+    /// The engine's options for a replacement of Alertmanager, or a shadow.
     pub fn delivery(&self) -> engine::Options {
         engine::Options {
             max_aggregation_groups: self.max_aggregation_groups,
             start_delay: self.start_delay,
-            resolve_when_muted: self.resolve_when_muted,
+            resolve_when_muted: self.resolve_when_muted.unwrap_or(false),
             retention: self.retention,
             maintenance_interval: self.maintenance_interval,
             max_silences: self.max_silences,
@@ -591,6 +600,15 @@ impl Options {
             shadow: self.local == DeliveryMode::Shadow,
             max_requests: open_files::max_requests(),
             ..engine::Options::default()
+        }
+    }
+
+    /// The engine's options for the local routes called `name`.
+    pub(crate) fn local_routes(&self, name: Arc<str>) -> engine::Options {
+        engine::Options {
+            local_name: Some(name),
+            resolve_when_muted: self.resolve_when_muted.unwrap_or(true),
+            ..self.delivery()
         }
     }
 

@@ -109,13 +109,10 @@ impl Daemon {
         if let Some(peer) = &handle.cluster {
             background
                 .push(peer.join(handle.engine.clone(), options.cluster.settle_timeout).await?);
+            background.extend(peer.agree_on_name(options, &parts.delivery).map(spawn));
         }
-        // A backup and a shadow copy the Alertmanagers' silences.
-        if options.local != DeliveryMode::Always {
-            background.push(spawn(
-                Arc::clone(&handle.upstream).run(handle.manager.clone(), options.retention),
-            ));
-        }
+        let upstream = Arc::clone(&handle.upstream);
+        background.push(spawn(upstream.run(handle.manager.clone(), options.retention)));
         background.extend(parts.confirm.map(|task| spawn(task.run())));
         let maintenance =
             Maintenance { storage: options.storage_path.clone(), daemon: Arc::clone(&handle) };
@@ -131,12 +128,12 @@ impl Daemon {
         )));
 
         // Forwarding starts last.
-        if let Some((task, delivery)) = parts.prometheus {
+        if let Some(task) = parts.prometheus {
             let (sender, listed) = mpsc::channel(1);
             if is_implied(&handle.prepared.borrow().config) {
                 parts.targets = listed;
             }
-            background.push(spawn(task.run(Arc::clone(&handle), delivery, sender)));
+            background.push(spawn(task.run(Arc::clone(&handle), parts.delivery, sender)));
         } else {
             // An earlier run may have polled a Prometheus.
             let none = DeliveryInput::DirectPath(Box::default());
@@ -236,7 +233,8 @@ struct Components {
     senders: SenderStates,
     saving_senders: JoinHandle<()>,
     confirm: Option<ConfirmTask>,
-    prometheus: Option<(PrometheusTask, Arc<DeliverySwitch>)>,
+    prometheus: Option<PrometheusTask>,
+    delivery: Arc<DeliverySwitch>,
     check: CheckTask,
     discovery: ManagerTask,
     targets: mpsc::Receiver<TargetSets>,
@@ -341,7 +339,8 @@ async fn assemble(
         senders,
         saving_senders,
         confirm,
-        prometheus: prometheus.map(|task| (task, wiring.delivery_switch)),
+        prometheus,
+        delivery: wiring.delivery_switch,
         check,
         discovery: wiring.discovery,
         targets: wiring.targets,

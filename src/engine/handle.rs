@@ -36,7 +36,10 @@ impl Engine {
         // `apply` consumes the input, so these are read first.
         let may_be_resends = matches!(
             input,
-            Input::Alerts { .. } | Input::Outcomes { .. } | Input::Attempted { .. }
+            Input::Alerts { .. }
+                | Input::SocketAlerts(_)
+                | Input::Outcomes { .. }
+                | Input::Attempted { .. }
         );
         let ends_downtime =
             matches!(input, Input::Delivery(DeliveryInput::Started { .. } | DeliveryInput::Gap(_)));
@@ -88,7 +91,8 @@ impl Engine {
 
     fn apply(&mut self, now: Timestamp, input: Input) -> Handled {
         let record = match input {
-            Input::Alerts { alerts, path } => return self.handle_alerts(now, alerts, path),
+            Input::Alerts { alerts, path } => return self.handle_alerts(now, alerts, path, false),
+            Input::SocketAlerts(alerts) => return self.handle_alerts(now, alerts, None, true),
             Input::Destinations(active) => {
                 self.set_destinations(now, &active).then(|| record::destinations(now, &active))
             }

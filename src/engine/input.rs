@@ -35,6 +35,8 @@ pub enum Input {
         /// come straight from a rule engine.
         path: Option<Arc<str>>,
     },
+    /// Like [`Self::Alerts`], from a sender on the Unix socket. It has no other path.
+    SocketAlerts(Vec<Alert>),
     /// The complete list of Alertmanagers. An `alertmanagers` entry that has discovered none is
     /// listed with an empty URL.
     Destinations(Vec<Destination>),
@@ -166,9 +168,9 @@ pub enum DeliveryInput {
     Stopping,
     /// The result of a poll of Prometheus. It is recorded only if it differs from the last one.
     DirectPath(Box<DirectPath>),
-    /// With a backup: no Alertmanager has the silence with this id any more.
+    /// No Alertmanager has the silence with this id any more.
     SilenceGone(SmolStr),
-    /// With a backup: the entries of `alertmanagers` that own each of these silences. It
+    /// The entries of `alertmanagers` that own each of these silences. It
     /// precedes a new silence, which would otherwise mute the alerts of all entries for a moment.
     SilenceOwners(Vec<(SmolStr, BTreeSet<EntryKey>)>),
     /// With a backup: alerts have become overdue at an entry, or have ceased to be.
@@ -177,7 +179,7 @@ pub enum DeliveryInput {
     Evidence(Box<EvidenceChanges>),
     /// With a backup: all the pagers that are failing.
     FailingPagers(FailingPagers),
-    /// With a backup: these alerts have timed out, and their rules show that they have ended.
+    /// These alerts have timed out, and their rules show that they have ended.
     TimeoutsConfirmed(Vec<AlertId>),
     /// Turns the recording of each firing's facts on or off.
     HasOutcomes(bool),

@@ -7,10 +7,12 @@ use super::engine::Engine;
 use super::input::{Handled, LateResend};
 use super::persist::alerts_record::AlertsRecord;
 use super::report::Report;
-use super::store::alerts::HashedAlert;
+use super::routing::definition::Options;
+use super::store::alerts::{HashedAlert, Paths};
 use super::store::eviction::Exhausted;
 use super::store::origin::{Origins, lacks_start};
 use super::store::rule_engines;
+use super::store::timeout_grace::{DEFAULT_GRACE, Extension};
 use crate::model::{Accepted, Alert, Change, Timestamp};
 
 impl Engine {
@@ -31,6 +33,7 @@ impl Engine {
         now: Timestamp,
         alerts: Vec<Alert>,
         path: Option<Arc<str>>,
+        is_over_socket: bool,
     ) -> Handled {
         for name in self.rule_engines.record_push(now, &alerts) {
             self.resolve_silent_alert(&name, now);
@@ -40,7 +43,8 @@ impl Engine {
         let mut handled =
             Handled { accepted: Vec::with_capacity(alerts.len()), ..Handled::default() };
         let mut exhausted = Exhausted::default();
-        for hashed in self.prepare(now, alerts) {
+        for mut hashed in self.prepare(now, alerts) {
+            self.add_grace(&mut hashed, is_over_socket, path.is_some());
             if !self.is_within_alertname_limit(&hashed.alert, now) {
                 self.report_limited(now, &hashed.alert);
                 handled.limited += 1;
@@ -48,7 +52,7 @@ impl Engine {
             }
 
             self.evict_to_fit(now, &hashed, &mut exhausted, &mut record);
-            let (extension, capacity) = (hashed.extension, self.capacity());
+            let (extension, paths, capacity) = (hashed.extension, hashed.paths, self.capacity());
             let Some((accepted, previous)) = self.accept(hashed, path.clone(), None, capacity)
             else {
                 handled.rejected += 1;
@@ -59,6 +63,7 @@ impl Engine {
                 self.watch_senders(now, previous, &accepted, &mut handled);
             }
             record.set_extension(extension);
+            record.set_paths(paths);
             record.push(accepted.id, &accepted.alert, previous.as_deref());
             handled.accepted.push(accepted);
         }
@@ -74,13 +79,40 @@ impl Engine {
                 if lacks_start(&alert) { now.min(alert.ends_at) } else { alert.starts_at };
             self.alerts.hashed(Alert { starts_at, updated_at: now, ..alert })
         };
-        let mut alerts: Vec<HashedAlert> = alerts.into_iter().map(hashed).collect();
-        for new in &mut alerts {
-            new.extension = self.limits.extend(&mut new.alert);
-        }
-
+        let alerts: Vec<HashedAlert> = alerts.into_iter().map(hashed).collect();
         self.alerts.prefetch(&alerts);
         alerts
+    }
+
+    /// Decides whether tocsin is a pushed alert's only path, and adds the timeout grace.
+    fn add_grace(&self, new: &mut HashedAlert, is_over_socket: bool, is_relayed: bool) {
+        let polled = &self.delivery.direct;
+        let origins = Origins { polled, switches: &self.limits.switches };
+        let is_only_path = is_over_socket
+            || (polled.is_only_path
+                && origins.is_from_rule_engine(&new.alert)
+                && polled.is_sender_of(&new.alert));
+
+        // A replacement for Alertmanager and a shadow keep Alertmanager's timeouts.
+        let has_default = match self.delivery.plan.as_ref().map(|plan| plan.options()) {
+            Some(options) if options.has_local_routes() => true,
+            options => is_only_path && options.is_none_or(Options::is_backup),
+        };
+        let default =
+            (has_default && origins.is_rule_at_first_push(&new.alert)).then_some(DEFAULT_GRACE);
+        let grace = self.limits.timeout_grace.or(default).unwrap_or_default();
+
+        // If a relayed alert is valid for this long, an earlier tocsin has extended it.
+        if !is_relayed || new.alert.ends_at <= new.alert.updated_at + grace {
+            new.extension = self.limits.extend(&mut new.alert, grace);
+        }
+        new.paths = if is_only_path {
+            Paths::OnlyTocsin
+        } else if new.extension != Extension::NONE && self.limits.timeout_grace.is_none() {
+            Paths::UnknownWithLocalGrace
+        } else {
+            Paths::Unknown
+        };
     }
 
     fn report_limited(&mut self, now: Timestamp, alert: &Alert) {

@@ -76,6 +76,7 @@ pub struct PushOrigin {
     pub(crate) sender: Arc<str>,
     /// Whether the request waited in a socket, and the client has given up on it.
     pub(crate) is_abandoned: bool,
+    pub(crate) is_over_socket: bool,
     /// The original labels, by the hash of the relabelled ones.
     before: HashedMap<LabelSet>,
 }

@@ -30,7 +30,7 @@ pub(crate) async fn silenced(
     let Some(table) = tables.loader(daemon).await else { return *shutting_down() };
     let mut body = json!(daemon.silence_origins().await);
     let entries = daemon.one_alertmanager_per_entry().await;
-    body["alertmanagers"] = entries.iter().map(|url| ui_url(url)).collect();
+    body["alertmanagers"] = entries.iter().map(|(url, _)| ui_url(url)).collect();
 
     let result = run_query(move || {
         let table = table();
@@ -139,7 +139,9 @@ pub(crate) async fn preview(
         let sample = sample.collect::<Vec<_>>();
         let mut body = json!({ "alerts": found.len(), "sample": sample, "elsewhere": elsewhere });
         if table.live.has_both_paths() {
-            body["unmuted"] = entries.iter().map(|url| ui_url(url)).collect();
+            body["unmuted"] = entries.iter().map(|(url, _)| ui_url(url)).collect();
+            let logins = entries.iter().filter_map(|(url, it)| Some((ui_url(url), it.as_deref()?)));
+            body["httpConfigs"] = logins.collect();
         }
         Ok(body.to_string())
     });

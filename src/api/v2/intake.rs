@@ -97,6 +97,7 @@ impl Intake {
         let waited = request.extensions().get::<Arc<Waited>>().cloned();
         let turns = self.turns.as_ref().filter(|_| is_job(&client));
         let turn = turns.map(|turns| turns.of(&request, daemon));
+        let is_over_socket = matches!(request.extensions().get::<Peer>(), Some(Peer::Unix { .. }));
         let tenant = daemon.tenant_of(request.headers()).await;
 
         let body = match limits.read(request).await {
@@ -134,6 +135,7 @@ impl Intake {
         };
 
         batch.push.is_abandoned = waited.is_some_and(|it| it.is_abandoned());
+        batch.push.is_over_socket = is_over_socket;
 
         // Dropping the body releases its share of the memory budget before the wait for the
         // journal.

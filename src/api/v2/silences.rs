@@ -181,7 +181,7 @@ pub(crate) async fn delete(daemon: &Handle, id: &str) -> Response {
     }
     match daemon.expire_silence(SmolStr::new(id)).await {
         Ok(()) => response::empty(StatusCode::OK),
-        Err(error @ SilenceEditError::Rejected(SilenceError::BackupIdle)) => {
+        Err(error @ SilenceEditError::Rejected(SilenceError::Copied)) => {
             response::json_string(StatusCode::BAD_REQUEST, &error.to_string())
         }
         Err(SilenceEditError::Rejected(_)) => response::empty(StatusCode::NOT_FOUND),

@@ -1,11 +1,12 @@
 //! `tocsin silence add`.
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::Args;
-use serde::Deserialize as _;
+use serde::Deserialize;
 
 use super::end_after;
 use crate::cli::amtool::{Amtool, annotations};
@@ -47,6 +48,17 @@ pub(in crate::cli) struct Add {
     require_comment: bool,
 }
 
+/// The Alertmanagers that a silence in tocsin does not mute.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Unmuted {
+    #[serde(rename = "unmuted")]
+    urls: Vec<String>,
+    /// The content of an `--http.config.file`, by URL.
+    #[serde(default)]
+    http_configs: BTreeMap<String, String>,
+}
+
 impl Add {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let mode = self.amtool.mode;
@@ -82,31 +94,40 @@ impl Add {
             println!("{}", printable(&client.post_silence(&silence).await?));
             Ok(ExitCode::SUCCESS)
         })?;
-        self.warn_of_unmuted_alertmanagers();
+        self.point_to_alertmanagers();
         Ok(code)
     }
 
     /// Beside local routes, the Alertmanagers page on their own and know nothing of the silence.
-    fn warn_of_unmuted_alertmanagers(&self) {
-        let Some(mut urls) = self.unmuted_alertmanagers() else { return };
+    fn point_to_alertmanagers(&self) {
+        let Some(Unmuted { mut urls, http_configs }) = self.unmuted_alertmanagers() else { return };
         if urls.is_empty() {
             urls.push("THEIR-URL".to_owned());
         }
 
-        eprintln!("This mutes only tocsin's local routes. To mute Alertmanager too, run:");
+        eprintln!(
+            "This mutes only tocsin's local routes. By default, a silence in Alertmanager mutes both paths:"
+        );
         let arguments = self.arguments();
         for url in urls {
-            let line =
+            let mut line =
                 format!("tocsin silence add {arguments} --alertmanager.url={}", shell_word(&url));
+            if let Some(file) = http_configs.get(&url) {
+                let lines = Vec::from_iter(file.lines().map(shell_word)).join(" ");
+                line = format!("printf '%s\\n' {lines} | {line} --http.config.file=/dev/stdin");
+            }
             eprintln!("  {}", printable_line(&line));
+        }
+        if http_configs.values().any(|file| file.contains("<secret>")) {
+            eprintln!("Replace <secret> with its value in the `alertmanagers` entry.");
         }
     }
 
     /// `None` if the silence covers every path. An Alertmanager lacks this API, so an error is
     /// nothing to report.
-    fn unmuted_alertmanagers(&self) -> Option<Vec<String>> {
+    fn unmuted_alertmanagers(&self) -> Option<Unmuted> {
         let preview = self.amtool.connection()?.get_ok("/api/v1/preview/silence", &[]).ok()?;
-        Vec::deserialize(&preview["unmuted"]).ok()
+        Unmuted::deserialize(&preview).ok()
     }
 
     /// The arguments that describe the silence. The others may hold tocsin's credentials.

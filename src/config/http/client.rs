@@ -10,7 +10,7 @@ use super::proxy::Proxy;
 use super::tls::TlsConfig;
 use crate::config::error::{ConfigError, read_file};
 use crate::config::position::Position;
-use crate::config::yaml::{Fields, always, read};
+use crate::config::yaml::{Fields, always, read, to_yaml_without};
 
 /// HTTP client settings: authentication, TLS, proxy and headers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -70,6 +70,14 @@ impl HttpClientConfig {
     /// Returns true if requests carry a password, a token or a client certificate.
     pub(crate) fn has_credentials(&self) -> bool {
         self.authentication.is_some() || self.tls_config.certificate.is_some()
+    }
+
+    /// The content of a file for [`Self::load`] that logs in as this client does, with `<secret>` for
+    /// each inline secret. `None` if it needs no credentials and no CA.
+    pub(crate) fn login_file(&self) -> Option<String> {
+        let defaults = ["follow_redirects", "enable_http2"].map(String::from);
+        (self.has_credentials() || !self.tls_config.is_default())
+            .then(|| to_yaml_without(self, &defaults))
     }
 
     /// Decodes the client settings from a mapping that may also have other keys.

@@ -35,9 +35,6 @@ pub(super) fn configuration(daemon: &Handle, options: &Options) -> Vec<Finding> 
         let errors = error.to_string().replace('\n', "; ");
         findings.push(Finding::warning(message, &format!("Correct this error: {errors}")));
     }
-    if let Some(warning) = daemon.fallback_name_warning() {
-        findings.push(Finding::warning(warning, ""));
-    }
     for problem in daemon.broken_escalations() {
         findings.push(Finding::warning(problem, "Correct the escalation rule."));
     }

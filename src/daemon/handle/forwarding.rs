@@ -91,12 +91,18 @@ impl Handle {
 
     /// The push URL of one Alertmanager per entry, and of a working one if there is any. The
     /// replicas of an entry share their silences.
-    pub(crate) async fn one_alertmanager_per_entry(&self) -> Vec<Arc<str>> {
+    /// Each comes with the content of an `--http.config.file`, if it needs one.
+    pub(crate) async fn one_alertmanager_per_entry(&self) -> Vec<(Arc<str>, Option<String>)> {
         let failing = self.failing_alertmanagers().await;
         let mut all = self.engine.active().borrow().clone();
         all.sort_by_key(|to| (to.set, failing.iter().any(|url| **url == *to.url)));
         all.dedup_by_key(|to| to.set);
-        all.into_iter().map(|to| to.url).collect()
+
+        let config = Arc::clone(&self.prepared.borrow().config);
+        let entries = || config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
+        let login =
+            |set| entries().find(|it| *it.hash().as_bytes() == set)?.http_client.login_file();
+        all.into_iter().map(|to| (to.url, login(to.set))).collect()
     }
 
     /// The error of each Alertmanager whose last request failed, by push URL.

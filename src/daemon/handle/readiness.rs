@@ -8,7 +8,6 @@ use tokio::time::Instant;
 use super::Handle;
 use crate::daemon::JobStatus;
 use crate::daemon::reload::reloader::NO_DELIVERY_WARNING;
-use crate::daemon::storage::fallback_name;
 use crate::engine::DeliveryRole;
 use crate::journal::Status;
 use crate::model::{format_duration, printable_line};
@@ -48,8 +47,6 @@ impl Handle {
             ("discovery".to_owned(), printable_line(&line))
         }));
         details.extend(self.escalations_state().map(|state| ("escalations".to_owned(), state)));
-        details
-            .extend(self.fallback_name_warning().map(|line| ("setup".to_owned(), line.to_owned())));
         let unreadable = self.unreadable.borrow().describe();
         details.extend(unreadable.map(|files| ("unreadable files".to_owned(), files)));
         Readiness { ready: self.ready.load(Ordering::Acquire), details }
@@ -108,11 +105,6 @@ impl Handle {
             lines.extend(queue.warnings.iter().map(|warning| line("setup", warning)));
         }
         lines
-    }
-
-    pub(crate) fn fallback_name_warning(&self) -> Option<&'static str> {
-        let prepared = self.prepared.borrow();
-        fallback_name::warning(prepared.plan.as_ref()?.definition().options.fallback_name.as_ref()?)
     }
 
     pub(crate) fn journal_state(&self, status: &Status) -> String {

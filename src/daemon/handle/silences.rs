@@ -43,6 +43,15 @@ impl Handle {
     /// Creates a silence, or updates the one with its ID, and waits until the change is durable.
     /// Returns the ID of the resulting silence. A zero start time means now.
     pub async fn set_silence(&self, silence: Silence) -> Result<SmolStr, SilenceEditError> {
+        // Beside local routes, the Alertmanagers would never hear of the edit.
+        if !silence.id.is_empty()
+            && let Some(view) = self.engine.delivery().await
+            && view.plan().options().has_local_routes()
+            && view.silences().get(&silence.id).is_some_and(|old| self.belongs_upstream(&view, old))
+        {
+            return Err(SilenceError::Copied.into());
+        }
+
         // Compiling regexes can be slow, so it must not happen on the engine task.
         static COMPILING: Semaphore = Semaphore::const_new(1);
         let permit = COMPILING.acquire().await;
@@ -56,12 +65,12 @@ impl Handle {
     }
 
     /// Expires a silence and waits until the change is durable. Expiring it twice is not an error.
-    /// An idle backup rejects the request unless the silence was made in tocsin.
+    /// The copy of an Alertmanager's silence is rejected while that Alertmanager works.
     pub async fn expire_silence(&self, id: SmolStr) -> Result<(), SilenceEditError> {
         if let Some(view) = self.engine.delivery().await
             && view.silences().get(&id).is_some_and(|silence| self.belongs_upstream(&view, silence))
         {
-            return Err(SilenceError::BackupIdle.into());
+            return Err(SilenceError::Copied.into());
         }
         self.await_durable(self.engine.expire_silence(id).await).await.map(|_id| ())
     }
@@ -69,10 +78,15 @@ impl Handle {
     /// Returns true if only an Alertmanager can expire the silence.
     fn belongs_upstream(&self, view: &DeliveryView, silence: &Silence) -> bool {
         let now = clock::now();
+        if silence.is_acknowledgement() || silence.state_at(now) == SilenceState::Expired {
+            return false;
+        }
+        // While no Alertmanager can be read, the copy is all that a user can change.
+        if view.silences().owners().is_copy(&silence.id) {
+            return self.upstream.can_read_silences();
+        }
         self.engine.notifying() == DeliveryRole::Inactive
             && view.plan().options().is_backup()
-            && !silence.is_acknowledgement()
-            && silence.state_at(now) != SilenceState::Expired
             && self.upstream.edits.original_id(silence, now).is_none()
     }
 

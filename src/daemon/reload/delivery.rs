@@ -1,7 +1,7 @@
 //! Applies an `alertmanager.yml` to local delivery. The plan, templates and integrations are built
 //! first and then take effect together.
 
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -55,6 +55,8 @@ struct Versions {
     normal: Arc<PreparedDelivery>,
     unproven: Option<Arc<PreparedDelivery>>,
     is_proven: bool,
+    /// The name in the group keys, once a configuration has needed one.
+    name: Option<Arc<str>>,
 }
 
 impl DeliverySwitch {
@@ -62,9 +64,41 @@ impl DeliverySwitch {
         self.update(|versions| versions.is_proven = is_proven);
     }
 
+    pub(crate) fn subscribe(&self) -> watch::Receiver<Arc<PreparedDelivery>> {
+        self.publish.subscribe()
+    }
+
+    pub(crate) fn name(&self) -> Option<Arc<str>> {
+        self.versions().name.clone()
+    }
+
+    /// Changes the name in the group keys, without reading the files again.
+    pub(crate) fn rename(&self, name: &Arc<str>) {
+        self.update(|versions| versions.name = Some(Arc::clone(name)));
+    }
+
+    /// Blocks on the disk the first time.
+    fn resolve_name(&self, options: &Options) -> Arc<str> {
+        let name = self.name().unwrap_or_else(|| fallback_name::resolve(options));
+        Arc::clone(self.versions().name.get_or_insert(name))
+    }
+
+    fn versions(&self) -> MutexGuard<'_, Versions> {
+        self.versions.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn update(&self, change: impl FnOnce(&mut Versions)) {
-        let mut versions = self.versions.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut versions = self.versions();
         change(&mut versions);
+
+        // This also covers a reload that was prepared before the name changed.
+        let Versions { normal, unproven, name, .. } = &mut *versions;
+        for version in std::iter::once(normal).chain(unproven) {
+            if let Some(renamed) = name.as_ref().and_then(|name| version.renamed(name)) {
+                *version = Arc::new(renamed);
+            }
+        }
+
         let unproven = versions.unproven.as_ref().filter(|_| !versions.is_proven);
         let active = unproven.unwrap_or(&versions.normal);
         self.publish.send_if_modified(|old| {
@@ -79,9 +113,8 @@ pub(crate) fn subscribe(
     options: Options,
     external_url: ExternalUrl,
 ) -> (watch::Receiver<Arc<PreparedDelivery>>, Arc<DeliverySwitch>) {
-    let name = OnceLock::new();
     let switch = Arc::<DeliverySwitch>::default();
-    let subscribed = (switch.publish.subscribe(), Arc::clone(&switch));
+    let subscribed = (switch.subscribe(), Arc::clone(&switch));
 
     coordinator.subscribe(move |config: &Arc<Config>| {
         let entries = || {
@@ -93,16 +126,18 @@ pub(crate) fn subscribe(
                 PreparedDelivery { rules: Rules::of(config, None), ..PreparedDelivery::default() }
             }
             Some(file) => {
-                // Without Alertmanagers there is nothing to fall back from.
-                let definition = if options.local == DeliveryMode::Fallback && config.forwards() {
-                    let name = name.get_or_init(|| fallback_name::resolve(&options));
-                    PlanDefinition {
-                        entries: entries(),
-                        ..PlanDefinition::from_config(file, options.backup(Arc::clone(name)))
+                let name = || switch.resolve_name(&options);
+                // Without Alertmanagers, tocsin is their replacement.
+                let (flags, has_entries) = match (options.local, config.forwards()) {
+                    (DeliveryMode::Fallback, true) => (options.backup(name()), true),
+                    (DeliveryMode::Always, true) => {
+                        (options.local_routes(name()), options.copy_silences)
                     }
-                } else {
-                    PlanDefinition::from_config(file, options.delivery())
+                    (DeliveryMode::Shadow, _) | (_, false) => (options.delivery(), false),
                 };
+                let entries = if has_entries { entries() } else { Vec::new() };
+                let definition =
+                    PlanDefinition { entries, ..PlanDefinition::from_config(file, flags) };
                 let prepared =
                     prepare(config, file, definition, &external_url, options.allow_exec)?;
                 PreparedDelivery { rules: Rules::of(config, prepared.plan.clone()), ..prepared }
@@ -249,9 +284,22 @@ impl PreparedDelivery {
         let Some(plan) = plan else { return Ok(None) };
         let entries = self.config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
         let entries = entries.map(|entry| unproven_entry(*entry.hash().as_bytes())).collect();
-        let definition = PlanDefinition { entries, ..plan.definition().clone() };
+        self.with_plan(PlanDefinition { entries, ..plan.definition().clone() }).map(Some)
+    }
+
+    /// `None` if its group keys have this name, or no name.
+    fn renamed(&self, name: &Arc<str>) -> Option<Self> {
+        let mut definition = self.plan.as_ref()?.definition().clone();
+        let engine::Options { fallback_name, local_name, .. } = &mut definition.options;
+        let old = fallback_name.as_mut().or(local_name.as_mut()).filter(|old| **old != *name)?;
+        *old = Arc::clone(name);
+        // A name cannot make a valid plan invalid.
+        self.with_plan(definition).ok()
+    }
+
+    fn with_plan(&self, definition: PlanDefinition) -> Result<Self, SubscriberError> {
         let plan = Some(Arc::new(Plan::new(definition)?));
-        Ok(Some(Self { rules: Rules::of(&self.config, plan.clone()), plan, ..self.clone() }))
+        Ok(Self { rules: Rules::of(&self.config, plan.clone()), plan, ..self.clone() })
     }
 
     /// Returns true for a backup or a shadow. Cluster peers must not wait for either.

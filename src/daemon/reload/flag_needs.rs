@@ -8,6 +8,8 @@ use crate::daemon::{DeliveryMode, Options};
 enum Need {
     Receivers,
     Backup,
+    LocalRoutes,
+    BackupOrLocalRoutes,
     Confirmation,
     /// Confirmation reads the Alertmanagers' cluster ports.
     ReceiversOrConfirmation,
@@ -21,7 +23,7 @@ const NEEDS: &[(&str, Need)] = &[
     ("cluster.", Need::Receivers),
     ("data.", Need::Receivers),
     ("delivery.confirm-interval", Need::Confirmation),
-    ("delivery.fallback-name", Need::Backup),
+    ("delivery.fallback-name", Need::BackupOrLocalRoutes),
     ("delivery.fallback-on", Need::Backup),
     ("delivery.local", Need::Receivers),
     ("dispatch.max-aggregation-groups", Need::Receivers),
@@ -30,6 +32,7 @@ const NEEDS: &[(&str, Need)] = &[
     ("enable-feature=receiver-name-in-metrics", Need::Receivers),
     ("log.silences", Need::Receivers),
     ("notify.", Need::Receivers),
+    ("silences.copy", Need::LocalRoutes),
     ("silences.", Need::Receivers),
     ("web.user-from", Need::Receivers),
 ];
@@ -37,11 +40,12 @@ const NEEDS: &[(&str, Need)] = &[
 impl Need {
     fn is_met(self, options: &Options, config: &Config) -> bool {
         let has_receivers = config.alertmanager.is_some();
+        let has_both = has_receivers && config.forwards();
         match self {
             Self::Receivers => has_receivers,
-            Self::Backup => {
-                has_receivers && config.forwards() && options.local == DeliveryMode::Fallback
-            }
+            Self::Backup => has_both && options.local == DeliveryMode::Fallback,
+            Self::LocalRoutes => has_both && options.local == DeliveryMode::Always,
+            Self::BackupOrLocalRoutes => has_both && options.local != DeliveryMode::Shadow,
             Self::Confirmation => options.confirm,
             Self::ReceiversOrConfirmation => has_receivers || options.confirm,
         }
@@ -51,6 +55,8 @@ impl Need {
         match self {
             Self::Receivers => "receivers, from an alertmanager.yml in --config.file",
             Self::Backup => "receivers, Alertmanagers and --delivery.local=fallback",
+            Self::LocalRoutes => "receivers, Alertmanagers and --delivery.local=always",
+            Self::BackupOrLocalRoutes => "a backup or local routes",
             Self::Confirmation => "--delivery.pagers or --delivery.confirm",
             Self::ReceiversOrConfirmation => "receivers or --delivery.confirm",
         }

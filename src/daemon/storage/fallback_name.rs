@@ -1,4 +1,4 @@
-//! The name in the group label `tocsin="fallback:NAME"`.
+//! The name that makes the incidents of a backup or of local routes their own.
 
 use std::fs;
 use std::io::{self, Read as _};
@@ -7,17 +7,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::state_files::replace_file;
-use crate::daemon::Options;
+use crate::daemon::{Options, clock};
 use crate::journal::{create_directory, with_disk_timeout};
+use crate::model::Timestamp;
 use crate::net::host_name;
 
-/// The file in `--storage.path` that keeps the default name.
+/// The files in `--storage.path` that keep the default name, alone and in a cluster.
 const FILE: &str = "fallback-name";
+const CLUSTER_FILE: &str = "cluster-name";
 /// The name is part of every group key, which some services limit.
 const MAX_NAME_BYTES: usize = 128;
 const DISK_TIMEOUT: Duration = Duration::from_secs(10);
-/// The name of every cluster without `--cluster.label`.
-const CLUSTER_DEFAULT: &str = "cluster";
 
 /// Validates `--delivery.fallback-name`.
 pub(crate) fn parse(text: &str) -> Result<Arc<str>, String> {
@@ -29,44 +29,37 @@ pub(crate) fn parse(text: &str) -> Result<Arc<str>, String> {
     Ok(Arc::from(text))
 }
 
-/// The warning about a name that unrelated clusters share.
-pub(crate) fn warning(name: &str) -> Option<&'static str> {
-    (name == CLUSTER_DEFAULT).then_some(
-        "The fallback has the default name \"cluster\", so another cluster with the same receiver \
-         can close its incidents. Set --cluster.label or --delivery.fallback-name on every peer",
-    )
-}
-
 /// Returns the name from the flags, or else the one stored in the data directory.
 ///
-/// This blocks on the disk. It runs only once a configuration makes tocsin a backup, so other
-/// modes leave no file behind.
+/// This blocks on the disk. It runs only once a configuration needs the name, so other setups leave
+/// no file behind.
 pub(crate) fn resolve(options: &Options) -> Arc<str> {
-    let name = choose(options);
-    if let Some(warning) = warning(&name) {
-        tracing::warn!(component = "delivery", "{warning}");
-    }
-    name
-}
-
-fn choose(options: &Options) -> Arc<str> {
     if let Some(name) = &options.fallback_name {
         return Arc::clone(name);
     }
-    // The peers of a cluster must agree on the name, or each would open its own incidents.
-    if options.cluster.is_enabled() {
-        return parse(&options.cluster.label).unwrap_or_else(|_empty| Arc::from(CLUSTER_DEFAULT));
-    }
 
-    let host: String =
-        host_name().unwrap_or_else(|| "tocsin".to_owned()).chars().take(64).collect();
     let random: String = std::iter::repeat_with(|| fastrand::digit(36)).take(4).collect();
-    let new: Arc<str> = Arc::from(format!("{host}-{random}"));
+    let (file, new) = if options.cluster.is_enabled() {
+        // The oldest name sorts first, and the peers agree on that one.
+        let millis = clock::now().since(Timestamp::UNIX_EPOCH).as_millis();
+        (CLUSTER_FILE, format!("cluster-{millis:011x}-{random}"))
+    } else {
+        let host = host_name().unwrap_or_else(|| "tocsin".to_owned());
+        (FILE, format!("{host:.64}-{random}"))
+    };
+    store(&options.storage_path.join(file), new.into(), read)
+}
 
-    let path = options.storage_path.join(FILE);
-    let candidate = Arc::clone(&new);
+/// Stores the name on which the peers have agreed. This blocks on the disk.
+pub(crate) fn store_cluster_name(storage: &Path, name: Arc<str>) {
+    store(&storage.join(CLUSTER_FILE), name, |_replaced| None);
+}
+
+/// Writes `new` unless `kept` finds a name in the file. Returns the name that applies.
+fn store(path: &Path, new: Arc<str>, kept: fn(&Path) -> Option<Arc<str>>) -> Arc<str> {
+    let (file, candidate) = (path.to_owned(), Arc::clone(&new));
     let stored = with_disk_timeout(DISK_TIMEOUT, move || {
-        read(&path).map_or_else(|| write(&path, candidate), Ok)
+        kept(&file).map_or_else(|| write(&file, candidate), Ok)
     });
     let stored =
         stored.and_then(|stored| stored.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())));
@@ -74,7 +67,7 @@ fn choose(options: &Options) -> Arc<str> {
     stored.unwrap_or_else(|err| {
         tracing::warn!(
             component = "delivery",
-            file = %options.storage_path.join(FILE).display(),
+            file = %path.display(),
             %err,
             "Cannot store the fallback's name, so a restart opens new incidents. Set \
              --delivery.fallback-name"
@@ -122,12 +115,13 @@ mod tests {
     }
 
     #[test]
-    fn peers_share_a_name_and_the_flag_overrides_it() {
-        let mut options = Options::default();
+    fn a_peer_keeps_the_agreed_name_and_the_flag_overrides_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut options = Options { storage_path: directory.path().into(), ..Options::default() };
         options.cluster = options.cluster.with_default_listen_address();
-        assert_eq!(&*resolve(&options), "cluster");
-        options.cluster.label = "eu".to_owned();
-        assert_eq!(&*resolve(&options), "eu");
+        assert!(resolve(&options).starts_with("cluster-"));
+        store_cluster_name(directory.path(), "cluster-0".into());
+        assert_eq!(&*resolve(&options), "cluster-0");
         options.fallback_name = Some(parse("site-a").unwrap());
         assert_eq!(&*resolve(&options), "site-a");
         assert!(parse("").is_err() && parse("a\nb").is_err());

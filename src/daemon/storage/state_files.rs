@@ -45,9 +45,10 @@ pub(crate) struct Written {
 
 impl SharedState {
     /// A cheap copy of the current state. It omits a shadow's log entries, because those
-    /// notifications were never sent.
+    /// notifications were never sent, and the silences that local routes have copied.
     pub(crate) fn of(delivery: &LocalDelivery) -> Self {
-        let silences = delivery.silences().iter();
+        let owners = delivery.silences().table().owners();
+        let silences = delivery.silences().iter().filter(|(it, _)| !owners.is_copy(&it.id));
         let log = delivery
             .nflog()
             .sorted()

@@ -126,6 +126,7 @@ impl Engine {
 impl Engine {
     /// A plan was applied or removed, and the groups follow it already.
     pub(in crate::engine) fn backup_on_plan(&mut self, now: Timestamp) {
+        self.configure_timeouts();
         self.configure_backup(now);
     }
 
@@ -150,8 +151,8 @@ impl Engine {
                 }
             }
             DeliveryInput::TimeoutsConfirmed(ids) => {
-                if let Some(needs) = &mut self.delivery.needs {
-                    needs.timeouts.confirm(now, ids, &self.alerts);
+                if let Some(timeouts) = &mut self.delivery.timeouts {
+                    timeouts.confirm(now, ids, &self.alerts);
                 }
             }
 
@@ -265,6 +266,7 @@ impl Engine {
     /// tocsin was stopped or suspended, and the ledger has dropped the resends that were pending.
     /// No Alertmanager can accept those any more, so they must not page the backup.
     pub(in crate::engine) fn backup_on_downtime(&mut self) {
+        self.delivery.mark_events(&self.alerts);
         self.excuse_resends(None);
         self.drop_sources();
     }

@@ -53,13 +53,13 @@ impl Engine {
 impl Engine {
     /// Its alerts with an unconfirmed timeout, which it has long left out of its pushes.
     pub(crate) fn left_out_by_polled(&self, now: Timestamp) -> impl Iterator<Item = &StoredAlert> {
-        self.delivery.needs.iter().flat_map(move |needs| {
+        self.delivery.timeouts.iter().flat_map(move |timeouts| {
             self.alerts.iter().filter(move |stored| {
                 stored.valid_until() <= now
                     && stored.phase == Change::Firing
                     && self.delivery.direct.resends(stored)
-                    && needs.timeouts.is_left_out(stored)
-                    && needs.timeouts.is_unconfirmed(stored.id, &stored.alert, now)
+                    && timeouts.is_left_out(stored)
+                    && timeouts.is_unconfirmed(stored.id, &stored.alert, now)
             })
         })
     }

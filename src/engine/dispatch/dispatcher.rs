@@ -17,7 +17,6 @@ use super::scheduler::Scheduler;
 use super::timer::{Timer, group_timers};
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::plan::Plan;
-use crate::engine::routing::route::group_key;
 use crate::engine::store::alerts::AlertSlot;
 use crate::model::{AlertId, LabelSet, Timestamp};
 
@@ -124,7 +123,7 @@ impl Dispatcher {
             route_id: Arc::clone(&route.id),
             options: Arc::clone(&route.options),
             receiver: Arc::clone(receiver),
-            key: group_key(&route.key, &route.options.notified_labels(&labels)).into(),
+            key: plan.key_of(route, &labels),
             labels,
             members: Vec::new(),
             failing: IntegrationSet::EMPTY,

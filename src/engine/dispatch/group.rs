@@ -29,7 +29,7 @@ pub(crate) type GroupSlot = u32;
 /// Why a group exists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum GroupKind {
-    /// A route leads to it, and an Alertmanager would give it the same key.
+    /// A route leads to it, and receivers see the group labels that an Alertmanager would send.
     Routed,
     /// A route leads to it, and its key has the backup's label.
     Backup,

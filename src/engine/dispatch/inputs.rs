@@ -23,8 +23,8 @@ impl LocalDelivery {
             // The engine has applied it, because it needs the store.
             DeliveryInput::Overdue(_)
             | DeliveryInput::Evidence(_)
-            | DeliveryInput::FailingPagers(_)
-            | DeliveryInput::TimeoutsConfirmed(_) => self.needs.is_some(),
+            | DeliveryInput::FailingPagers(_) => self.needs.is_some(),
+            DeliveryInput::TimeoutsConfirmed(_) => self.timeouts.is_some(),
             DeliveryInput::DirectPath(_)
             | DeliveryInput::HasOutcomes(_)
             | DeliveryInput::Facts(_) => true,

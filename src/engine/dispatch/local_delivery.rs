@@ -16,6 +16,7 @@ use super::nflog::Nflog;
 use super::outbox::Outbox;
 use crate::engine::action::Action;
 use crate::engine::backup::need::state::BackupNeeds;
+use crate::engine::backup::need::timeouts::Timeouts;
 use crate::engine::cluster::Cluster;
 use crate::engine::counts::PipelineCounts;
 use crate::engine::mute::inhibit::Inhibitor;
@@ -43,6 +44,8 @@ pub struct LocalDelivery {
     pub(in crate::engine) firings: Firings,
     /// Which alerts need the backup, and so pass the pipeline. `None` if there is no backup.
     pub(in crate::engine) needs: Option<BackupNeeds>,
+    /// Which alerts that timed out have really ended. `None` without a backup or local routes.
+    pub(in crate::engine) timeouts: Option<Timeouts>,
     /// Where the polled Prometheus sends alerts itself. Only the backup writes it.
     pub(in crate::engine) direct: DirectPath,
     pub(in crate::engine) balance: Balance,

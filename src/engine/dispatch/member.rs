@@ -27,6 +27,8 @@ pub(crate) struct GroupMember {
     pub(crate) firing: GroupFiring,
     /// Whether a reload has routed the alert away from this group.
     pub(crate) orphaned: bool,
+    /// Only known, and only needed, while the alert is restored.
+    pub(crate) is_event: bool,
     pub(crate) state: AlertState,
     /// The `MutedBy::key` of the last flush, so that only changes are reported. 0 if it was not
     /// muted.
@@ -44,9 +46,15 @@ impl GroupMember {
             unconfirmed: IntegrationSet::EMPTY,
             firing: GroupFiring::default(),
             orphaned: false,
+            is_event: false,
             state: AlertState::Unprocessed,
             muted_by: 0,
         }
+    }
+
+    /// Returns true if the sender has resolved a restored event. No resend would confirm that.
+    pub(super) fn is_resolved_event(&self) -> bool {
+        self.is_event && self.alert.is_resolved_at(self.alert.updated_at)
     }
 
     /// The integrations that must be told about a change. An orphan is only ever sent as resolved.

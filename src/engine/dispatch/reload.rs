@@ -52,6 +52,9 @@ impl LocalDelivery {
         }
 
         self.silences.set_entries(&plan);
+        if !plan.copies_silences() {
+            self.forget_copies(now);
+        }
         self.inhibitor = Inhibitor::new(&plan, self.grace);
         for (id, alert) in alerts {
             self.inhibitor.update(&plan, *id, alert);
@@ -82,6 +85,7 @@ impl LocalDelivery {
         let groups_by_alert = self.reroute(&plan, alerts, matched, now);
 
         for slot in slots {
+            self.update_key(slot);
             let was_rerouted = self.remove_rerouted(slot, &groups_by_alert, now);
             let has_unnotified_alerts =
                 |group: &AggregationGroup| is_new && group.has_unnotified_alerts(self.grace, now);

@@ -13,7 +13,9 @@ use super::local_delivery::LocalDelivery;
 use super::nflog::Nflog;
 use super::pipeline::driver::FlushInput;
 use super::receipts::Receipts;
+use crate::engine::backup::need::timeouts::Timeouts;
 use crate::engine::cluster::Cluster;
+use crate::engine::store::alerts::{Alerts, StoredAlert};
 use crate::model::Timestamp;
 
 /// How long rule engines take to resend every firing alert.
@@ -53,6 +55,13 @@ impl LocalDelivery {
             group.tickets.iter_mut().for_each(|(_, ticket)| ticket.abandoned = 0);
         }
         self.maintenance_at = self.maintenance_at.map(|at| at.max(now));
+    }
+
+    /// Tells the groups which of the alerts that are about to count as restored are events.
+    pub(in crate::engine) fn mark_events(&mut self, alerts: &Alerts) {
+        for member in self.dispatcher.groups.iter_mut().flatten().flat_map(|it| &mut it.members) {
+            member.is_event = alerts.get_by_id(member.id).is_some_and(StoredAlert::is_event);
+        }
     }
 
     /// Handles a clock gap like a startup, except that requests in flight continue, because their
@@ -130,6 +139,7 @@ impl LocalDelivery {
     pub(in crate::engine) fn set_clock_back(&mut self, now: Timestamp, by: Duration) {
         self.dispatcher.set_clock_back(now, by);
         self.needs.iter_mut().for_each(|needs| needs.set_clock_back(by));
+        self.timeouts.iter_mut().for_each(Timeouts::restart);
         self.silences.matches.start_over();
         self.firings.set_clock_back(now);
         self.filled_at = (self.filled_at - by).max(Timestamp::ZERO);

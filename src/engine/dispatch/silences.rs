@@ -82,9 +82,18 @@ impl LocalDelivery {
             self.counts.silences_propagated += 1;
             self.check_after(&silence, now);
             self.outbox.reports.note(now, || Report::Silence(Arc::clone(&silence)));
-            self.outbox.push(Action::GossipSilence(silence, expires_at));
+            if !self.silences.table().owners().is_copy(&id) {
+                self.outbox.push(Action::GossipSilence(silence, expires_at));
+            }
         }
         changed
+    }
+
+    /// Removes the copies of the Alertmanagers' silences, which no poll would keep up to date.
+    pub(super) fn forget_copies(&mut self, now: Timestamp) {
+        for id in Vec::from_iter(self.silences.table().owners().by_id.keys().cloned()) {
+            self.forget_silence(&id, now);
+        }
     }
 
     /// Removes a silence without leaving an expired version. That version would win against the

@@ -36,6 +36,7 @@ impl LocalDelivery {
             return;
         }
 
+        self.update_key(slot);
         let batch = self.collect(slot, at);
         let next = self.dispatcher.group(slot).map(|group| group.tick_after(at, self.grace));
         self.dispatcher.schedule(slot, next);
@@ -94,8 +95,10 @@ impl LocalDelivery {
         // No one else would close an incident that tocsin has opened, so a mute must not drop its
         // resolve.
         if resolves_when_muted || self.needs.is_some() || flags.resolve_when_muted {
-            for alert in alerts.iter_mut().filter(|alert| alert.resolved && !alert.restored) {
-                alert.unmutable |= group.member(alert.id).is_some_and(GroupMember::is_known);
+            for alert in alerts.iter_mut().filter(|alert| alert.resolved) {
+                let is_final = |it: &&GroupMember| !alert.restored || it.is_resolved_event();
+                let member = group.member(alert.id).filter(is_final);
+                alert.unmutable |= member.is_some_and(GroupMember::is_known);
             }
         }
 
@@ -153,6 +156,7 @@ impl LocalDelivery {
                 nflog: &mut self.nflog,
                 firings: &mut self.firings,
                 needs: self.needs.as_ref(),
+                timeouts: self.timeouts.as_ref(),
                 due: due.as_deref(),
                 counts: &mut self.counts,
                 balance: &mut self.balance,

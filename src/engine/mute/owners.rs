@@ -1,5 +1,5 @@
-//! Which entries of `alertmanagers` a backup's silences belong to. A silence mutes only the
-//! alerts that one of its owners receives.
+//! Which entries of `alertmanagers` the copied silences belong to. A silence mutes only the alerts
+//! that one of its owners is sent, and is matched on the labels that are sent there.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,8 +11,9 @@ use crate::model::{LabelSet, PagesMissed, Silence};
 
 #[derive(Debug, Clone, Default)]
 pub struct SilenceOwners {
-    /// The entries of the current plan. Empty if it is not a backup.
+    /// The entries of the current plan.
     pub(super) entries: Arc<[AlertmanagerEntry]>,
+    pub(super) has_local_routes: bool,
     /// Whether only the silences that name `PagesMissed` mute it, as in a backup.
     pub(super) follows_names: bool,
     /// By silence ID. A silence that is not in here belongs to all entries.
@@ -31,6 +32,17 @@ impl SilenceOwners {
         self.by_id.get(id).map(|owners| owners & &self.entries())
     }
 
+    /// Returns true if a silence beside local routes is an Alertmanager's. tocsin's own have no
+    /// owner there, so a copy must not reach a peer or a file, which would drop its owner.
+    pub(crate) fn is_copy(&self, id: &str) -> bool {
+        self.has_local_routes && self.by_id.contains_key(id)
+    }
+
+    /// An alert's labels at each entry that relabels.
+    pub(super) fn relabeled(&self, labels: &LabelSet) -> impl Iterator<Item = LabelSet> {
+        self.entries.iter().filter(|it| it.has_rules()).filter_map(|entry| entry.relabel(labels))
+    }
+
     /// The entries that receive an alert.
     pub(crate) fn receivers(&self, labels: &LabelSet) -> impl Iterator<Item = EntryKey> {
         self.entries.iter().filter(|entry| !entry.drops(labels)).map(|entry| entry.key)
@@ -41,28 +53,36 @@ impl SilenceOwners {
         self.entries.iter().any(AlertmanagerEntry::has_rules)
     }
 
-    /// Returns true if a silence that matches the alert applies to it.
-    pub(super) fn applies(&self, silence: &Silence, labels: &LabelSet) -> bool {
+    /// Returns true if a silence applies to the alert. `matches` evaluates its matchers.
+    pub(super) fn applies(
+        &self,
+        silence: &Silence,
+        labels: &LabelSet,
+        matches: impl Fn(&LabelSet) -> bool,
+    ) -> bool {
         if PagesMissed::of(labels).is_none() {
-            return self.allows(&silence.id, labels);
+            return self.mutes(&silence.id, labels, matches);
         }
 
         let mut matchers = silence.matcher_sets.iter().flatten();
-        !self.follows_names
+        let may_apply = !self.follows_names
             || silence.is_acknowledgement()
-            || matchers.any(|it| PagesMissed::is_named_by(&it.name, it.kind, &it.value))
+            || matchers.any(|it| PagesMissed::is_named_by(&it.name, it.kind, &it.value));
+        may_apply && matches(labels)
     }
 
-    /// Returns true if the silence may mute the alert. If its owner is unknown, every entry must
-    /// receive the alert, because a wrong guess would lose a page.
-    fn allows(&self, id: &str, labels: &LabelSet) -> bool {
-        let Some(keys) = self.by_id.get(id) else { return true };
-        let receives = |entry: &AlertmanagerEntry| !entry.drops(labels);
+    /// If the silence's owner is unknown, it must match at every entry, because a wrong guess would
+    /// lose a page.
+    fn mutes(&self, id: &str, labels: &LabelSet, matches: impl Fn(&LabelSet) -> bool) -> bool {
+        let Some(keys) = self.by_id.get(id).filter(|_| self.may_drop()) else {
+            return matches(labels);
+        };
+        let matches_at = |it: &AlertmanagerEntry| it.relabel(labels).is_some_and(|it| matches(&it));
         let mut owners = self.entries.iter().filter(|entry| keys.contains(&entry.key)).peekable();
         if owners.peek().is_some() {
-            owners.any(receives)
+            owners.any(matches_at)
         } else {
-            self.entries.iter().all(receives)
+            self.entries.iter().all(matches_at)
         }
     }
 }
@@ -93,9 +113,10 @@ mod tests {
             ("removed", vec![keeping("a").key]),
         ];
         let by_id = by_id.map(|(id, keys)| (SmolStr::new(id), BTreeSet::from_iter(keys))).into();
-        let owners = SilenceOwners { entries: entries.into(), by_id, follows_names: true };
+        let owners = SilenceOwners { entries: entries.into(), by_id, ..SilenceOwners::default() };
         let muted = |id: &str| {
-            ["a", "b", "shared"].map(|env| owners.allows(id, &LabelSet::from_iter([("env", env)])))
+            ["a", "b", "shared"]
+                .map(|env| owners.mutes(id, &LabelSet::from_iter([("env", env)]), |_| true))
         };
         assert_eq!(muted("first"), [true, false, true]);
         assert_eq!(muted("both"), [true; 3]);

@@ -30,9 +30,11 @@ const MAX_SILENCES_BYTES: usize = 128 << 20;
 /// Why a silence was rejected. Where Alertmanager has the same error, the message is the same.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SilenceError {
-    /// The backup is idle, and the silence to expire is an Alertmanager's own.
-    #[error("this silence was made at an Alertmanager; expire it there, and tocsin will follow")]
-    BackupIdle,
+    /// The silence is the copy of one at an Alertmanager that works.
+    #[error(
+        "this silence was made at an Alertmanager; edit or expire it there, and tocsin will follow"
+    )]
+    Copied,
     #[error("{0}")]
     Invalid(String),
     #[error("silence not found")]
@@ -258,10 +260,10 @@ impl Silences {
 
     /// Follows the entries of a new plan.
     pub(in crate::engine) fn set_entries(&mut self, plan: &Plan) {
-        let entries = plan.backup.as_ref().map(|policy| Arc::clone(&policy.entries));
         let owners = &mut Arc::make_mut(&mut self.table).owners;
         let old = owners.entries();
-        owners.entries = entries.unwrap_or_default();
+        owners.entries = Arc::clone(&plan.entries);
+        owners.has_local_routes = plan.options().has_local_routes();
         owners.follows_names = plan.backup.is_some();
         if owners.entries() != old {
             let owned: Vec<SmolStr> = owners.by_id.keys().cloned().collect();

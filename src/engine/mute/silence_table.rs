@@ -78,7 +78,7 @@ impl SilenceTable {
 
     /// Returns true if a silence matches an alert that its owner receives, active or not.
     pub(super) fn applies(&self, stored: &StoredSilence, labels: &LabelSet) -> bool {
-        stored.matches(labels) && self.owners.applies(&stored.silence, labels)
+        self.owners.applies(&stored.silence, labels, |labels| stored.matches(labels))
     }
 
     /// The entries that receive any of the `alerts` that a silence matches.
@@ -231,6 +231,13 @@ impl SilenceTable {
             found.extend(self.stored.range(first..).map(|(number, _)| *number));
         } else {
             self.index.candidates(labels, found);
+            for relabeled in self.owners.relabeled(labels) {
+                let mut more = Vec::new();
+                self.index.candidates(&relabeled, &mut more);
+                found.append(&mut more);
+                found.sort_unstable();
+                found.dedup();
+            }
             found.drain(..found.partition_point(|number| *number < first));
         }
     }

@@ -15,7 +15,8 @@
 //!   it was evicted.
 //!
 //! The tag 192 is not an entry. A number follows it: the milliseconds that `--alerts.timeout-grace`
-//! has added to the endsAt of the entries after it. That is 0 at the start of a record.
+//! has added to the endsAt of the entries after it. That is 0 at the start of a record. Likewise, the
+//! byte after the tag 193 is their [`Paths`].
 //!
 //! A resend that only moves `endsAt` thus costs a tag, an id and three bytes. An entry depends on
 //! earlier records only for the fields that it omits. A damaged record therefore loses only itself
@@ -27,6 +28,7 @@ use std::sync::Arc;
 
 use super::codec::{DecodeError, Reader, VERSION, Writer, read_id, write_id};
 use super::record_kind::{ALERTS, COMPRESSED, begin_record};
+use crate::engine::store::alerts::Paths;
 use crate::engine::store::timeout_grace::Extension;
 use crate::lz4::Compressor;
 use crate::model::{Alert, AlertId, ChangeOutcome, Expiry, Timestamp};
@@ -44,6 +46,7 @@ const GENERATOR: u8 = 32;
 const TIMEOUT: u8 = 64;
 const REMOVED: u8 = 128;
 const EXTENSION: u8 = 192;
+const PATHS: u8 = 193;
 
 /// The outcome of pending changes when their alert is evicted from a full store.
 pub(crate) const EVICTED: ChangeOutcome = ChangeOutcome::Expired(Expiry::StoreFull);
@@ -54,6 +57,7 @@ pub(crate) enum AlertEntry {
         id: AlertId,
         alert: Alert,
         extension: Extension,
+        paths: Paths,
     },
     Update {
         id: AlertId,
@@ -61,6 +65,7 @@ pub(crate) enum AlertEntry {
         timeout: bool,
         changes: AlertDiff,
         extension: Extension,
+        paths: Paths,
     },
     /// The alert left the store, and its pending changes ended with this outcome.
     Removed(AlertId, ChangeOutcome),
@@ -115,13 +120,21 @@ pub(crate) struct AlertsRecord {
     last_id: u64,
     entries: usize,
     extension: Extension,
+    paths: Paths,
 }
 
 impl AlertsRecord {
     pub(crate) fn new(now: Timestamp, path: Option<&str>) -> Self {
         let mut writer = begin_record(ALERTS, now);
         writer.text(path.unwrap_or_default());
-        Self { writer, now, last_id: 0, entries: 0, extension: Extension::NONE }
+        Self {
+            writer,
+            now,
+            last_id: 0,
+            entries: 0,
+            extension: Extension::NONE,
+            paths: Paths::Unknown,
+        }
     }
 
     /// Sets the extension of the states that follow.
@@ -131,6 +144,16 @@ impl AlertsRecord {
             self.extension = extension;
             self.writer.byte(EXTENSION);
             self.writer.number(extension.millis.into());
+        }
+    }
+
+    /// Sets the paths of the states that follow.
+    #[inline]
+    pub(crate) fn set_paths(&mut self, paths: Paths) {
+        if paths != self.paths {
+            self.paths = paths;
+            self.writer.byte(PATHS);
+            self.writer.byte(paths as u8);
         }
     }
 
@@ -266,6 +289,12 @@ pub(super) fn read_extension(reader: &mut Reader<'_>) -> Result<Extension, Decod
     millis.map(|millis| Extension { millis }).ok_or(DecodeError::Invalid("extension"))
 }
 
+pub(super) fn read_paths(reader: &mut Reader<'_>) -> Result<Paths, DecodeError> {
+    let number = reader.byte("paths")?;
+    let all = [Paths::Unknown, Paths::UnknownWithLocalGrace, Paths::OnlyTocsin];
+    all.into_iter().find(|paths| *paths as u8 == number).ok_or(DecodeError::Invalid("paths"))
+}
+
 pub(super) fn read_entries(
     reader: &mut Reader<'_>,
     now: Timestamp,
@@ -274,11 +303,16 @@ pub(super) fn read_entries(
     let mut last_url = Arc::default();
     let mut last_id = 0;
     let mut extension = Extension::NONE;
+    let mut paths = Paths::Unknown;
 
     while !reader.is_empty() {
         let tag = reader.byte("tag")?;
         if tag == EXTENSION {
             extension = read_extension(reader)?;
+            continue;
+        }
+        if tag == PATHS {
+            paths = read_paths(reader)?;
             continue;
         }
 
@@ -293,7 +327,7 @@ pub(super) fn read_entries(
         if tag & NEW == 0 {
             let ends_at = read_ends(reader, tag, now)?;
             let changes = read_changes(reader, tag)?;
-            entries.push(AlertEntry::Update { id, ends_at, timeout, changes, extension });
+            entries.push(AlertEntry::Update { id, ends_at, timeout, changes, extension, paths });
             continue;
         }
 
@@ -311,7 +345,7 @@ pub(super) fn read_entries(
             generator_url,
             timeout,
         };
-        entries.push(AlertEntry::New { id, alert, extension });
+        entries.push(AlertEntry::New { id, alert, extension, paths });
     }
     Ok(entries)
 }

@@ -27,7 +27,6 @@ pub(super) fn sections(
 ) -> impl Iterator<Item = (u8, Vec<u8>)> {
     let sections = delivery.needs.iter().flat_map(|needs| {
         [
-            section(TIMEOUTS, &needs.timeouts),
             section(OVERDUE, &needs.overdue),
             section(EVIDENCE, &needs.evidence),
             section(WITHHELD, &needs.withheld),
@@ -36,8 +35,9 @@ pub(super) fn sections(
         ]
     });
     let firings = backup.outcomes.as_ref().map(OpenFirings::stored);
-    sections
-        .flatten()
+    let timeouts = delivery.timeouts.iter().filter_map(|timeouts| section(TIMEOUTS, timeouts));
+    timeouts
+        .chain(sections.flatten())
         .chain(section(DIRECT_PATH, &delivery.direct))
         .chain(section(OPEN_FIRINGS, &firings))
         .chain(section(AWAITED_EVENTS, &backup.awaited))
@@ -62,10 +62,15 @@ pub(super) fn restore(
     if let Some((_, content)) = sections.iter().find(|(number, _)| *number == DIRECT_PATH) {
         delivery.direct = Reader::new(content).value("direct path")?;
     }
+    if delivery.plan.as_ref().is_some_and(|plan| plan.holds_timeouts()) {
+        let stored = sections.iter().find(|(number, _)| *number == TIMEOUTS);
+        let timeouts = stored.map(|(_, content)| Reader::new(content).value("timeouts"));
+        delivery.timeouts = Some(timeouts.transpose()?.unwrap_or_default());
+    }
+
     let Some(needs) = &mut delivery.needs else { return Ok(delivery) };
     for (number, content) in sections {
         match *number {
-            TIMEOUTS => needs.timeouts = Reader::new(content).value("timeouts")?,
             OVERDUE => needs.overdue = Reader::new(content).value("overdue alerts")?,
             EVIDENCE => needs.evidence = Reader::new(content).value("evidence")?,
             WITHHELD => needs.withheld = Reader::new(content).value("withheld alerts")?,

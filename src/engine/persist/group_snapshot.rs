@@ -15,7 +15,7 @@ use crate::engine::dispatch::scheduler::Ticket;
 use crate::engine::routing::integration_set::{IntegrationSet, MAX_INTEGRATIONS};
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::receiver::PlannedReceiver;
-use crate::engine::routing::route::{RouteOptions, group_key};
+use crate::engine::routing::route::RouteOptions;
 use crate::engine::store::alerts::Alerts;
 use crate::model::{Alert, AlertId, DeliveryId, IntegrationId, Suppression, Timestamp};
 
@@ -54,6 +54,8 @@ fn in_flight(flush: &Flush) -> Vec<(u8, DeliveryId, IntegrationId)> {
 
 pub(super) fn write_group(writer: &mut Writer, group: &AggregationGroup) {
     let removed_route = (&group.route_key, &group.route_id, &group.options);
+    let has_local_key = group.options.backup.is_none()
+        && group.key != group.options.key(&group.route_key, &group.labels, None);
     writer.labels(&group.labels);
     writer.value(&(
         group.serial,
@@ -68,6 +70,7 @@ pub(super) fn write_group(writer: &mut Writer, group: &AggregationGroup) {
             group.clocks.clone(),
             group.tickets.clone(),
             group.flushed_at,
+            has_local_key.then(|| Arc::clone(&group.key)),
         ),
         &group.marker,
     ));
@@ -89,7 +92,7 @@ pub(super) fn write_group(writer: &mut Writer, group: &AggregationGroup) {
 type RemovedRoute = (Arc<str>, Arc<str>, Arc<RouteOptions>);
 
 /// A group's `failing` and `unconfirmed_at`, a time that is unused since version 5, its `clocks`,
-/// `tickets` and `flushed_at`.
+/// `tickets` and `flushed_at`, and its key if that has the name of local routes.
 #[derive(serde::Serialize, serde::Deserialize)]
 struct FlushResidue(
     IntegrationSet,
@@ -98,6 +101,7 @@ struct FlushResidue(
     #[serde(default)] Option<Box<Clocks>>,
     #[serde(default)] Box<[(IntegrationId, Ticket)]>,
     #[serde(default)] Timestamp,
+    #[serde(default, skip_serializing_if = "Option::is_none")] Option<Arc<str>>,
 );
 
 fn read_group(
@@ -113,7 +117,7 @@ fn read_group(
         admitted,
         flags,
         next_flush,
-        FlushResidue(failing, unconfirmed_at, _, clocks, tickets, flushed_at),
+        FlushResidue(failing, unconfirmed_at, _, clocks, tickets, flushed_at, local_key),
         marker,
     ) = reader.value::<(u64, Result<usize, RemovedRoute>, bool, (bool, bool), _, _, _)>("group")?;
     let (has_flushed, awaits_change) = flags;
@@ -144,7 +148,7 @@ fn read_group(
     Ok(AggregationGroup {
         serial,
         route,
-        key: group_key(&route_key, &options.notified_labels(&labels)).into(),
+        key: local_key.unwrap_or_else(|| options.key(&route_key, &labels, None)),
         route_key,
         route_id,
         receiver: plan.receiver(&options.receiver).cloned().unwrap_or_else(removed),
@@ -186,6 +190,7 @@ fn read_member(
         unconfirmed,
         firing: firing.unwrap_or_else(|| v3::firing(&stored.alert, notified)),
         orphaned,
+        is_event: stored.is_event(),
         state,
         ..GroupMember::new(id, &stored.alert)
     }))

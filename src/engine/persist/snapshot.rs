@@ -10,8 +10,8 @@
 //! - 3 alerts: compressed with LZ4, sorted by id, and repeated as needed. Each alert is its id,
 //!   changed, newest, tag (1: resolved, 2: pushed without endsAt, 4: followed by the milliseconds that
 //!   tocsin has added to endsAt, 8: an event, followed by the time of its first push, 16: an event
-//!   with a startsAt, 32: an event that feeds a switch, 64: `PagesMissed`), path, labels, annotations,
-//!   generator URL, startsAt, endsAt, updatedAt, and one byte of [`Progress`] per destination.
+//!   with a startsAt, 32: an event that feeds a switch, 64: `PagesMissed`, 128: ends with its [`Paths`]),
+//!   path, labels, annotations, generator URL, startsAt, endsAt, updatedAt, and one byte of [`Progress`] per destination.
 //! - 4 to 16: local delivery, including silences, the notification log and groups. See
 //!   `delivery_snapshot`.
 //! - 20 rejected: oldest first, each with its destination, labels, reason, time and count.
@@ -27,7 +27,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread;
 
-use super::alerts_record::read_extension;
+use super::alerts_record::{read_extension, read_paths};
 use super::codec::{
     DecodeError, Reader, VERSION, Writer, read_balance, read_destination, write_balance,
     write_destination,
@@ -47,7 +47,7 @@ use crate::engine::persist::backup_snapshot::{
     self, AT_PAGERS, AWAITED_EVENTS, DIRECT_PATH, EVIDENCE, FAILING_PAGERS, LOST_EVENTS,
     MISSED_PAGES, OPEN_FIRINGS, OVERDUE, TIMEOUTS, WITHHELD,
 };
-use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
+use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, Paths, StoredAlert};
 use crate::engine::store::limits::{StoreLimits, count_alertnames};
 use crate::engine::store::timeout_grace::Extension;
 use crate::lz4::{Compressor, decompress_block};
@@ -78,6 +78,7 @@ const EVENT: u8 = 8;
 const HAS_START: u8 = 16;
 const SWITCH: u8 = 32;
 const BACKUP: u8 = 64;
+const PATHS: u8 = 128;
 
 /// Alerts, each with its progress at every destination.
 type FlaggedAlerts = Vec<(StoredAlert, Vec<Progress>)>;
@@ -433,7 +434,8 @@ fn write_alert(writer: &mut Writer, stored: &StoredAlert, progress: &[Progress])
         Origin::Switch => SWITCH,
         Origin::Backup => BACKUP,
     };
-    let tag = resolved | origin | if alert.timeout { TIMEOUT } else { 0 };
+    let paths = if stored.paths == Paths::Unknown { 0 } else { PATHS };
+    let tag = resolved | origin | paths | if alert.timeout { TIMEOUT } else { 0 };
     if stored.extension == Extension::NONE {
         writer.byte(tag);
     } else {
@@ -442,6 +444,9 @@ fn write_alert(writer: &mut Writer, stored: &StoredAlert, progress: &[Progress])
     }
     if let Origin::Event { fired_at, .. } = stored.origin {
         writer.time(fired_at);
+    }
+    if paths != 0 {
+        writer.byte(stored.paths as u8);
     }
 
     writer.text(stored.path.as_deref().unwrap_or_default());
@@ -476,6 +481,7 @@ pub(super) fn read_alert(
     } else {
         Origin::RuleEngine
     };
+    let paths = if tag & PATHS == 0 { Paths::Unknown } else { read_paths(reader)? };
 
     let path = reader.text("path")?;
     let alert = Alert {
@@ -490,7 +496,17 @@ pub(super) fn read_alert(
 
     let phase = if tag & RESOLVED != 0 { Change::Resolved } else { Change::Firing };
     let path = (!path.is_empty()).then(|| path.into());
-    Ok(StoredAlert { id, alert: Arc::new(alert), phase, changed, newest, path, extension, origin })
+    Ok(StoredAlert {
+        id,
+        alert: Arc::new(alert),
+        phase,
+        changed,
+        newest,
+        path,
+        extension,
+        origin,
+        paths,
+    })
 }
 
 impl Engine {

@@ -25,7 +25,7 @@ pub struct PlanDefinition {
     pub inhibit_rules: Vec<InhibitRuleDefinition>,
     #[serde(default)]
     pub time_intervals: Vec<NamedTimeInterval>,
-    /// The entries of `alertmanagers`, if tocsin is their backup.
+    /// The entries of `alertmanagers`, if tocsin is their backup or their silences mute local routes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub entries: Vec<EntryDefinition>,
     /// The `escalations` of `tocsin.yml`, in file order.
@@ -162,6 +162,9 @@ pub struct Options {
     /// `--delivery.fallback-name`; set together with `fallback_after`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fallback_name: Option<Arc<str>>,
+    /// The name in the group keys, if tocsin notifies of all alerts and also forwards them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub local_name: Option<Arc<str>>,
     /// `--delivery.fallback-on`: one list of matchers per flag.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub fallback_on: Vec<Vec<MatcherDefinition>>,
@@ -191,6 +194,11 @@ impl Options {
     pub const fn is_backup(&self) -> bool {
         self.fallback_after.is_some()
     }
+
+    #[must_use]
+    pub const fn has_local_routes(&self) -> bool {
+        self.local_name.is_some()
+    }
 }
 
 impl Default for Options {
@@ -206,6 +214,7 @@ impl Default for Options {
             classic_mode: false,
             fallback_after: None,
             fallback_name: None,
+            local_name: None,
             fallback_on: Vec::new(),
             confirms: false,
             pagers: None,

@@ -3,12 +3,13 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use super::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
 use super::definition::{EscalationDefinition, Options, PlanDefinition, PlanError};
 use super::escalation::derive_routes;
 use super::inhibit_rule::InhibitRule;
 use super::integration_set::MAX_INTEGRATIONS;
 use super::receiver::PlannedReceiver;
-use super::route::RouteTree;
+use super::route::{Route, RouteTree};
 use super::time_interval::TimeIntervals;
 use crate::engine::backup::need::policy::BackupPolicy;
 use crate::model::{Escalation, IntegrationId, LabelSet, Matcher, Timestamp};
@@ -20,6 +21,8 @@ pub struct Plan {
     receivers: HashMap<Arc<str>, Arc<PlannedReceiver>>,
     pub inhibit_rules: Vec<InhibitRule>,
     pub time_intervals: TimeIntervals,
+    /// See [`PlanDefinition::entries`].
+    pub(in crate::engine) entries: Arc<[AlertmanagerEntry]>,
     /// `None` unless tocsin is a backup.
     pub(in crate::engine) backup: Option<BackupPolicy>,
 }
@@ -83,8 +86,10 @@ impl Plan {
 
         let inhibit_rules =
             definition.inhibit_rules.iter().map(InhibitRule::new).collect::<Result<_, _>>()?;
-        let backup = BackupPolicy::new(&definition)?;
-        Ok(Self { definition, routes, receivers, inhibit_rules, time_intervals, backup })
+        let entries: Arc<[_]> =
+            definition.entries.iter().map(EntryDefinition::compile).collect::<Result<_, _>>()?;
+        let backup = BackupPolicy::new(&definition.options, &entries)?;
+        Ok(Self { definition, routes, receivers, inhibit_rules, time_intervals, entries, backup })
     }
 
     #[must_use]
@@ -97,9 +102,24 @@ impl Plan {
         &self.definition.options
     }
 
+    /// Returns true if an incident stays open while its alert has only timed out.
+    pub(in crate::engine) fn holds_timeouts(&self) -> bool {
+        self.backup.is_some() || self.options().has_local_routes()
+    }
+
+    /// Returns false for local routes with `--silences.copy=false`.
+    pub(crate) fn copies_silences(&self) -> bool {
+        !self.options().has_local_routes() || !self.entries.is_empty()
+    }
+
     #[must_use]
     pub fn receiver(&self, name: &str) -> Option<&Arc<PlannedReceiver>> {
         self.receivers.get(name)
+    }
+
+    /// The key of a new group under one of its routes.
+    pub(in crate::engine) fn key_of(&self, route: &Route, group_labels: &LabelSet) -> Arc<str> {
+        route.options.key(&route.key, group_labels, self.options().local_name.as_deref())
     }
 
     /// The escalations that routes lead to. One may appear several times.

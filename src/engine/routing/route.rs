@@ -41,20 +41,26 @@ pub struct RouteOptions {
 }
 
 impl RouteOptions {
-    /// The group labels that receivers see, and from which the group key is made. An alert's own
-    /// `tocsin` label is renamed as Prometheus renames a conflicting label, so that two groups
-    /// never share a key.
+    /// The group labels that receivers see.
     #[must_use]
     pub fn notified_labels(&self, group_labels: &LabelSet) -> LabelSet {
-        let Some(mark) = &self.backup else { return group_labels.clone() };
-        let mut labels = LabelSetBuilder::new(group_labels);
-        if let Some(own) = group_labels.get("tocsin") {
-            labels.set("exported_tocsin", own);
-        }
-        // A default title can lose a value through this label, because it lists the other common
+        // A default title can lose a value through the mark, because it lists the other common
         // labels only if they outnumber the group labels.
-        labels.set("tocsin", mark);
-        labels.build()
+        self.backup.as_ref().map_or_else(|| group_labels.clone(), |it| marked(group_labels, it))
+    }
+
+    /// The key of a group under this route. `local_name` is in the key, but not in the labels.
+    pub(in crate::engine) fn key(
+        &self,
+        route_key: &str,
+        group_labels: &LabelSet,
+        local_name: Option<&str>,
+    ) -> Arc<str> {
+        let labels = match local_name {
+            Some(name) => marked(group_labels, &format!("local:{name}")),
+            None => self.notified_labels(group_labels),
+        };
+        group_key(route_key, &labels).into()
     }
 
     /// Returns true if the alert has a group that no other can join. An update of an open incident
@@ -73,6 +79,17 @@ impl RouteOptions {
             GroupBy::Labels(names) => labels.only(|name| names.iter().any(|by| by == name)),
         }
     }
+}
+
+/// Adds the label `tocsin`. An alert's own is renamed as Prometheus renames a conflicting label, so
+/// that two groups never share a key.
+fn marked(group_labels: &LabelSet, mark: &str) -> LabelSet {
+    let mut labels = LabelSetBuilder::new(group_labels);
+    if let Some(own) = group_labels.get("tocsin") {
+        labels.set("exported_tocsin", own);
+    }
+    labels.set("tocsin", mark);
+    labels.build()
 }
 
 /// A node of the tree, or a route that an escalation rule derives from one.

@@ -34,6 +34,18 @@ pub struct StoredAlert {
     /// The part of `endsAt` that `--alerts.timeout-grace` has added, or the wait for the backup.
     pub extension: Extension,
     pub origin: Origin,
+    /// As of its latest push.
+    pub paths: Paths,
+}
+
+/// On which paths an alert reaches the Alertmanagers. The journal stores the number.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Paths {
+    /// Its sender may also send it to them.
+    Unknown = 0,
+    /// Likewise, and its extension is only for the local routes.
+    UnknownWithLocalGrace = 1,
+    OnlyTocsin = 2,
 }
 
 /// Who resends an alert. `origin` decides that.
@@ -118,6 +130,7 @@ pub(crate) struct HashedAlert {
     pub(crate) alert: Alert,
     pub(crate) hash: u64,
     pub(crate) extension: Extension,
+    pub(crate) paths: Paths,
 }
 
 #[derive(Debug)]
@@ -255,7 +268,8 @@ impl Alerts {
     }
 
     pub(in crate::engine) fn hashed(&self, alert: Alert) -> HashedAlert {
-        HashedAlert { hash: (self.hash)(&alert.labels), alert, extension: Extension::NONE }
+        let hash = (self.hash)(&alert.labels);
+        HashedAlert { alert, hash, extension: Extension::NONE, paths: Paths::Unknown }
     }
 
     /// Prefetches the stored states of alerts that are about to be put. With a million alerts, this
@@ -284,7 +298,7 @@ impl Alerts {
     /// ones do not fit. `Origins::classify` must follow.
     pub(in crate::engine) fn put(
         &mut self,
-        HashedAlert { alert: mut received, hash, extension }: HashedAlert,
+        HashedAlert { alert: mut received, hash, extension, paths }: HashedAlert,
         sequence: Sequence,
         path: Option<Arc<str>>,
         id: Option<AlertId>,
@@ -309,6 +323,7 @@ impl Alerts {
                 path,
                 extension,
                 origin: Origin::RuleEngine,
+                paths,
             };
             let slot = self.insert_unknown(stored, hash);
             return Ok(PutResult { slot, received, change: Some(phase), previous: None });
@@ -347,6 +362,7 @@ impl Alerts {
         stored.alert = merged;
         stored.newest = sequence;
         stored.path = path;
+        stored.paths = paths;
         if change.is_some() {
             stored.phase = phase;
             stored.changed = sequence;

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::alerts::{Origin, StoredAlert};
 use super::rule_engines::has_name;
-use crate::model::{Destination, Timestamp};
+use crate::model::{Alert, Destination, Timestamp};
 
 /// With the default value, no alert is direct.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +29,9 @@ pub struct DirectPath {
     /// Whether the sender lists its Alertmanagers. Prometheus does, and vmalert does not.
     #[serde(default)]
     pub has_list: bool,
+    /// Whether that list has this tocsin, and nothing else.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_only_path: bool,
 }
 
 impl DirectPath {
@@ -40,7 +43,10 @@ impl DirectPath {
     /// Returns true if the alert comes from the polled rule engine. The name alone does not show
     /// that, because a script can link to the same host.
     pub(in crate::engine) fn resends(&self, stored: &StoredAlert) -> bool {
-        stored.origin == Origin::RuleEngine
-            && self.sender.as_deref().is_some_and(|sender| has_name(&stored.alert, sender))
+        stored.origin == Origin::RuleEngine && self.is_sender_of(&stored.alert)
+    }
+
+    pub(in crate::engine) fn is_sender_of(&self, alert: &Alert) -> bool {
+        self.sender.as_deref().is_some_and(|sender| has_name(alert, sender))
     }
 }

@@ -20,8 +20,8 @@ pub struct StoreLimits {
     /// resend a resolve for 15 minutes, and the resend of a removed alert would count as a new
     /// change.
     pub resolved_retention: Duration,
-    /// `--alerts.timeout-grace`
-    pub timeout_grace: Duration,
+    /// `--alerts.timeout-grace`, if it is set.
+    pub timeout_grace: Option<Duration>,
     /// `--alerts.timeout-grace-except`
     pub timeout_grace_except: Vec<Matchers>,
     /// The names of the alerts that feed a dead man's switch.
@@ -36,7 +36,7 @@ impl Default for StoreLimits {
             per_alertname: 0,
             end_expiry: Duration::from_secs(24 * 3600),
             resolved_retention: Duration::from_secs(20 * 60),
-            timeout_grace: Duration::ZERO,
+            timeout_grace: None,
             timeout_grace_except: Vec::new(),
             switches: Vec::new(),
         }

@@ -8,6 +8,7 @@ pub(super) mod disagreements;
 pub(super) mod eviction;
 pub(super) mod limits;
 pub(super) mod origin;
+mod paths;
 pub(super) mod restart_grace;
 pub(super) mod rule_engines;
 mod shares;

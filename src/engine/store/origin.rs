@@ -82,7 +82,12 @@ impl Origins<'_> {
         Origin::Event { fired_at, has_start: !lacks_start(alert) }
     }
 
-    fn is_from_rule_engine(self, alert: &Alert) -> bool {
+    /// Returns true if a pushed alert is a rule engine's, whether or not it has been resent.
+    pub(in crate::engine) fn is_rule_at_first_push(self, alert: &Alert) -> bool {
+        self.is_from_rule_engine(alert) && alert.ends_at <= alert.updated_at + MAX_UNPROVEN_VALIDITY
+    }
+
+    pub(in crate::engine) fn is_from_rule_engine(self, alert: &Alert) -> bool {
         // Prometheus always links to a rule. Another polled rule engine may have a custom link.
         let is_polled = !self.polled.has_list
             && self.polled.sender.as_deref().is_some_and(|name| has_name(alert, name));

@@ -10,6 +10,7 @@ mod golden;
 mod hung_requests;
 mod inhibition;
 mod live;
+mod local_routes;
 mod log;
 mod partitions;
 mod peers;

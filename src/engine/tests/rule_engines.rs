@@ -116,7 +116,7 @@ fn a_shadow_logs_a_silent_rule_engine_and_raises_no_alert() {
 #[test]
 fn the_timeout_grace_does_not_delay_the_silent_alert() {
     let mut sim = sim();
-    sim.engine.limits.timeout_grace = secs(900);
+    sim.engine.limits.timeout_grace = Some(secs(900));
     repeat(&mut sim, ONE, &["a", "b", "-c"], 5);
     sim.checkpoint();
     repeat(&mut sim, ONE, &["a", "-c", "d"], 5);

@@ -563,7 +563,7 @@ fn a_held_resolve_is_named() {
     };
     tocsin.handle(Input::Alerts { alerts: vec![alert], path: None });
     tocsin.run_until(at(900));
-    let text = "tocsin is holding back the backup's resolve, so the incident stays open at pager.";
+    let text = "tocsin is holding back the resolve, so the incident stays open at pager.";
     assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
     assert_verdict(&tocsin.explain("Disk"), "notified", 0, "pending or failing keeps the incident");
     tocsin.run_until(at(25 * 3600));

@@ -133,7 +133,7 @@ impl Sentences<'_> {
                 self.mute(mute)
             ),
             UnsentResolve::Held => format!(
-                "tocsin is holding back the backup's resolve, so the incident stays open at {names}. It \
+                "tocsin is holding back the resolve, so the incident stays open at {names}. It \
                  sends the resolve once the sender has pushed for three of the alert's \
                  validities without it, or after a day. With --prometheus.url, a rule that is gone or \
                  inactive for as long counts too; tocsin checks that every 5m. A rule that is \

@@ -43,7 +43,8 @@ const FLAGS_WITH_A_WARNING: &str = "
     delivery.confirm-interval=9s delivery.fallback-name=a delivery.fallback-on=Failing
     delivery.local=shadow dispatch.max-aggregation-groups=9 dispatch.start-delay=9m
     enable-feature=classic-mode,event-recorder log.silences notify.allow-exec
-    notify.resolve-when-muted silences.max-silence-size-bytes=9MB silences.max-silences=9
+    notify.resolve-when-muted silences.copy silences.max-silence-size-bytes=9MB
+    silences.max-silences=9
     web.user-from=basic-auth";
 
 /// An empty value gets no warning. This one also keeps the other flags from starting a cluster.

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 
 use crate::harness::{
-    Alertmanager, Release, Reply, Sink, Tocsin, TocsinBuilder, binary, eventually, free_addr,
-    wait_for_check, wait_for_pages,
+    Alertmanager, MockServer, Release, Reply, Sink, Tocsin, TocsinBuilder, binary, eventually,
+    free_addr, ok, wait_for_check, wait_for_pages,
 };
 
 /// Forwards to `alertmanager`, and sends each alert to `pager` unless it matches `discarded`.
@@ -120,6 +120,35 @@ async fn a_silence_prints_the_command_that_mutes_alertmanager_too() {
     let (own, theirs) = (own.await, theirs.await);
     assert_eq!(theirs[0]["comment"], "Ana's $disk");
     assert_eq!(theirs[0]["matchers"], own[0]["matchers"]);
+}
+
+#[tokio::test]
+async fn the_printed_command_has_the_password_file_of_the_entry() {
+    let alertmanager = MockServer::start(|request| match request.header("authorization") {
+        // tocsin:hunter2
+        "Basic dG9jc2luOmh1bnRlcjI=" if request.uri.path() != "/api/v2/silences" => ok("{}"),
+        "Basic dG9jc2luOmh1bnRlcjI=" if request.method == "POST" => ok(r#"{"silenceID":"new"}"#),
+        "Basic dG9jc2luOmh1bnRlcjI=" => ok("[]"),
+        _ => (401, Vec::new(), String::new()),
+    })
+    .await;
+    let pager = Sink::start().await;
+    let builder = with_routes(&pager, &pager, "severity!=critical").file("password", "hunter2");
+    let entry = json!({
+        "static_configs": [{ "targets": [alertmanager.address()] }],
+        "basic_auth": { "username": "tocsin", "password_file": builder.directory().join("password") },
+    });
+    let config = json!({ "alerting": { "alertmanagers": [entry] } });
+    let tocsin = builder.file("prometheus.yml", config.to_string()).start().await;
+    wait_for_output(&tocsin, &["queues"], &alertmanager.address()).await;
+
+    let output = tocsin.command(&["silence", "add", "DiskFull", "-c", "Work"]).await;
+    let warning = String::from_utf8(output.stderr).expect("UTF-8");
+    let [_, command] = Vec::from_iter(warning.lines())[..] else { panic!("{warning}") };
+    assert!(!command.contains("hunter2"), "{command}");
+    let script = command.replacen("tocsin silence", "\"$0\" silence", 1);
+    let pasted = Command::new("sh").args(["-c", &script, &binary()]).output().await.expect("sh");
+    assert_eq!(pasted.stdout, b"new\n", "{pasted:?}");
 }
 
 #[tokio::test]

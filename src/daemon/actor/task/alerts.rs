@@ -42,7 +42,11 @@ impl EngineTask {
         push: &PushOrigin,
     ) -> PushResult {
         let began = Instant::now();
-        let handled = self.deps.engine.handle(now, Input::Alerts { alerts, path });
+        let input = match path {
+            None if push.is_over_socket => Input::SocketAlerts(alerts),
+            path => Input::Alerts { alerts, path },
+        };
+        let handled = self.deps.engine.handle(now, input);
         self.publish_changes();
         self.counters.processing_time += began.elapsed();
         self.counters.processed += handled.accepted.len() as u64;

@@ -90,6 +90,12 @@ impl Upstream {
         }
     }
 
+    /// Returns true if the silences of any Alertmanager can be read.
+    pub(crate) fn can_read_silences(&self) -> bool {
+        let active = self.engine.active();
+        active.borrow().iter().any(|to| !self.poll_errors().contains_key(&to.url))
+    }
+
     /// Logs when polling an Alertmanager starts or stops failing.
     fn set_poll_error(&self, url: &Arc<str>, error: Option<&String>) {
         let Some(err) = error else {
@@ -135,8 +141,9 @@ impl Poller {
         loop {
             ticks.tick().await;
             // Without an `alertmanager.yml` there is nothing to silence.
-            let has_plan = self.upstream.engine.delivery().await.is_some();
-            let client = self.upstream.client(&self.destination).filter(|_| has_plan);
+            let view = self.upstream.engine.delivery().await;
+            let copies = view.is_some_and(|view| view.plan().copies_silences());
+            let client = self.upstream.client(&self.destination).filter(|_| copies);
             let polled = self.poll(client.as_ref()).await;
             let has_changed = has_failed != polled.is_err();
             has_failed = polled.is_err();
@@ -198,19 +205,20 @@ impl Poller {
         uncopied.map(|silence| silence.id.clone()).collect()
     }
 
-    /// The unexpired local copies that the last listing lacks. A shadow has silences of its own, so
-    /// it finds none.
+    /// The unexpired local copies that the last listing lacks. A shadow cannot tell them from its
+    /// own silences, so it finds none.
     async fn find_missing(&self) -> HashSet<SmolStr> {
         let view = self.upstream.engine.delivery().await;
-        let view = view.filter(|view| view.has_settled && view.plan().options().is_backup());
+        let Some(view) = view.filter(|view| view.has_settled) else { return HashSet::new() };
+        let (owners, is_backup) = (view.silences().owners(), view.plan().options().is_backup());
         let now = clock::now();
         let is_missing = |silence: &Silence| {
             silence.state_at(now) != SilenceState::Expired
-                && is_copy(silence)
+                && (owners.is_copy(&silence.id) || (is_backup && is_copy(silence)))
                 && !self.versions.contains_key(&silence.id)
         };
-        let local = view.iter().flat_map(|view| view.silences().iter());
-        local
+        view.silences()
+            .iter()
             .filter(|(silence, _)| is_missing(silence))
             .map(|(silence, _)| silence.id.clone())
             .collect()

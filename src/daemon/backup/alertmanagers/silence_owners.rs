@@ -37,7 +37,11 @@ impl Upstream {
             return;
         }
         let oldest = clock::now() - view.plan().options().retention;
-        let kept = listed.iter().filter(|silence| is_copy(silence) && silence.ends_at > oldest);
+        // A silence that was made beside local routes stays tocsin's own, even if a peer lists it.
+        let has_local_routes = view.plan().options().has_local_routes();
+        let is_own =
+            |id: &str| has_local_routes && !owners.is_copy(id) && view.silences().get(id).is_some();
+        let kept = listed.iter().filter(|it| is_copy(it) && it.ends_at > oldest && !is_own(&it.id));
         let changed = kept.filter_map(|silence| {
             let mut keys = owners.of(&silence.id).unwrap_or_default();
             keys.insert(entry).then(|| (silence.id.clone(), keys))
@@ -48,7 +52,7 @@ impl Upstream {
     /// Marks the owner as unknown for the copies that no poll has found, such as a peer's.
     pub(super) async fn mark_unknown_owners(&self, view: &DeliveryView) {
         let (owners, now) = (view.silences().owners(), clock::now());
-        if owners.entries().len() < 2 {
+        if !view.plan().options().is_backup() || owners.entries().len() < 2 {
             return;
         }
         let unowned = view.silences().iter().filter(|(silence, _)| {

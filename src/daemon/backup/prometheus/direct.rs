@@ -77,7 +77,9 @@ impl DirectWatch {
             }
         }
         let (sender, has_list) = (observed.expected_sender(), observed.state.has_list);
-        DirectPath { sender, is_ready: observed.ready.is_ok(), listed, unreached, has_list }
+        let is_only_path = has_list && observed.state.targets.has_only_own();
+        let is_ready = observed.ready.is_ok();
+        DirectPath { sender, is_ready, listed, unreached, has_list, is_only_path }
     }
 
     /// The push URLs to which Prometheus has delivered since tocsin's requests began to fail.

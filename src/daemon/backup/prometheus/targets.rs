@@ -160,6 +160,11 @@ impl Targets {
         own.max_by_key(|target| (target.is_reachable, !target.is_loopback))
     }
 
+    /// Returns true if every target is this tocsin, and there is one.
+    pub(super) fn has_only_own(&self) -> bool {
+        !self.0.is_empty() && self.0.values().all(|it| it.identity == Some(Identity::Itself))
+    }
+
     /// The address of a target with this port that has never responded.
     pub(super) fn unidentified_at(&self, port: u16) -> Option<&str> {
         let suffix = format!(":{port}");

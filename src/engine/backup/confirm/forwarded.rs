@@ -162,9 +162,9 @@ impl Engine {
         if stored.phase == Change::Resolved {
             return true;
         }
-        let Some(needs) = &self.delivery.needs else { return false };
+        let Some(timeouts) = &self.delivery.timeouts else { return false };
         !self.delivery.grace.is_firing(&stored.alert, now)
-            && !needs.timeouts.is_unconfirmed(stored.id, &stored.alert, now)
+            && !timeouts.is_unconfirmed(stored.id, &stored.alert, now)
     }
 
     pub(in crate::engine::backup) fn overdue(&self) -> impl Iterator<Item = (AlertId, EntryHash)> {

@@ -4,10 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::engine::backup::pagers::flags::{Pagers, PagingFlags};
-use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
-use crate::engine::routing::definition::{
-    MatcherDefinition, Options, PlanDefinition, PlanError, compile,
-};
+use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
+use crate::engine::routing::definition::{MatcherDefinition, Options, PlanError, compile};
 use crate::model::{LabelSet, Matchers, PagesMissed, Regex};
 
 /// The backup's part of a plan.
@@ -27,8 +25,10 @@ pub(crate) struct BackupPolicy {
 
 impl BackupPolicy {
     /// Returns `None` if the plan is not a backup's.
-    pub(crate) fn new(definition: &PlanDefinition) -> Result<Option<Self>, PlanError> {
-        let options = &definition.options;
+    pub(crate) fn new(
+        options: &Options,
+        entries: &Arc<[AlertmanagerEntry]>,
+    ) -> Result<Option<Self>, PlanError> {
         let (Some(after), Some(_)) = (options.fallback_after, &options.fallback_name) else {
             return Ok(None);
         };
@@ -37,11 +37,7 @@ impl BackupPolicy {
             triggers: selectors(&options.fallback_on)?,
             confirms: options.confirms,
             paging: paging_flags(options)?,
-            entries: definition
-                .entries
-                .iter()
-                .map(EntryDefinition::compile)
-                .collect::<Result<_, _>>()?,
+            entries: Arc::clone(entries),
         }))
     }
 

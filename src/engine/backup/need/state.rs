@@ -18,7 +18,6 @@ use super::alertmanagers::Alertmanagers;
 use super::overdue::Overdue;
 use super::policy::{BackupPolicy, probe_interval};
 use super::stored_evidence::{LastSeen, StoredEvidence};
-use super::timeouts::Timeouts;
 use super::withheld::{Withheld, WithheldAlerts};
 use crate::model::{AlertId, Timestamp};
 
@@ -45,11 +44,8 @@ pub(crate) struct BackupNeeds {
     pub(crate) forced_until: Option<Timestamp>,
     /// After a startup: until when the backup's pages wait. See [`MAX_HOLD`].
     held_until: Option<Timestamp>,
-    /// Which alerts that timed out have really ended. This field and the next three have snapshot
-    /// sections of their own.
-    #[serde(skip)]
-    pub(crate) timeouts: Timeouts,
-    /// The alerts that an Alertmanager has accepted, and has not delivered by their deadline.
+    /// The alerts that an Alertmanager has accepted, and has not delivered by their deadline. This
+    /// field and the next two have snapshot sections of their own.
     #[serde(skip)]
     pub(crate) overdue: Overdue,
     /// What else tocsin has read from the Alertmanagers.
@@ -236,7 +232,6 @@ impl BackupNeeds {
 
     pub(crate) fn set_clock_back(&mut self, by: Duration) {
         self.move_timers(|at| at - by);
-        self.timeouts.restart();
         for reminder in self.needing_backup.values_mut() {
             if let Reminder::After(at) = reminder {
                 *at = *at - by;

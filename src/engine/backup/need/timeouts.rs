@@ -1,8 +1,8 @@
 //! Decides whether an alert that timed out has really ended.
 //!
 //! Alertmanager resolves an alert when its `endsAt` passes. But the rule engine may only be down,
-//! or may have restarted and be waiting for the rule's `for`. The backup would then close an
-//! incident whose problem persists.
+//! or may have restarted and be waiting for the rule's `for`. The backup or a local route
+//! would then close an incident whose problem persists.
 //!
 //! So a timeout must be *confirmed*: the same rule engine has to keep pushing other alerts, without
 //! this one, for three of the alert's validities. The *validity* is the time from a push to its
@@ -81,6 +81,12 @@ impl Sender {
 }
 
 impl Timeouts {
+    /// The stored events end at their `endsAt`, because no sender has shown yet that it resends.
+    pub(super) fn new(alerts: &Alerts) -> Self {
+        let events = alerts.iter().filter(|it| it.is_event() && name(&it.alert).is_some());
+        Self { confirmed: events.map(|stored| stored.id).collect(), ..Self::default() }
+    }
+
     /// Returns true if the alert has ended only by its `endsAt`, and may still be real.
     pub(crate) fn is_unconfirmed(&self, id: AlertId, alert: &Alert, now: Timestamp) -> bool {
         !alert.is_resolved_at(alert.updated_at)
@@ -192,7 +198,7 @@ impl Timeouts {
     }
 
     /// Restarts every count, after the clock was set back.
-    pub(super) fn restart(&mut self) {
+    pub(in crate::engine) fn restart(&mut self) {
         self.senders.clear();
         self.scan_at = Timestamp::ZERO;
     }

@@ -11,6 +11,7 @@ use super::decision::Decider;
 use super::overdue::{NewOverdue, OverdueChanges};
 use super::state::BackupNeeds;
 use super::stored_evidence::StoredEvidence;
+use super::timeouts::Timeouts;
 use crate::engine::engine::Engine;
 use crate::engine::store::alerts::{AlertSlot, Origin, PutResult};
 use crate::engine::store::direct_path::DirectPath;
@@ -42,6 +43,15 @@ impl Engine {
         self.decide_all(now);
     }
 
+    /// Starts or stops confirming timeouts after the plan has changed.
+    pub(in crate::engine::backup) fn configure_timeouts(&mut self) {
+        if self.delivery.plan.as_ref().is_some_and(|plan| plan.holds_timeouts()) {
+            self.delivery.timeouts.get_or_insert_with(|| Timeouts::new(&self.alerts));
+        } else {
+            self.delivery.timeouts = None;
+        }
+    }
+
     /// Finds the firing `PagesMissed` alerts in the store, because a snapshot does not list them.
     pub(in crate::engine::backup) fn restore_backup_only(&mut self) {
         let Some(needs) = &mut self.delivery.needs else { return };
@@ -52,16 +62,18 @@ impl Engine {
         }
     }
 
-    /// Records what the backup needs to know when the alert times out.
+    /// Records what the backup or the local routes need to know when the alert times out.
     pub(in crate::engine::backup) fn watch_timeout(&mut self, now: Timestamp, put: &PutResult) {
-        let Some(needs) = &mut self.delivery.needs else { return };
+        let Some(timeouts) = &mut self.delivery.timeouts else { return };
         let Some(stored) = self.alerts.at(put.slot) else { return };
 
-        needs.timeouts.record_push(now, stored, put.change, &self.alerts, &self.delivery.direct);
+        timeouts.record_push(now, stored, put.change, &self.alerts, &self.delivery.direct);
         if stored.is_event() {
-            needs.timeouts.record_event(stored);
+            timeouts.record_event(stored);
         }
-        self.backup.awaited.record_push(stored);
+        if self.delivery.needs.is_some() {
+            self.backup.awaited.record_push(stored);
+        }
     }
 
     /// Starts the timer within which an Alertmanager must accept a push, and decides about the

@@ -1,4 +1,4 @@
-//! Keeps an incident at the backup open while its alert has only timed out.
+//! Keeps an incident of the backup or of a local route open while its alert has only timed out.
 //!
 //! Suppose that the backup is paged at 03:02, and Prometheus dies at 03:10. The alert times out at
 //! 03:14. Alertmanager would send a resolve then, although nothing has been fixed.
@@ -9,20 +9,27 @@
 
 use std::sync::Arc;
 
-use crate::engine::backup::need::state::BackupNeeds;
+use crate::engine::backup::need::timeouts::Timeouts;
 use crate::engine::dispatch::batch::FlushBatch;
 use crate::engine::dispatch::group::{AggregationGroup, GroupSlot};
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::dispatch::member::GroupMember;
 use crate::engine::dispatch::nflog::Nflog;
 use crate::engine::routing::integration_set::IntegrationSet;
+use crate::engine::routing::plan::Plan;
 use crate::model::{Alert, LogEntry, Timestamp};
+
+/// Returns true if the group's incident is tocsin's own, which no one else would keep open.
+fn is_own(plan: &Plan, group: &AggregationGroup) -> bool {
+    group.has_backup_key() || plan.options().has_local_routes()
+}
 
 /// Returns true if a member that is not firing at `at` is held.
 pub(in crate::engine::dispatch) fn is_held(
+    plan: &Plan,
     group: &AggregationGroup,
     member: &GroupMember,
-    needs: Option<&BackupNeeds>,
+    timeouts: Option<&Timeouts>,
     nflog: &Nflog,
     at: Timestamp,
 ) -> bool {
@@ -30,10 +37,9 @@ pub(in crate::engine::dispatch) fn is_held(
     let has_resolved = |entry: &LogEntry| {
         entry.timestamp >= member.alert.updated_at && entry.resolved.contains(&member.hash)
     };
-    let Some(needs) = needs else { return false };
     member.is_known()
-        && group.has_backup_key()
-        && needs.timeouts.is_unconfirmed(member.id, &member.alert, at)
+        && is_own(plan, group)
+        && timeouts.is_some_and(|it| it.is_unconfirmed(member.id, &member.alert, at))
         && !group.entries(nflog).any(has_resolved)
 }
 
@@ -46,12 +52,14 @@ impl LocalDelivery {
         at: Timestamp,
     ) -> bool {
         self.grace.is_firing(&member.alert, at)
-            || is_held(group, member, self.needs.as_ref(), &self.nflog, at)
+            || self.plan.as_ref().is_some_and(|plan| {
+                is_held(plan, group, member, self.timeouts.as_ref(), &self.nflog, at)
+            })
     }
 
     /// The held alerts, once for each of their groups.
     pub(in crate::engine) fn held_alerts(&self, now: Timestamp) -> Vec<Arc<Alert>> {
-        let groups = self.dispatcher.groups().filter(|group| group.has_backup_key());
+        let groups = self.timeouts.iter().flat_map(|_| self.dispatcher.groups());
         let held = groups.flat_map(|group| {
             group.members.iter().filter(move |member| {
                 !self.grace.is_firing(&member.alert, now) && self.keeps_open(group, member, now)
@@ -66,7 +74,7 @@ impl LocalDelivery {
         slot: GroupSlot,
         batch: &mut FlushBatch,
     ) {
-        let Some(group) = self.dispatcher.group(slot).filter(|group| group.has_backup_key()) else {
+        let Some(group) = self.dispatcher.group(slot).filter(|_| self.timeouts.is_some()) else {
             return;
         };
         for alert in batch.alerts.iter_mut().filter(|alert| alert.resolved) {
@@ -76,7 +84,7 @@ impl LocalDelivery {
                 alert.restored = false;
                 alert.firing_for = member.known_to();
                 alert.resolved_for = IntegrationSet::EMPTY;
-                // The next sweep would do this, but too late to prevent a repeat.
+                // The next sweep would do this, but too late for this flush.
                 self.needs.iter_mut().for_each(|needs| needs.set_resolved(alert.id));
             }
         }

@@ -223,7 +223,11 @@ impl LocalDelivery {
             .members
             .iter()
             .filter(|member| !member.orphaned && route.matchers.matches(&member.alert.labels));
-        let key = [&*route.key, &group.key[group.route_key.len()..]].concat();
+        let derived = self.dispatcher.find(route_index, &group.labels);
+        let key = match derived.and_then(|slot| self.dispatcher.group(slot)) {
+            Some(derived) => Arc::clone(&derived.key),
+            None => plan.key_of(route, &group.labels),
+        };
         let integrations = plan
             .receiver(&route.options.receiver)
             .into_iter()

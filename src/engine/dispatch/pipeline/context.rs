@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use crate::engine::backup::need::state::BackupNeeds;
+use crate::engine::backup::need::timeouts::Timeouts;
 use crate::engine::cluster::Cluster;
 use crate::engine::counts::{IntegrationCounts, PipelineCounts};
+use crate::engine::dispatch::backup::held::is_held;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::firing::Firings;
 use crate::engine::dispatch::group::{AggregationGroup, GroupSlot};
@@ -32,6 +34,7 @@ pub(crate) struct FlushContext<'a> {
     pub(in crate::engine) firings: &'a mut Firings,
     /// `None` unless tocsin is a backup.
     pub(crate) needs: Option<&'a BackupNeeds>,
+    pub(crate) timeouts: Option<&'a Timeouts>,
     /// The alerts that are due for escalation, sorted by id. `None` unless the group is derived.
     pub(crate) due: Option<&'a [AlertId]>,
     pub(crate) counts: &'a mut PipelineCounts,
@@ -72,7 +75,16 @@ impl FlushContext<'_> {
 
     /// Returns true if the alert needs no page from this group at present.
     pub(crate) fn is_idle(&self, id: AlertId) -> bool {
-        self.is_left_to_alertmanager(id) || self.is_not_due(id)
+        self.is_left_to_alertmanager(id) || self.is_not_due(id) || self.is_held(id)
+    }
+
+    /// Returns true if the alert has timed out, and its incident stays open.
+    pub(super) fn is_held(&self, id: AlertId) -> bool {
+        let member = self.timeouts.and_then(|_| self.group.member(id));
+        member.is_some_and(|member| {
+            !self.grace.is_firing(&member.alert, self.now)
+                && is_held(self.plan, self.group, member, self.timeouts, self.nflog, self.now)
+        })
     }
 
     /// Returns true if a firing alert causes no repeats.

@@ -211,6 +211,7 @@ fn with_inhibitor(inhibitor: &Inhibitor, test: impl FnOnce(&mut FlushContext<'_>
         nflog: &mut Nflog::default(),
         firings: &mut Default::default(),
         needs: None,
+        timeouts: None,
         due: None,
         counts: &mut PipelineCounts::default(),
         balance: &mut Balance::default(),

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use super::context::FlushContext;
 use crate::engine::cluster::Cluster;
-use crate::engine::dispatch::backup::held::is_held;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::flush::{Flush, Phase, flush_timeout};
 use crate::model::Timestamp;
@@ -69,7 +68,7 @@ pub(super) fn refresh_batch(batch: &mut FlushBatch, kept: &[u64], context: &mut 
             continue;
         }
 
-        if resolved && is_held(context.group, member, context.needs, context.nflog, now) {
+        if resolved && context.is_held(alert.id) {
             continue;
         }
 

@@ -88,7 +88,7 @@ impl Receipts {
 
     /// Returns true if a change has not been sent, judged right after a startup.
     pub(super) fn has_unsent(&self, member: &GroupMember, now: Timestamp) -> bool {
-        (member.pending.contains(self.bit) && !self.covers(member))
+        (member.pending.contains(self.bit) && (!self.covers(member) || member.is_resolved_event()))
             || self.last.needs_first_notification(&member.alert, member.hash, now)
     }
 

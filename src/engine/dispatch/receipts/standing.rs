@@ -117,8 +117,8 @@ impl Receipts {
     }
 
     /// Decides whether each restored alert, which has not been pushed since startup, counts as firing,
-    /// resolved or absent. After an unconfirmed request the stored state counts. Otherwise the log
-    /// decides.
+    /// resolved or absent. The stored state counts after an unconfirmed request, and for an event's
+    /// resolve unless a peer has notified since. Otherwise the log decides.
     pub(in crate::engine::dispatch) fn classify_restored(
         &self,
         batch: &mut FlushBatch,
@@ -127,15 +127,19 @@ impl Receipts {
         let sent_at = context.group.unconfirmed_at.min(context.grace.previous_run.1);
         for alert in batch.alerts.iter_mut().filter(|alert| alert.restored) {
             let member = context.group.member(alert.id);
-            let is_unconfirmed = member.is_some_and(|member| self.is_unconfirmed(member, sent_at));
-            let is_firing = if is_unconfirmed {
+            let is_current = member.is_some_and(|member| {
+                self.is_unconfirmed(member, sent_at)
+                    || (member.is_resolved_event()
+                        && !self.last.is_by_peer_after(member.alert.updated_at))
+            });
+            let is_firing = if is_current {
                 !alert.resolved
             } else {
                 self.lists(alert.hash)
                     || self.last.needs_first_notification(&alert.alert, alert.hash, batch.at)
             };
             alert.firing_for.set(self.bit, is_firing);
-            alert.resolved_for.set(self.bit, is_unconfirmed && alert.resolved);
+            alert.resolved_for.set(self.bit, is_current && alert.resolved);
         }
     }
 }

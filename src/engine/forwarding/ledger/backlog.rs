@@ -46,7 +46,7 @@ impl Ledger {
 
         // A timeout is never sent. The Alertmanager either has the same `endsAt` or does not know
         // the alert. The timeout of a kept event starts only at the Alertmanager.
-        if alert.is_resolved_at(now) || (alert.timeout && stored.valid_until() <= now) {
+        if stored.has_ended_upstream(now) || (alert.timeout && stored.valid_until() <= now) {
             return state.keeps(slot) && !self.has_newest(state.destination.set, slot);
         }
 
@@ -214,7 +214,7 @@ impl Ledger {
 /// those would time out before the next flush.
 fn forwarded(stored: &StoredAlert, is_late: bool) -> Arc<Alert> {
     if !stored.is_open_ended() {
-        return Arc::clone(&stored.alert);
+        return stored.as_forwarded();
     }
 
     let keeps_start = !is_late && matches!(stored.origin, Origin::Event { has_start: true, .. });

@@ -134,7 +134,7 @@ impl Ledger {
         for (slot, stored) in alerts.slots().filter(|(_, it)| it.origin != Origin::Backup) {
             for change in [Change::Firing, Change::Resolved] {
                 let is_pending = if is_first {
-                    change == Change::Firing && stored.is_firing_at(now)
+                    change == Change::Firing && stored.fires_upstream_at(now)
                 } else {
                     self.of_entry(new.set).all(|it| it.progress(slot).is_pending(change))
                 };

@@ -211,7 +211,7 @@ impl Ledger {
             let may_be_resent = !stored.is_event()
                 && grace.is_restored(alert, now + FLUSH_MARGIN)
                 && grace.is_firing(alert, now);
-            let is_valid = stored.is_firing_at(now) && !alert.timeout;
+            let is_valid = stored.fires_upstream_at(now) && !alert.timeout;
             may_be_resent
                 || is_valid
                 || to.is_direct_firing(stored)

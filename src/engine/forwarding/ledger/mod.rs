@@ -390,8 +390,7 @@ impl Ledger {
 
         self.close_needless_firings(alerts, now);
         let too_late = ChangeOutcome::Expired(Expiry::TooLate);
-        for (slot, stored) in alerts.slots().filter(|(_, stored)| stored.alert.is_resolved_at(now))
-        {
+        for (slot, stored) in alerts.slots().filter(|(_, stored)| stored.has_ended_upstream(now)) {
             let resolved_for = now.since(stored.resolved_at());
             match stored.phase {
                 Change::Firing => self.close_firing(now, alerts, slot, too_late),

@@ -36,7 +36,7 @@ impl Need {
         match stored.phase {
             Change::Firing if is_restored && grace.is_firing(alert, now) => Self::NextPush,
             _ if is_restored => Self::Nothing,
-            Change::Firing if stored.is_firing_at(now) => Self::Firing,
+            Change::Firing if stored.fires_upstream_at(now) => Self::Firing,
             Change::Resolved if now.since(alert.ends_at) < RESOLVE_RESEND_WINDOW => Self::Resolve,
             Change::Firing | Change::Resolved => Self::Nothing,
         }

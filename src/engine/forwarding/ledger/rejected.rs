@@ -70,7 +70,7 @@ impl Ledger {
             let slot = alerts.slot_of_id(stored.id)?;
             let is_noticed = self.destinations[index].progress(slot).has_accepted_firing();
             let is_worth_it =
-                stored.is_firing_at(now) || (stored.phase == Change::Resolved && is_noticed);
+                stored.fires_upstream_at(now) || (stored.phase == Change::Resolved && is_noticed);
             is_worth_it.then_some((index, slot, stored.id))
         };
 

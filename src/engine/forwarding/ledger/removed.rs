@@ -8,7 +8,6 @@
 //! that it has missed. Snapshots store [`Removed`], so its fields are part of the journal format.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -75,7 +74,7 @@ impl Ledger {
         state.is_relisted = true;
         for (slot, stored) in alerts.slots().filter(|(_, stored)| stored.is_event()) {
             let is_missed = match stored.phase {
-                Change::Firing => stored.is_firing_at(now) && !stored.alert.timeout,
+                Change::Firing => stored.fires_upstream_at(now) && !stored.alert.timeout,
                 Change::Resolved => removed.events.contains_key(&stored.id),
             };
             if is_missed && !state.progress(slot).is_pending(stored.phase) {
@@ -106,7 +105,7 @@ impl Ledger {
             if !resolved.is_empty() {
                 // It gets no new alerts, so a resolve would close the incident of one that fires.
                 let routing = self.routing(destination.set);
-                let firing = alerts.iter().filter(|it| it.is_firing_at(now));
+                let firing = alerts.iter().filter(|it| it.fires_upstream_at(now));
                 let open: BTreeSet<_> =
                     firing.flat_map(|it| routing.groups(&it.alert.labels)).collect();
                 resolved
@@ -157,7 +156,7 @@ fn resolve(stored: &StoredAlert) -> Accepted {
     Accepted {
         id: stored.id,
         sequence: stored.newest,
-        alert: Arc::clone(&stored.alert),
+        alert: stored.as_forwarded(),
         change: Some(Change::Resolved),
         path: stored.path.clone(),
         is_late_event: true,

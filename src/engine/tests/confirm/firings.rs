@@ -16,7 +16,7 @@ fn resolved_under_a_silence(mut world: World) -> World {
 
 fn with_grace(definition: &PlanDefinition) -> World {
     let mut world = World::new(definition, 1);
-    world.flags.timeout_grace = secs(15 * MINUTE);
+    world.flags.timeout_grace = Some(secs(15 * MINUTE));
     world.start();
     world
 }
@@ -194,7 +194,7 @@ fn a_source_inhibits_for_as_long_as_the_grace_extends_its_targets() {
     world.backup = inhibiting();
     world.start();
     let mut standalone = Sim::new(inhibiting());
-    standalone.engine.limits.timeout_grace = secs(15 * MINUTE);
+    standalone.engine.limits.timeout_grace = Some(secs(15 * MINUTE));
     let since = standalone.now;
     for minute in [0, 1, 2, 12, 13] {
         world.run(minute);

@@ -116,7 +116,7 @@ fn fires_upstream_since(world: &World, name: &str, at: Timestamp) -> bool {
 /// `None` once the alert has left the store, after which tocsin collects no evidence.
 fn has_unconfirmed_timeout(world: &World, name: &str) -> Option<bool> {
     let engine = &world.sidecar.engine;
-    let timeouts = &engine.delivery().needs.as_ref().unwrap().timeouts;
+    let timeouts = engine.delivery().timeouts.as_ref().unwrap();
     let stored = engine.alerts().get(&labels_of(name));
     stored.map(|it| timeouts.is_unconfirmed(it.id, &it.alert, world.now()))
 }
@@ -129,7 +129,8 @@ fn got_stale_copy(world: &World, alertmanager: &Alertmanager) -> bool {
     let recent = alertmanager.accepted.iter().rev().take_while(|(at, ..)| *at > since);
     recent.flat_map(|(.., alerts)| alerts).any(|alert| {
         let has_grace = alert.name() != "Watchdog";
-        let grace = if has_grace { world.flags.timeout_grace } else { Duration::ZERO };
+        let grace =
+            if has_grace { world.flags.timeout_grace.unwrap_or_default() } else { Duration::ZERO };
         alert.sender() == Some(PROMETHEUS)
             && !alert.is_resolved_at(now)
             && alert.ends_at < started_at + secs(VALIDITY) + grace
@@ -202,7 +203,9 @@ impl OutageChecker {
             if watched.unmuted_at + secs(STEP) < now && !is_overdue {
                 return Err("paged while muted or ended");
             }
-            let closes_at = self.reachable_at + world.flags.timeout_grace + secs(VALIDITY - STEP);
+            let closes_at = self.reachable_at
+                + world.flags.timeout_grace.unwrap_or_default()
+                + secs(VALIDITY - STEP);
             let is_outage = self.unreachable_at + secs(2 * STEP) >= now;
             let has_lasted =
                 is_outage && (self.reachable_at + secs(2 * STEP) >= now || now >= closes_at);
@@ -257,7 +260,7 @@ impl OutageChecker {
              fallback {:?}",
             clock(world.sidecar.now),
             world.states(name),
-            world.flags.timeout_grace.as_secs(),
+            world.flags.timeout_grace.unwrap_or_default().as_secs(),
             clock(watched.fired_at),
             clock(watched.renewed_at),
             clock(watched.excused_until),

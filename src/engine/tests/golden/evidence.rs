@@ -141,5 +141,6 @@ pub(super) fn direct_path() -> DirectPath {
         listed: ["http://a".into(), "http://b".into()].into(),
         unreached: [("http://a".into(), Some(at(81))), ("http://b".into(), None)].into(),
         has_list: false,
+        is_only_path: false,
     }
 }

@@ -13,6 +13,7 @@ use crate::engine::persist::alerts_record::{AlertEntry, AlertsRecord, EVICTED};
 use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record;
 use crate::engine::persist::record::Record;
+use crate::engine::store::alerts::Paths;
 use crate::engine::store::timeout_grace::Extension;
 use crate::lz4::Compressor;
 use crate::model::{
@@ -27,6 +28,7 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
         ("alerts".to_owned(), alerts()),
         ("compressed".to_owned(), compressed()),
         ("extended".to_owned(), extended()),
+        ("paths".to_owned(), with_paths()),
         (
             "joined".to_owned(),
             record::joined(vec![destinations.clone(), rejected.clone()]).unwrap(),
@@ -108,6 +110,15 @@ fn extended() -> Vec<u8> {
     for (id, millis) in [(1, 900_000), (2, 0)] {
         record.set_extension(Extension { millis });
         record.push(AlertId(id), &alert("DiskFull"), Some(&alert("DiskFull")));
+    }
+    record.finish(&mut Compressor::default()).unwrap()
+}
+
+fn with_paths() -> Vec<u8> {
+    let mut record = AlertsRecord::new(at(10), None);
+    for (_, paths) in variants!(Paths: OnlyTocsin, UnknownWithLocalGrace, Unknown) {
+        record.set_paths(paths);
+        record.push(AlertId(1), &alert("DiskFull"), Some(&alert("DiskFull")));
     }
     record.finish(&mut Compressor::default()).unwrap()
 }

@@ -190,6 +190,7 @@ fn group(number: usize, plan: &Plan, stored: &StoredAlert) -> AggregationGroup {
             was_attempted: number == 1,
         },
         orphaned: number == 0,
+        is_event: stored.is_event(),
         state: nth(&variants!(AlertState: Unprocessed, Active, Suppressed), number),
         muted_by: 0,
     };

@@ -223,6 +223,7 @@ pub(super) fn plan() -> Plan {
             max_aggregation_groups: 100,
             start_delay: secs(1),
             resolve_when_muted: true,
+            local_name: None,
             retention: secs(432_000),
             maintenance_interval: secs(900),
             max_silences: 200,

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use jiff::fmt::rfc2822::DateTimePrinter;
 
-use super::{Pager, alertmanager_yml, sidecar, unnamed_sidecar};
-use crate::harness::{MockServer, Sink, Tocsin, ago, eventually, free_addr};
+use super::{Pager, alertmanager_yml, sidecar};
+use crate::harness::{MockServer, Tocsin, ago, eventually};
 
 /// The part of an Alertmanager's `/api/v2/status` that tocsin reads.
 pub(super) const STATUS: &str = r#"{"uptime":"2026-01-01T00:00:00.000Z"}"#;
@@ -18,27 +18,6 @@ async fn readiness(tocsin: &Tocsin) -> String {
 pub(super) async fn wait_for_readiness(tocsin: &Tocsin, text: &str) {
     let has_text = || async { readiness(tocsin).await.contains(text).then_some(()) };
     eventually(&format!("{text:?} in the readiness"), has_text).await;
-}
-
-#[tokio::test]
-async fn a_clustered_backup_needs_a_name() {
-    const WARNING: &str = "Set --cluster.label or --delivery.fallback-name";
-    let (pager, alertmanager) = (Pager::start().await, Sink::start().await);
-    for (flag, is_warned) in [
-        ("--delivery.local=fallback", true),
-        ("--delivery.local=always", false),
-        ("--cluster.label=eu", false),
-        ("--delivery.fallback-name=eu", false),
-    ] {
-        let address = alertmanager.address().to_string();
-        let tocsin = unnamed_sidecar(&address, &alertmanager_yml(&pager), "1m")
-            .flag(format!("--cluster.listen-address={}", free_addr()))
-            .flag(flag)
-            .start()
-            .await;
-        let shown = [readiness(&tocsin).await, tocsin.log()].map(|text| text.contains(WARNING));
-        assert_eq!(shown, [is_warned; 2], "{flag}");
-    }
 }
 
 #[tokio::test]
