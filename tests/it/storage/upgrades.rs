@@ -193,11 +193,7 @@ async fn the_binary_opens_each_release_and_delivers_what_was_pending() {
             forwarded().contains(&"Resolving".to_owned()).then_some(())
         })
         .await;
-        let mut expected = vec!["team firing Unnotified"];
-        // This kill left the resolve's request without a response, so it is repeated at once.
-        if (fixture.release, fixture.ending) == ("2fd80dd0", "killed") {
-            expected.push("team resolved Resolving");
-        }
+        let expected = ["team firing Unnotified", "team resolved Resolving"];
         eventually("the pending notifications", || async {
             (notifications(&receiver).len() >= expected.len()).then_some(())
         })
@@ -228,6 +224,30 @@ async fn the_binary_opens_each_release_and_delivers_what_was_pending() {
         assert_eq!(tocsin.firing("alertname").await, FIRING);
         let history = tocsin.printed(&["history", "--since=36500d"]).await;
         assert_eq!(history.contains("Closed"), fixture.release != "e485d82", "{history}");
+    }
+}
+
+#[tokio::test]
+async fn a_local_incident_closes_under_its_old_key_and_a_local_silence_still_mutes() {
+    for ending in ["clean", "killed"] {
+        let fixture = Fixture { release: "34cf5e7e", scenario: "always", ending };
+        let (alertmanager, receiver) = (Sink::start().await, Sink::start().await);
+        let mut tocsin = fixture.tocsin(&alertmanager, &receiver);
+        tocsin.start().await;
+        resend(&tocsin, &FIRING).await;
+        receiver.wait_for_body(|body| body["groupLabels"]["alertname"] == "Unnotified").await;
+        let_groups_flush(&tocsin, &receiver).await;
+        assert_eq!(notifications(&receiver), ["team firing Unnotified", "team resolved Resolving"]);
+
+        tocsin.crash_and_restart().await;
+        let resolve = json!([{ "labels": { "alertname": "Notified" }, "endsAt": ago(0) }]);
+        assert_eq!(tocsin.push(&resolve).await, Ok(200));
+        let keys = std::fs::read(tocsin.directory().join("group-keys.json")).expect("the keys");
+        let keys: Value = serde_json::from_slice(&keys).expect("JSON");
+        let closes =
+            |body: &Value| body["status"] == "resolved" && body["groupKey"] == keys["Notified"];
+        receiver.wait_for_body(closes).await;
+        assert_eq!(silences(&tocsin).await, fixture.silences());
     }
 }
 
