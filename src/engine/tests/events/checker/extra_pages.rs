@@ -33,6 +33,16 @@ impl Story<'_> {
     fn judge_late_page(&self, opening: Notice, used_faults: &mut BTreeSet<u64>) -> Verdict {
         let (sender, at) = (self.sender, opening.flushed_at);
         let firing = &sender.firings[sender.firing_at(at)];
+        if self.is_delivered_late(opening, used_faults) {
+            let is_repeat =
+                self.pager.pages().any(|it| (firing.pushes[0]..opening.at).contains(&it.at));
+            return if is_repeat {
+                Verdict::Exempt("paged again, since a fault hid whether it had been flushed")
+            } else {
+                Verdict::Held("paged late")
+            };
+        }
+
         if let Some(resolved_at) = firing.resolve.filter(|it| *it <= at) {
             let mut delays = self.interruptions(resolved_at, 0).into_iter();
             if delays.any(|Episode { disturbance, period, .. }| {
@@ -68,6 +78,22 @@ impl Story<'_> {
         } else {
             Verdict::Held("paged after its timeout, as a kept event")
         }
+    }
+
+    /// Returns true if a forwarder's fault has touched a firing that its sender has ended since.
+    fn is_delivered_late(&self, opening: Notice, used_faults: &mut BTreeSet<u64>) -> bool {
+        let (sender, at) = (self.sender, opening.flushed_at);
+        let (index, firings) = (sender.firing_at(at), &sender.firings);
+        let Some(end) = sender.end(index).filter(|end| *end <= at) else { return false };
+
+        let pushed_at = firings[index].pushes[0];
+        let mut faults = self.interruptions(pushed_at, end - pushed_at + RECOVERY).into_iter();
+        !self.script.has_backup
+            && faults.any(|it| {
+                it.disturbance.part() != Part::Pager
+                    && (it.period.start..=it.period.end + RECOVERY).contains(&at)
+                    && used_faults.insert(it.period.start)
+            })
     }
 
     fn was_always_muted(&self, opening: Notice) -> bool {
