@@ -118,6 +118,11 @@ fn queue_lines(view: &AlertmanagerView) -> Vec<String> {
         lines.push("  resolves   held until this Alertmanager has the firing alerts".to_owned());
     }
 
+    let (pending, delivered) = (view.late.pending, view.late.delivered);
+    if pending > 0 || delivered > 0 {
+        lines.push(format!("  late       {pending} ended alerts pending, {delivered} delivered"));
+    }
+
     if let Some(response) = &queue.last_response {
         lines.push(if response.delivered {
             format!("  response   accepted at {}", response.at)

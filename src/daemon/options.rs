@@ -345,6 +345,12 @@ pub struct Options {
         value_name = "DURATION", default_value = "1d", value_parser = parse_duration)]
     pub resolved_retention: Duration,
 
+    /// How long after its end an alert still pages, if an outage kept every Alertmanager from
+    /// notifying it. 0 turns late delivery off.
+    #[arg(long = "alertmanager.late-max-age", help_heading = FORWARDING, value_name = "DURATION",
+        default_value = "1d", value_parser = parse_duration)]
+    pub late_max_age: Duration,
+
     /// How long tocsin waits before it pages the backup for an alert that no Alertmanager accepts.
     /// It is also the extra time that Alertmanager gets, after its group timers, to deliver a page.
     /// If the pager is known to be failing, that extra time is shorter: 45s with the default, and
@@ -576,6 +582,7 @@ impl Options {
             max_bytes: self.alerts_max_bytes.unwrap_or_else(|| memory::available() / 2),
             per_alertname: usize::try_from(self.per_alertname_limit).unwrap_or(0),
             end_expiry: self.resolved_retention,
+            late_max_age: self.late_max_age,
             resolved_retention: self
                 .alerts_gc_interval
                 .unwrap_or_else(|| StoreLimits::default().resolved_retention),

@@ -7,7 +7,7 @@ use super::engine::Engine;
 use super::report::Report;
 use super::store::alerts::{AlertSlot, Capacity, HashedAlert, Origin, PutResult};
 use super::store::origin::Origins;
-use crate::model::{Accepted, Alert, AlertId, Change, Sequence, Timestamp};
+use crate::model::{Accepted, Alert, AlertId, Change, Sequence, Timestamp, Timing};
 
 impl Engine {
     /// Returns the accepted state and the one that it replaces, or `None` if the store is full.
@@ -38,7 +38,7 @@ impl Engine {
         self.backup_on_push_grouped(now, id, &merged, &put);
 
         let PutResult { received: alert, change, previous, .. } = put;
-        Some((Accepted { id, sequence, alert, change, path, is_late_event: false }, previous))
+        Some((Accepted { id, sequence, alert, change, path, timing: Timing::AsPushed }, previous))
     }
 
     /// Returns true if a push comes from a sender that resends its alerts. If it may be old, it is better
@@ -69,8 +69,22 @@ impl Engine {
 
     fn make_due_for_alertmanagers(&mut self, put: &PutResult) {
         let Some(stored) = self.alerts.at(put.slot) else { return };
-        if stored.origin != Origin::Backup {
-            self.ledger.accept(put, &self.alerts);
+        if stored.origin == Origin::Backup {
+            return;
+        }
+
+        // A rule engine resends a resolve for 15m, with both times.
+        let (due_since, starts_at) = (self.due_since(stored), stored.alert.starts_at);
+        let is_missed = stored.phase == Change::Resolved
+            && starts_at < stored.alert.ends_at
+            && put.previous.as_ref().is_none_or(|known| known.ends_at <= starts_at)
+            && due_since.is_some()
+            && stored.is_only_path()
+            && self.began_in_downtime(stored);
+        if is_missed {
+            self.ledger.accept_missed(put.slot, &self.alerts);
+        } else {
+            self.ledger.accept(put, due_since, &self.alerts);
         }
     }
 

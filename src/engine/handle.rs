@@ -57,6 +57,7 @@ impl Engine {
         }
 
         if ends_downtime {
+            self.switch_late_delivery(now);
             self.backup_on_resumed(now);
         }
 
@@ -96,7 +97,15 @@ impl Engine {
             Input::Destinations(active) => {
                 self.set_destinations(now, &active).then(|| record::destinations(now, &active))
             }
-            Input::Outcomes { destination, outcomes, notifies } => {
+            Input::Outcomes { destination, mut outcomes, notifies } => {
+                let steps = self.ledger.follow_unseen(
+                    now,
+                    &destination,
+                    &mut outcomes,
+                    notifies,
+                    &self.alerts,
+                );
+                self.record_late(now, steps);
                 self.handle_outcomes(now, &destination, &outcomes, notifies)
             }
             Input::Attempted { destination, accepted } => {

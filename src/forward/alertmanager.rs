@@ -148,9 +148,11 @@ impl Alertmanager {
         refill.or_else(|| self.held.map(|(reason, _)| reason))
     }
 
-    /// During an outage, all alerts wait and not only resolves.
+    /// During an outage all alerts wait, and a late firing holds only its own resolve.
     pub(super) fn holds_resolves(&self) -> bool {
-        self.gate_reason().is_some_and(|reason| reason.follows_restart() || !self.is_failing())
+        self.gate_reason().is_some_and(|reason| {
+            reason.follows_restart() || (reason != GateReason::LateFiring && !self.is_failing())
+        })
     }
 
     /// Notes that the store holds resolves. Of two reasons, the earlier check counts.

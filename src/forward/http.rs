@@ -1,10 +1,13 @@
 //! The HTTP implementation of [`Post`].
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
 use ::http::{HeaderValue, Method, header};
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use smol_str::SmolStr;
 
 use super::chain::{PeerInfo, TOCSIN_PATH};
 use super::post::{
@@ -14,7 +17,8 @@ use super::post::{
 use crate::blocking::run_sized;
 use crate::config::{AlertmanagerConfig, parse_url};
 use crate::model::{
-    FailureReason, GettableAlert, LabelSet, ReportedStatus, Timestamp, parse_duration, status_url,
+    ApiTime, ENDED_AT, FailureReason, GettableSilence, LabelSet, ReportedStatus, Silence,
+    Timestamp, parse_duration, status_url,
 };
 use crate::net::{ClientOptions, HttpClient, NetError, Redirect, Request, Response, SendError};
 
@@ -43,6 +47,22 @@ impl HttpPost {
             ..ClientOptions::default()
         };
         Ok(Self { client: HttpClient::new(&config.http_client, options)?, clock })
+    }
+
+    /// Reads a JSON list. Empty on any error.
+    fn list<T: DeserializeOwned + 'static>(
+        &self,
+        url: Option<String>,
+        timeout: Duration,
+    ) -> BoxFuture<Vec<T>> {
+        let client = self.client.clone();
+        Box::pin(async move {
+            let Some(url) = url.and_then(|url| parse_url(&url).ok()) else { return Vec::new() };
+            let mut request = Request::new(Method::GET, url, timeout.min(STATUS_TIMEOUT));
+            request.max_response_bytes = MAX_LIST_BYTES;
+            let body = client.send(request).await.map(|response| response.body).unwrap_or_default();
+            run_sized(body.len(), || serde_json::from_slice(&body).unwrap_or_default())
+        })
     }
 }
 
@@ -114,32 +134,43 @@ impl Post for HttpPost {
     }
 
     fn firing(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>> {
-        let client = self.client.clone();
+        let alerts = self.list::<ListedAlert>(Some(url.to_string()), timeout);
         Box::pin(async move {
-            let Ok(url) = parse_url(&url) else { return HashMap::new() };
-            let mut request = Request::new(Method::GET, url, timeout.min(STATUS_TIMEOUT));
-            request.max_response_bytes = MAX_ALERTS_BYTES;
-            let response =
-                client.send(request).await.map(|response| response.body).unwrap_or_default();
-
-            let labels = |alert: &GettableAlert| {
-                alert.labels.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect()
+            // A late firing is no newer one.
+            let alerts =
+                alerts.await.into_iter().filter(|it| !it.annotations.contains_key(ENDED_AT));
+            let listed = |it: ListedAlert| {
+                let (starts_at, ends_at) = (it.starts_at.at, it.ends_at.at);
+                (
+                    it.labels.into_iter().collect(),
+                    Listed { starts_at, ends_at, updated_at: it.updated_at.at },
+                )
             };
-            let listed = |alert: &GettableAlert| Listed {
-                starts_at: alert.starts_at.at,
-                ends_at: alert.ends_at.at,
-                updated_at: alert.updated_at.at,
-            };
-            run_sized(response.len(), || {
-                let alerts: Vec<_> = serde_json::from_slice(&response).unwrap_or_default();
-                alerts.iter().map(|alert| (labels(alert), listed(alert))).collect()
-            })
+            run_sized(alerts.size_hint().1.unwrap_or(0) * 512, || alerts.map(listed).collect())
         })
+    }
+
+    fn silences(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<Vec<Silence>> {
+        let url = url.strip_suffix("/alerts").map(|api| format!("{api}/silences"));
+        let silences = self.list::<GettableSilence>(url, timeout);
+        Box::pin(async move { silences.await.into_iter().map(Silence::from).collect() })
     }
 }
 
-/// Size limit of a `GET /api/v2/alerts` response.
-const MAX_ALERTS_BYTES: usize = 64 << 20;
+/// Size limit of a list of alerts or silences.
+const MAX_LIST_BYTES: usize = 64 << 20;
+
+/// What forwarding needs of a `GettableAlert`.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ListedAlert {
+    labels: BTreeMap<SmolStr, SmolStr>,
+    #[serde(default)]
+    annotations: BTreeMap<SmolStr, IgnoredAny>,
+    starts_at: ApiTime,
+    ends_at: ApiTime,
+    updated_at: ApiTime,
+}
 
 /// Alertmanager prints `global` first, so the rest of a large configuration need not be parsed.
 fn read_resolve_timeout(config: &str) -> Option<Duration> {

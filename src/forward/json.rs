@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 
-use crate::model::{Accepted, AlertId, Sequence, push_alert};
+use crate::model::{Accepted, AlertId, Sequence, Timing, push_alert};
 
 const CACHE_SLOTS: usize = 2048;
 /// Larger alerts are not cached.
@@ -15,12 +15,12 @@ pub(super) struct JsonCache(Vec<Option<(AlertId, Sequence, Bytes)>>);
 
 impl JsonCache {
     /// Encodes `states` as a JSON array. Relabeled states bypass the cache, because their labels
-    /// differ between sets. So do late events, which may be on time elsewhere.
+    /// differ between sets. So do late alerts, which may be on time elsewhere.
     pub(super) fn body(&mut self, states: &[Accepted], relabelled: bool) -> Bytes {
         let mut body = Vec::with_capacity(states.len() * 512 + 2);
         for state in states {
             body.push(if body.is_empty() { b'[' } else { b',' });
-            if relabelled || state.is_late_event {
+            if relabelled || state.timing != Timing::AsPushed {
                 push_alert(&state.alert, &mut body);
             } else {
                 self.push(state, &mut body);
@@ -75,7 +75,7 @@ mod tests {
             alert: Arc::new(alert),
             change: None,
             path: None,
-            is_late_event: false,
+            timing: Timing::AsPushed,
         }
     }
 

@@ -8,6 +8,7 @@ mod removed;
 mod responses;
 mod send;
 mod sets;
+mod silenced;
 mod state;
 
 #[cfg(test)]

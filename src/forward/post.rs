@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use super::chain::PeerInfo;
 use super::unanswered::Effect;
-use crate::model::{FailureReason, LabelSet, Timestamp};
+use crate::model::{FailureReason, LabelSet, Silence, Timestamp};
 use crate::net::{Redirect, SendError};
 
 /// The return type of async methods in traits that are used as `dyn`.
@@ -154,6 +154,11 @@ pub trait Post: Send + Sync {
 
     /// Reads the Alertmanager's firing alerts. Empty on any error.
     fn firing(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>>;
+
+    /// Reads its silences, including the expired ones. Empty on any error.
+    fn silences(&self, _url: Arc<str>, _timeout: Duration) -> BoxFuture<Vec<Silence>> {
+        Box::pin(async { Vec::new() })
+    }
 }
 
 impl fmt::Debug for dyn Post {

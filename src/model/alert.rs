@@ -3,7 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Fingerprint, LabelSet, Timestamp};
+use super::{Fingerprint, LabelSet, LabelSetBuilder, Timestamp};
+
+/// The annotation of a firing that is delivered late: the time at which it really ended.
+pub const ENDED_AT: &str = "tocsin_ended_at";
 
 /// Returns the first non-empty annotation of `summary`, `message` and `description`, or an empty
 /// string.
@@ -45,6 +48,22 @@ pub struct Alert {
 }
 
 impl Alert {
+    /// Notes in the annotations that the alert has ended. Most templates print only the description.
+    pub(crate) fn marked_late(self, ended_at: Timestamp) -> Self {
+        // Another tocsin has marked it.
+        if self.annotations.get(ENDED_AT).is_some() {
+            return self;
+        }
+
+        let ended_at = ended_at.to_rfc3339_millis();
+        let mut annotations = LabelSetBuilder::new(&self.annotations);
+        annotations.set(ENDED_AT, &ended_at);
+        if let Some(text) = self.annotations.get("description") {
+            annotations.set("description", &format!("Delivered late: ended at {ended_at}. {text}"));
+        }
+        Self { annotations: annotations.build(), ..self }
+    }
+
     /// The resolve of one of tocsin's own alerts.
     pub(crate) fn ended(labels: LabelSet, now: Timestamp) -> Self {
         Self {

@@ -45,6 +45,8 @@ pub enum GateReason {
     UnknownProcess,
     /// An earlier firing waits for another request.
     Backlog,
+    /// It may not have notified the alert's own firing, which is delivered late.
+    LateFiring,
 }
 
 impl GateReason {
@@ -59,6 +61,22 @@ impl GateReason {
 pub struct Held {
     pub reason: GateReason,
     pub check_after: Duration,
+}
+
+impl Held {
+    #[must_use]
+    pub fn for_late_firing(check_after: Duration) -> Self {
+        Self { reason: GateReason::LateFiring, check_after }
+    }
+
+    /// The first reason, with the earlier check.
+    #[must_use]
+    pub fn both(left: Option<Self>, right: Option<Self>) -> Option<Self> {
+        left.into_iter().chain(right).reduce(|left, right| Self {
+            reason: left.reason.min(right.reason),
+            check_after: left.check_after.min(right.check_after),
+        })
+    }
 }
 
 /// An Alertmanager, with what only the forwarder knows of it.

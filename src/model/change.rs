@@ -141,11 +141,13 @@ pub enum ChangeOutcome {
     Rejected,
     /// The alert fired and resolved while no notification was possible.
     Unnoticed,
+    /// The destination accepted a firing that had already ended.
+    DeliveredLate,
 }
 
 impl ChangeOutcome {
     /// Every outcome, in the order of [`Self::index`].
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 18] = [
         Self::Delivered,
         Self::Superseded,
         Self::Suppressed(Suppression::Relabel),
@@ -163,6 +165,7 @@ impl ChangeOutcome {
         Self::Unnoticed,
         Self::Expired(Expiry::StoreFull),
         Self::Suppressed(Suppression::Shadow),
+        Self::DeliveredLate,
     ];
 
     /// The index in [`Self::ALL`]. It is stored in the journal and must never change.
@@ -186,6 +189,7 @@ impl ChangeOutcome {
             Self::Unnoticed => 14,
             Self::Expired(Expiry::StoreFull) => 15,
             Self::Suppressed(Suppression::Shadow) => 16,
+            Self::DeliveredLate => 17,
         }
     }
 
@@ -195,11 +199,16 @@ impl ChangeOutcome {
         Self::ALL.get(usize::from(index)).copied()
     }
 
+    #[must_use]
+    pub const fn is_delivered(self) -> bool {
+        matches!(self, Self::Delivered | Self::DeliveredLate)
+    }
+
     /// The value of the metric label `outcome`.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
-            Self::Delivered => "delivered",
+            Self::Delivered | Self::DeliveredLate => "delivered",
             Self::Superseded => "superseded",
             Self::Suppressed(_) => "suppressed",
             Self::Expired(_) => "expired",
@@ -213,6 +222,7 @@ impl ChangeOutcome {
     pub const fn reason(self) -> &'static str {
         match self {
             Self::Delivered | Self::Superseded | Self::Rejected | Self::Unnoticed => "",
+            Self::DeliveredLate => "late",
             Self::Suppressed(Suppression::Relabel) => "relabel",
             Self::Suppressed(Suppression::Silence) => "silence",
             Self::Suppressed(Suppression::Inhibition) => "inhibition",
@@ -242,8 +252,17 @@ pub struct Accepted {
     /// The comma-separated IDs of the tocsins that relayed the alert. `None` if a rule engine sent
     /// it.
     pub path: Option<Arc<str>>,
-    /// In a batch: whether it is an event that tocsin retries or resends.
-    pub is_late_event: bool,
+    pub timing: Timing,
+}
+
+/// How a state in a batch differs from its push.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Timing {
+    AsPushed,
+    /// It is an event that tocsin retries or resends.
+    LateEvent,
+    /// It is sent as firing, although it has ended at this time.
+    Ended(Timestamp),
 }
 
 /// The outcome of one state at one destination.
@@ -327,6 +346,6 @@ mod tests {
             assert_eq!(ChangeOutcome::from_index(outcome.index()), Some(outcome));
             assert!(!outcome.name().is_empty());
         }
-        assert_eq!(ChangeOutcome::from_index(17), None);
+        assert_eq!(ChangeOutcome::from_index(18), None);
     }
 }

@@ -1,12 +1,12 @@
 //! What the other modules use. Not part of the library's API, unless `client` re-exports it.
 
-pub use super::alert::{prefetch, summary};
+pub use super::alert::{ENDED_AT, prefetch, summary};
 pub use super::backlog::{
     Contact, DueStates, Fetch, GateReason, Held, PendingAlerts, Refill, RemovedOutcome, Urgency,
 };
 pub use super::change::{
     Accepted, AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome,
-    RejectedAlert, Sequence, Suppression, base_url, status_url, ui_url, with_api_v2,
+    RejectedAlert, Sequence, Suppression, Timing, base_url, status_url, ui_url, with_api_v2,
 };
 pub use super::confirmation::{
     Confirmation, ConfirmationState, ConfirmationSubject, Precedence, Unreceived, UpstreamMute,

@@ -18,6 +18,8 @@ pub(crate) struct ForwardingView {
     /// The outcomes of changes per Alertmanager. The URL is empty for an entry with none
     /// discovered.
     pub(crate) balances: Vec<(Destination, Balance)>,
+    /// The destination of each firing that has ended, and is still to be delivered.
+    pending_late: Vec<Destination>,
     /// Permanently rejected alerts, oldest first, each with whether it is still firing.
     pub(crate) rejected: Vec<(RejectedAlert, bool)>,
     /// `None` without an `alertmanager.yml`.
@@ -184,6 +186,7 @@ pub(crate) struct AlertmanagerView {
     accepted: u64,
     /// Those changes by outcome.
     pub(crate) outcomes: BTreeMap<String, u64>,
+    pub(crate) late: LateView,
     /// The alerts that it rejected permanently, oldest first.
     pub(crate) rejected: Vec<RejectedView>,
     /// Deprecated name of `rejected`.
@@ -191,6 +194,13 @@ pub(crate) struct AlertmanagerView {
     rejected_alias: Vec<RejectedView>,
     /// Deprecated and always false: only discovered Alertmanagers are listed.
     draining: bool,
+}
+
+/// The firings that ended before the Alertmanager had them.
+#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LateView {
+    pub(crate) pending: usize,
+    pub(crate) delivered: u64,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -247,6 +257,10 @@ impl ForwardingView {
             rejected: ledger
                 .rejected()
                 .map(|alert| (alert.clone(), fires(&alert.labels)))
+                .collect(),
+            pending_late: ledger
+                .pending_late(engine.alerts(), now)
+                .map(|it| it.1.clone())
                 .collect(),
             plan: delivery.plan().cloned(),
             stranded: delivery.stranded(),
@@ -337,6 +351,11 @@ impl ForwardingView {
             *outcomes.entry(outcome.name().to_owned()).or_default() += sum.count(outcome);
         }
 
+        let late = LateView {
+            pending: self.pending_late.iter().filter(|to| is_this_one(to)).count(),
+            delivered: sum.count(ChangeOutcome::DeliveredLate),
+        };
+
         let rejected = self.rejected.iter().filter(|(alert, _)| is_this_one(&alert.destination));
         let rejected = rejected.map(|(alert, firing)| RejectedView {
             labels: alert.labels.iter().map(|(name, value)| (name.into(), value.into())).collect(),
@@ -351,6 +370,7 @@ impl ForwardingView {
             queue,
             entry,
             accepted: sum.accepted,
+            late,
             outcomes,
             rejected_alias: rejected.clone(),
             rejected,

@@ -3,6 +3,8 @@
 //! `ledger` knows what is pending, and when an event is resent or given up. `requests` gives the
 //! sender its batches, and records their results.
 
+mod inhibitions;
 pub(super) mod ledger;
 mod requests;
 pub(super) mod routing;
+mod tracking;

@@ -29,6 +29,13 @@ impl Engine {
             refill => self.refill(now, to, refill),
         }
 
+        // While it is away, its configuration may be unknown.
+        if !to.is_away && self.ledger.has_unseen(&to.destination) {
+            self.poll(now);
+            let steps = self.ledger.review_late(now, &to.destination, &self.alerts);
+            self.record_late(now, steps);
+        }
+
         let to = Recipient::new(to, &self.delivery.direct);
         self.ledger.backlog(now, to, &fetch, self.delivery.grace, &self.alerts)
     }
@@ -39,7 +46,7 @@ impl Engine {
         let destination = &to.destination;
         // A replay fires the timers before it applies a record.
         self.poll(now);
-        if refill.is_restart() && self.ledger.lose_events(destination) {
+        if refill.is_restart() && self.ledger.lose_unseen(now, destination) {
             self.revision += 1;
             self.unwritten_records.push(record::restarted(now, destination));
         }
@@ -84,7 +91,9 @@ impl Engine {
         to: &Destination,
         accepted: bool,
     ) -> bool {
-        let has_finished = accepted && self.ledger.finish_timeouts(now, to);
+        self.ledger.note_attempt(now, to, accepted);
+        let has_finished =
+            accepted && self.ledger.finish_unseen(now, to, &self.alerts, self.is_replaying);
         self.backup_on_attempt(now, to, accepted) || has_finished
     }
 

@@ -1,9 +1,32 @@
 //! What an Alertmanager does with a forwarded alert, as far as its configuration shows.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::engine::routing::plan::Plan;
-use crate::model::{LabelSet, RelabelRule, Relabelled, hash_labels, relabel};
+use crate::engine::routing::route::RouteOptions;
+use crate::model::{LabelSet, RelabelRule, Relabelled, Timestamp, hash_labels, relabel};
+
+/// A route with a longer `group_interval` is no pager's.
+const MAX_INTERVAL: Duration = Duration::from_mins(15);
+pub(super) const MAX_HOLD: Duration = Timers::new(Duration::ZERO, MAX_INTERVAL).hold;
+const DEFAULT_TIMERS: Timers = Timers::new(Duration::from_secs(30), Duration::from_mins(5));
+/// Time intervals have no finer resolution.
+const MINUTE: Duration = Duration::from_mins(1);
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Timers {
+    /// A shorter firing does not page a new group.
+    pub(super) wait: Duration,
+    /// Any of the alert's groups is flushed within this time.
+    pub(super) hold: Duration,
+}
+
+impl Timers {
+    const fn new(wait: Duration, interval: Duration) -> Self {
+        Self { wait, hold: Duration::from_millis(interval.as_millis() as u64 * 11 / 10 + 1000) }
+    }
+}
 
 /// It is read from the status, and is not stored.
 #[derive(Debug, Clone, Default)]
@@ -23,6 +46,34 @@ impl Routing {
             Relabelled::Kept(labels) => Some(labels),
             Relabelled::Dropped { .. } => None,
         }
+    }
+
+    /// `None` if the alert reaches no integration.
+    pub(super) fn timers(&self, labels: &LabelSet) -> Option<Timers> {
+        let Some(plan) = &self.plan else { return Some(DEFAULT_TIMERS) };
+        let routes = self.notifying_routes(plan, labels);
+        let wait = routes.iter().map(|it| it.group_wait).min()?;
+        let interval = routes.iter().map(|it| it.group_interval.max(it.group_wait)).max()?;
+        Some(Timers::new(wait, interval.min(MAX_INTERVAL)))
+    }
+
+    /// Returns true if time intervals mute each of the alert's routes throughout this period.
+    pub(super) fn mutes_by_time(&self, labels: &LabelSet, from: Timestamp, to: Timestamp) -> bool {
+        let Some(plan) = &self.plan else { return false };
+        let contains =
+            |names: &[Arc<str>], at| !plan.time_intervals.containing(names, at).is_empty();
+        self.notifying_routes(plan, labels).into_iter().all(|route| {
+            let (mute, active) = (&route.mute_time_intervals, &route.active_time_intervals);
+            let mut minutes =
+                std::iter::successors(Some(from), |at| (*at < to).then(|| to.min(*at + MINUTE)));
+            minutes.all(|at| contains(mute, at) || !(active.is_empty() || contains(active, at)))
+        })
+    }
+
+    fn notifying_routes<'a>(&self, plan: &'a Plan, labels: &LabelSet) -> Vec<&'a RouteOptions> {
+        let routes = self.sent(labels).into_iter().flat_map(|labels| plan.routes.matching(&labels));
+        let notifying = routes.filter(|route| plan.integrations_of(*route).next().is_some());
+        notifying.filter_map(|route| Some(&*plan.routes.get(route)?.options)).collect()
     }
 
     /// The alert's groups, each as its route and the hash of its labels. Most routes group by

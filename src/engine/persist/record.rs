@@ -10,9 +10,10 @@
 //! - 4 delivery: a `DeliveryRecord`, as a value.
 //! - 5 attempted: the destination, then 1 if it accepted the request.
 //! - 11 rejected: the destination, the alert's id and the reason.
-//! - 14 restarted: the destination, if it had a kept event.
+//! - 14 restarted: the destination, if it had an unseen firing.
 //! - 15 unreachable: the destination, if a kept event timed out there meanwhile.
 //! - 16 removed: the destination, then its `RemovedOutcome`, as a value.
+//! - 17 late: a `LateStep`, as a value.
 //!
 //! Two kinds wrap other records, and have no time:
 //!
@@ -29,10 +30,11 @@ use super::codec::{
 use super::delivery_record::DeliveryRecord;
 use super::legacy::{v2, v5};
 use super::record_kind::{
-    ALERTS, ATTEMPTED, COMPRESSED, DELIVERY, DESTINATIONS, JOINED, OUTCOMES, REJECTED, REMOVED,
-    RESTARTED, UNREACHABLE, begin_record,
+    ALERTS, ATTEMPTED, COMPRESSED, DELIVERY, DESTINATIONS, JOINED, LATE, OUTCOMES, REJECTED,
+    REMOVED, RESTARTED, UNREACHABLE, begin_record,
 };
 use crate::engine::forwarding::ledger::RecordedOutcome;
+use crate::engine::forwarding::ledger::exposure::LateStep;
 use crate::lz4::decompress_block;
 use crate::model::{AlertId, Change, ChangeOutcome, Destination, RemovedOutcome, Timestamp};
 
@@ -50,6 +52,7 @@ pub(crate) enum Record {
     Restarted(Destination),
     Unreachable(Destination),
     Removed(Destination, RemovedOutcome),
+    Late(LateStep),
     Delivery(DeliveryRecord),
 }
 
@@ -113,6 +116,12 @@ pub(crate) fn removed(now: Timestamp, at: &Destination, outcome: &RemovedOutcome
     let mut writer = begin_record(REMOVED, now);
     write_destination(&mut writer, at);
     writer.value(outcome);
+    writer.bytes
+}
+
+pub(crate) fn late(now: Timestamp, step: &LateStep) -> Vec<u8> {
+    let mut writer = begin_record(LATE, now);
+    writer.value(step);
     writer.bytes
 }
 
@@ -209,6 +218,7 @@ pub(crate) fn decode(record: &[u8]) -> Result<(Timestamp, Record), DecodeError> 
         RESTARTED => Record::Restarted(read_destination(&mut reader)?),
         UNREACHABLE => Record::Unreachable(read_destination(&mut reader)?),
         REMOVED => Record::Removed(read_destination(&mut reader)?, reader.value("outcome")?),
+        LATE => Record::Late(reader.value("step of late delivery")?),
         REJECTED => {
             let destination = read_destination(&mut reader)?;
             let id = AlertId(reader.number("id")?);

@@ -14,6 +14,7 @@ pub(super) const COMPRESSED: u8 = 13;
 pub(super) const RESTARTED: u8 = 14;
 pub(super) const UNREACHABLE: u8 = 15;
 pub(super) const REMOVED: u8 = 16;
+pub(super) const LATE: u8 = 17;
 
 pub(super) fn begin_record(kind: u8, now: Timestamp) -> Writer {
     let mut writer = Writer { bytes: Vec::with_capacity(64) };

@@ -108,13 +108,16 @@ impl Engine {
             Record::Attempted { destination, accepted } => {
                 replayed.count(self.note_attempt(now, &destination, accepted));
             }
-            Record::Restarted(destination) => replayed.count(self.ledger.lose_events(&destination)),
+            Record::Restarted(destination) => {
+                replayed.count(self.ledger.lose_unseen(now, &destination))
+            }
             Record::Unreachable(destination) => {
                 replayed.count(self.note_unreachable(now, &destination));
             }
             Record::Removed(destination, outcome) => {
                 replayed.count(self.ledger.record_removed(&destination, &outcome));
             }
+            Record::Late(step) => replayed.count(self.ledger.apply_late(now, &step, &self.alerts)),
             Record::Rejected { destination, id, reason } => {
                 replayed.count(self.reject(now, &destination, id, &reason));
             }

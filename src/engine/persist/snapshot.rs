@@ -17,11 +17,9 @@
 //! - 20 rejected: oldest first, each with its destination, labels, reason, time and count.
 //! - 21 timeouts, 23 overdue alerts, 24 evidence and 25 withheld alerts: see `backup_snapshot`.
 //! - 27 the direct path, 31 the awaited events, 32 the missed pages and 33 the lost events: likewise.
-//! - 30 kept events: a value that lists for each destination the ids of the kept alerts, each with
-//!   the time at which it times out there. It is absent if there are none.
-//! - 34 forwarding: see `ledger_snapshot`.
+//! - 34 forwarding, which has replaced 30 kept events: see `ledger_snapshot`.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io::{self, BufRead, Read as _};
 use std::sync::Arc;
 use std::sync::mpsc::{SyncSender, sync_channel};
@@ -34,13 +32,12 @@ use super::codec::{
 };
 use super::delivery_snapshot;
 use super::delivery_snapshot::SILENCE_OWNERS;
-use super::ledger_snapshot::{self, FORWARDING};
+use super::ledger_snapshot::{self, FORWARDING, KEPT_EVENTS};
 use super::legacy::{self, v9};
 use super::record::READABLE;
 use super::record_kind::DELIVERY;
 use crate::engine::engine::Engine;
 use crate::engine::forwarding::ledger::Ledger;
-use crate::engine::forwarding::ledger::kept_event_state::Kept;
 use crate::engine::forwarding::ledger::progress::Progress;
 use crate::engine::forwarding::ledger::state::DestinationState;
 use crate::engine::persist::backup_snapshot::{
@@ -65,7 +62,6 @@ const ALERTS: u8 = 3;
 /// An alerts section ends once it reaches this size.
 const ALERTS_SECTION_BYTES: usize = 256 << 10;
 const REJECTED: u8 = 20;
-const KEPT_EVENTS: u8 = 30;
 /// The maximum size of a section's number and length.
 const MAX_HEADER_BYTES: usize = 11;
 /// How many decoded alerts sections may wait to be inserted into the store.
@@ -96,7 +92,6 @@ pub struct Snapshot {
     pub(in crate::engine) gone: Balance,
     pub(in crate::engine) destinations: Vec<(Destination, Balance)>,
     pub(in crate::engine) rejected: VecDeque<RejectedAlert>,
-    pub(in crate::engine) kept_events: Vec<BTreeMap<AlertId, Kept>>,
     pub(in crate::engine) alerts: FlaggedAlerts,
     pub(in crate::engine) delivery: Vec<(u8, Vec<u8>)>,
 }
@@ -109,15 +104,11 @@ impl Snapshot {
                 ledger.destinations().iter().map(|state| state.progress(slot).durable()).collect();
             (stored.clone(), flags)
         });
-        let kept_events = ledger.destinations().iter().map(|state| {
-            let kept = state.kept_events.iter();
-            kept.filter_map(|(slot, end)| Some((alerts.at(*slot)?.id, *end))).collect()
-        });
 
         let mut sections = delivery_snapshot::sections(delivery);
         sections.extend(backup_snapshot::sections(delivery, backup));
         sections.extend(backup_snapshot::section(LOST_EVENTS, &ledger.lost_events));
-        sections.extend(ledger_snapshot::section(ledger));
+        sections.extend(ledger_snapshot::section(ledger, alerts));
 
         Self {
             version: VERSION,
@@ -132,7 +123,6 @@ impl Snapshot {
                 .map(|state| (state.destination.clone(), state.balance))
                 .collect(),
             rejected: ledger.rejected().cloned().collect(),
-            kept_events: kept_events.collect(),
             alerts: stored.collect(),
             delivery: sections,
         }
@@ -181,12 +171,6 @@ impl Snapshot {
             }
         }
 
-        if self.kept_events.iter().any(|kept| !kept.is_empty()) {
-            let mut kept_events = Writer::default();
-            kept_events.value(&self.kept_events);
-            write_section(out, KEPT_EVENTS, &kept_events.bytes)?;
-        }
-
         for (section, content) in &self.delivery {
             write_section(out, *section, content)?;
         }
@@ -229,7 +213,6 @@ impl Snapshot {
             gone: Balance::default(),
             destinations: Vec::new(),
             rejected: VecDeque::new(),
-            kept_events: Vec::new(),
             alerts: Vec::new(),
             delivery: Vec::new(),
         };
@@ -246,12 +229,12 @@ impl Snapshot {
                 // error.
                 ALERTS => drop(alerts.send(read_alerts(&bytes, snapshot.destinations.len())?)),
                 REJECTED => snapshot.read_rejected(&mut content)?,
-                KEPT_EVENTS => snapshot.kept_events = content.value("kept events")?,
                 DELIVERY..=SILENCE_OWNERS
                 | DIRECT_PATH
                 | OPEN_FIRINGS
                 | AWAITED_EVENTS
                 | MISSED_PAGES
+                | KEPT_EVENTS
                 | FORWARDING
                 | LOST_EVENTS => snapshot.delivery.push((section, bytes)),
                 _ => {}
@@ -334,10 +317,6 @@ impl Snapshot {
                 *state.progress_mut(slot) = progress;
             }
         }
-        for (state, kept) in destinations.iter_mut().zip(self.kept_events) {
-            let kept = kept.into_iter().filter_map(|(id, end)| Some((alerts.slot_of_id(id)?, end)));
-            state.kept_events.extend(kept);
-        }
         destinations.iter_mut().for_each(DestinationState::recount);
         let newest = alerts.iter().map(|stored| stored.newest).max().unwrap_or_default();
         let delivery = delivery_snapshot::restore(self.version, &self.delivery, &alerts)?;
@@ -355,7 +334,7 @@ impl Snapshot {
             ..Engine::new(limits)
         };
 
-        ledger_snapshot::restore(&mut engine.ledger, &self.delivery)?;
+        ledger_snapshot::restore(&mut engine.ledger, &engine.alerts, &self.delivery)?;
         if let Some((_, content)) = self.delivery.iter().find(|(it, _)| *it == LOST_EVENTS) {
             engine.ledger.lost_events = Reader::new(content).value("lost events")?;
         }

@@ -131,6 +131,7 @@ impl Engine {
     fn is_needed(&self, slot: AlertSlot, stored: &StoredAlert) -> bool {
         self.ledger.is_pending(slot)
             || self.ledger.keeps(slot)
+            || self.ledger.may_owe(slot, stored)
             || self.ledger.is_at_removed(stored)
             || self.delivery.holds(stored.id, &stored.alert.labels)
     }
@@ -167,7 +168,7 @@ impl Engine {
         }
         self.report_timed_out(due);
         self.swept_at = due;
-        self.ledger.expire(&self.alerts, self.limits.end_expiry, self.delivery.grace, due);
+        self.ledger.expire(&self.alerts, &self.limits, self.delivery.grace, due);
         self.backup_on_sweep(due);
         self.alertname_limit.sweep(&self.alerts);
     }

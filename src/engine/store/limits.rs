@@ -16,6 +16,8 @@ pub struct StoreLimits {
     pub per_alertname: usize,
     /// How long a resolve, or an event without `endsAt`, is still sent.
     pub end_expiry: Duration,
+    /// `--alertmanager.late-max-age`
+    pub late_max_age: Duration,
     /// How long after its `endsAt` a resolved alert is kept once nothing is pending. Rule engines
     /// resend a resolve for 15 minutes, and the resend of a removed alert would count as a new
     /// change.
@@ -35,6 +37,7 @@ impl Default for StoreLimits {
             max_bytes: usize::MAX,
             per_alertname: 0,
             end_expiry: Duration::from_secs(24 * 3600),
+            late_max_age: Duration::from_hours(24),
             resolved_retention: Duration::from_secs(20 * 60),
             timeout_grace: None,
             timeout_grace_except: Vec::new(),

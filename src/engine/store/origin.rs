@@ -171,6 +171,12 @@ impl StoredAlert {
         self.alert.timeout && self.phase == Change::Firing && self.is_event()
     }
 
+    /// The `endsAt` that an event's sender has given its firing.
+    pub(in crate::engine) fn fixed_end(&self) -> Option<Timestamp> {
+        let has_end = self.phase == Change::Firing && self.is_event() && !self.alert.timeout;
+        has_end.then(|| self.valid_until())
+    }
+
     /// When the alert has ended, or will end. An event's resolve counts from its arrival, because a
     /// script may send any past date.
     pub(in crate::engine) fn resolved_at(&self) -> Timestamp {

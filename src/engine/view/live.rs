@@ -13,7 +13,7 @@ use super::notify_status::{LiveGroup, LiveMember, NotifyStatus};
 use crate::engine::backup::need::withheld::Withheld;
 use crate::engine::dispatch::firing::acknowledges;
 use crate::engine::engine::Engine;
-use crate::engine::forwarding::ledger::kept_event_state::Kept;
+use crate::engine::forwarding::ledger::exposure::Exposure;
 use crate::engine::mute::inhibit::Target;
 use crate::engine::mute::silence_table::StoredSilence;
 use crate::engine::store::alerts::{AlertSlot, StoredAlert};
@@ -35,6 +35,8 @@ pub struct StatusView {
     /// The alerts that have timed out and are still retried, each with a push URL. That is empty for
     /// an entry without Alertmanagers.
     pub late_events: Vec<(Arc<Alert>, Arc<str>)>,
+    /// Likewise, the firings that have ended and are to be delivered late.
+    pub pending_late: Vec<(Arc<Alert>, Arc<str>)>,
     /// The events that have timed out in tocsin, but still wait for an Alertmanager or fire there.
     kept_events: Vec<LiveAlert>,
     /// The push URLs of the restarted Alertmanagers whose resolves are held back.
@@ -142,6 +144,9 @@ impl Engine {
             timed_out,
             held: self.delivery.held_alerts(now),
             late_events: self.ledger.late_events(&self.alerts, now),
+            pending_late: (self.ledger.pending_late(&self.alerts, now))
+                .map(|(alert, to)| (Arc::clone(alert), Arc::clone(&to.url)))
+                .collect(),
             kept_events,
             holding_resolves: self.ledger.holding_resolves(now),
             disagreements: self.disagreements.recent(now),
@@ -179,9 +184,9 @@ impl Engine {
     /// Returns true if a kept event fires at an Alertmanager, or waits for an entry that lacks it.
     pub(super) fn is_kept_firing(&self, slot: AlertSlot, now: Timestamp) -> bool {
         let all = self.ledger.destinations();
-        all.iter().any(|state| match state.kept_events.get(&slot) {
-            Some(Kept::AcceptedUntil(timeout)) => *timeout > now,
-            Some(Kept::Unsent) => {
+        all.iter().any(|state| match state.kept(slot) {
+            Some(Exposure::Shown { until, .. }) => until > now,
+            Some(Exposure::Unsent) => {
                 let mut entry = all.iter().filter(|it| it.destination.set == state.destination.set);
                 state.is_pending(slot) && !entry.any(|it| it.has_accepted(slot))
             }
@@ -263,7 +268,7 @@ impl StatusView {
             live.restored_until.is_none() && (live.pending != 0 || self.alertmanagers.is_empty())
         };
         let firing = self.alerts.iter().filter(is_pending).map(|live| &live.alert);
-        let late = self.late_events.iter().map(|(alert, _)| alert);
+        let late = self.late_events.iter().chain(&self.pending_late).map(|(alert, _)| alert);
         firing.chain(late).map(|alert| hash_labels(&alert.labels)).collect()
     }
 

@@ -18,7 +18,7 @@ use crate::history::{
     AlertContent, AlertHistory, ConfigHistory, Gap, History, HistoryError, RecordedFiring, Scope,
 };
 use crate::model::{
-    ConfirmationState, FiringFacts, LabelSet, Matchers, Silence, Timestamp, UpstreamMute,
+    Alert, ConfirmationState, FiringFacts, LabelSet, Matchers, Silence, Timestamp, UpstreamMute,
     hash_labels, truncate_for_display,
 };
 
@@ -274,8 +274,8 @@ fn predates_history(past: &AlertHistory, began: Timestamp, first: Option<Timesta
 }
 
 fn alertmanagers(sources: &Sources, question: &Question<'_>, labels: &LabelSet) -> Alertmanagers {
-    let late = sources.live.late_events.iter();
-    let kept = late.filter(|(alert, _)| question.at.is_none() && alert.labels == *labels);
+    let is_this = |it: &&(Arc<Alert>, Arc<str>)| question.at.is_none() && it.0.labels == *labels;
+    let kept = sources.live.late_events.iter().chain(&sources.live.pending_late).filter(is_this);
     let errors = question.at.is_none().then(|| sources.forwarding_errors.clone());
     Alertmanagers {
         discovered: sources.live.alertmanagers.clone(),
@@ -287,6 +287,7 @@ fn alertmanagers(sources: &Sources, question: &Question<'_>, labels: &LabelSet) 
             .at
             .map_or_else(|| sources.live.holding_resolves.clone(), |_| Vec::new()),
         kept_for: kept.map(|(_, url)| Arc::clone(url)).collect(),
+        is_late: sources.live.pending_late.iter().any(|it| is_this(&it)),
         ..Alertmanagers::default()
     }
 }

@@ -112,8 +112,10 @@ pub(crate) struct Alertmanagers {
     pub(crate) errors: HashMap<String, String>,
     /// Those that have restarted, and whose resolves are held back.
     pub(crate) holding_resolves: Vec<Arc<str>>,
-    /// Those for which the alert is retried past its timeout. An entry without any has an empty URL.
+    /// Those for which the alert is retried past its end. An entry without any has an empty URL.
     pub(crate) kept_for: Vec<Arc<str>>,
+    /// True if its sender has ended it, so that they are to get it late.
+    pub(crate) is_late: bool,
     /// Their outages during the firing, oldest first.
     pub(crate) outages: Vec<Outage>,
     /// Their silences that match the alert during the firing, each with the push URL.
@@ -221,7 +223,9 @@ impl AlertEvidence {
 
     /// Iterates over the attempts to forward the firing alert that had this outcome.
     pub(crate) fn forwarded(&self, outcome: ChangeOutcome) -> impl Iterator<Item = &ForwardRecord> {
-        self.past.forwards.iter().filter(move |record| record.firing && record.outcome == outcome)
+        let is_same =
+            move |it: ChangeOutcome| it == outcome || (it.is_delivered() && outcome.is_delivered());
+        self.past.forwards.iter().filter(move |record| record.firing && is_same(record.outcome))
     }
 
     /// Returns the sorted push URLs of the Alertmanagers that accepted the firing alert.

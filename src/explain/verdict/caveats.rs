@@ -50,7 +50,9 @@ fn lifetime<'a>(evidence: &'a AlertEvidence, cause: &Cause<'_>) -> Vec<Caveat<'a
         caveats.extend(evidence.ended().map(Caveat::TimedOut));
     }
 
-    if !evidence.alertmanagers.kept_for.is_empty() {
+    if evidence.alertmanagers.is_late {
+        caveats.push(Caveat::PendingLate);
+    } else if !evidence.alertmanagers.kept_for.is_empty() {
         caveats.push(Caveat::KeptEvent);
     }
     caveats.extend(evidence.disagreement.as_ref().map(Caveat::Disagreement));

@@ -250,6 +250,8 @@ pub(crate) enum Impact {
 pub(crate) enum Caveat<'a> {
     /// It was pushed without `endsAt`, and is retried past its timeout.
     KeptEvent,
+    /// It has ended, and is still to be sent as firing.
+    PendingLate,
     /// It has no `endsAt`, and fires past its timeout for the backup.
     OutlivesTimeout,
     /// The alert was not resent.

@@ -21,6 +21,9 @@ impl Sentences<'_> {
                 "tocsin keeps retrying the alert past its timeout, because it was pushed \
                  without endsAt.",
             ),
+            Caveat::PendingLate => String::from(
+                "The alert has ended, but tocsin will deliver it late, unless it was muted.",
+            ),
             Caveat::OutlivesTimeout => String::from(
                 "The alert had no confirmed page, so it fires until one resolve_timeout after the \
                  backup's page.",

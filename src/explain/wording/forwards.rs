@@ -89,6 +89,14 @@ fn forwarded(evidence: &AlertEvidence, record: &ForwardRecord) -> Event {
         ChangeOutcome::Delivered => {
             ("sent", format!("{sent} to {to}"), acceptance(evidence, record))
         }
+        ChangeOutcome::DeliveredLate => (
+            "sent",
+            format!("Sent late to {to}"),
+            "Accepted as firing after it had ended".to_owned(),
+        ),
+        ChangeOutcome::Suppressed(Suppression::Silence) => {
+            ("muted", format!("Not sent late to {to}"), "Silenced while it fired".to_owned())
+        }
         ChangeOutcome::Rejected => ("failed", format!("Rejected by {to}"), record.reason.clone()),
         ChangeOutcome::Suppressed(Suppression::Relabel) => {
             ("muted", format!("{not_sent} to {to}"), "Dropped by alert_relabel_configs".to_owned())

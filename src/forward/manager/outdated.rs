@@ -1,4 +1,4 @@
-//! Leaves out the late resolves of alerts that are firing again.
+//! Leaves out the late resolves and the late firings of alerts that are firing again.
 //!
 //! While the Alertmanager or tocsin was down, another sender may have delivered a newer state, and the
 //! last write wins in Alertmanager.
@@ -9,7 +9,7 @@ use super::Manager;
 use super::send::outcomes;
 use super::state::{Recipient, SendResult};
 use crate::forward::observed::Listing;
-use crate::model::{Accepted, ChangeOutcome};
+use crate::model::{Accepted, ChangeOutcome, Timing};
 
 impl Manager {
     /// Returns the states to send, or why none can be sent.
@@ -19,10 +19,11 @@ impl Manager {
         states: Vec<Accepted>,
     ) -> Result<Vec<Accepted>, SendResult> {
         let now = (self.0.options.clock)();
-        let is_repeat = |state: &Accepted| state.is_late_event && state.change.is_none();
+        let is_repeat =
+            |state: &Accepted| state.timing == Timing::LateEvent && state.change.is_none();
         let is_late = |state: &Accepted| {
             (to.is_failing || state.alert.updated_at < to.contact.healthy_since || is_repeat(state))
-                && state.alert.is_resolved_at(now)
+                && (state.alert.is_resolved_at(now) || matches!(state.timing, Timing::Ended(_)))
         };
         if !states.iter().any(is_late) {
             return Ok(states);

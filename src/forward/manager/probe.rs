@@ -42,12 +42,18 @@ impl Manager {
         );
 
         // A target that accepts only alerts cannot show its return with a probe. If it also rejects
-        // a firing alert, its resolves would wait forever.
-        if is_rejected && to.gate_reason == Some(GateReason::Return) {
+        // a firing alert, its resolves would wait forever. So would a late firing.
+        let wanted = match to.gate_reason {
+            Some(GateReason::Return) => Urgency::Resolve..=Urgency::Resolve,
+            _ => Urgency::Firing..=Urgency::Resolve,
+        };
+        if is_rejected
+            && matches!(to.gate_reason, Some(GateReason::Return | GateReason::LateFiring))
+        {
             to.contact.is_away = false;
             let fetch = Fetch::new(Refill::Nothing, self.0.options.max_batch_size);
             let due = self.0.store.backlog(to.contact.clone(), fetch).await.alerts.into_iter();
-            let ids = Vec::from_iter(due.filter(|it| it.1 == Urgency::Resolve).map(|(id, _)| id));
+            let ids = Vec::from_iter(due.filter(|it| wanted.contains(&it.1)).map(|(id, _)| id));
             let resolved = self.send_one(to.clone(), ids).await;
             if let TaskResult::Posted { sent: SendResult::Responded { .. }, .. } = resolved {
                 return resolved;

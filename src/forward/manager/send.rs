@@ -13,7 +13,7 @@ use crate::forward::post::{PostError, PostRequest, PostVerdict};
 use crate::forward::set::Entry;
 use crate::forward::unanswered::Effect;
 use crate::model::{
-    Accepted, AlertId, ChangeOutcome, DueStates, ForwardOutcome, Suppression, Timestamp,
+    Accepted, AlertId, ChangeOutcome, DueStates, ForwardOutcome, Suppression, Timestamp, Timing,
 };
 
 /// Timeout of the empty request that diagnoses a failure.
@@ -50,6 +50,7 @@ impl Manager {
             store.report(to.destination(), outcomes, true).await;
         }
 
+        let states = self.without_silenced(&to, states).await;
         let mut result = self.send_states(to, ids, states).await;
         if let TaskResult::Posted { batch, .. } = &mut result {
             batch.held = held;
@@ -291,7 +292,7 @@ impl Manager {
 pub(super) fn first_request(states: Vec<Accepted>) -> (Vec<Accepted>, Vec<AlertId>) {
     // An old alert flushes its group at once. A late event that came just after it would time out
     // before the next flush.
-    let goes_first = |state: &Accepted| state.is_late_event && state.alert.timeout;
+    let goes_first = |state: &Accepted| state.timing == Timing::LateEvent && state.alert.timeout;
     let Some(leader) = states.iter().find(|state| goes_first(state)).or_else(|| states.first())
     else {
         return (states, Vec::new());

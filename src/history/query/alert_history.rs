@@ -123,7 +123,9 @@ impl Found {
     fn add_forward(&mut self, item: Item, firing: bool) {
         if self.forwards.len() < MAX_RESULTS {
             self.forwards.push((item, firing));
-        } else if firing && item.outcome == ChangeOutcome::Delivered.index() {
+        } else if firing
+            && ChangeOutcome::from_index(item.outcome).is_some_and(ChangeOutcome::is_delivered)
+        {
             self.skipped_acceptances += self.forwards.len() - MAX_RESULTS;
             self.forwards.truncate(MAX_RESULTS);
             self.forwards.push((item, firing));

@@ -29,7 +29,11 @@ impl Forwards {
         let mut acceptances = Vec::new();
         lists::visit(connection, forwarded::TABLE, since, |item, alerts| {
             let outcome = ChangeOutcome::ALL.get(usize::from(item.outcome));
-            if let Some(ChangeOutcome::Delivered | ChangeOutcome::Suppressed(_)) = outcome
+            if let Some(
+                ChangeOutcome::Delivered
+                | ChangeOutcome::DeliveredLate
+                | ChangeOutcome::Suppressed(_),
+            ) = outcome
                 && item.at <= until
             {
                 let firing = alerts.iter().filter(|(_, is_firing)| *is_firing);

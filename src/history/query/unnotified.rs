@@ -79,7 +79,7 @@ impl Firings {
         let Some(since) = since else { return Ok(Vec::new()) };
 
         lists::visit(connection, forwarded::TABLE, since, |item, alerts| {
-            if ChangeOutcome::from_index(item.outcome) != Some(ChangeOutcome::Delivered) {
+            if !ChangeOutcome::from_index(item.outcome).is_some_and(ChangeOutcome::is_delivered) {
                 return;
             }
             for (alert, _) in alerts.iter().filter(|(_, is_firing)| *is_firing) {

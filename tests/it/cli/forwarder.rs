@@ -12,6 +12,7 @@ use crate::harness::{Reply, Sink, Tocsin, TocsinBuilder, binary, eventually};
 /// These need no receivers.
 const WORKING_FLAGS: &str = "
     alertmanager.drain-deadline=1s alertmanager.drain-notification-queue-on-shutdown
+    alertmanager.late-max-age=1h
     alertmanager.notification-batch-size=9 alertmanager.notification-queue-capacity=99
     alertmanager.resolved-retention=1h alerts.dead-mans-switch=Pulse alerts.gc-interval=1h
     alerts.max=99 alerts.max-bytes=9MB alerts.per-alertname-limit=9 alerts.relabel

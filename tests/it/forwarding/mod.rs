@@ -5,6 +5,7 @@ mod discovery;
 mod events;
 mod eventual_state;
 mod kubernetes;
+mod late;
 mod local_routes;
 mod real_peers;
 mod sending;

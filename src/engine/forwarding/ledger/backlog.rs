@@ -1,27 +1,31 @@
 //! Selects what to send to an Alertmanager.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::Ledger;
+use super::exposure::Exposure;
 use super::gate::{CHECK_INTERVAL, GROUPING_DELAY};
+use super::late::Late;
 use super::recipient::Recipient;
+use super::state::MAX_QUEUE_TIME;
+use crate::engine::forwarding::routing::MAX_HOLD;
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{
     Accepted, Alert, AlertId, Change, Contact, Destination, DueStates, Fetch, GateReason, Held,
-    PendingAlerts, Refill, Sequence, Timestamp, Urgency,
+    PendingAlerts, Refill, Sequence, Timestamp, Timing, Urgency,
 };
-
-/// An event that has waited this long in a queue counts as late.
-pub(super) const MAX_QUEUE_TIME: Duration = Duration::from_secs(10);
 
 /// An alert's place among those of its urgency. Resends take turns, so that none starves while they
 /// outrun the Alertmanager.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Place {
     Change(Sequence),
-    Resend { had_turn: bool },
+    /// A late firing follows the alerts that really fire.
+    Late(Sequence),
+    Resend {
+        had_turn: bool,
+    },
 }
 
 impl Ledger {
@@ -110,6 +114,12 @@ impl Ledger {
         let passage = self.passage(now, index, to.contact, None, alerts);
         let (mut due, mut held) = (Vec::new(), None);
         for (slot, stored) in alerts.slots() {
+            if let Some(late) = self.late(now, index, to.contact, slot, stored) {
+                if let Late::Due(_) = late {
+                    due.push(((Urgency::Firing, Place::Late(stored.changed)), stored.id));
+                }
+                continue;
+            }
             if !self.is_due(index, *healthy_since, slot, stored, now) {
                 continue;
             }
@@ -126,8 +136,10 @@ impl Ledger {
         // A hold usually ends with the refill, so the first check comes early.
         let interval =
             if fetch.refill == Refill::Nothing { CHECK_INTERVAL } else { GROUPING_DELAY };
+        let late = self.next_late_check(now, index, alerts).map(Held::for_late_firing);
+        let held = Held::both(passage.report(held, interval), late);
         let alerts = due.into_iter().map(|((urgency, _), id)| (id, urgency)).collect();
-        PendingAlerts { alerts, left, held: passage.report(held, interval) }
+        PendingAlerts { alerts, left, held }
     }
 
     fn rank(
@@ -161,30 +173,46 @@ impl Ledger {
     ) -> DueStates {
         let Some(index) = self.index_of(&to.destination) else { return DueStates::default() };
         let works_since = to.healthy_since;
-        let mut due = Vec::with_capacity(ids.len());
+        let (mut due, mut ended, mut has_late) = (Vec::with_capacity(ids.len()), Vec::new(), false);
         for slot in ids.iter().filter_map(|id| alerts.slot_of_id(*id)) {
             let Some(stored) = alerts.at(slot) else { continue };
-            if self.is_due(index, works_since, slot, stored, now) {
-                due.push((slot, stored));
+            let late = self.late(now, index, to, slot, stored);
+            has_late |= late.is_some();
+            match late {
+                Some(Late::Due(until)) => ended.extend(self.late_state(index, slot, stored, until)),
+                None if self.is_due(index, works_since, slot, stored, now) => {
+                    due.push((slot, stored))
+                }
+                Some(Late::Waits) | None => {}
             }
         }
         due.sort_unstable_by_key(|(slot, it)| (it.phase == Change::Resolved, it.changed, *slot));
         due.dedup_by_key(|(slot, _)| *slot);
         let held = self.hold_resolves(now, index, to, &mut due, alerts);
 
-        let state = |(slot, stored): (AlertSlot, &StoredAlert)| {
-            let is_late_event =
-                stored.is_event() && self.is_late(index, works_since, slot, stored, now);
-            Accepted {
+        let resolves_from = due.partition_point(|(_, stored)| stored.phase == Change::Firing);
+        let mut states = Vec::with_capacity(due.len() + ended.len());
+        for (slot, stored) in due {
+            let is_late = stored.is_event() && self.is_late(index, works_since, slot, stored, now);
+            // An event that is not on time may end before it is notified, which no push announces.
+            has_late |= stored.fixed_end().is_some()
+                && self.destinations[index].owed(slot).is_some_and(|(unseen, fired_at)| {
+                    unseen.exposure == Exposure::Unsent
+                        && !self.destinations[index].is_prompt(now, fired_at, MAX_HOLD)
+                });
+            states.push(Accepted {
                 id: stored.id,
                 sequence: stored.newest,
-                alert: forwarded(stored, is_late_event),
-                is_late_event,
+                alert: forwarded(stored, is_late),
+                timing: if is_late { Timing::LateEvent } else { Timing::AsPushed },
                 change: self.destinations[index].is_pending(slot).then_some(stored.phase),
                 path: stored.path.clone(),
-            }
-        };
-        DueStates { states: due.into_iter().map(state).collect(), held }
+            });
+        }
+        states.splice(resolves_from..resolves_from, ended);
+
+        let late = has_late.then(|| Held::for_late_firing(CHECK_INTERVAL));
+        DueStates { states, held: Held::both(held, late) }
     }
 
     /// Takes the resolves out of a request that the gate holds.

@@ -1,7 +1,7 @@
 //! Carries pending changes over when the set of Alertmanagers changes.
 
 use super::Ledger;
-use super::kept_event_state::Kept;
+use super::exposure::{Exposure, Unseen};
 use super::lost_events::Loss;
 use super::state::DestinationState;
 use crate::engine::store::alerts::{Alerts, Origin};
@@ -143,13 +143,18 @@ impl Ledger {
                 }
             }
 
-            let is_kept = if is_first {
-                state.is_pending(slot) && stored.is_open_ended()
+            let unseen = if is_first {
+                let is_kept = state.is_pending(slot) && stored.is_open_ended();
+                is_kept.then_some(Unseen::kept(Exposure::Unsent))
             } else {
-                self.of_entry(new.set).any(|it| it.keeps(slot))
+                // A late firing is sent only where its resolve follows.
+                let unseen = self.of_entry(new.set).find_map(|it| it.unseen.get(&slot).copied());
+                unseen.filter(|_| stored.phase == Change::Firing || state.is_pending(slot))
             };
-            if is_kept {
-                state.kept_events.insert(slot, Kept::Unsent);
+            if let Some(unseen) = unseen {
+                state
+                    .unseen
+                    .insert(slot, Unseen { exposure: Exposure::Unsent, hold: None, ..unseen });
             }
         }
         state

@@ -64,7 +64,11 @@ impl Ledger {
     ) {
         for RecordedOutcome { id, change, outcome } in recorded {
             let loss = match (change, outcome) {
-                (Change::Firing, ChangeOutcome::Delivered) if !self.lost_events.is_empty() => None,
+                (Change::Firing, outcome)
+                    if outcome.is_delivered() && !self.lost_events.is_empty() =>
+                {
+                    None
+                }
                 (Change::Firing, ChangeOutcome::Rejected) => Some(Loss::Rejected),
                 (Change::Firing, ChangeOutcome::Unnoticed) => Some(Loss::Undelivered),
                 (Change::Resolved, ChangeOutcome::Delivered | ChangeOutcome::Rejected) => {

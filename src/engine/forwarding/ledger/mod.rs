@@ -13,7 +13,7 @@
 //! | the alert fires again | superseded or unnoticed |
 //! | the alert resolved a minute ago | a firing is superseded or unnoticed |
 //! | a firing alert's `endsAt` passes | expired (too late) or unnoticed |
-//! | the same, but `kept_events` keeps it | none yet |
+//! | either of those, but the firing is kept or may be delivered late | none yet |
 //! | another Alertmanager of the entry has accepted a firing without `endsAt` | superseded |
 //! | a resolve is older than `StoreLimits::end_expiry`, and an event's firing would be over | expired (too late) |
 //! | the Alertmanager is removed, and its entry has others | superseded |
@@ -28,15 +28,16 @@
 //! changes.
 //!
 //! An *event* is an alert that only tocsin can resend, such as a script's. [`refill`] sends it again
-//! to a restarted Alertmanager. One with an `endsAt` is given up at that time. For one without,
-//! [`kept_events`] has the rules.
+//! to a restarted Alertmanager. [`unseen`] has the rules for one without `endsAt`, and
+//! [`late`] for any firing that ends before an Alertmanager has notified it.
 
+mod awaited;
 mod backlog;
 mod discovery;
 pub(crate) mod ended;
+pub(crate) mod exposure;
 mod gate;
-pub(crate) mod kept_event_state;
-mod kept_events;
+mod late;
 pub(crate) mod lost_events;
 pub(crate) mod progress;
 pub(crate) mod recipient;
@@ -45,24 +46,26 @@ mod rejected;
 pub(crate) mod removed;
 pub(crate) mod state;
 pub(crate) mod unnoticed;
+mod unseen;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use self::backlog::MAX_QUEUE_TIME;
 use self::ended::EndedFiring;
+use self::exposure::Unseen;
 use self::lost_events::{Loss, LostEvents};
 use self::progress::Progress;
 use self::removed::Removed;
-use self::state::DestinationState;
+use self::state::{DestinationState, MAX_QUEUE_TIME};
 use self::unnoticed::Unnoticed;
 use super::routing::Routing;
 use crate::engine::store::alerts::{AlertSlot, Alerts, PutResult, StoredAlert};
+use crate::engine::store::limits::StoreLimits;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{
-    AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome, RejectedAlert,
-    Timestamp,
+    Alert, AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome,
+    RejectedAlert, Timestamp,
 };
 
 /// How long after a resolve the request that carried the firing may still succeed.
@@ -85,6 +88,8 @@ pub struct Ledger {
     pub(in crate::engine) unnoticed: Option<Unnoticed>,
     pub(in crate::engine) lost_events: LostEvents,
     pub(in crate::engine) ended: BTreeMap<AlertId, EndedFiring>,
+    /// Since when firings are tracked for late delivery.
+    pub(in crate::engine) tracks_since: Option<Timestamp>,
     /// Oldest first.
     pub(in crate::engine) removed: Vec<Removed>,
 }
@@ -126,6 +131,10 @@ impl Ledger {
 
     pub(in crate::engine) fn destinations(&self) -> &[DestinationState] {
         &self.destinations
+    }
+
+    pub(in crate::engine) fn destinations_mut(&mut self) -> &mut [DestinationState] {
+        &mut self.destinations
     }
 
     pub(in crate::engine) fn gone(&self) -> &Balance {
@@ -206,38 +215,100 @@ impl Ledger {
         }
     }
 
-    /// Marks a new state as due for every destination.
-    pub(in crate::engine) fn accept(&mut self, put: &PutResult, alerts: &Alerts) {
+    /// Marks a new state as due for every destination. A firing that may be delivered late has been
+    /// `due_since` then.
+    pub(in crate::engine) fn accept(
+        &mut self,
+        put: &PutResult,
+        due_since: Option<Timestamp>,
+        alerts: &Alerts,
+    ) {
         let PutResult { slot, change, .. } = *put;
         let Some(stored) = alerts.at(slot) else { return };
-        let now = stored.alert.updated_at;
-        if change == Some(Change::Firing) {
-            // A kept firing is not lost, because the new one takes its place.
-            for state in &mut self.destinations {
-                if state.kept_events.remove(&slot).is_some() {
-                    state.record_outcome(slot, Change::Firing, ChangeOutcome::Superseded);
-                }
-            }
-            self.close_firing(now, alerts, slot, ChangeOutcome::Superseded);
-            self.close_resolve(slot, ChangeOutcome::Superseded);
-            self.ended.remove(&stored.id);
-        }
-        if let (Some(Change::Resolved), Some(firing)) = (change, &put.previous)
-            && stored.is_event()
-        {
-            self.ended.insert(stored.id, EndedFiring::of(firing));
+        match (change, &put.previous) {
+            (Some(Change::Firing), _) => self.begin_firing(slot, stored, due_since, alerts),
+            (Some(Change::Resolved), Some(firing)) => self.end_firing(slot, stored, firing),
+            _ => {}
         }
 
         for state in &mut self.destinations {
             state.accept(slot, change);
+            state.scan_at_end(stored);
         }
         if stored.is_open_ended() {
             self.keep(slot, stored);
-        } else {
-            self.stop_keeping(slot);
+        } else if let Some(previous) = put.previous.as_ref().filter(|it| it.timeout) {
+            self.end_kept_event(slot, previous.ends_at.since(previous.updated_at));
         }
         if change.is_none() && stored.phase == Change::Resolved {
             self.review_repeated_resolve(slot, stored);
+        }
+    }
+
+    /// Like [`Self::accept`], for the resolve of a firing that tocsin has missed.
+    pub(in crate::engine) fn accept_missed(&mut self, slot: AlertSlot, alerts: &Alerts) {
+        let Some(stored) = alerts.at(slot) else { return };
+        self.begin_firing(slot, stored, Some(stored.alert.starts_at), alerts);
+        self.end_firing(slot, stored, &stored.alert);
+        for state in &mut self.destinations {
+            state.accept(slot, Some(Change::Firing));
+            state.accept(slot, Some(Change::Resolved));
+        }
+    }
+
+    /// Ends the alert's earlier changes. An earlier firing that is kept or late is not lost, because
+    /// the new one takes its place.
+    fn begin_firing(
+        &mut self,
+        slot: AlertSlot,
+        stored: &StoredAlert,
+        due_since: Option<Timestamp>,
+        alerts: &Alerts,
+    ) {
+        let is_on_time = |it: &Unseen| it.exposure.is_on_time();
+        let on_time =
+            self.destinations.iter().filter(|it| it.unseen.get(&slot).is_some_and(is_on_time));
+        let on_time = Vec::from_iter(on_time.map(|state| state.destination.set));
+        for state in &mut self.destinations {
+            let earlier = state.unseen.remove(&slot);
+            let late = earlier
+                .filter(|it| it.fired_at.is_some() && !on_time.contains(&state.destination.set));
+            if late.is_some() || earlier.is_some_and(|it| it.is_kept) {
+                state.record_outcome(slot, Change::Firing, ChangeOutcome::Superseded);
+            }
+
+            if let Some(at) = due_since {
+                let unseen = late.filter(|it| !it.is_kept).unwrap_or_else(|| Unseen::fired(at));
+                state.unseen.insert(slot, Unseen { hold: None, ..unseen });
+            }
+        }
+
+        self.close_firing(stored.alert.updated_at, alerts, slot, ChangeOutcome::Superseded);
+        self.close_resolve(slot, ChangeOutcome::Superseded);
+        self.ended.remove(&stored.id);
+    }
+
+    fn end_firing(&mut self, slot: AlertSlot, stored: &StoredAlert, firing: &Alert) {
+        let unseen = self.destinations.iter().filter_map(|state| state.unseen.get(&slot)?.fired_at);
+        let fired_at = unseen.min();
+        if fired_at.is_some() || stored.is_event() {
+            let fired_at = fired_at.unwrap_or(firing.starts_at);
+            self.ended.insert(stored.id, EndedFiring::new(firing, fired_at, &stored.alert));
+        }
+    }
+
+    /// A request to an Alertmanager has ended.
+    pub(in crate::engine) fn note_attempt(
+        &mut self,
+        now: Timestamp,
+        to: &Destination,
+        accepted: bool,
+    ) {
+        let Some(index) = self.index_of(to) else { return };
+        let state = &mut self.destinations[index];
+        state.is_failing = !accepted;
+        if !accepted {
+            state.failed_at = now;
         }
     }
 
@@ -326,6 +397,11 @@ impl Ledger {
         self.remove_from_rejected(destination, recorded, alerts);
         self.start_timeouts(now, destination, recorded, alerts);
         self.review_losses(now, destination, recorded, alerts);
+        if let Some(index) = self.index_of(destination)
+            && recorded.iter().any(|it| it.outcome == ChangeOutcome::DeliveredLate)
+        {
+            self.destinations[index].late_at = now;
+        }
     }
 
     /// The changes that the outcome of one state ends, each with its own outcome.
@@ -337,10 +413,10 @@ impl Ledger {
         reported: &ForwardOutcome,
     ) -> [Option<(Change, ChangeOutcome)>; 2] {
         let outcome = reported.outcome;
-        if reported.sequence < stored.changed {
-            // The alert changed during the request, so its latest change stays pending.
-            let was_firing =
-                stored.phase == Change::Resolved && reported.change == Some(Change::Firing);
+        let was_firing =
+            stored.phase == Change::Resolved && reported.change == Some(Change::Firing);
+        if reported.sequence < stored.changed || was_firing {
+            // The alert changed during the request or was sent late, so its latest change stays pending.
             return [was_firing.then_some((Change::Firing, outcome)), None];
         }
         if stored.phase == Change::Firing {
@@ -377,13 +453,19 @@ impl Ledger {
     pub(in crate::engine) fn expire(
         &mut self,
         alerts: &Alerts,
-        end_expiry: Duration,
+        limits: &StoreLimits,
         grace: RestartGrace,
         now: Timestamp,
     ) {
-        self.expire_events(alerts, end_expiry, grace, now);
+        let end_expiry = limits.end_expiry;
+        self.expire_unseen(alerts, (end_expiry, limits.late_max_age), grace, now);
         self.expire_removed(alerts, now);
-        self.ended.retain(|id, ended| now < ended.valid_until && alerts.get_by_id(*id).is_some());
+        self.ended.retain(|id, ended| {
+            alerts.slot_of_id(*id).is_some_and(|slot| {
+                now < ended.valid_until
+                    || self.destinations.iter().any(|it| it.owed(slot).is_some())
+            })
+        });
         if self.destinations.iter().all(|state| state.balance.pending == 0) {
             return;
         }
@@ -393,6 +475,7 @@ impl Ledger {
         for (slot, stored) in alerts.slots().filter(|(_, stored)| stored.has_ended_upstream(now)) {
             let resolved_for = now.since(stored.resolved_at());
             match stored.phase {
+                _ if self.may_owe(slot, stored) => {}
                 Change::Firing => self.close_firing(now, alerts, slot, too_late),
                 Change::Resolved
                     if resolved_for >= end_expiry && !self.ended.contains_key(&stored.id) =>
@@ -430,8 +513,12 @@ impl Ledger {
 
     pub(in crate::engine) fn set_clock_back(&mut self, by: Duration) {
         self.lost_events.values_mut().for_each(|lost| lost.at = lost.at - by);
+        self.ended.values_mut().for_each(|ended| ended.set_clock_back(by));
+        self.tracks_since = self.tracks_since.map(|since| since - by);
         for state in &mut self.destinations {
-            state.kept_events.values_mut().for_each(|kept| kept.set_clock_back(by));
+            state.unseen.values_mut().for_each(|unseen| unseen.set_clock_back(by));
+            (state.late_at, state.failed_at) = (state.late_at - by, state.failed_at - by);
+            state.next_scan = Timestamp::ZERO;
             state.refilled_at = state.refilled_at - by;
             state.gate.set_clock_back(by);
         }
@@ -440,6 +527,7 @@ impl Ledger {
     /// Called at startup, after which resends are no longer due.
     pub(in crate::engine) fn forget_resends(&mut self) {
         self.all_progress().for_each(Progress::clear_unsent);
+        self.destinations.iter_mut().for_each(|state| state.is_failing = false);
     }
 
     /// Returns true if a change of this alert is pending for any destination.
@@ -460,7 +548,7 @@ impl Ledger {
         outcome: ChangeOutcome,
         alerts: &Alerts,
     ) {
-        self.stop_keeping(slot);
+        self.destinations.iter_mut().for_each(|state| _ = state.unseen.remove(&slot));
         self.close_firing(now, alerts, slot, outcome);
         self.close_resolve(slot, outcome);
         for state in &mut self.destinations {

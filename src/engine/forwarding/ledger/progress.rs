@@ -101,6 +101,10 @@ impl Progress {
         self.has_any(UNSENT) || (self.has_pending_change() && !self.is_skipped())
     }
 
+    pub(super) fn is_unsent(self) -> bool {
+        self.has_any(UNSENT)
+    }
+
     /// Returns true if resolves wait for this firing alert.
     pub(super) fn is_awaited(self) -> bool {
         self.has_any(AWAITED)

@@ -4,9 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{Ledger, RecordedOutcome};
 use crate::engine::store::alerts::{AlertSlot, Alerts};
-use crate::model::{
-    AlertId, Change, ChangeOutcome, Destination, LabelSet, RejectedAlert, Timestamp,
-};
+use crate::model::{AlertId, Change, Destination, LabelSet, RejectedAlert, Timestamp};
 
 /// Size limit of the list of rejected alerts. The oldest is dropped first, but stays counted in the
 /// balance.
@@ -45,11 +43,10 @@ impl Ledger {
         let state = &self.destinations[index];
         self.rejected.retain(|rejected| {
             let is_accepted = |id: AlertId| {
-                recorded.iter().any(|recorded| {
-                    recorded.id == id && recorded.outcome == ChangeOutcome::Delivered
-                }) && alerts
-                    .slot_of_id(id)
-                    .is_some_and(|slot| state.progress(slot).has_accepted_firing())
+                recorded.iter().any(|recorded| recorded.id == id && recorded.outcome.is_delivered())
+                    && alerts
+                        .slot_of_id(id)
+                        .is_some_and(|slot| state.progress(slot).has_accepted_firing())
             };
             rejected.destination.url != state.destination.url
                 || !alerts.get(&rejected.labels).is_some_and(|stored| is_accepted(stored.id))

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::Ledger;
 use super::state::DestinationState;
 use crate::engine::store::alerts::{Alerts, StoredAlert};
-use crate::model::{Accepted, AlertId, Change, Destination, RemovedOutcome, Timestamp};
+use crate::model::{Accepted, AlertId, Change, Destination, RemovedOutcome, Timestamp, Timing};
 
 /// Beyond this, the one that was removed first is forgotten.
 const MAX_REMOVED: usize = 200;
@@ -159,6 +159,6 @@ fn resolve(stored: &StoredAlert) -> Accepted {
         alert: stored.as_forwarded(),
         change: Some(Change::Resolved),
         path: stored.path.clone(),
-        is_late_event: true,
+        timing: Timing::LateEvent,
     }
 }

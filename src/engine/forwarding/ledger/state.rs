@@ -2,13 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
+use super::exposure::{Exposure, Unseen};
 use super::gate::Gate;
-use super::kept_event_state::Kept;
 use super::progress::Progress;
 use crate::engine::forwarding::routing::Routing;
-use crate::engine::store::alerts::AlertSlot;
+use crate::engine::store::alerts::{AlertSlot, StoredAlert};
 use crate::model::{Balance, Change, ChangeOutcome, Destination, Timestamp};
+
+/// An alert that has waited longer than this is not on time.
+pub(super) const MAX_QUEUE_TIME: Duration = Duration::from_secs(10);
 
 /// One destination's part of the ledger.
 #[derive(Debug, Clone)]
@@ -17,9 +21,14 @@ pub(crate) struct DestinationState {
     pub(crate) balance: Balance,
     /// By slot.
     pub(super) progress: Vec<Progress>,
-    pub(crate) kept_events: BTreeMap<AlertSlot, Kept>,
-    /// The second in which it last accepted a request. Not durable.
-    pub(super) seen_at: Timestamp,
+    pub(crate) unseen: BTreeMap<AlertSlot, Unseen>,
+    /// When it last accepted a firing that had ended.
+    pub(crate) late_at: Timestamp,
+    /// No unseen firing is seen before this time. Not durable.
+    pub(super) next_scan: Timestamp,
+    /// Whether its last request has failed, and when one last did. Not durable.
+    pub(super) is_failing: bool,
+    pub(super) failed_at: Timestamp,
     /// When it was last found to have restarted. Not durable.
     pub(super) refilled_at: Timestamp,
     /// Whether it has yet to be refilled after it was listed again. Not durable.
@@ -34,8 +43,11 @@ impl DestinationState {
             destination,
             balance,
             progress: Vec::new(),
-            kept_events: BTreeMap::new(),
-            seen_at: Timestamp::ZERO,
+            unseen: BTreeMap::new(),
+            late_at: Timestamp::ZERO,
+            next_scan: Timestamp::ZERO,
+            is_failing: false,
+            failed_at: Timestamp::ZERO,
             refilled_at: Timestamp::ZERO,
             is_relisted: false,
             gate: Gate::default(),
@@ -75,7 +87,51 @@ impl DestinationState {
     }
 
     pub(super) fn keeps(&self, slot: AlertSlot) -> bool {
-        self.kept_events.contains_key(&slot)
+        self.kept(slot).is_some()
+    }
+
+    /// The state of a kept event.
+    pub(crate) fn kept(&self, slot: AlertSlot) -> Option<Exposure> {
+        self.unseen.get(&slot).filter(|it| it.is_kept).map(|it| it.exposure)
+    }
+
+    pub(super) fn kept_events(&self) -> impl Iterator<Item = (AlertSlot, Exposure)> {
+        self.unseen.iter().filter(|(_, it)| it.is_kept).map(|(slot, it)| (*slot, it.exposure))
+    }
+
+    /// An unseen firing that is delivered late if it ends, with its start.
+    pub(super) fn owed(&self, slot: AlertSlot) -> Option<(Unseen, Timestamp)> {
+        let unseen = self.unseen.get(&slot).filter(|it| !it.is_kept)?;
+        Some((*unseen, unseen.fired_at?))
+    }
+
+    /// Returns true if a firing that it accepts `now` is on time.
+    pub(super) fn is_prompt(&self, now: Timestamp, fired_at: Timestamp, hold: Duration) -> bool {
+        now.since(fired_at) <= MAX_QUEUE_TIME
+            && self.failed_at < fired_at
+            && self.late_at + hold * 2 <= now
+    }
+
+    pub(super) fn set_unseen(&mut self, slot: AlertSlot, unseen: Unseen) {
+        self.unseen.insert(slot, unseen);
+        self.expose(slot, unseen.exposure);
+    }
+
+    pub(super) fn expose(&mut self, slot: AlertSlot, exposure: Exposure) {
+        self.next_scan = self.next_scan.min(exposure.until().unwrap_or(Timestamp::MAX));
+        self.unseen.entry(slot).and_modify(|unseen| unseen.exposure = exposure);
+    }
+
+    /// An event that is on time is seen at its end, even if that comes before a flush.
+    pub(super) fn scan_at_end(&mut self, stored: &StoredAlert) {
+        self.next_scan = self.next_scan.min(stored.fixed_end().unwrap_or(Timestamp::MAX));
+    }
+
+    /// The firing is not delivered late. A kept event stays kept.
+    pub(super) fn forgive(&mut self, slot: AlertSlot) {
+        if let Some(unseen) = self.unseen.remove(&slot).filter(|it| it.is_kept) {
+            self.unseen.insert(slot, Unseen { fired_at: None, ..unseen });
+        }
     }
 
     pub(crate) fn count_pending(&self) -> u64 {
@@ -109,8 +165,13 @@ impl DestinationState {
         change: Change,
         outcome: ChangeOutcome,
     ) -> bool {
+        // An Alertmanager that has accepted a firing may have lost it.
+        if outcome == ChangeOutcome::DeliveredLate && !self.progress(slot).is_pending(change) {
+            self.add_pending(slot, change);
+        }
+
         let progress = self.progress(slot);
-        let is_delivered = outcome == ChangeOutcome::Delivered;
+        let is_delivered = outcome.is_delivered();
         // A change that was counted as rejected can still be accepted on a retry.
         let is_accepted_late =
             is_delivered && !progress.has_pending_change() && !progress.has_accepted_change();

@@ -620,9 +620,12 @@ proptest! {
                 simulation.push(name.trim_start_matches("alert").parse().expect("a number"), 100_000);
             }
         }
-        for _ in 0..stored.len() + 4 {
-            simulation.now += 1;
+        // The resolve of a late firing follows after a hold.
+        for _ in 0..stored.len() + 16 {
+            simulation.now += 60;
             simulation.report(ChangeOutcome::Delivered);
+            let destination = simulation.destination.clone();
+            simulation.handle(Input::Attempted { destination, accepted: true });
             simulation.send(2, true);
         }
         simulation.report(ChangeOutcome::Delivered);

@@ -2,6 +2,7 @@
 
 mod backup;
 mod checker;
+mod late;
 mod observed;
 mod outlasting_outages;
 mod resolves;

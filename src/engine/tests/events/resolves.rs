@@ -9,8 +9,11 @@ use crate::engine::tests::world::{MINUTE, NOTHING, World, upstream};
 use crate::model::Timestamp;
 
 /// Prometheus bypasses tocsin. Its alert `db` has paged in the only group, and so have these jobs.
+/// Late delivery is off, because it would hold their resolves for longer than the gate does.
 fn shared_incident(jobs: &[&str]) -> World {
     let mut world = world(false, 1);
+    world.sidecar.engine.limits.late_max_age = Duration::ZERO;
+    world.kill_sidecar();
     world.reload(&upstream());
     world.fire_elsewhere("db");
     world.push(jobs.iter().map(|name| with_link(&world, name, DAY)).collect());

@@ -9,6 +9,7 @@ use crate::engine::backup::missed::queue::{Queues, State};
 use crate::engine::backup::need::awaited::{EventPage, EventStep};
 use crate::engine::backup::need::overdue::{NewOverdue, OverdueChanges};
 use crate::engine::forwarding::ledger::RecordedOutcome;
+use crate::engine::forwarding::ledger::exposure::{Exposure, LateStep};
 use crate::engine::persist::alerts_record::{AlertEntry, AlertsRecord, EVICTED};
 use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record;
@@ -40,6 +41,16 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
         ("restarted".to_owned(), record::restarted(at(10), &destination())),
     ];
     samples.extend(outcomes());
+    let exposures =
+        variants!(Exposure: Unsent, Shown { since: at(1), until: at(2), is_on_time: true });
+    let steps = variants!(LateStep:
+        Switch(true),
+        Expose(destination(), exposures.into_iter().map(|(_, it)| (AlertId(7), it)).collect()),
+        GiveUp(destination(), vec![AlertId(7)]),
+        Finish(destination(), vec![AlertId(7)]),
+    );
+    samples
+        .extend(steps.iter().map(|(name, it)| (format!("late/{name}"), record::late(at(10), it))));
     for (name, outcome) in variants!(RemovedOutcome: Resolved(vec![AlertId(7)]), Gone) {
         samples
             .push((format!("removed/{name}"), record::removed(at(10), &destination(), &outcome)));
@@ -59,7 +70,7 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
 /// above.
 #[test]
 fn every_record_kind_and_entry_has_a_sample() {
-    let mut seen = [false; 12];
+    let mut seen = [false; 13];
     for (_, bytes) in samples() {
         match record::decode(record::parts(&bytes).unwrap()[0]).unwrap().1 {
             Record::Alerts { entries, .. } => entries.iter().for_each(|entry| match entry {
@@ -76,9 +87,10 @@ fn every_record_kind_and_entry_has_a_sample() {
             Record::Restarted(_) => seen[9] = true,
             Record::Unreachable(_) => seen[10] = true,
             Record::Removed(..) => seen[11] = true,
+            Record::Late(_) => seen[12] = true,
         }
     }
-    assert_eq!(seen, [true; 12]);
+    assert_eq!(seen, [true; 13]);
 }
 
 /// Sets each bit of an entry's tag on its own, then all changes together.
@@ -131,7 +143,7 @@ fn compressed() -> Vec<u8> {
 
 fn outcomes() -> Vec<(String, Vec<u8>)> {
     let plain = variants!(ChangeOutcome:
-        Delivered, Superseded, Suppressed(values::suppressions()[0].1), Expired(Expiry::TooLate), Rejected, Unnoticed);
+        Delivered, Superseded, Suppressed(values::suppressions()[0].1), Expired(Expiry::TooLate), Rejected, Unnoticed, DeliveredLate);
     let mut all: Vec<ChangeOutcome> = plain.into_iter().map(|(_, outcome)| outcome).collect();
     all.extend(
         values::suppressions()

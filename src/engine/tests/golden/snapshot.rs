@@ -133,7 +133,12 @@ pub(super) fn engine() -> Engine {
     }
     let removed = json!([[destination(), {"7": at(69)}, true]]);
     engine.ledger.removed = serde_json::from_value(removed).unwrap();
-    engine.ledger.ended.insert(alerts[1].id, serde_json::from_value(json!([at(70)])).unwrap());
+    let ended = json!([at(70), at(71), at(72), alerts[1].alert.annotations.as_packed(), "/graph"]);
+    engine.ledger.ended.insert(alerts[1].id, serde_json::from_value(ended).unwrap());
+    engine.ledger.tracks_since = Some(at(73));
+    let state = &mut engine.ledger.destinations_mut()[0];
+    state.late_at = at(74);
+    state.unseen.insert(1, serde_json::from_value(json!(["Unsent", false, at(75)])).unwrap());
     engine.backup.missed.candidates.insert(FiringKey::new(alerts[2].id, at(58)));
     engine.backup.missed.queues = super::records::missed_queues();
     engine

@@ -3,6 +3,7 @@
 //! `script` describes a run, `run` plays it, and `checker` judges what the pager has received.
 
 mod checker;
+mod late;
 mod pairs;
 mod run;
 mod scenarios;

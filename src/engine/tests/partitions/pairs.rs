@@ -3,7 +3,7 @@
 
 use super::checker::{Harm, harms, messages_of};
 use super::run::{Path, play};
-use super::script::{FOREVER, Firing, Script, loses_the_backlog};
+use super::script::{FOREVER, Firing, Script};
 use crate::engine::tests::sim::{RULE_LINK, START, secs};
 use crate::engine::tests::world::{
     Condition, Disturbance, Episode, Link, MINUTE, Part, STEP, World, alert,
@@ -98,12 +98,11 @@ fn check_aftermath(world: &mut World) -> Result<(), String> {
 }
 
 /// Returns true if a known limit lets this pair close the group's incident.
-fn is_exempt(first: Disturbance, second: Disturbance, group: &str) -> bool {
+fn is_exempt(first: Disturbance, second: Disturbance) -> bool {
     // Pushes are accepted for over 25s without a status, so tocsin has stopped holding resolves.
     let hides_status =
         matches!(first, Disturbance::Link(Condition::StatusHangs | Condition::Delayed));
-    let is_hidden_restart = hides_status && second.is_instant() && second.restarts_alertmanager();
-    is_hidden_restart || (group == "Disk" && [first, second].into_iter().any(loses_the_backlog))
+    hides_status && second.is_instant() && second.restarts_alertmanager()
 }
 
 /// Checks so many pairs, in a fixed random order.
@@ -120,7 +119,7 @@ fn check_pairs(count: usize) {
 
         let found = harms(&script, &[], &messages_of(&world));
         let closed = found.into_iter().filter(|(harm, _)| *harm == Harm::FalseResolve);
-        let closed = closed.filter(|(_, group)| !is_exempt(first, second, group));
+        let closed = closed.filter(|_| !is_exempt(first, second));
         let closed = closed.map(|(_, group)| format!("{group} is closed"));
         for failure in closed.chain(check_aftermath(&mut world).err()) {
             failures.push(format!("{first:?}, then {second:?}: {failure}"));

@@ -12,6 +12,8 @@ const RESEND_INTERVAL: u64 = 75;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Path {
     Tocsin,
+    /// Through a tocsin with `--alertmanager.late-max-age=0`.
+    NeverLate,
     /// The rule engine pushes to each Alertmanager once.
     Direct,
     /// Likewise, to one Alertmanager that never fails.
@@ -67,8 +69,13 @@ fn world(script: &Script, path: Path) -> World {
         }
     });
 
-    if path != Path::Tocsin {
-        world.remove_sidecar();
+    match path {
+        Path::Tocsin => {}
+        Path::NeverLate => {
+            world.sidecar.engine.limits.late_max_age = secs(0);
+            world.kill_sidecar();
+        }
+        Path::Direct | Path::Reference => world.remove_sidecar(),
     }
     world
 }
@@ -91,7 +98,7 @@ fn pushed(script: &Script, firing: &Firing, second: u64) -> Option<Alert> {
 }
 
 fn push(world: &mut World, alerts: Vec<Alert>, path: Path) {
-    if path == Path::Tocsin {
+    if matches!(path, Path::Tocsin | Path::NeverLate) {
         return world.push(alerts);
     }
 

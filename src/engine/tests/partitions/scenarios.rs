@@ -2,9 +2,7 @@
 
 use super::checker::{Harm, harms, messages};
 use super::run::{Path, notifications, play};
-use super::script::{
-    FOREVER, Firing, INHIBITED, INHIBITOR, Script, is_excluded, loses_the_backlog,
-};
+use super::script::{FOREVER, Firing, INHIBITED, INHIBITOR, Script, is_excluded};
 use crate::engine::tests::sim::{START, Sent};
 use crate::engine::tests::world::{Condition, Disturbance, Episode, Order, Part, Response, STEP};
 use crate::seeds;
@@ -28,7 +26,6 @@ fn accepted_at(script: &Script, name: &str) -> u64 {
 fn a_resolve_does_not_overtake_a_firing_of_its_group() {
     let firings = [Firing::new("Disk", "db1", 70..140), Firing::new("Disk", "db2", 80..FOREVER)];
     let mut harmful = Disturbance::all_except(|it| is_excluded(it) || it.part() == Part::Pager);
-    harmful.retain(|it| !loses_the_backlog(*it));
     harmful.retain(|disturbance| {
         let episodes = vec![Episode::new(*disturbance, Some(0), 60..180)];
         let partition = Script::partition(0..0, firings.to_vec());

@@ -32,12 +32,6 @@ pub(super) fn is_excluded(disturbance: Disturbance) -> bool {
     disturbance.only_hides_evidence()
 }
 
-/// A replica that returns to discovery is a new target, so nothing is pending for it that its peers
-/// have accepted. As with direct pushes, it gets each alert with that alert's next resend.
-pub(super) fn loses_the_backlog(disturbance: Disturbance) -> bool {
-    disturbance == Disturbance::NotDiscovered
-}
-
 #[derive(Debug, Clone)]
 pub(super) struct Script {
     pub(super) replicas: u32,

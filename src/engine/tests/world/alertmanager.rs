@@ -315,7 +315,7 @@ impl Alertmanager {
         entries.map(|(key, entry)| (key, entry.clone())).collect()
     }
 
-    fn silences(&self) -> Vec<Arc<Silence>> {
+    pub(super) fn silences(&self) -> Vec<Arc<Silence>> {
         self.sim
             .engine
             .delivery()

@@ -15,7 +15,9 @@ use crate::forward::{
     Api, BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, PostResponse,
     StatusResponse,
 };
-use crate::model::{Alert, FailureReason, LabelSet, MatcherMode, Timestamp, decode_alerts};
+use crate::model::{
+    Alert, ENDED_AT, FailureReason, LabelSet, MatcherMode, Silence, Timestamp, decode_alerts,
+};
 
 /// The real client's limit for a GET.
 pub(crate) const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
@@ -236,6 +238,16 @@ impl Post for Client {
             this.at(&url, |it| list_firing(it, this.process.now()))
         })
     }
+
+    fn silences(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<Vec<Silence>> {
+        let this = self.clone();
+        Box::pin(async move {
+            if this.get(&url, timeout).await != Response::Original {
+                return Vec::new();
+            }
+            this.at(&url, |it| it.silences().into_iter().map(Arc::unwrap_or_clone).collect())
+        })
+    }
 }
 
 fn list_firing(alertmanager: &mut Alertmanager, now: Timestamp) -> HashMap<LabelSet, Listed> {
@@ -244,6 +256,7 @@ fn list_firing(alertmanager: &mut Alertmanager, now: Timestamp) -> HashMap<Label
 
     let offset = alertmanager.clock_offset;
     let firing = alertmanager.sim.engine.alerts().iter().filter(|it| it.is_firing_at(now));
+    let firing = firing.filter(|it| it.alert.annotations.get(ENDED_AT).is_none());
     let alerts = firing.map(|it| with_times(Alert::clone(&it.alert), |at| at - offset));
     let listed = |it: &Alert| Listed {
         starts_at: it.starts_at,

@@ -63,7 +63,6 @@ pub(super) fn take_store(state: &mut State) -> Snapshot {
             .into_iter()
             .map(|(destination, _, balance)| (destination, balance))
             .collect(),
-        kept_events: Vec::new(),
         rejected: VecDeque::new(),
         alerts: converted,
         delivery: Vec::new(),

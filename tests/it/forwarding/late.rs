@@ -1,0 +1,61 @@
+//! A real Alertmanager pages for an alert that has ended during its outage.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use crate::harness::{
+    Alertmanager, Release, Sink, Tocsin, TocsinBuilder, ago, eventually, notified, silence,
+    wait_for_pages,
+};
+
+const GROUP_WAIT: Duration = Duration::from_secs(1);
+
+async fn push(tocsin: &Tocsin, name: &str, starts_at: &str, ends_in: i64) {
+    let alert = json!({
+        "labels": { "alertname": name }, "annotations": { "description": "It is down." },
+        "startsAt": starts_at, "endsAt": ago(-ends_in),
+        "generatorURL": "http://prometheus/graph?g0.expr=up",
+    });
+    assert_eq!(tocsin.push(&json!([alert])).await, Ok(200));
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn it_pages_once_unless_a_silence_had_covered_it() {
+    let sink = Sink::start().await;
+    let config = json!({
+        "route": { "receiver": "pager", "group_by": ["..."], "group_wait": "1s", "group_interval": "2s" },
+        "receivers": [{ "name": "pager", "webhook_configs": [{ "url": format!("http://{}/pager", sink.address()) }] }],
+    });
+    let mut alertmanager = Alertmanager::start(Release::Newest, &config.to_string()).await;
+    let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
+    push(&tocsin, "Before", &ago(0), 0).await;
+    tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
+    silence(&alertmanager.api(), "Muted", false).await;
+    alertmanager.stop().await;
+
+    // `ago` has whole seconds.
+    tokio::time::sleep(GROUP_WAIT).await;
+    let starts_at = ago(0);
+    for ends_in in [240, 0] {
+        push(&tocsin, "Down", &starts_at, ends_in).await;
+        push(&tocsin, "Muted", &starts_at, ends_in).await;
+        tokio::time::sleep(GROUP_WAIT * 3).await;
+    }
+    let queues = tocsin.json("/api/v1/queues").await;
+    assert_eq!(queues["alertmanagers"][0]["late"], json!({ "pending": 2, "delivered": 0 }));
+
+    alertmanager.start_again().await;
+    wait_for_pages(&sink, "/pager", &["+Down", "-Down"]).await;
+    let description = sink.bodies()[0]["alerts"][0]["annotations"]["description"].to_string();
+    assert!(description.starts_with("\"Delivered late: ended at 20"), "{description}");
+
+    eventually("the outcomes", || async {
+        let late = tocsin.metric("tocsin_changes_total", &["reason=\"late\""]).await;
+        let silenced = tocsin.metric("tocsin_changes_total", &["reason=\"silence\""]).await;
+        ((late, silenced) == (Some(1.0), Some(1.0))).then_some(())
+    })
+    .await;
+    assert_eq!(notified(&sink, "/pager"), ["+Down", "-Down"]);
+}
