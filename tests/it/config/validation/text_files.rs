@@ -158,7 +158,6 @@ async fn silence_add_reads_selectors_and_warns_about_mistakes() {
     assert!(!tocsin.log().contains("may not match"), "{}", tocsin.log());
 
     for (matchers, fix) in [
-        (["a=b", "team='db'"], r#"write team="db""#),
         (["a=b", "team==db"], r#"write team="db""#),
         (["a=b", "team=db,env=prod"], "as separate matchers"),
         (["queue=orders", "queue=mail"], r#"write queue=~"orders|mail""#),
@@ -168,6 +167,7 @@ async fn silence_add_reads_selectors_and_warns_about_mistakes() {
         assert!(warning.starts_with("Warning: ") && warning.contains(fix), "{warning}");
     }
     tocsin.wait_for_log(&["may not match", "orders|mail"]).await;
+    assert_eq!(run(&tocsin, &["silence", "add", "-cx", "a=b", "team='db'"]).await, "");
     assert_eq!(silences(&tocsin).await.len(), 5);
     assert!(!tocsin.command(&["alert", "expire", "{}"]).await.status.success());
 }
