@@ -100,7 +100,15 @@ mod tests {
             action: Some("keep".parse().unwrap()),
             ..RelabelConfig::default()
         };
-        EntryDefinition::new([0; 16], &[rule], NameValidation::Utf8).compile().unwrap()
+        let entry = EntryDefinition::new([0; 16], &[rule], NameValidation::Utf8);
+        EntryDefinition::compile_all(&[entry]).unwrap().remove(0)
+    }
+
+    #[test]
+    fn the_only_entry_gets_tocsins_own_alert_although_its_rule_would_drop_it() {
+        let named = |name| LabelSet::from_iter([("alertname", name)]);
+        assert!(keeping("prod").drops(&named("Down")));
+        assert!(!keeping("prod").drops(&named("RuleEngineSilent")));
     }
 
     #[test]

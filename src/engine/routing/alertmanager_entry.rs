@@ -1,11 +1,13 @@
 //! The `alert_relabel_configs` of each `alertmanagers` entry, which the backup evaluates.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
 use crate::config::AlertmanagerConfig;
 use crate::model::{
-    LabelSet, NameValidation, Regex, RelabelConfig, RelabelError, RelabelRule, Relabelled, relabel,
+    LabelSet, NameValidation, Regex, RelabelConfig, RelabelError, RelabelRule, relabel_for_entry,
 };
 
 /// An entry of `alertmanagers`, as the journal stores it.
@@ -69,7 +71,22 @@ impl EntryDefinition {
         EntryKey(md5::compute(rules).0)
     }
 
-    pub(in crate::engine) fn compile(&self) -> Result<AlertmanagerEntry, RelabelError> {
+    /// Compiles all entries of one configuration.
+    pub(in crate::engine) fn compile_all(
+        entries: &[Self],
+    ) -> Result<Vec<AlertmanagerEntry>, RelabelError> {
+        let all: Arc<[_]> = entries.iter().map(Self::rules).collect::<Result<_, _>>()?;
+        let compiled = entries.iter().zip(all.iter()).map(|(entry, rules)| AlertmanagerEntry {
+            set: entry.set,
+            key: entry.key(),
+            is_unproven: entry.is_unproven,
+            rules: rules.clone(),
+            all: Arc::clone(&all),
+        });
+        Ok(compiled.collect())
+    }
+
+    fn rules(&self) -> Result<Vec<RelabelRule>, RelabelError> {
         let names = if self.legacy_names { NameValidation::Legacy } else { NameValidation::Utf8 };
         let rules = self.alert_relabel_configs.iter().cloned().map(|rule| {
             let config = RelabelConfig {
@@ -83,12 +100,7 @@ impl EntryDefinition {
             };
             config.compile(names)
         });
-        Ok(AlertmanagerEntry {
-            set: self.set,
-            key: self.key(),
-            is_unproven: self.is_unproven,
-            rules: rules.collect::<Result<_, _>>()?,
-        })
+        rules.collect()
     }
 }
 
@@ -106,6 +118,8 @@ pub(crate) struct AlertmanagerEntry {
     /// See [`EntryDefinition::unproven`].
     pub(crate) is_unproven: bool,
     rules: Vec<RelabelRule>,
+    /// The rules of every entry.
+    all: Arc<[Vec<RelabelRule>]>,
 }
 
 impl AlertmanagerEntry {
@@ -119,9 +133,6 @@ impl AlertmanagerEntry {
 
     /// The labels that its Alertmanagers receive, unless it drops the alert.
     pub(crate) fn relabel(&self, labels: &LabelSet) -> Option<LabelSet> {
-        match relabel(&self.rules, labels) {
-            Relabelled::Kept(labels) if !labels.is_empty() => Some(labels),
-            _ => None,
-        }
+        relabel_for_entry(&self.rules, self.all.iter().map(Vec::as_slice), labels)
     }
 }

@@ -86,8 +86,7 @@ impl Plan {
 
         let inhibit_rules =
             definition.inhibit_rules.iter().map(InhibitRule::new).collect::<Result<_, _>>()?;
-        let entries: Arc<[_]> =
-            definition.entries.iter().map(EntryDefinition::compile).collect::<Result<_, _>>()?;
+        let entries: Arc<[_]> = EntryDefinition::compile_all(&definition.entries)?.into();
         let backup = BackupPolicy::new(&definition.options, &entries)?;
         Ok(Self { definition, routes, receivers, inhibit_rules, time_intervals, entries, backup })
     }

@@ -77,13 +77,11 @@ impl Acceptances {
     pub(in crate::engine::backup) fn track(&mut self, entries: &[EntryDefinition]) {
         let mut old = std::mem::take(&mut self.entries);
         // The config loader has compiled the same rules.
-        for rules in entries.iter().filter_map(|entry| entry.compile().ok()) {
+        for rules in EntryDefinition::compile_all(entries).unwrap_or_default() {
             let set = rules.set;
-            let entry = old.remove(&set).unwrap_or_else(|| EntryAcceptances {
-                rules: Arc::new(rules),
-                firings: Vec::new(),
-                requests: BTreeMap::new(),
-            });
+            let (firings, requests) =
+                old.remove(&set).map(|old| (old.firings, old.requests)).unwrap_or_default();
+            let entry = EntryAcceptances { rules: Arc::new(rules), firings, requests };
             self.entries.entry(set).or_insert(entry);
         }
     }

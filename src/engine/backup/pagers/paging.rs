@@ -151,8 +151,7 @@ impl Paging {
         entries: &[EntryDefinition],
         plans: &[Arc<Plan>],
     ) -> Result<Self, RelabelError> {
-        let entries: Vec<_> =
-            entries.iter().map(EntryDefinition::compile).collect::<Result<_, _>>()?;
+        let entries = EntryDefinition::compile_all(entries)?;
         let copy = ConfigCopy { plans: plans.to_vec(), is_current: !plans.is_empty() };
         let mut copies = Copies::default();
         copies.entries.extend(entries.iter().map(|entry| (entry.set, (entry.key, copy.clone()))));
