@@ -14,7 +14,7 @@ use super::selector::selector;
 use super::terminal::Screen;
 use super::time::{format_local, parse_time, zone};
 use crate::explain::is_internal_label;
-use crate::explain::response::{Answer, Explanation, NoAlert, Position, Summary};
+use crate::explain::response::{Explanation, NoAlert, Position, Summary};
 use crate::model::{LabelMap, WordedOutcome, printable, printable_line, truncate_for_display};
 
 /// How many other matching alerts are listed without `--verbose`.
@@ -59,17 +59,17 @@ impl Explain {
             self.connection.check_status(status, &response)?;
         }
         let json = format!("{response}\n");
-        let (text, answer) = if status == StatusCode::NOT_FOUND {
+        let (text, verdict) = if status == StatusCode::NOT_FOUND {
             let NoAlert { error, mut verdict, .. } = self.connection.decode(response)?;
-            verdict.summary.text = error;
+            verdict.text = error;
             (join(&verdict_lines(None, &verdict)), verdict)
         } else {
             let response: Explanation = self.connection.decode(response)?;
-            (render(&response, self.at, self.verbose), response.verdict.answer)
+            (render(&response, self.at, self.verbose), response.verdict.summary)
         };
         let shown = if self.json { json } else { Screen::stdout().fit(&text) };
         print!("{}", printable(&shown));
-        Ok(ExitCode::from(exit_code(&answer.summary)))
+        Ok(ExitCode::from(exit_code(&verdict)))
     }
 }
 
@@ -85,20 +85,19 @@ fn outcome_name(worded: &WordedOutcome) -> String {
     worded.outcome.name().replace('_', " ").to_uppercase()
 }
 
-/// The firing's outcome, where it has one. An older server sends no label either.
-fn headline(verdict: &Summary) -> Option<String> {
+/// The firing's outcome, where it has one.
+fn headline(verdict: &Summary) -> String {
     match (&verdict.outcome, verdict.label.as_str()) {
-        (Some(outcome), _) => Some(outcome_name(outcome)),
-        (None, _) if verdict.resolve_only => Some("NOTHING FIRED".to_owned()),
-        (None, "") => None,
+        (Some(outcome), _) => outcome_name(outcome),
+        (None, _) if verdict.resolve_only => "NOTHING FIRED".to_owned(),
         // The JSON keeps the older name.
-        (None, "FALLBACK") => Some("BACKUP PAGED".to_owned()),
-        (None, label) => Some(label.to_owned()),
+        (None, "FALLBACK") => "BACKUP PAGED".to_owned(),
+        (None, label) => label.to_owned(),
     }
 }
 
-fn verdict_lines(tally: Option<String>, Answer { summary, answer }: &Answer) -> [Vec<String>; 2] {
-    let label = headline(summary).unwrap_or_else(|| format!("{answer:?}").to_uppercase());
+fn verdict_lines(tally: Option<String>, summary: &Summary) -> [Vec<String>; 2] {
+    let label = headline(summary);
     let text = if summary.summary.is_empty() { &summary.text } else { &summary.summary };
     [
         tally.into_iter().chain([format!("{label}   {text}")]).collect(),
@@ -107,7 +106,7 @@ fn verdict_lines(tally: Option<String>, Answer { summary, answer }: &Answer) -> 
 }
 
 fn render(response: &Explanation, at: Option<Timestamp>, verbose: bool) -> String {
-    let [first, details] = verdict_lines(tally(response, verbose), &response.verdict.answer);
+    let [first, details] = verdict_lines(tally(response, verbose), &response.verdict.summary);
     let (facts, timeline) = (facts(response, at, verbose), timeline(response, verbose));
     join(&[first, details, facts, timeline, earlier(response), matches(response, verbose)])
 }
@@ -176,7 +175,7 @@ fn tally(response: &Explanation, verbose: bool) -> Option<String> {
     let all = response.others.saturating_add(1);
     let others = response.matches.iter().filter_map(|other| other.verdict.as_ref());
     let mut counts = BTreeMap::new();
-    for label in others.chain([&response.verdict.answer.summary]).filter_map(headline) {
+    for label in others.chain([&response.verdict.summary]).map(headline) {
         *counts.entry(label).or_insert(0) += 1;
     }
     let rest = all.saturating_sub(counts.values().sum());
@@ -191,7 +190,7 @@ fn tally(response: &Explanation, verbose: bool) -> Option<String> {
 }
 
 fn timeline(response: &Explanation, verbose: bool) -> Vec<String> {
-    let shows_arrival = verbose || response.verdict.answer.summary.outcome.is_none();
+    let shows_arrival = verbose || response.verdict.summary.outcome.is_none();
     let events = response.events.iter().filter(|event| shows_arrival || event.kind != "accepted");
     let lines = events.rev().map(|event| {
         let line = format!("{:<31}  {}", event.text, event.detail);
@@ -237,7 +236,7 @@ fn matches(response: &Explanation, verbose: bool) -> Vec<String> {
         }
         differing.retain(|name, value| name == "alertname" || own.get(name) != Some(value));
         let state = if other.firing { "firing" } else { "resolved" };
-        let verdict = other.verdict.as_ref().and_then(headline);
+        let verdict = other.verdict.as_ref().map(headline);
         let verdict = verdict.map(|label| format!("{label:<12}  ")).unwrap_or_default();
         format!("  {}  {state:<8}  {verdict}{}", format_local(&other.starts_at), labels(&differing))
     }));
@@ -273,13 +272,6 @@ mod tests {
     }
 
     #[test]
-    fn the_answer_of_an_older_server_stands_in_for_the_label() {
-        let response =
-            json!({ "verdict": { "answer": "silenced", "text": "By ana.", "until": null } });
-        assert!(render(&response, None, false).starts_with("SILENCED   By ana.\n"));
-    }
-
-    #[test]
     fn the_backup_has_the_same_name_without_an_outcome() {
         let response = json!({ "verdict": { "label": "FALLBACK", "text": "By SMS." } });
         assert!(render(&response, None, false).starts_with("BACKUP PAGED   By SMS.\n"));
@@ -299,15 +291,16 @@ mod tests {
         let response = json!({
             "alert": { "labels": { "alertname": "Disk", "node": "a", "job": "x", "zone": "1" } },
             "routes": [route("team=\"db\"", "chat"), route("(no matchers)", "log")],
-            "others": 3, "matches": [other],
+            "verdict": { "label": "FAILED" }, "others": 3, "matches": [other],
         });
         let output = render(&response, None, false);
         let routes = "  route      root route → team=\"db\" → receiver chat\n  \
                       route      root route → (no matchers) → receiver log\n";
         assert!(output.contains(routes), "{output}");
         assert!(
-            output
-                .starts_with("4 alerts match: 1 MUTED, 3 not checked (add labels). One of them:\n"),
+            output.starts_with(
+                "4 alerts match: 1 FAILED, 1 MUTED, 2 not checked (add labels). One of them:\n"
+            ),
             "{output}"
         );
         assert!(

@@ -118,7 +118,7 @@ fn explain(
                 if receivers.iter().all(|name| name != finding.target.0) {
                     return Ok(Some(format!("tocsin routes it to {}", receivers.join(", "))));
                 }
-                return Ok(Some(verdict.answer.summary.text));
+                return Ok(Some(verdict.summary.text));
             }
             Err(ExplainError::History(error)) => return Err(error),
             Err(ExplainError::UnknownReceiver(_) | ExplainError::Absent(_)) => {}

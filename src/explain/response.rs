@@ -1,6 +1,6 @@
 //! The responses of `GET /api/v1/explain`, for the server and for `tocsin explain`.
 //!
-//! `openapi.json` describes the fields. Each has a default, because an older server may omit it.
+//! `openapi.json` describes the fields.
 
 use serde::{Deserialize, Serialize};
 
@@ -36,7 +36,7 @@ pub(crate) struct Explanation {
 pub(crate) struct NoAlert {
     pub(crate) error: String,
     pub(crate) similar: Vec<String>,
-    pub(crate) verdict: Answer,
+    pub(crate) verdict: Summary,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -70,17 +70,9 @@ pub(crate) struct Summary {
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(crate) struct Answer {
-    #[serde(flatten)]
-    pub(crate) summary: Summary,
-    pub(crate) answer: Kind,
-}
-
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub(crate) struct Verdict {
     #[serde(flatten)]
-    pub(crate) answer: Answer,
+    pub(crate) summary: Summary,
     pub(crate) partial: bool,
     pub(crate) pages: usize,
     pub(crate) timed_out: bool,

@@ -9,7 +9,7 @@ use crate::model::LabelSet;
 /// Up to this many alerts get an acknowledgement each, so that each can be removed on its own.
 const MAX_SEPARATE: usize = 20;
 /// Each matcher set becomes a silence. A client that has used them all asks again for the rest.
-pub(super) const MAX_SETS: usize = 200;
+const MAX_SETS: usize = 200;
 /// How many matchers may keep other alerts out of a shared acknowledgement.
 const MAX_EXCLUSIONS: usize = 100;
 

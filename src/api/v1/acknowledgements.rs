@@ -7,7 +7,7 @@ use std::sync::Arc;
 use http::HeaderMap;
 use serde_json::{Value, json};
 
-use super::ack_matchers::{MAX_SETS, matcher_sets};
+use super::ack_matchers::matcher_sets;
 use super::alert_table::{AlertState, AlertTable, AlertTableCache, who_notifies};
 use super::error::{respond, shutting_down};
 use super::groups::{in_row, outcomes, parse_states};
@@ -110,7 +110,6 @@ fn render(table: &AlertTable, found: &[usize], covers_all: bool) -> Value {
         "acknowledgements": acknowledgements(table, found),
         "unacknowledged": open.len(),
         "escalation": next_escalation(table, &open),
-        "labelSets": label_sets(table, &open),
         "toAcknowledge": to_acknowledge(table, if covers_all { found } else { &open }),
     })
 }
@@ -181,20 +180,4 @@ fn acknowledgements(table: &AlertTable, found: &[usize]) -> Vec<Value> {
             })
         })
         .collect()
-}
-
-/// The deprecated `labelSets`: the common labels of `open` if no other unacknowledged alert has
-/// those, and otherwise each alert's own. Labels alone cannot keep out an alert that has more.
-fn label_sets(table: &AlertTable, open: &[usize]) -> Vec<LabelSet> {
-    let common = table.common_labels(open);
-    let is_too_wide = table.alerts().any(|(index, alert, entry)| {
-        entry.acknowledgement.is_none()
-            && open.binary_search(&index).is_err()
-            && common.iter().all(|(name, value)| alert.alert.labels.get(name) == Some(value))
-    });
-    if !common.is_empty() && !is_too_wide {
-        return vec![common];
-    }
-    let own = open.iter().map(|index| table.live.alerts[*index].alert.labels.clone());
-    own.take(MAX_SETS).collect()
 }

@@ -87,8 +87,7 @@ impl MissedAlerts {
     }
 }
 
-/// The data of `GET /api/v1/queues`. An older server may lack any field, and the commands skip the
-/// fields that they do not show.
+/// The data of `GET /api/v1/queues`. The commands skip the fields that they do not show.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Queues {
@@ -189,11 +188,6 @@ pub(crate) struct AlertmanagerView {
     pub(crate) late: LateView,
     /// The alerts that it rejected permanently, oldest first.
     pub(crate) rejected: Vec<RejectedView>,
-    /// Deprecated name of `rejected`.
-    #[serde(skip_deserializing, rename = "deadLetters")]
-    rejected_alias: Vec<RejectedView>,
-    /// Deprecated and always false: only discovered Alertmanagers are listed.
-    draining: bool,
 }
 
 /// The firings that ended before the Alertmanager had them.
@@ -366,15 +360,6 @@ impl ForwardingView {
         });
         let rejected: Vec<_> = rejected.collect();
 
-        AlertmanagerView {
-            queue,
-            entry,
-            accepted: sum.accepted,
-            late,
-            outcomes,
-            rejected_alias: rejected.clone(),
-            rejected,
-            draining: false,
-        }
+        AlertmanagerView { queue, entry, accepted: sum.accepted, late, outcomes, rejected }
     }
 }

@@ -95,10 +95,7 @@ fn an_alert_waits_becomes_overdue_and_is_confirmed() {
     let text = "Alertmanager has not notified oncall (pagerduty). Alertmanager accepted the alert \
         at 12:00:00 UTC, and the deadline passed at 12:07:30 UTC.";
     assert_verdict(&response, "overdue", 1, text);
-    assert_eq!(
-        [&response["verdict"]["label"], &response["verdict"]["answer"]],
-        ["OVERDUE", "failed"]
-    );
+    assert_eq!(response["verdict"]["label"], "OVERDUE");
     let expected = json!([{
         "alertmanager": "http://am/api/v2/alerts", "receiver": "oncall", "integration": "pagerduty[0]",
         "state": "overdue", "acceptedAt": "2026-01-06T12:00:00.000Z", "deadline": "2026-01-06T12:07:30.000Z",

@@ -84,7 +84,6 @@ fn a_truncated_alert_was_not_notified() {
     tocsin.run_until(at(40));
     assert_verdict(&tocsin.explain("A"), "notified", 0, "pager was notified after 30s.");
     assert_verdict(&tocsin.explain("B"), "truncated", 1, "pager/webhook[0] was truncated");
-    assert_eq!(tocsin.explain("B")["verdict"]["answer"], "failed");
 }
 
 #[test]
@@ -100,7 +99,7 @@ fn partial_delivery_names_the_failure_first() {
         verdict["text"],
         "both/webhook[1] failed: 400. both/webhook[0] was notified after 30s."
     );
-    assert_eq!((&verdict["answer"], &verdict["partial"]), (&json!("notified"), &json!(true)));
+    assert_eq!(verdict["partial"], true);
     assert_eq!(details(&response, "notified"), ["webhook[0]: 200 OK in 10 ms; first notification"]);
 }
 
@@ -166,7 +165,6 @@ fn a_failed_resolve_comes_first() {
         0,
         "The resolve to pager/webhook[0] failed: 400. pager was",
     );
-    assert_eq!(response["verdict"]["answer"], "failed");
 }
 
 #[test]

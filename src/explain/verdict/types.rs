@@ -449,20 +449,6 @@ impl Verdict<'_> {
         }
     }
 
-    /// Returns the value of the JSON field `answer`. Its set of values is frozen, so it lacks
-    /// `partial`, `truncated`, `overdue`, `misrouted` and `differs`, and most doubts show only in the
-    /// field `known`.
-    pub(crate) fn answer(&self) -> Kind {
-        let misses_resolve = self.failures.iter().any(|failure| failure.impact == Impact::Resolve);
-        match (self.kind_of_cause(), &self.doubt) {
-            (Kind::Notified, None) if misses_resolve => Kind::Failed,
-            (_, Some(Doubt::Peers)) if !matches!(self.cause, Cause::Withheld(_)) => Kind::Unknown,
-            (_, Some(doubt)) if doubt.is_about_history() && !self.is_firing_now => Kind::Unknown,
-            (Kind::Overdue | Kind::Misrouted, _) => Kind::Failed,
-            (kind, _) => kind,
-        }
-    }
-
     fn kind_of_cause(&self) -> Kind {
         match &self.cause {
             Cause::Delivered(_) | Cause::DeliveredBeforeHistory(_) => Kind::Notified,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::text::{seconds, sentence, verdict_text};
 use crate::explain::evidence::{Absence, NotRecorded, RuleEvidence, RuleStatus};
-use crate::explain::response::{Answer, NoAlert, Summary};
+use crate::explain::response::{NoAlert, Summary};
 use crate::explain::verdict::Kind;
 use crate::history::{Dropped, Gap, RecordedFiring, Zone};
 use crate::model::{format_duration, format_label_set};
@@ -19,14 +19,10 @@ pub(crate) fn render_absence(
     rule: Option<&RuleEvidence>,
     zone: &Zone,
 ) -> NoAlert {
-    let (kind, answer, is_known) = match absence {
-        Absence::Dropped { dropped: Dropped { status: None, .. }, .. } => {
-            (Kind::Dropped, Kind::Dropped, true)
-        }
-        Absence::Dropped { has_alertmanagers, .. } => {
-            (Kind::Rejected, Kind::Dropped, !has_alertmanagers)
-        }
-        _ => (Kind::Unknown, Kind::Unknown, false),
+    let (kind, is_known) = match absence {
+        Absence::Dropped { dropped: Dropped { status: None, .. }, .. } => (Kind::Dropped, true),
+        Absence::Dropped { has_alertmanagers, .. } => (Kind::Rejected, !has_alertmanagers),
+        _ => (Kind::Unknown, false),
     };
     let summary = verdict_text(kind, None, &sentences(absence, rule, zone));
     let similar = match absence {
@@ -34,7 +30,7 @@ pub(crate) fn render_absence(
         _ => Vec::new(),
     };
     let error = summary.text.clone();
-    let verdict = Answer { summary: Summary { known: is_known, ..summary }, answer };
+    let verdict = Summary { known: is_known, ..summary };
     NoAlert { error, similar, verdict }
 }
 

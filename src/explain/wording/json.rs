@@ -10,7 +10,7 @@ use crate::explain::evidence::{
     AlertEvidence, MatchedRoute, Mismatch, Mode, MuteKind, Unmatched, distinct,
 };
 use crate::explain::response::{
-    self, AlertmanagerRoute, Answer, DecidingRule, Explanation, Match, Position, Route, Summary,
+    self, AlertmanagerRoute, DecidingRule, Explanation, Match, Position, Route, Summary,
     UnmatchedRule,
 };
 use crate::explain::verdict::{Cause, Caveat, Impact, RuleKind, Verdict, decide};
@@ -124,7 +124,7 @@ fn whole_verdict(
     });
 
     let mut whole = response::Verdict {
-        answer: Answer { summary: summary(evidence, verdict, zone), answer: verdict.answer() },
+        summary: summary(evidence, verdict, zone),
         partial: verdict.is_partial(),
         pages: period::pages(evidence).max(verdict.is_notified().into()),
         timed_out: matches!(verdict.cause, Cause::ExpiredDuringDowntime(_))

@@ -81,7 +81,7 @@ const SITUATIONS: [(&str, &str, &str, &str); 27] = [
     ("Joined", "pending", "Waiting for group_interval (1h)", "alertname=~Early"),
     ("Retried", "notified", "retried was notified after", "alertname=Retried"),
     ("Both", "notified", " and ", "alertname="),
-    ("Half", "notified", "failing/webhook[0] failed", "alertname=~Both"),
+    ("Half", "partial", "failing/webhook[0] failed", "alertname=~Both"),
     ("Acknowledged", "notified", "ana acknowledged the alert, so it is not repeated.", "route:"),
     ("TimedOut", "notified", "team was notified after", "route:"),
     ("Freed", "notified", "team was notified after", "route:"),
@@ -135,7 +135,7 @@ async fn set_up_situations(tocsin: &Tocsin, sink: &Sink) {
     let working = json!({ "createdBy": "ana", "comment": "on it", "annotations": { "acknowledgement": "true" } });
     post_silence(tocsin, "Acknowledged", 3600, working).await;
     eventually("the first attempt has failed", || async {
-        (explain(tocsin, "Retried").await["verdict"]["answer"] == "failed").then_some(())
+        (explain(tocsin, "Retried").await["verdict"]["kind"] == "failed").then_some(())
     })
     .await;
     sink.set_reply_at("/retried", Reply::Ok);
@@ -143,7 +143,7 @@ async fn set_up_situations(tocsin: &Tocsin, sink: &Sink) {
     silence(tocsin, "Late").await;
     // The receiver fails before the silence is created.
     eventually("the failure is recorded", || async {
-        (explain(tocsin, "Outage").await["verdict"]["answer"] == "failed").then_some(())
+        (explain(tocsin, "Outage").await["verdict"]["kind"] == "failed").then_some(())
     })
     .await;
     silence(tocsin, "Outage").await;
@@ -173,7 +173,7 @@ async fn check(tocsin: &Tocsin, yaml: &str, when: &str, at: &str) {
             // Verdicts about the past are worded differently.
             let has_sentence = !at.is_empty()
                 || verdict["text"].as_str().is_some_and(|text| text.contains(sentence));
-            verdict["answer"] == kind && has_sentence && (line.is_empty() || has_location)
+            verdict["kind"] == kind && has_sentence && (line.is_empty() || has_location)
         };
         let began = tokio::time::Instant::now();
         loop {
@@ -578,7 +578,7 @@ async fn forwarded_alerts_are_explained() {
         eventually("explain reports the forwarding", || async {
             let response = explain(&tocsin, "Forwarded").await;
             let text = response["verdict"]["text"].as_str()?.contains("accepted the alert");
-            (text && response["verdict"]["answer"] == "forwarded").then_some(())
+            (text && response["verdict"]["kind"] == "forwarded").then_some(())
         })
         .await;
         let dropped = explain_body(&tocsin, "Dropped").await;
@@ -656,8 +656,7 @@ async fn explain_includes_the_state_at_the_alertmanager() {
         tocsin.push(&firing(name)).await.expect("a response");
         eventually("explain reports the upstream state", || async {
             let verdict = explain(&tocsin, name).await["verdict"].clone();
-            (verdict["answer"] == kind && verdict["text"].as_str()?.contains(sentence))
-                .then_some(())
+            (verdict["kind"] == kind && verdict["text"].as_str()?.contains(sentence)).then_some(())
         })
         .await;
     }
@@ -684,8 +683,7 @@ async fn a_backup_is_explained_before_and_after() {
         tocsin.push(&firing("Notified")).await.expect("a response");
         eventually(kind, || async {
             let verdict = explain(&tocsin, "Notified").await["verdict"].clone();
-            (verdict["answer"] == kind && verdict["text"].as_str()?.contains(&sentence))
-                .then_some(())
+            (verdict["kind"] == kind && verdict["text"].as_str()?.contains(&sentence)).then_some(())
         })
         .await;
         if kind == "notified" {
@@ -712,7 +710,7 @@ async fn an_alert_that_resolved_before_it_was_forwarded_is_explained() {
     eventually("the alert has resolved", || async {
         let verdict = explain(&tocsin, "Brief").await["verdict"].clone();
         let sentence = "before an Alertmanager accepted it from tocsin.";
-        (verdict["answer"] == "resolved" && verdict["text"].as_str()?.contains(sentence))
+        (verdict["kind"] == "resolved" && verdict["text"].as_str()?.contains(sentence))
             .then_some(())
     })
     .await;

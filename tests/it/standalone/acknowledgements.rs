@@ -61,20 +61,26 @@ async fn a_link_selects_only_the_alerts_of_its_group() {
         labels.as_object_mut().unwrap().extend(extra.as_object().unwrap().clone());
         labels
     };
+    let nodes = |group: &Value| {
+        let alerts = group["alerts"].as_array().expect("alerts").iter();
+        let mut nodes = Vec::from_iter(alerts.map(|alert| alert["labels"]["node"].clone()));
+        nodes.sort_by_key(Value::to_string);
+        nodes
+    };
     let eu = ["a", "b"].map(|node| down(json!({ "cluster": "eu", "node": node })));
     push(&tocsin, &eu).await;
     push(&tocsin, &[down(json!({ "node": "c" }))]).await;
 
     let group = notified_group(&tocsin, "{alertname=\"Down\",cluster=\"eu\"}").await;
-    assert_eq!(group["labelSets"], json!([{ "alertname": "Down", "cluster": "eu" }]), "{group}");
+    assert_eq!(nodes(&group), ["a", "b"], "{group}");
     let without_cluster = notified_group(&tocsin, "{alertname=\"Down\"}").await;
-    assert_eq!(without_cluster["labelSets"], json!([{ "alertname": "Down", "node": "c" }]));
+    assert_eq!(nodes(&without_cluster), ["c"]);
 
-    // The common labels would also acknowledge another receiver's alert.
+    // Another receiver's alert has the group's labels too.
     push(&tocsin, &[down(json!({ "cluster": "eu", "node": "d", "team": "db" }))]).await;
     let marked = "{alertname=\"Down\",cluster=\"eu\",tocsin=\"fallback:other\"}";
     let group = notified_group(&tocsin, marked).await;
-    assert_eq!(group["labelSets"], json!(eu), "{group}");
+    assert_eq!(nodes(&group), ["a", "b"], "{group}");
 }
 
 /// Creates an acknowledgement or a silence by ana.

@@ -35,7 +35,7 @@ async fn shadow_mode_records_notifications_without_sending_them() {
         let response = shadow.json("/api/v1/explain?filter=alertname=Down").await;
         // The config line appears only once the history has the event.
         let verdict = response["verdict"].clone();
-        (verdict["answer"] == "withheld" && verdict["line"] == 1).then_some(verdict)
+        (verdict["kind"] == "withheld" && verdict["line"] == 1).then_some(verdict)
     })
     .await;
     assert_eq!(verdict["notified"], false);
