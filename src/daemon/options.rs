@@ -376,8 +376,7 @@ pub struct Options {
     /// The Alertmanagers' integrations that wake a person, separated by commas: types such as
     /// pagerduty, or regexes for RECEIVER/INTEGRATION such as oncall/slack. tocsin pages the backup
     /// if one of them misses an alert. Turns on --delivery.confirm.
-    #[arg(long = "delivery.pagers", help_heading = DELIVERY, value_name = "LIST",
-        conflicts_with = "confirm_only")]
+    #[arg(long = "delivery.pagers", help_heading = DELIVERY, value_name = "LIST")]
     pub pagers: Option<PagerList>,
 
     /// Confirm that the Alertmanagers delivered each alert. If they did not, tocsin pages the
@@ -396,13 +395,6 @@ pub struct Options {
     #[arg(long = "delivery.confirm-interval", help_heading = DELIVERY, value_name = "DURATION",
         default_value = "1m", value_parser = parse_positive)]
     pub confirm_interval: Duration,
-
-    /// Older form of --delivery.pagers: a regex for the RECEIVER/INTEGRATION pairs to confirm, such
-    /// as '.*/pagerduty'. It must match the whole pair. In an outage, tocsin's own routes decide
-    /// which alerts page the backup. Default: all.
-    #[arg(long = "delivery.confirm-only", help_heading = DELIVERY, value_name = "REGEX",
-        value_parser = Regex::matcher)]
-    pub confirm_only: Option<Regex>,
 
     /// Alerts that must reach a pager, such as severity=critical. If Alertmanager routes one to no
     /// pager, tocsin pages the backup. Repeatable.
@@ -530,18 +522,14 @@ impl Options {
     pub fn without_empty_values(mut self) -> Self {
         self.web_config_file.take_if(|path| path.as_os_str().is_empty());
         self.cluster.tls_config.take_if(|path| path.as_os_str().is_empty());
-        self.confirm_only.take_if(|regex| regex.source().is_empty());
         self.external_url.take_if(|url| url.is_empty());
         self
     }
 
     /// The flags that say what pages.
     pub(crate) fn paging_flags(&self) -> PagingFlags {
-        let pagers = match (&self.pagers, &self.confirm_only) {
-            (Some(list), _) => Pagers::Followed(list.regex.clone()),
-            (None, Some(regex)) => Pagers::ConfirmOnly(regex.clone()),
-            (None, None) => Pagers::All,
-        };
+        let pagers =
+            self.pagers.as_ref().map_or(Pagers::All, |it| Pagers::Followed(it.regex.clone()));
         PagingFlags {
             pagers,
             must_page: self.must_page.clone(),

@@ -96,7 +96,7 @@ pub enum ConfirmationState {
         accepted_at: Timestamp,
         deadline: Timestamp,
     },
-    /// As `Overdue`, for an integration that `--delivery.confirm-only` excludes.
+    /// As `Overdue`, for an integration that is not one of `--delivery.pagers`.
     Excluded {
         accepted_at: Timestamp,
         deadline: Timestamp,

@@ -211,7 +211,7 @@ impl Sources {
 /// to page, unless only the listing is missing: the copied rules then decide once the pager fails.
 fn unknown_alerts(summary: &Summary, paging: &Paging) -> Vec<Gap> {
     let is_promised = |labels: &LabelSet| {
-        (paging.flags().pagers.flag().is_some() || paging.must_page(labels))
+        (paging.flags().pagers.are_followed() || paging.must_page(labels))
             && !paging.is_exempt(labels)
     };
 
@@ -247,7 +247,7 @@ struct WatchedRoutes<'a> {
 
 impl WatchedRoutes<'_> {
     fn contains(&self, plan: &Plan, index: usize) -> bool {
-        let is_named = self.paging.flags().pagers.flag().is_some();
+        let is_named = self.paging.flags().pagers.are_followed();
         let is_required = plan.routes.get(index).is_some_and(|it| self.required.contains(&it.id));
         (is_named || is_required) && self.paging.has_pager(plan, index)
     }

@@ -212,11 +212,6 @@ fn unprotected_finding(names: &BTreeSet<&str>, paging: &Paging) -> Option<Findin
     let message = format!("Alertmanager pages for {names}, but no route leads them to the backup");
     Some(match paging.flags().pagers {
         Pagers::Followed(_) => Finding::failed(message, ROOT_FIX),
-        Pagers::ConfirmOnly(_) => Finding::failed(
-            message,
-            "Route these alerts in fallback.yml. Or replace --delivery.confirm-only with \
-             --delivery.pagers, and route everything to the backup.",
-        ),
         Pagers::All => Finding::warning(
             format!("Alertmanager notifies for {names}, but no route leads them to the backup"),
             "Name your pagers with --delivery.pagers, so that tocsin knows which alerts page.",
@@ -275,7 +270,7 @@ fn rule_findings(tally: &Tally, paging: &Paging) -> Vec<Finding> {
     );
     findings.extend(miscased.map(|it| it.risking(Risk::NoPager)));
 
-    if paging.flags().pagers.flag().is_none() {
+    if !paging.flags().pagers.are_followed() {
         let fix = "Name your pagers with --delivery.pagers, such as pagerduty.";
         findings.extend(warning(&tally.chats, "chat counts as a pager:", fix));
         let needless = "an outage would page for rules that Alertmanager discards:";
@@ -294,11 +289,13 @@ fn rule_findings(tally: &Tally, paging: &Paging) -> Vec<Finding> {
 }
 
 fn misrouted_fix(paging: &Paging) -> String {
-    let fix = match paging.flags().pagers.flag() {
-        Some(flag) => format!("Route these rules to a pager, or add their receiver to {flag}."),
-        None => "Route these rules to a pager.".to_owned(),
+    let fix = match paging.flags().pagers {
+        Pagers::Followed(_) => {
+            "Route these rules to a pager, or add their receiver to --delivery.pagers."
+        }
+        Pagers::All => "Route these rules to a pager.",
     };
-    fix + " If one feeds a dead man's switch, name it in --alerts.dead-mans-switch."
+    format!("{fix} If one feeds a dead man's switch, name it in --alerts.dead-mans-switch.")
 }
 
 fn misrouted_finding(tally: &Tally, paging: &Paging) -> Option<Finding> {

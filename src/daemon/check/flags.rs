@@ -1,7 +1,7 @@
 //! Finds flags that are valid but do not mean what their author meant, as is done for files.
 //!
 //! Compose and Kubernetes keep quotes that a shell would remove. Such a command line still
-//! starts, because earlier releases accepted it.
+//! starts, because a tocsin that does not start protects no page.
 
 use crate::daemon::Options;
 use crate::model::{MatcherMistake, Matchers, SilenceMatcher};
@@ -23,11 +23,6 @@ pub(super) fn mistakes(options: &Options) -> Vec<String> {
     ] {
         let mistakes = selectors.iter().filter_map(selector_mistake);
         found.extend(mistakes.map(|mistake| format!("{flag}: {mistake}")));
-    }
-    if let Some(regex) = &options.confirm_only
-        && has_stray_quote(regex.source())
-    {
-        found.push(format!("--delivery.confirm-only: {}", kept_quotes(regex.source())));
     }
     found
 }
@@ -73,7 +68,6 @@ mod tests {
             ("--delivery.must-page=severity=critical|page", r#"write severity=~"critical|page""#),
             ("--delivery.must-page={severity=a,severity=b}", "no alert matches both"),
             ("--alerts.timeout-grace-except=“Watchdog”", "U+201C"),
-            ("--delivery.confirm-only='.*/webhook'", "'.*/webhook' compares the quotes too"),
         ] {
             let found = mistakes_of(flag);
             let name = flag.split('=').next().unwrap();
@@ -88,7 +82,6 @@ mod tests {
             "--delivery.must-page=severity=critical",
             r#"--delivery.must-page=severity=~"critical|page""#,
             r#"--delivery.fallback-on=Failing{team="o'neill"}"#,
-            "--delivery.confirm-only=.*/(pagerduty|opsgenie)",
             "--alerts.timeout-grace-except=",
         ] {
             assert_eq!(mistakes_of(flag), [""; 0], "{flag}");

@@ -98,7 +98,7 @@ impl Tally {
             self.add_must_page(judge, known);
         } else if flags.must_page.iter().any(|it| matches_in_lower_case(it, known)) {
             self.miscased.insert(name.clone());
-        } else if flags.pagers.flag().is_none()
+        } else if !flags.pagers.are_followed()
             && is_discarded(judge.paging, known)
             && matches!(judge.in_backup(known), Fate::Protected | Fate::Timed)
         {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::verdict::{Finding, Risk, list};
 use crate::config::{PagerList, Purpose};
-use crate::engine::{Pagers, Paging};
+use crate::engine::Paging;
 
 /// A receiver's name and a type of integration.
 type Pair<'a> = (&'a str, &'a str);
@@ -45,16 +45,16 @@ impl<'a> Watched<'a> {
 
     pub(crate) fn findings(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
-        if let Some(flag) = self.paging.flags().pagers.flag() {
+        if self.paging.flags().pagers.are_followed() {
             if self.paging.matches_nothing() {
-                let message = format!("{flag} matches no integration of the Alertmanagers");
+                let message =
+                    "--delivery.pagers matches no integration of the Alertmanagers".to_owned();
                 return vec![Finding::failed(message, &self.choices())];
             }
             let stale = self.stale().map(|message| Finding::warning(message, &self.choices()));
             findings.extend(stale.map(|it| it.risking(Risk::StalePagers)));
-            findings.extend(
-                self.unmentioned_services(flag).map(|it| it.risking(Risk::UnwatchedService)),
-            );
+            findings
+                .extend(self.unmentioned_services().map(|it| it.risking(Risk::UnwatchedService)));
         }
         let mut parts = Vec::new();
         for (verb, pairs) in [("watching", &self.watched), ("not watching", &self.unwatched)] {
@@ -84,17 +84,14 @@ impl<'a> Watched<'a> {
         let pairs = self.unwatched.iter().chain(&self.watched);
         if self.is_empty() {
             "No route has an integration. Give a receiver a pager.".to_owned()
-        } else if let Pagers::Followed(_) = self.paging.flags().pagers {
+        } else {
             let items = pairs.map(|(receiver, kind)| PagerList::item_for(receiver, kind));
             format!("Name a type or a pair among these: {}.", list(items))
-        } else {
-            let pairs = pairs.map(|(receiver, kind)| format!("{receiver}/{kind}"));
-            format!("It must match the whole of one of these: {}.", list(pairs))
         }
     }
 
     /// A flag that names only some receivers of a type leaves the others out on purpose.
-    fn unmentioned_services(&self, flag: &str) -> Option<Finding> {
+    fn unmentioned_services(&self) -> Option<Finding> {
         let mut services = self.unwatched.clone();
         services.retain(|(_, kind)| {
             Purpose::of(kind) == Purpose::OnCall
@@ -106,7 +103,7 @@ impl<'a> Watched<'a> {
         let kinds = BTreeSet::from_iter(services.iter().map(|(_, kind)| (*kind).to_owned()));
         Some(Finding::warning(
             format!("tocsin would not notice a missed page to {}", names(&services)),
-            &format!("Add {} to {flag}.", list(kinds)),
+            &format!("Add {} to --delivery.pagers.", list(kinds)),
         ))
     }
 }

@@ -1,5 +1,5 @@
 //! Warns of flags that need something that the configuration lacks. They are no error, because
-//! earlier releases started with them.
+//! a failed startup loses pages.
 
 use crate::config::{Config, Warning, WarningCode};
 use crate::daemon::{DeliveryMode, Options};

@@ -166,7 +166,7 @@ fn each_current_state_has_its_verdict() {
             1,
             "before tocsin started, and",
         ),
-        (excluded, "overdue", 1, "--delivery.confirm-only excludes"),
+        (excluded, "overdue", 1, "not one of --delivery.pagers"),
     ] {
         assert_verdict(&explain_with(&tocsin, vec![of("oncall", state)]), kind, exit_code, text);
     }

@@ -262,13 +262,9 @@ impl Sentences<'_> {
             (State::Misrouted { .. }, _) => {
                 format!("Alertmanager {has} no route to a pager for this must-page alert.")
             }
-            (State::Excluded { .. }, _) if self.evidence.following.is_enabled => format!(
+            (State::Excluded { .. }, _) => format!(
                 "Alertmanager {has} not notified {to}. That is not one of --delivery.pagers, so the \
                  backup does not stand in for it."
-            ),
-            (State::Excluded { .. }, _) => format!(
-                "Alertmanager {has} not notified {to}, which --delivery.confirm-only excludes from \
-                 the backup."
             ),
             (State::Muted(mute), _) => {
                 let to = if to.is_empty() { String::new() } else { format!(" for {to}") };

@@ -31,7 +31,7 @@ const FLAGS_WITH_A_SETUP: &str = "
 
 /// With these, tocsin watches Prometheus or the pagers, and the check says that it lacks a backup.
 const WATCHING_FLAGS: &str = "
-    delivery.confirm delivery.confirm-only delivery.must-page delivery.pagers
+    delivery.confirm delivery.must-page delivery.pagers
     prometheus.http.config.file prometheus.url";
 
 const FLAGS_WITH_A_WARNING: &str = "

@@ -194,7 +194,7 @@ impl<'a> Router<'a> {
             }
         }
 
-        let may_page = spread.may_page && paging.flags().pagers.flag().is_some();
+        let may_page = spread.may_page && paging.flags().pagers.are_followed();
         if routed.iter().any(Routed::notifies) {
             let outcome = match (may_page, spread.always_pages) {
                 (true, true) => RuleOutcome::Pages,

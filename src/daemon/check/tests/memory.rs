@@ -14,7 +14,7 @@ fn undrilled() -> World {
         rules: vec![rule],
         earlier: routes,
         is_old: false,
-        naming: Some("pagers"),
+        names_pagers: true,
         is_misnamed: false,
         must_page: None,
         is_clustered: true,

@@ -241,8 +241,8 @@ pub(crate) struct Setup {
     pub(crate) earlier: [Route; 2],
     /// Whether the Alertmanager is older than 0.28.
     pub(crate) is_old: bool,
-    /// The flag that names the pagers.
-    pub(crate) naming: Option<&'static str>,
+    /// Whether `--delivery.pagers` is set.
+    pub(crate) names_pagers: bool,
     /// Whether that flag, or one of its items, matches no integration.
     pub(crate) is_misnamed: bool,
     /// The severity that must page.
@@ -267,11 +267,7 @@ impl Setup {
         let rng = &mut Rng::with_seed(seed);
         let names = &["A", "B", "C", "D", "E", "F"][..rng.usize(3..=6)];
         let earlier = [Route::of_alertmanager(rng), Route::of_backup(rng)];
-        let naming = match rng.u8(0..10) {
-            0..=5 => Some("pagers"),
-            6..=8 => Some("confirm-only"),
-            _ => None,
-        };
+        let names_pagers = rng.u8(0..10) < 9;
         Self {
             rules: names.iter().map(|name| Rule::generate(name, rng)).collect(),
             alertmanager: if chance(rng, 30) {
@@ -282,12 +278,12 @@ impl Setup {
             backup_routes: if chance(rng, 20) { Route::of_backup(rng) } else { earlier[1].clone() },
             earlier,
             is_old: chance(rng, 20),
-            naming,
-            is_misnamed: naming.is_some() && chance(rng, 3),
+            names_pagers,
+            is_misnamed: names_pagers && chance(rng, 3),
             must_page: match rng.u8(0..20) {
                 0..=7 => Some("critical"),
                 8 => Some("critcal"),
-                _ if naming.is_none() => Some("critical"),
+                _ if !names_pagers => Some("critical"),
                 _ => None,
             },
             backup: match rng.u8(0..30) {
@@ -298,7 +294,7 @@ impl Setup {
             },
             restarts: chance(rng, 40),
             has_outage: chance(rng, 25),
-            is_clustered: chance(rng, if naming == Some("pagers") { 50 } else { 95 }),
+            is_clustered: chance(rng, if names_pagers { 50 } else { 95 }),
             names_receivers: chance(rng, 50),
             spares_dba: chance(rng, 30),
             crashes: match rng.u8(0..5) {
@@ -311,19 +307,19 @@ impl Setup {
 
     pub(crate) fn flags(&self) -> Vec<String> {
         let kind = if self.is_misnamed { "pagerduty" } else { "webhook" };
-        let mut flags = Vec::from_iter(self.naming.map(|flag| match flag {
-            "pagers" if self.names_receivers => {
-                format!("--delivery.pagers=dba/webhook,oncall/{kind}")
-            }
-            "pagers" => format!("--delivery.pagers={kind}"),
-            _ => format!("--delivery.confirm-only=.*/{kind}"),
-        }));
+        let pagers = if self.names_receivers {
+            format!("dba/webhook,oncall/{kind}")
+        } else {
+            kind.to_owned()
+        };
+        let mut flags =
+            Vec::from_iter(self.names_pagers.then(|| format!("--delivery.pagers={pagers}")));
         flags.extend(self.must_page.map(|it| format!("--delivery.must-page=severity={it}")));
         flags
     }
 
     fn is_pager(&self, route: &Route) -> bool {
-        PAGERS.contains(&route.receiver) || (self.naming.is_none() && route.receiver == "chat")
+        PAGERS.contains(&route.receiver) || (!self.names_pagers && route.receiver == "chat")
     }
 
     pub(crate) fn is_broken(&self, receiver: &str) -> bool {
@@ -347,7 +343,7 @@ impl Setup {
     fn should_wake(&self, labels: Labels) -> bool {
         let routes = self.alertmanager.matching(labels);
         if self.reaches_pager(labels) {
-            let is_promised = self.naming.is_some() || self.must_page(labels);
+            let is_promised = self.names_pagers || self.must_page(labels);
             let mut due = routes.iter().filter(|route| self.is_pager(route) && !route.is_muted());
             is_promised && due.any(|route| self.is_broken(route.receiver))
         } else {
@@ -404,7 +400,7 @@ impl Setup {
             |labels: &Labels| self.reaches_pager(*labels) && self.reaches_backup(*labels);
         let flaws = [
             (self.backup != Backup::Drilled, "the backup does not work"),
-            (!self.is_clustered && self.naming != Some("pagers"), "there is no log to read"),
+            (!self.is_clustered && !self.names_pagers, "there is no log to read"),
             (self.is_misnamed, "the flag names no pager"),
             (self.is_old && self.alertmanager.any(&is_blind), "a route cannot be confirmed"),
             (alerts.iter().any(|it| self.is_unrouted(*it)), "the fallback ignores a page"),

@@ -8,12 +8,9 @@ use crate::model::{Matchers, Regex};
 /// Which of the Alertmanagers' integrations wake a person. A regex matches `RECEIVER/INTEGRATION`.
 #[derive(Debug, Clone, Default)]
 pub enum Pagers {
-    /// Neither flag is set, so every integration is a pager.
+    /// Without `--delivery.pagers`, every integration is a pager.
     #[default]
     All,
-    /// `--delivery.confirm-only`: in an outage, the backup's own routes select the alerts that
-    /// page.
-    ConfirmOnly(Regex),
     /// `--delivery.pagers`: tocsin *follows* the Alertmanagers' configuration, so their routes and
     /// mutes select the alerts in an outage too.
     Followed(Regex),
@@ -24,17 +21,7 @@ impl Pagers {
     pub fn regex(&self) -> Option<&Regex> {
         match self {
             Self::All => None,
-            Self::ConfirmOnly(regex) | Self::Followed(regex) => Some(regex),
-        }
-    }
-
-    /// The flag that names the pagers.
-    #[must_use]
-    pub fn flag(&self) -> Option<&'static str> {
-        match self {
-            Self::All => None,
-            Self::ConfirmOnly(_) => Some("--delivery.confirm-only"),
-            Self::Followed(_) => Some("--delivery.pagers"),
+            Self::Followed(regex) => Some(regex),
         }
     }
 

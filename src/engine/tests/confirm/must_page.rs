@@ -5,7 +5,6 @@ use crate::engine::tests::sim::{Answer, matcher, receiver};
 use crate::engine::tests::stages::interval;
 use crate::engine::tests::world::{Link, NOTHING, World, selectors};
 use crate::engine::{PlanDefinition, RouteDefinition};
-use crate::model::Regex;
 
 /// The receiver `team` is the pager. Alerts that none of `routes` matches go to `root`.
 pub(super) fn routing(root: &str, routes: Vec<RouteDefinition>) -> PlanDefinition {
@@ -22,8 +21,8 @@ pub(super) fn route(selector: &str, receiver: &str) -> RouteDefinition {
     RouteDefinition { matchers, receiver, ..RouteDefinition::default() }
 }
 
-pub(super) fn set_flags(world: &mut World, only: &str, must_page: &str) {
-    world.flags.confirm_only = Some(Regex::matcher(only).unwrap());
+pub(super) fn set_flags(world: &mut World, pagers: &str, must_page: &str) {
+    world.flags.pagers = Some(pagers.parse().unwrap());
     world.flags.must_page = selectors(must_page);
     world.start();
 }

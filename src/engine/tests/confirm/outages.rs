@@ -10,7 +10,7 @@ use crate::engine::tests::world::{
     ENTRY, Link, MINUTE, NOTHING, World, alert, labels_of, relabel_rule, selectors,
 };
 use crate::engine::{InhibitRuleDefinition, PlanDefinition, RouteDefinition, Withheld};
-use crate::model::{GroupBy, Regex, RelabelAction, RelabelConfig};
+use crate::model::{GroupBy, RelabelAction, RelabelConfig};
 
 /// Each alert has its own group, and `page-source` inhibits the alerts called `page-target…`.
 pub(super) fn with_routes(routes: Vec<RouteDefinition>) -> PlanDefinition {
@@ -315,9 +315,8 @@ fn an_entry_inhibits_only_the_alerts_that_it_receives() {
 }
 
 #[test]
-fn with_confirm_only_the_backups_own_routes_select_the_alerts() {
+fn without_named_pagers_the_backups_own_routes_select_the_alerts() {
     let mut world = World::new(&usual(), 1);
-    world.flags.confirm_only = Some(Regex::matcher("team/.*").unwrap());
     world.start();
     world.run(1);
     world.kill_alertmanagers();

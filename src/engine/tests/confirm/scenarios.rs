@@ -4,7 +4,6 @@ use crate::engine::tests::sim::{Answer, matcher, receiver, secs};
 use crate::engine::tests::stages::interval;
 use crate::engine::tests::world::{Link, NOTHING, World, upstream};
 use crate::engine::{DeliveryInput, InhibitRuleDefinition, Input, PlanDefinition, RouteDefinition};
-use crate::model::Regex;
 
 /// One Alertmanager, to which the alert `a` has just been sent.
 pub(super) fn firing(definition: &PlanDefinition) -> World {
@@ -92,7 +91,7 @@ fn one_failing_integration_is_enough_unless_it_is_excluded() {
         (Some(".*/webhook"), "excluded", &[]),
     ] {
         let mut world = World::new(&two_kinds, 1);
-        world.flags.confirm_only = only.map(|only| Regex::matcher(only).unwrap());
+        world.flags.pagers = only.map(|only| only.parse().unwrap());
         world.start();
         world.answer("team/slack/1", Answer::Refuse);
         world.fire("a");

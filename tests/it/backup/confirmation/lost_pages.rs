@@ -46,7 +46,7 @@ receivers:
         Alertmanager::start_with(Release::Newest, &config, &cluster_flags(&[])).await;
     silence(&Api::new(alertmanager.port()), "Silenced", false).await;
     let tocsin = receivers.backup(&[alertmanager.address()]);
-    let tocsin = tocsin.flag("--delivery.confirm-only=pager/.*");
+    let tocsin = tocsin.flag("--delivery.pagers=pager/.*");
     let tocsin = tocsin.flag("--delivery.must-page=alertname!=\"Minor\"").start().await;
     fire(&tocsin, &["Paged", "Chat", "Unrouted", "Discarded", "Silenced", "Inhibited", "Minor"])
         .await;

@@ -178,7 +178,9 @@ async fn flags_that_cannot_work_are_rejected() {
     for (builder, error) in [
         (TocsinBuilder::new(NO_RECEIVERS).flag("--delivery.confirm"), "pass a prometheus.yml"),
         (
-            TocsinBuilder::forwarding_to(&[]).flag("--delivery.confirm-only=a/.*"),
+            TocsinBuilder::forwarding_to(&[])
+                .flag("--delivery.pagers=a/.*")
+                .flag("--delivery.confirm=false"),
             "needs --delivery.confirm",
         ),
         (sidecar(&[]).flag("--cluster.tls-config=missing.yml"), "--cluster.tls-config"),

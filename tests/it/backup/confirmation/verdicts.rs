@@ -86,7 +86,7 @@ async fn only_the_selected_integrations_can_be_overdue_and_none_without_the_flag
     let receivers = Receivers::start().await;
     let alertmanager = receivers.alertmanager(Release::Newest, &[]).await;
     let backup = receivers.backup(&[alertmanager.address()]);
-    let mut tocsin = backup.flag("--delivery.confirm-only=.*/webhook").start().await;
+    let mut tocsin = backup.flag("--delivery.pagers=.*/webhook").start().await;
     fire(&tocsin, &["HalfBroken", "Broken"]).await;
     receivers.wait_for_backup(&["+Broken"]).await;
     wait_for_read_after(&tocsin, Duration::from_secs(2)).await;
@@ -108,10 +108,10 @@ async fn a_selection_that_matches_no_integration_is_reported() {
     let receivers = Receivers::start().await;
     let alertmanager = receivers.alertmanager(Release::Newest, &[]).await;
     let tocsin = receivers.backup(&[alertmanager.address()]);
-    let tocsin = tocsin.flag("--delivery.confirm-only=webhook").start().await;
+    let tocsin = tocsin.flag("--delivery.pagers=victorops").start().await;
     fire(&tocsin, &["Broken"]).await;
-    tocsin.wait_for_log(&["--delivery.confirm-only matches no integration"]).await;
-    wait_for_readiness(&tocsin, &["--delivery.confirm-only matches no integration"]).await;
+    tocsin.wait_for_log(&["--delivery.pagers matches no integration"]).await;
+    wait_for_readiness(&tocsin, &["--delivery.pagers matches no integration"]).await;
     wait_for_readiness(&tocsin, &["0 waiting", "1 excluded"]).await;
 }
 

@@ -17,7 +17,7 @@ async fn each_broken_link_is_named() {
     for (flag, link, cause) in [
         ("--cluster.label=other", "✗ Confirmation", "--cluster.label"),
         ("--delivery.confirm=false", "✗ Confirmation", "Remove --delivery.confirm=false"),
-        ("--delivery.confirm-only=.*/pagerdty", "✗ Pagers", "one of these: pager/webhook"),
+        ("--delivery.pagers=pagerduty", "✗ Pagers", "among these: pager/webhook"),
         ("--delivery.must-page=severity=critcal", "✗ Coverage", "no rule has labels that match"),
         ("--delivery.local=shadow", "NOT PROTECTED  Mode", "a shadow sends no notifications"),
     ] {

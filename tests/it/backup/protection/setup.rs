@@ -12,7 +12,6 @@ async fn quotes_in_a_flag_are_named_and_tocsin_still_starts() {
     for (flag, problem) in [
         ("--delivery.fallback-on=AmFailing{severity='critical'}", "write severity=\"critical\""),
         ("--delivery.fallback-on='AmFailing'", "write alertname=\"AmFailing\""),
-        ("--delivery.confirm-only='.*/webhook'", "'.*/webhook' compares the quotes too"),
     ] {
         let builder = TocsinBuilder::forwarding_to(&[sink.address().to_string()]);
         let builder = builder.file("am.yml", paging(&sink, "/pager")).flag("--config.file=am.yml");

@@ -11,7 +11,6 @@ use crate::harness::{
 
 const PAGERS: &str = "--delivery.pagers=webhook";
 const MUST_PAGE: &str = "--delivery.must-page=severity=critical";
-const CONFIRM_ONLY: &str = "--delivery.confirm-only=pager/webhook";
 /// Four of the tests' poll intervals.
 const HEARTBEAT_PERIOD: Duration = Duration::from_secs(2);
 
@@ -109,7 +108,7 @@ async fn a_rule_that_pages_and_that_the_backup_ignores_is_named() {
     let edit = |config: String| config.replace("=\"critical\"", "=~\"critical|page\"");
     let all = [("DiskFull", "critical", false), ("Load", "page", false), ("Memory", "page", false)];
     let mut site = start(Release::Newest, edit, &rules(&all)).await;
-    start_listed(&mut site, critical_only, &[MUST_PAGE, CONFIRM_ONLY]).await;
+    start_listed(&mut site, critical_only, &[MUST_PAGE, PAGERS]).await;
     let cause = "✗ Coverage       Alertmanager pages for Load, Memory, but no route leads";
     wait_for_check(&site.tocsin, 1, &[cause, "--delivery.pagers"]).await;
 
@@ -228,7 +227,7 @@ async fn a_long_deadline_and_a_templated_severity_are_warnings() {
     };
     let severity = "{{ if gt $value 90.0 }}critical{{ else }}warning{{ end }}";
     let mut site = start(Release::Newest, edit, &rules(&[("DiskFull", severity, false)])).await;
-    start_listed(&mut site, critical_only, &[MUST_PAGE, CONFIRM_ONLY]).await;
+    start_listed(&mut site, critical_only, &[MUST_PAGE, PAGERS]).await;
     prove(&site.tocsin).await;
     let lines = [
         "! Confirmation   a page to the backup would wait 1d8s for Alertmanager's route {severity=\"critical\"}",

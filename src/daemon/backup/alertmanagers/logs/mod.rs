@@ -33,14 +33,11 @@ pub(crate) const UNSUPPORTED: &str =
 /// Rejects flags that cannot work with the configuration.
 pub(crate) fn subscribe(coordinator: &mut Coordinator, options: &Options) {
     let is_enabled = options.confirm;
-    let pagers_flag = options.paging_flags().pagers.flag();
     let is_followed = options.pagers.is_some();
     let has_must_page = !options.must_page.is_empty();
     coordinator.subscribe(move |config: &Arc<Config>| {
-        if let Some(flag) = pagers_flag
-            && !is_enabled
-        {
-            return Err(format!("{flag} needs --delivery.confirm").into());
+        if is_followed && !is_enabled {
+            return Err("--delivery.pagers needs --delivery.confirm".into());
         }
         if has_must_page && !is_enabled {
             return Err("--delivery.must-page needs --delivery.pagers".into());

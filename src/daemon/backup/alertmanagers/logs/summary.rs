@@ -12,8 +12,6 @@ use crate::model::{IntegrationId, Timestamp, Unreceived, printable_line};
 
 const NO_PAGER: &str = "--delivery.pagers matches no integration of the Alertmanagers, so tocsin \
     cannot tell which alerts page. `tocsin check` lists their integrations";
-const EXCLUDES_ALL: &str = "--delivery.confirm-only matches no integration of the Alertmanagers, so \
-    no alert can be overdue. It must match a whole RECEIVER/INTEGRATION, such as '.*/pagerduty'";
 
 #[derive(Debug, Default)]
 pub(crate) struct Summary {
@@ -106,13 +104,7 @@ impl Summary {
     }
 
     fn flag_problem(&self) -> Option<&'static str> {
-        if !self.paging.matches_nothing() {
-            None
-        } else if self.paging.flags().pagers.are_followed() {
-            Some(NO_PAGER)
-        } else {
-            Some(EXCLUDES_ALL)
-        }
+        self.paging.matches_nothing().then_some(NO_PAGER)
     }
 
     /// The lines of `/-/ready?verbose`.
