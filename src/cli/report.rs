@@ -15,7 +15,7 @@ use super::selector::selector;
 use super::terminal::Screen;
 use super::time::{Since, parse_since, parse_time};
 use crate::history::Zone;
-use crate::model::{self, Got, PageOutcome, format_duration, printable, printable_line};
+use crate::model::{self, PageOutcome, format_duration, printable, printable_line};
 use crate::report::response::{self, Named, NamedFirings, Outage, PagedRow, Pair, Problem};
 
 const CHAT_COUNTS: &str = "Messages to chat count as pages. --receiver selects one pager.";
@@ -202,11 +202,8 @@ impl Layout<'_> {
     /// In text, a row's reason is below it.
     fn paged(self, rows: &[PagedRow], more: usize) -> String {
         let cells = rows.iter().map(|row| {
-            // An older server sends no outcome.
-            let got = serde_json::json!(row.got);
-            let name = row.outcome.as_ref().map(|it| it.outcome.name()).or_else(|| got.as_str());
             let (firings, outcome) =
-                (row.firings.to_string(), outcome_label(name.unwrap_or_default()));
+                (row.firings.to_string(), outcome_label(row.outcome.outcome.name()));
             let mut cells =
                 vec![self.quote(&row.alertname), firings, self.time(&row.last_at), outcome];
             if self.is_markdown {
@@ -357,14 +354,10 @@ impl Layout<'_> {
 
 /// One of the row's alerts, and the reason. A page that reached the pager needs neither.
 fn why(row: &PagedRow) -> Option<String> {
-    let is_paged = match &row.outcome {
-        Some(it) => matches!(it.outcome, PageOutcome::Paged | PageOutcome::ProbablyPaged),
-        None => matches!(row.got, Got::Pager | Got::NoFailureSeen),
-    };
-    let reason = row.outcome.as_ref().map_or(&row.why, |it| &it.reason);
+    let is_paged = matches!(row.outcome.outcome, PageOutcome::Paged | PageOutcome::ProbablyPaged);
     let others = if row.firings > 1 { " and others" } else { "" };
     let alert = row.examples.first().map(|it| format!("{}{others}: ", labels(&it.labels)));
-    (!is_paged).then(|| alert.unwrap_or_default() + reason)
+    (!is_paged).then(|| alert.unwrap_or_default() + &row.outcome.reason)
 }
 
 /// Turns `backup_paged` into `Backup paged`.
@@ -397,7 +390,8 @@ mod tests {
     #[test]
     fn a_name_stays_text_in_the_notes_and_the_reasons() {
         let row = json!({
-            "got": "no_one", "alertname": MARKUP, "why": MARKUP, "firings": 1,
+            "got": "no_one", "alertname": MARKUP, "receivers": [], "firings": 1, "firstAt": "", "lastAt": "",
+            "pageTone": "red", "pageOutcome": "missed", "pageReason": MARKUP,
             "examples": [{ "labels": { "instance": MARKUP } }],
         });
         let report =
@@ -416,6 +410,7 @@ mod tests {
         let names = ["KubePodCrashLooping", "NodeFilesystemAlmostOutOfSpace", "TargetDown"];
         let paged = |name| {
             json!({
+                "got": "pager", "receivers": [], "firstAt": "", "lastAt": "", "examples": [],
                 "alertname": name, "firings": 1, "pageTone": "green", "pageOutcome": "paged",
                 "pageReason": "Alertmanager notified oncall (pagerduty).",
             })

@@ -51,7 +51,7 @@ pub use super::outcome::facts::{
 pub use super::outcome::judge::{PageOutcome, PageReason};
 pub use super::outcome::loss::PageLoss;
 pub use super::outcome::pages_missed::PagesMissed;
-pub use super::outcome::released::{Got, Progress};
+pub use super::outcome::progress::Progress;
 pub use super::outcome::words::{WordedOutcome, utc};
 pub use super::percent::{percent_encode, query_escape};
 pub use super::printable::{printable, printable_line, truncate_for_display};

@@ -8,19 +8,18 @@ mod should_have_paged;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use super::Request;
 use super::coverage::{CURRENT, Counts, Periods, RecordedPeriod, delivers};
 use super::problems::{self, TroubledPage};
 use super::response::{
     self, BackupPage, Escalation, Flapping, MorePages, Named, NamedFirings, PageLists, PageTotal,
-    Paging, Pair, Report, Unnotified,
+    Paging, Pair, Report,
 };
 use super::rows::{
     MAX_ALERTS, MAX_ROWS, Shortened, Tally, alertname, first, first_name, labels, shown,
 };
 use super::should_page::Paged;
-use super::unnotified::UnnotifiedFiring;
 use super::unreached;
-use super::{Request, unnotified};
 use crate::engine::Pagers;
 use crate::history::{
     Activity, ActivityRecord, Outage, RecordedFiring, integration_name, one_per_page,
@@ -101,7 +100,6 @@ pub(super) fn render(
 
     add_problems(&mut report, request, activity, &pages);
     add_outages(&mut report, request, outages);
-    add_unnotified(&mut report, request, activity, &pages);
     add_firings(&mut report, activity, &alerts);
     add_acknowledgements(&mut report, activity, &alerts);
     let (total, list) = by_name(activity, &activity.not_forwarded, &forwarding);
@@ -277,28 +275,6 @@ fn by_name(
         last_at: firings.last_at.to_rfc3339_millis(),
     });
     (periods.pair(counts), list)
-}
-
-fn add_unnotified(report: &mut Report, request: &Request, activity: &Activity, periods: &Periods) {
-    let mut rows: BTreeMap<_, Firings> = BTreeMap::new();
-    for UnnotifiedFiring { kind, at, alert } in
-        unnotified::find(activity, request.scope.receiver.as_deref())
-    {
-        if periods.of(at) == Some(CURRENT) {
-            rows.entry((kind, alertname(activity, alert))).or_default().add(at);
-        }
-    }
-
-    let mut rows = Vec::from_iter(rows);
-    rows.sort_by_key(|((kind, _), firings)| (*kind, Reverse(firings.count)));
-    let list = first(MAX_ROWS, rows, |((kind, name), firings)| Unnotified {
-        kind: kind.to_owned(),
-        alertname: shown(name),
-        firings: firings.count,
-        last_at: firings.last_at.to_rfc3339_millis(),
-    });
-    report.unnotified = list.rows;
-    report.more.unnotified = list.more;
 }
 
 fn problem(

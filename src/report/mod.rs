@@ -1,6 +1,6 @@
 //! Totals a period of the history for an on-call review, beside the period before it.
 //!
-//! `coverage` decides which figures are known. `should_page`, `problems` and `unnotified` reduce
+//! `coverage` decides which figures are known. `should_page` and `problems` reduce
 //! the notifications, and `json` builds the `response` that the CLI and the web UI display.
 
 mod coverage;
@@ -9,7 +9,6 @@ mod problems;
 pub(crate) mod response;
 mod rows;
 mod should_page;
-mod unnotified;
 mod unreached;
 
 use std::ops::RangeInclusive;

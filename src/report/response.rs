@@ -1,12 +1,12 @@
 //! The response of `GET /api/v1/report`, for the server and for `tocsin report`.
 //!
-//! `openapi.json` describes the fields. Each has a default, because an older server may omit it.
+//! `openapi.json` describes the fields.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Got, LabelMap, PageOutcome, WordedOutcome};
+use crate::model::{LabelMap, PageOutcome, WordedOutcome};
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -30,7 +30,6 @@ pub(crate) struct Report {
     pub(crate) backup_pages: Vec<BackupPage>,
     pub(crate) problems: Vec<Problem>,
     pub(crate) outages: Vec<Outage>,
-    pub(crate) unnotified: Vec<Unnotified>,
     pub(crate) not_forwarded: Vec<NamedFirings>,
     pub(crate) unreached: Vec<NamedFirings>,
     pub(crate) flapping: Vec<Flapping>,
@@ -50,10 +49,6 @@ pub(crate) struct Pair {
 pub(crate) struct Totals {
     pub(crate) pages: Pair,
     pub(crate) escalations: Pair,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) reached_no_one: Option<Pair>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) reached_backup: Option<Pair>,
     pub(crate) late: Pair,
     pub(crate) undelivered: Pair,
     pub(crate) not_forwarded: Pair,
@@ -78,7 +73,6 @@ pub(crate) struct More {
     pub(crate) backup_pages: usize,
     pub(crate) problems: usize,
     pub(crate) outages: usize,
-    pub(crate) unnotified: usize,
     pub(crate) not_forwarded: usize,
     pub(crate) unreached: usize,
     pub(crate) flapping: usize,
@@ -122,19 +116,33 @@ pub(crate) struct Named {
     pub(crate) pages: Pair,
 }
 
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+/// Who got a firing's page. The most serious comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Got {
+    NoOne,
+    /// Only the receivers of local routes.
+    Local,
+    Backup,
+    Unknown,
+    NoFailureSeen,
+    Pager,
+    /// The report's table leaves such a firing out, and a note counts it.
+    Muted,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub(crate) struct PagedRow {
     pub(crate) got: Got,
     pub(crate) alertname: String,
     pub(crate) receivers: Vec<String>,
-    pub(crate) why: String,
     pub(crate) firings: usize,
     pub(crate) first_at: String,
     pub(crate) last_at: String,
     pub(crate) examples: Vec<Example>,
     #[serde(flatten)]
-    pub(crate) outcome: Option<WordedOutcome>,
+    pub(crate) outcome: WordedOutcome,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -188,15 +196,6 @@ pub(crate) struct Outage {
     pub(crate) until: Option<String>,
     pub(crate) ongoing: bool,
     pub(crate) error: String,
-}
-
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub(crate) struct Unnotified {
-    pub(crate) kind: String,
-    pub(crate) alertname: String,
-    pub(crate) firings: u64,
-    pub(crate) last_at: String,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

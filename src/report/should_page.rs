@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use super::response::Got;
 use crate::history::PagedFiring;
-use crate::model::{AtBackup, BackupCause, Got, PageEvidence, PageOutcome, PageReason, Timestamp};
+use crate::model::{AtBackup, BackupCause, Hold, PageEvidence, PageOutcome, PageReason, Timestamp};
 
 #[derive(Debug)]
 pub(super) struct Paged {
@@ -20,7 +21,7 @@ impl Paged {
         let judgment = firing.facts.judge();
         let got = match judgment.reason {
             PageReason::BackupPaged(_, cause) if is_repeat(&firing, cause) => Got::Pager,
-            _ => judgment.got(must_page)?,
+            _ => got(judgment.outcome(), judgment.reason, must_page)?,
         };
         let got = if got == Got::NoOne && !firing.local.is_empty() { Got::Local } else { got };
         let at = if got == Got::Pager { firing.paged_at } else { firing.backup_paged_at };
@@ -58,4 +59,29 @@ fn is_repeat(firing: &PagedFiring, cause: &BackupCause) -> bool {
             .iter()
             .all(|page| page.evidence == PageEvidence::Logged || page.obstacle.is_none())
         && !matches!(cause, BackupCause::Overdue { .. } | BackupCause::Misrouted(_))
+}
+
+const fn got(outcome: PageOutcome, reason: PageReason<'_>, must_page: bool) -> Option<Got> {
+    Some(match (outcome, reason) {
+        (PageOutcome::BackupPaged, _) => Got::Backup,
+        (PageOutcome::Missed, _) => Got::NoOne,
+        (PageOutcome::Paged, _) => Got::Pager,
+        (PageOutcome::ProbablyPaged, _) => Got::NoFailureSeen,
+        (PageOutcome::Unknown, _) => Got::Unknown,
+        (_, PageReason::Muted(_) | PageReason::Held(Hold::Muted(_) | Hold::UnnamedMute))
+            if !must_page =>
+        {
+            Got::Muted
+        }
+        (_, PageReason::NoPager(_)) if must_page => Got::NoOne,
+        (
+            _,
+            PageReason::Muted(_)
+            | PageReason::Held(_)
+            | PageReason::EndedBetweenFlushes
+            | PageReason::NotAccepted { .. }
+            | PageReason::BackupDue(_),
+        ) => Got::NoOne,
+        (PageOutcome::NoPageDue | PageOutcome::Waiting, _) => return None,
+    })
 }

@@ -10,7 +10,7 @@ use crate::engine::{Input, Options, Pagers, Report, VirtualRun};
 use crate::history::{Scope, Search, Zone};
 use crate::model::{
     Accepted, Alert, Change, ChangeOutcome, Confirmation, ConfirmationState, ConfirmationSubject,
-    ForwardOutcome, IntegrationId, LabelSet, Matchers, Regex, UpstreamMute, UpstreamNotification,
+    ForwardOutcome, IntegrationId, LabelSet, Matchers, Regex, UpstreamNotification,
 };
 use crate::report::Request;
 
@@ -211,46 +211,6 @@ fn a_receiver_and_matchers_select_what_counts() {
 }
 
 #[test]
-fn firings_that_ended_unconfirmed_or_must_page_and_stayed_silenced_are_listed() {
-    let mut tocsin = Instance::with(None, Some(&["am"]));
-    let waiting = ConfirmationState::Waiting { accepted_at: at(0), deadline: at(450) };
-    let silenced = ConfirmationState::Muted(UpstreamMute::Silence("id".into()));
-    let states = [
-        ("Short", &waiting),
-        ("Paged", &waiting),
-        ("Young", &waiting),
-        ("Critical", &silenced),
-        ("Minor", &silenced),
-        ("CriticalAtNight", &ConfirmationState::Muted(UpstreamMute::Time("nights".into()))),
-    ];
-    let alerts = states.map(|(name, _)| tocsin.fire(name).alert);
-    tocsin.run_until(at(10));
-    for (alert, (_, state)) in alerts.iter().zip(states) {
-        let subject = ConfirmationSubject::Integration(pagerduty(0));
-        let changed = vec![Confirmation::new(destination("am").url, subject, state.clone())];
-        tocsin.note(Report::Confirmations { alert: Arc::clone(alert), changed });
-    }
-    log(&mut tocsin, 30, &[&alerts[1]], &[]);
-    tocsin.resolve("Short", 0);
-    tocsin.resolve("Paged", 0);
-    tocsin.run_until(at(120));
-    let report = report_with(&tocsin, 0, |request| {
-        request.confirms = true;
-        request.scope.must_page = vec![matchers("alertname=~Critical.*")];
-    });
-    let rows = report["unnotified"].as_array().unwrap().iter();
-    let rows: Vec<_> = rows.map(|row| [&row["kind"], &row["alertname"], &row["firings"]]).collect();
-    assert_eq!(
-        json!(rows),
-        json!([
-            ["muted", "CriticalAtNight", 1],
-            ["silenced", "Critical", 1],
-            ["unconfirmed", "Short", 1]
-        ])
-    );
-}
-
-#[test]
 fn confirmation_counts_the_pages_of_alertmanager() {
     let mut tocsin = Instance::with(None, Some(&["am"]));
     blip(&mut tocsin, "BeforeConfirmation", 60);
@@ -406,23 +366,6 @@ fn only_named_pagers_and_the_backup_count_as_paging() {
     }
     assert_eq!(chat["paging"]["receivers"][0]["name"], "pager");
     assert_eq!(report(&tocsin, 0)["paging"], Value::Null);
-}
-
-#[test]
-fn a_firing_that_the_backup_paged_for_is_not_unnotified() {
-    let (mut tocsin, alert) = stranded();
-    let state = ConfirmationState::Muted(UpstreamMute::Silence("id".into()));
-    let subject = ConfirmationSubject::Integration(pagerduty(0));
-    let changed = vec![Confirmation::new(destination("am").url, subject, state)];
-    tocsin.note(Report::Confirmations { alert, changed });
-    for (second, rows) in [(60, 1), (300, 0)] {
-        tocsin.run_until(at(second));
-        let report = report_with(&tocsin, 0, |request| {
-            request.confirms = true;
-            request.scope.must_page = vec![matchers("alertname=Disk")];
-        });
-        assert_eq!(report["unnotified"].as_array().unwrap().len(), rows, "{report:#}");
-    }
 }
 
 #[test]

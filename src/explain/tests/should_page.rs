@@ -46,7 +46,10 @@ fn a_short_firing_in_an_outage_reached_no_one_and_a_long_one_the_backup() {
     assert_eq!(rows(&tocsin), ["no_one SiteDown 1", "backup Disk 1"]);
     let table = report(&tocsin)["shouldHavePaged"].take();
     assert_eq!(table[0]["examples"][0]["labels"]["site"], "eu");
-    assert_eq!(table[1]["why"], "Alertmanager is down or unreachable, so tocsin paged pager.");
+    assert_eq!(
+        table[1]["pageReason"],
+        "Alertmanager is down or unreachable, so tocsin paged pager."
+    );
 }
 
 #[test]
@@ -71,7 +74,7 @@ fn a_failed_backup_reached_no_one() {
     tocsin.replies.insert(("pager", 0), Reply::BadRequest);
     tocsin.run_until(at(600));
     let why = "Alertmanager is down or unreachable. The backup's page failed too.";
-    assert_eq!(report(&tocsin)["shouldHavePaged"][0]["why"], why);
+    assert_eq!(report(&tocsin)["shouldHavePaged"][0]["pageReason"], why);
 }
 
 #[test]
@@ -87,7 +90,7 @@ fn a_backup_page_has_its_own_reason_and_the_time_of_its_delivery() {
     assert!(row["firstAt"].as_str().unwrap() >= at(200).to_rfc3339_millis().as_str(), "{row}");
     let why = "Alertmanager is down or unreachable, so tocsin paged pager. \
                oncall (pagerduty) probably got it.";
-    assert_eq!(row["why"], why);
+    assert_eq!(row["pageReason"], why);
 }
 
 #[test]
@@ -158,7 +161,7 @@ fn a_firing_that_a_copied_rule_muted_was_not_due() {
 }
 
 #[test]
-fn the_older_lists_follow_the_facts_of_a_pagers_firing() {
+fn the_problems_follow_the_facts_of_a_pagers_firing() {
     let mut tocsin = Instance::with(None, Some(&["am"]));
     for (name, state) in [("Short", waiting()), ("Paged", waiting()), ("Long", overdue())] {
         let alert = forward(&mut tocsin, name);
@@ -173,13 +176,13 @@ fn the_older_lists_follow_the_facts_of_a_pagers_firing() {
     end_at_failing_pager(&mut tocsin, &["Long"], stage, PageEvidence::NotSent);
     end_at_failing_pager(&mut tocsin, &["Paged"], PageStage::Flushed, PageEvidence::Logged);
     let names = |report: Value| {
-        json!(["problems", "unnotified"].map(|list| {
-            Vec::from_iter(report[list].as_array().unwrap().iter().map(|row| &row["alertname"]))
-        }))
+        Value::from_iter(
+            report["problems"].as_array().unwrap().iter().map(|row| row["alertname"].clone()),
+        )
     };
     let of = |name: &str| report_with(&tocsin, 0, |it| it.scope.receiver = Some(name.into()));
     for report in [report(&tocsin), of("oncall")] {
-        assert_eq!(names(report), json!([["Long", "Short"], ["Short"]]));
+        assert_eq!(names(report), json!(["Long", "Short"]));
     }
-    assert_eq!(names(of("chat")), json!([[], []]));
+    assert_eq!(names(of("chat")), json!([]));
 }

@@ -19,9 +19,10 @@
 //!
 //! `Possible` also needs the firing to have ended, and no other pager to have got the page.
 
-use super::facts::{FiringFacts, FiringPhase, PageStage, PagerFacts};
+use super::facts::{FiringFacts, FiringPhase, PageEvidence, PageStage, PagerFacts};
 use super::judge::{Judgment, PageOutcome};
 use crate::model::confirmation::ConfirmationSubject;
+use crate::model::log_entry::IntegrationId;
 
 /// The more serious comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -63,6 +64,26 @@ impl FiringFacts {
     fn has_reached_a_pager(&self) -> bool {
         let mut wanted = self.judgments().filter(Judgment::is_wanted);
         wanted.any(|it| matches!(it.outcome(), PageOutcome::Paged | PageOutcome::ProbablyPaged))
+    }
+
+    /// The pagers at which the report's `problems` list a Missed firing.
+    pub fn missed_at(&self) -> impl Iterator<Item = &IntegrationId> {
+        let certain = self.losses().filter(|(loss, _)| *loss == PageLoss::Certain);
+        certain.filter_map(|(_, judgment)| judgment.pager?.pager.integration())
+    }
+
+    /// Whether the web UI's timeline strips count the firing in `missed`. A backup's page that only
+    /// repeats the pagers' does not count.
+    #[must_use]
+    pub fn has_failed_page(&self) -> bool {
+        let is_paged = self.pagers.iter().all(|page| {
+            matches!(page.evidence, PageEvidence::Logged | PageEvidence::Success)
+                && page.obstacle.is_none()
+        });
+        match self.judge().outcome() {
+            PageOutcome::BackupPaged => self.pagers.is_empty() || !is_paged,
+            _ => self.loss() == Some(PageLoss::Certain),
+        }
     }
 }
 

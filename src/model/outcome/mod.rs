@@ -11,11 +11,11 @@
 //! | Was a page lost? | `loss` |
 //! | How is the result worded? | `words` |
 //! | Which labels does the alert about lost pages have? | `pages_missed` |
-//! | What do the JSON fields say that are older than the outcomes? | `released` |
+//! | How far has a page come that is still open? | `progress` |
 
 pub(super) mod facts;
 pub(super) mod judge;
 pub(super) mod loss;
 pub(super) mod pages_missed;
-pub(super) mod released;
+pub(super) mod progress;
 pub(super) mod words;

@@ -4,9 +4,9 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::history::Activity;
-use crate::model::{Got, PageOutcome, WordedOutcome, truncate_for_display};
+use crate::model::{PageOutcome, WordedOutcome, truncate_for_display};
 use crate::report::coverage::{CURRENT, Periods};
-use crate::report::response::{Example, PagedRow, Report};
+use crate::report::response::{Example, Got, PagedRow, Report};
 use crate::report::rows::{MAX_ALERTS, Tally, alertname, first, labels, shown};
 use crate::report::should_page::Paged;
 
@@ -49,12 +49,10 @@ impl<'a> RowKey<'a> {
 }
 
 pub(super) fn add_outcome_totals(report: &mut Report, all: &[Paged], periods: &Periods) {
-    let count = |is_wanted: &dyn Fn(&Paged) -> bool| {
-        periods.pair(periods.count(all.iter().filter(|it| is_wanted(it)).map(|it| it.at)))
-    };
-    report.totals.reached_no_one = Some(count(&|it| it.got == Got::NoOne));
-    report.totals.reached_backup = Some(count(&|it| it.got == Got::Backup));
-    let outcomes = PageOutcome::FINAL.map(|outcome| (outcome, count(&|it| it.outcome == outcome)));
+    let outcomes = PageOutcome::FINAL.map(|outcome| {
+        let times = all.iter().filter(|it| it.outcome == outcome).map(|it| it.at);
+        (outcome, periods.pair(periods.count(times)))
+    });
     report.page_outcomes = Some(outcomes.into());
 }
 
@@ -95,12 +93,11 @@ fn row(activity: &Activity, key: RowKey<'_>, firings: &[&Paged]) -> PagedRow {
         got: key.got,
         alertname: shown(key.alertname),
         receivers: key.receivers.into_iter().map(shown).collect(),
-        why: shown(&key.outcome.reason),
         firings: firings.len(),
         first_at: firings.first().map(time).unwrap_or_default(),
         last_at: firings.last().map(time).unwrap_or_default(),
         examples: firings.iter().take(examples).map(example).collect(),
-        outcome: Some(key.outcome),
+        outcome: key.outcome,
     }
 }
 
