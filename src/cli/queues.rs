@@ -77,13 +77,13 @@ fn render(QueuesData { queues, relabel_drops }: &QueuesData) -> String {
 /// Explains why there are no queues, or why some are missing.
 fn notice(queues: &daemon::Queues) -> Option<String> {
     let waiting = queues.undiscovered;
-    if queues.forwards == Some(false) && queues.shadow {
+    if !queues.forwards && queues.shadow {
         Some(
             "No queues: tocsin runs in shadow mode and neither forwards nor notifies. `tocsin \
              history` shows what it would have sent."
                 .to_owned(),
         )
-    } else if queues.forwards == Some(false) {
+    } else if !queues.forwards {
         Some(
             "No queues: tocsin notifies receivers itself and forwards nothing. `tocsin history` \
              lists the notifications."
@@ -176,7 +176,6 @@ mod tests {
 
     use super::*;
 
-    /// Each response lacks fields, as an older server's does.
     fn render(data: &Value) -> String {
         super::render(&QueuesData::deserialize(data).unwrap())
     }
@@ -184,6 +183,7 @@ mod tests {
     #[test]
     fn shows_queued_and_rejected_alerts() {
         let queues = json!({
+            "forwards": true,
             "alertmanagers": [{
                 "alertmanager": "http://am:9093/api/v2/alerts", "length": 3, "capacity": 100, "inFlight": 2,
                 "oldest": "2026-01-01T00:00:00.000Z", "behind": true,
@@ -208,6 +208,9 @@ mod tests {
              dropped by alert_relabel_configs[1]: {a=\"b\"} (4 times, last at then)\n"
         );
         assert!(render(&json!({ "forwards": false })).contains("tocsin notifies receivers itself"));
-        assert_eq!(render(&json!({})), "No Alertmanager discovered. Pending alert changes: 0.\n");
+        assert_eq!(
+            render(&json!({ "forwards": true })),
+            "No Alertmanager discovered. Pending alert changes: 0.\n"
+        );
     }
 }

@@ -138,7 +138,7 @@ impl Handle {
             dropped_target_count: dropped.len(),
             targets_dropped_by: self.targets_dropped_by(),
             undiscovered,
-            forwards: Some(reload.forwards),
+            forwards: reload.forwards,
             shadow: self.prepared.borrow().is_shadow(),
             reload_error: reload.last_error.as_ref().map(ToString::to_string),
             started: self.started.to_rfc3339_millis(),

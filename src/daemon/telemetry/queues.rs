@@ -102,8 +102,8 @@ pub(crate) struct Queues {
     pub(crate) targets_dropped_by: Vec<String>,
     /// The changes that are pending for entries without Alertmanagers.
     pub(crate) undiscovered: u64,
-    /// Whether Alertmanagers are configured. The oldest servers do not say.
-    pub(crate) forwards: Option<bool>,
+    /// Whether Alertmanagers are configured.
+    pub(crate) forwards: bool,
     pub(crate) shadow: bool,
     pub(crate) reload_error: Option<String>,
     pub(crate) started: String,
