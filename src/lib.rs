@@ -10,7 +10,7 @@
 //! | Feature | Enables |
 //! |---|---|
 //! | `client` | Only the client for pushing alerts, without TLS. Set `default-features = false`. |
-//! | `sidecar` (default) | The server, the command line and the client for the rest of API v2 |
+//! | `sidecar` (default) | The server and the command line |
 //! | `dns-sd` (default) | DNS service discovery |
 //! | `internals` (default) | Hidden modules for tocsin's own tests, with no stability guarantee |
 //!
@@ -39,8 +39,6 @@ cfg_if::cfg_if! {
         mod report;
         mod spool;
 
-        pub mod net;
-
         pub use cli::run;
     }
 }
@@ -49,7 +47,7 @@ cfg_if::cfg_if! {
     if #[cfg(not(feature = "sidecar"))] {
         // The client uses only a small part of this module.
         #[expect(dead_code, unused_imports)]
-        pub mod model;
+        mod model;
     } else if #[cfg(feature = "internals")] {
         // For `tests`, `benches` and `fuzz`. The linter's build keeps these modules private, so that
         // it reports unused code.
@@ -69,7 +67,10 @@ cfg_if::cfg_if! {
         pub mod history;
         #[doc(hidden)]
         pub mod journal;
+        #[doc(hidden)]
         pub mod model;
+        #[doc(hidden)]
+        pub mod net;
         #[doc(hidden)]
         pub mod notify;
         #[doc(hidden)]
@@ -83,7 +84,8 @@ cfg_if::cfg_if! {
         mod gossip;
         mod history;
         mod journal;
-        pub mod model;
+        mod model;
+        mod net;
         mod notify;
         mod template;
     }

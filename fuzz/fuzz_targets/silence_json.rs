@@ -33,7 +33,7 @@ fn has_valid_years(silence: &Silence) -> bool {
 
 /// Encodes the silence as the API does, and asserts that it decodes to the same.
 fn encode(silence: &Silence) -> Vec<u8> {
-    let encoded = silence.to_gettable(Timestamp::from_unix(1_766_000_000, 0));
+    let encoded = GettableSilence::new(silence, Timestamp::from_unix(1_766_000_000, 0));
     let mut json = Vec::new();
     push_json(&encoded, &mut json);
     let again: GettableSilence = serde_json::from_slice(&json).expect("an encoded silence decodes");

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use libfuzzer_sys::fuzz_target;
-use tocsin::client::{ApiTime, Endpoint};
+use tocsin::model::{ApiTime, Endpoint};
 use tocsin::config::Url;
 use tocsin::model::{
     Timestamp, format_duration, parse_duration, parse_go_duration, quote, unquote,

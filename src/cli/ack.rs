@@ -12,8 +12,9 @@ use super::connection::Connection;
 use super::selector::selector;
 use super::silence::{end_after, user};
 use super::time::format_local;
-use crate::client::{ApiTime, PostableMatcher, PostableSilence};
-use crate::model::{ACKNOWLEDGEMENT, format_label_set, printable};
+use crate::model::{
+    ACKNOWLEDGEMENT, ApiTime, PostableMatcher, PostableSilence, format_label_set, printable,
+};
 use crate::net::now;
 
 const USE_A_SILENCE: &str = "the Alertmanagers send the notifications and do not support \

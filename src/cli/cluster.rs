@@ -6,8 +6,7 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 
 use super::amtool::{Amtool, Output, Table, json_line};
-use crate::client::{ClusterStatus, PeerStatus};
-use crate::model::printable;
+use crate::model::{ClusterStatus, PeerStatus, printable};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Cluster {

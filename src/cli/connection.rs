@@ -13,9 +13,8 @@ use serde_json::Value;
 use tokio::runtime::Runtime;
 
 use super::amtool::{http_client, split_credentials};
-use crate::client::Endpoint;
 use crate::config;
-use crate::model::{printable_line, redact_login};
+use crate::model::{Endpoint, printable_line, redact_login};
 use crate::net::{HttpClient, Request, Response};
 
 const MAX_RESPONSE_BYTES: usize = 64 << 20;

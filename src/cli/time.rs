@@ -9,8 +9,7 @@ use jiff::tz::{Offset, TimeZone};
 use jiff::{SignedDuration, Timestamp, Zoned};
 use regex::{Captures, Regex};
 
-use crate::client::ApiTime;
-use crate::model::{self, parse_flag_duration, without_invisible};
+use crate::model::{self, ApiTime, parse_flag_duration, without_invisible};
 
 const EXAMPLES: &str = "expected 03:12, \"yesterday 03:12\", -3h or 2026-12-17T03:12:00Z";
 

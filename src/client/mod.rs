@@ -1,12 +1,9 @@
-//! Clients for sending alerts to tocsin or Alertmanager and for querying API v2.
+//! A client for sending alerts to tocsin or Alertmanager.
 //!
 //! [`Client::send_alerts`] does what Prometheus does after each rule evaluation: it sends the
 //! alerts that are due ([`Alert::is_due`]). Each send moves a firing alert's end four intervals
 //! ahead, so the alerts of a dead rule engine expire. Alerts go in batches over a Unix socket or
 //! HTTP, and failed requests are retried with backoff.
-//!
-//! [`ApiV2`] queries and changes alerts and silences like amtool does, without retries and within
-//! one deadline.
 //!
 //! # Push one event
 //!
@@ -27,10 +24,6 @@
 #![warn(missing_docs)]
 
 mod alert;
-#[cfg(feature = "sidecar")]
-mod api_v2;
-#[cfg(feature = "sidecar")]
-mod http_client;
 mod push;
 
 #[cfg(test)]
@@ -39,25 +32,9 @@ mod tests;
 pub use reqwest::Error as ReqwestError;
 pub use url::Url;
 
-pub use crate::model::internal::{
-    DurationError, Endpoint, EndpointError, Fingerprint, LabelIter, TimeError,
+pub use crate::model::{
+    Alert as RawAlert, DurationError, Endpoint, EndpointError, Fingerprint, LabelIter, LabelSet,
+    TimeError, Timestamp, format_label_set, parse_duration,
 };
-pub use crate::model::{Alert as RawAlert, LabelSet, Timestamp, format_label_set, parse_duration};
 pub use alert::{Alert, AlertState, generator_url};
 pub use push::{Client, PushError, PushOptions};
-
-cfg_if::cfg_if! {
-    if #[cfg(feature = "sidecar")] {
-        pub use http::{Method, StatusCode};
-        pub use tokio::time::Instant;
-
-        pub use crate::model::internal::{
-            AlertStatus, AlertmanagerConfig, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ApiTime, ClusterStatus,
-            GettableAlert, GettableSilence, PeerStatus, PostableAlert, PostableMatcher, PostableSilence,
-            ReceiverReference, Rfc3339Error, SilenceStatus, VersionInfo,
-        };
-        pub use crate::net::internal::SendError;
-        pub use api_v2::{AlertQuery, ApiError, ApiV2};
-        pub use http_client::{HttpClient, HttpClientError};
-    }
-}

@@ -5,7 +5,6 @@ mod actor;
 mod audit;
 mod backup;
 mod check;
-pub mod clock;
 mod cluster;
 mod expected_alerts;
 mod features;
@@ -22,8 +21,9 @@ mod telemetry;
 mod ui_folder;
 mod watchdogs;
 
-pub(crate) use audit::{AuditOptions, AuditReport, AuditedSetup};
 #[cfg(feature = "internals")]
+pub use crate::net::clock;
+pub(crate) use audit::{AuditOptions, AuditReport, AuditedSetup};
 pub use backup::alertmanagers::logs::DeliveryStatus;
 pub(crate) use backup::alertmanagers::logs::Summary as ConfirmationSummary;
 pub use backup::alertmanagers::{UpstreamSilences, UpstreamStatus};

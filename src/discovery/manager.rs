@@ -215,7 +215,7 @@ impl ManagerTask {
     /// Publishes all targets. Returns false if the previous value has not been received yet.
     fn emit(&mut self) -> bool {
         let metrics = &self.shared.metrics;
-        let time = net::now().unix_seconds_f64();
+        let time = net::clock::now().unix_seconds_f64();
         match self.targets.try_send(self.state.all()) {
             Ok(()) => {
                 metrics.manager.sent_updates.inc();

@@ -15,7 +15,6 @@ mod escalation;
 mod fingerprint;
 mod group_by;
 mod hashed;
-pub(crate) mod internal;
 mod json;
 mod labels;
 mod log_entry;
@@ -25,10 +24,6 @@ mod log_entry;
 )]
 mod matcher;
 mod matcher_mistakes;
-#[cfg_attr(
-    all(feature = "sidecar", not(feature = "internals")),
-    expect(unnameable_types, reason = "reachable only through `From`")
-)]
 mod matcher_sets;
 mod notification;
 mod outcome;
@@ -43,28 +38,79 @@ mod regex;
 mod relabel;
 mod silence;
 mod size;
+#[cfg_attr(
+    not(feature = "internals"),
+    expect(unnameable_types, reason = "reachable only through `From`")
+)]
+pub mod statepb;
 mod time;
 mod time_interval;
+pub mod unicode;
 
-// The library's API: paths that released programs use. New programs import from `client`.
-pub use alert::Alert;
-pub use duration::parse_duration;
-pub use labels::LabelSet;
-pub use quote::format_label_set;
-pub use time::Timestamp;
-
-cfg_if::cfg_if! {
-    if #[cfg(feature = "internals")] {
-        #[doc(hidden)]
-        pub mod statepb;
-        #[doc(hidden)]
-        pub mod unicode;
-        #[doc(hidden)]
-        pub use internal::*;
-    } else {
-        #[expect(unnameable_types, reason = "reachable only through `From`")]
-        pub(crate) mod statepb;
-        pub(crate) mod unicode;
-        pub(crate) use internal::*;
-    }
-}
+pub use self::alert::{Alert, ENDED_AT, prefetch, summary};
+pub use self::backlog::{
+    Contact, DueStates, Fetch, GateReason, Held, PendingAlerts, Refill, RemovedOutcome, Urgency,
+};
+pub use self::change::{
+    Accepted, AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome,
+    RejectedAlert, Sequence, Suppression, Timing, base_url, status_url, ui_url, with_api_v2,
+};
+pub use self::confirmation::{
+    Confirmation, ConfirmationState, ConfirmationSubject, Precedence, Unreceived, UpstreamMute,
+    UpstreamNotification,
+};
+pub use self::duration::{
+    DurationError, format_duration, format_go_duration, parse_duration, parse_flag_duration,
+    parse_go_duration, parse_positive_duration,
+};
+pub use self::encoding::{EncodingError, decode_text, name_invisible, without_invisible};
+pub use self::endpoint::{Endpoint, EndpointError, redact_login, without_credentials};
+pub use self::escalation::{EscalateWhen, Escalation};
+pub use self::fingerprint::Fingerprint;
+pub use self::group_by::GroupBy;
+pub use self::hashed::{HashedMap, hash_labels};
+pub use self::json::{
+    AlertStatus, AlertmanagerConfig, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ApiTime,
+    ClusterStatus, GettableAlert, GettableSilence, MAX_ESCAPE_BYTES, PeerStatus, PostableAlert,
+    PostableMatcher, PostableSilence, ReceiverReference, ReportedStatus, RequestError,
+    Rfc3339Error, SilenceStatus, VersionInfo, decode_alerts, decode_silence, escaped_len,
+    push_alert, push_alert_end, push_alerts, push_json, push_labels, push_text, write_json,
+};
+pub use self::labels::{
+    Iter as LabelIter, LabelMap, LabelSet, LabelSetBuilder, is_legacy_label_name,
+    to_legacy_label_name,
+};
+pub use self::log_entry::{
+    IntegrationId, LogEntry, LogKey, NotifiedBy, ReceiverData, ReceiverValue,
+};
+pub use self::matcher::{MatchType, Matcher, MatcherMode, MatcherNotice, Matchers, parse_selector};
+pub use self::matcher_mistakes::{MatcherMistake, MistakeKind};
+pub use self::matcher_sets::{MatcherSets, SilenceMatcher};
+pub use self::notification::{
+    DeliveryId, DeliveryOutcome, FailureReason, Notification, NotificationReason, Receipt,
+    has_unknown_outcome,
+};
+pub use self::outcome::facts::{
+    AtBackup, BackupCause, FiringFacts, FiringPhase, Hold, LostEvidence, Obstacle, PageEvidence,
+    PageRoute, PageStage, PagerFacts,
+};
+pub use self::outcome::judge::{PageOutcome, PageReason};
+pub use self::outcome::loss::PageLoss;
+pub use self::outcome::pages_missed::PagesMissed;
+pub use self::outcome::progress::Progress;
+pub use self::outcome::words::{WordedOutcome, utc};
+pub use self::percent::{hex, percent_encode, query_escape};
+pub use self::printable::{clip, printable, printable_line, truncate_for_display};
+pub use self::quote::{
+    Unit, format_label_set, quote, quote_with, shell_word, unquote, unquote_bytes, unquote_unit,
+};
+pub use self::regex::{Regex, RegexBudget, RegexError, Replacement};
+pub use self::relabel::{
+    NameValidation, RelabelAction, RelabelConfig, RelabelError, RelabelRule, Relabelled, relabel,
+    relabel_builder, relabel_for_entry,
+};
+pub use self::silence::{ACKNOWLEDGEMENT, Silence, SilenceState};
+pub use self::size::parse_size;
+pub use self::statepb::{clusterpb, nflogpb, silencepb};
+pub use self::time::{TimeError, Timestamp};
+pub use self::time_interval::{NamedTimeInterval, Range, TimeInterval, TimeRange};

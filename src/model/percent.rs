@@ -1,4 +1,4 @@
-//! Percent-encoding of URL parts.
+//! Percent-encoding of URL parts, and hex.
 
 use percent_encoding::percent_encode_byte;
 
@@ -22,4 +22,11 @@ pub fn percent_encode(text: &[u8], keep: &[u8]) -> String {
 #[must_use]
 pub fn query_escape(text: impl AsRef<[u8]>) -> String {
     percent_encode(text.as_ref(), b" ").replace(' ', "+")
+}
+
+/// Encodes bytes as lower-case hex.
+#[must_use]
+pub fn hex(bytes: &[u8]) -> String {
+    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
+    digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
 }

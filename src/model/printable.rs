@@ -22,6 +22,15 @@ pub fn printable(text: &str) -> Cow<'_, str> {
     Cow::Owned(escaped)
 }
 
+/// Truncates a string to `max` characters and an ellipsis.
+#[must_use]
+pub fn clip(text: &str, max: usize) -> String {
+    match text.char_indices().nth(max) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
 /// Truncates a string to 300 bytes, for list rows and history entries.
 #[must_use]
 pub fn truncate_for_display(text: &str) -> Cow<'_, str> {

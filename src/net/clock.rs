@@ -1,7 +1,18 @@
+//! The wall clock. It is read only here. The pure modules get the time as an argument.
+
+use std::time::SystemTime;
+
 use crate::model::Timestamp;
 
-/// The wall clock, for timestamps in signatures and tokens.
-#[expect(clippy::disallowed_methods, reason = "signatures need the real time")]
-pub(crate) fn now() -> Timestamp {
-    std::time::SystemTime::now().into()
+/// The current time.
+#[must_use]
+pub fn now() -> Timestamp {
+    system_now().into()
+}
+
+/// The current time, for comparison with file timestamps.
+#[must_use]
+#[expect(clippy::disallowed_methods, reason = "this is the one clock")]
+pub fn system_now() -> SystemTime {
+    SystemTime::now()
 }

@@ -10,7 +10,7 @@ use url::form_urlencoded;
 use super::context::{NotifyContext, template_time};
 use super::offload::offload_if_slow;
 use super::plain::alerts_link;
-use crate::model::{Alert, LabelSet, MAX_ESCAPE_BYTES, Notification, Timestamp, escaped_len};
+use crate::model::{Alert, LabelSet, MAX_ESCAPE_BYTES, Notification, Timestamp, escaped_len, hex};
 use crate::template::{self, BackupData, Data, Environment, Kv, Text, UiLinks};
 
 /// The notification reason that route label templates see. It is fixed so that the labels do not
@@ -218,11 +218,4 @@ fn template_alert(alert: &Alert, resolved: bool, ends_at: Timestamp) -> template
 /// one incident.
 pub fn key_hash(group_key: &str) -> String {
     hex(digest::digest(&digest::SHA256, group_key.as_bytes()).as_ref())
-}
-
-/// Encodes bytes as lower-case hex.
-pub(super) fn hex(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
-    digits.map(|digit| char::from(DIGITS[usize::from(digit)])).collect()
 }

@@ -8,10 +8,10 @@ use clap::Args;
 use http::StatusCode;
 use tokio::time::Instant;
 
-use crate::cli::amtool::{Amtool, annotations, equalities};
+use crate::cli::amtool::{Amtool, ApiError, ApiV2, annotations, equalities};
 use crate::cli::time::parse_api_time;
-use crate::client::{ApiError, ApiTime, ApiV2, PostableAlert, SendError, Timestamp};
-use crate::model::printable_line;
+use crate::model::{ApiTime, PostableAlert, Timestamp, printable_line};
+use crate::net::SendError;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 

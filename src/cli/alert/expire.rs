@@ -5,11 +5,11 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::Args;
 
-use crate::cli::amtool::Amtool;
+use crate::cli::amtool::{AlertQuery, Amtool};
 use crate::cli::hints;
 use crate::cli::selector::{filters, selector_in};
-use crate::client::{AlertQuery, ApiTime, PostableAlert};
 use crate::daemon::EXPIRE_USER_AGENT;
+use crate::model::{ApiTime, PostableAlert};
 use crate::net::now;
 
 const MAX_BATCH_ALERTS: usize = 1_000;

@@ -4,11 +4,10 @@ use std::process::ExitCode;
 
 use clap::Args;
 
-use crate::cli::amtool::{Amtool, Output, Table, json_line};
+use crate::cli::amtool::{AlertQuery, Amtool, Output, Table, json_line};
 use crate::cli::selector::{filters, selector_in};
 use crate::cli::{hints, terminal};
-use crate::client::{AlertQuery, ApiLabelSet, GettableAlert};
-use crate::model::printable;
+use crate::model::{ApiLabelSet, GettableAlert, printable};
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Query {

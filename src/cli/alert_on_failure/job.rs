@@ -10,8 +10,7 @@ use rustix::io::Errno;
 
 use super::USAGE;
 use super::report::{CANNOT_RUN, NOT_FOUND};
-use crate::client::ApiLabelSet;
-use crate::model::MatcherMode;
+use crate::model::{ApiLabelSet, MatcherMode};
 
 /// The builtins with which a line in a crontab commonly starts.
 const BUILTINS: [&str; 10] =

@@ -12,11 +12,10 @@ use tokio::time::Instant;
 use super::spooled::Spooled;
 use super::warn;
 use crate::cli::alert::post_until;
-use crate::cli::amtool::{self, http_client_as, split_credentials};
+use crate::cli::amtool::{self, ApiError, ApiV2, http_client_as, split_credentials};
 use crate::cli::with_causes;
-use crate::client::{self, ApiError, ApiV2, Endpoint, PostableAlert};
 use crate::daemon::{JOB_USER_AGENT, SIDECAR_ADDRESS};
-use crate::model::redact_login;
+use crate::model::{Endpoint, PostableAlert, redact_login};
 use crate::spool;
 
 /// systemd's socket accepts a connection while tocsin is down, so even one attempt needs a limit.

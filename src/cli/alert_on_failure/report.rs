@@ -10,8 +10,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::signals;
-use crate::client::{ApiLabelSet, ApiTime, PostableAlert};
-use crate::model::{format_duration, utc};
+use crate::model::{ApiLabelSet, ApiTime, PostableAlert, format_duration, utc};
 use crate::net::now;
 use crate::spool::RESOLVE_MARGIN;
 

@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use super::warn;
-use crate::client::PostableAlert;
 use crate::journal::with_disk_timeout;
+use crate::model::PostableAlert;
 use crate::spool::{DIRECTORY, RunFile};
 
 const DISK_TIMEOUT: Duration = Duration::from_secs(5);

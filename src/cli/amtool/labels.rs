@@ -4,8 +4,7 @@ use std::ffi::OsString;
 
 use anyhow::bail;
 
-use crate::client::ApiLabelSet;
-use crate::model::{MatchType, Matcher, MatcherMode};
+use crate::model::{ApiLabelSet, MatchType, Matcher, MatcherMode};
 
 /// Parses `name=value` arguments. `what` names them in the error.
 pub(in crate::cli) fn pairs(

@@ -1,5 +1,6 @@
 //! Shared by the amtool-compatible commands: flags, configuration file, label parsing and tables.
 
+mod api_v2;
 mod arguments;
 mod labels;
 mod print;
@@ -14,6 +15,7 @@ use clap::{Args, ValueEnum};
 use tokio::time::Instant;
 use url::Url;
 
+pub(super) use api_v2::{AlertQuery, ApiError, ApiV2};
 pub(super) use arguments::{
     ALERTMANAGER_URL, HTTP_CONFIG, from_environment, is_command, normalise,
 };
@@ -21,10 +23,9 @@ pub(super) use labels::{annotations, equalities, pairs};
 pub(super) use print::{Table, json_line};
 
 use super::connection::Connection;
-use crate::client::{self, ApiError, ApiTime, ApiV2, Endpoint};
 use crate::config::{Authentication, BasicAuth, HttpClientConfig, Position, Secret, Source};
 use crate::daemon::{COMMAND_USER_AGENT, matcher_mode};
-use crate::model::{MatcherMode, parse_flag_duration, printable};
+use crate::model::{ApiTime, Endpoint, MatcherMode, parse_flag_duration, printable};
 use crate::net::{ClientOptions, HttpClient};
 use crate::template::{Time, Zone};
 
@@ -144,7 +145,7 @@ impl Amtool {
         }
         let endpoint = Endpoint::parse(&text).context("--alertmanager.url")?;
         let http = http_client_as(user_agent, &endpoint, login, file)?;
-        Ok(ApiV2::new(client::HttpClient(http), endpoint, Instant::now() + self.timeout))
+        Ok(ApiV2::new(http, endpoint, Instant::now() + self.timeout))
     }
 
     /// Warns about a server that would misread negative matchers. Connection errors are left for

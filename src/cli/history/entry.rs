@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::json::{list, text};
 use crate::history::{MAX_RESPONSE_CHARS, SENT_BY_ALERTMANAGER, describe_attempts};
-use crate::model::{Timestamp, ui_url};
+use crate::model::{Timestamp, clip, ui_url};
 
 /// Returns when the notification was delivered, or else when its group was flushed.
 pub(super) fn shown_time(entry: &Value) -> &str {
@@ -37,14 +37,6 @@ pub(super) fn short_result(entry: &Value) -> String {
         }
         _ if reason == SENT_BY_ALERTMANAGER => String::new(),
         _ => result_with(entry, reason),
-    }
-}
-
-/// Truncates a string to `max` characters and an ellipsis.
-pub(super) fn clip(text: &str, max: usize) -> String {
-    match text.char_indices().nth(max) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
     }
 }
 

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::entry::clip;
 use super::json::{list, text};
 use crate::explain::is_internal_label;
+use crate::model::clip;
 
 /// The limits of the column. `tocsin history show` lists every alert.
 const MAX_NAMES: usize = 3;

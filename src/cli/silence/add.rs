@@ -12,8 +12,9 @@ use super::end_after;
 use crate::cli::amtool::{Amtool, annotations};
 use crate::cli::selector::selector_in;
 use crate::cli::time::parse_api_time;
-use crate::client::{ApiTime, PostableMatcher, PostableSilence};
-use crate::model::{Matcher, printable, printable_line, shell_word};
+use crate::model::{
+    ApiTime, Matcher, PostableMatcher, PostableSilence, printable, printable_line, shell_word,
+};
 use crate::net::now;
 
 #[derive(Debug, Args)]

@@ -9,10 +9,9 @@ use anyhow::{Context as _, bail};
 use clap::Args;
 use tokio::task::JoinSet;
 
-use crate::cli::amtool::Amtool;
-use crate::client::{ApiError, ApiV2, PostableSilence};
+use crate::cli::amtool::{Amtool, ApiError, ApiV2};
 use crate::config::text_file;
-use crate::model::printable;
+use crate::model::{PostableSilence, printable};
 
 /// Leaves room for the JSON of a full silence store.
 const MAX_INPUT_BYTES: u64 = 1 << 30;

@@ -14,8 +14,7 @@ use clap::Subcommand;
 
 pub(super) use add::user;
 
-use crate::client::ApiTime;
-use crate::model::parse_flag_duration;
+use crate::model::{ApiTime, parse_flag_duration};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Silence {

@@ -9,8 +9,9 @@ use super::show::render;
 use crate::cli::amtool::{Amtool, Output};
 use crate::cli::hints;
 use crate::cli::selector::{filters, selector_in};
-use crate::client::GettableSilence;
-use crate::model::{Matchers, Timestamp, format_duration, parse_flag_duration, printable};
+use crate::model::{
+    GettableSilence, Matchers, Timestamp, format_duration, parse_flag_duration, printable,
+};
 use crate::net::now;
 
 #[derive(Debug, Args)]

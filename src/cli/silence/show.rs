@@ -1,8 +1,7 @@
 //! Formats silences for output.
 
 use crate::cli::amtool::{Amtool, Output, Table, json_line};
-use crate::client::{ApiMatcher, GettableSilence};
-use crate::model::{ACKNOWLEDGEMENT, Matcher, SilenceMatcher, quote};
+use crate::model::{ACKNOWLEDGEMENT, ApiMatcher, GettableSilence, Matcher, SilenceMatcher, quote};
 
 /// Formats silences as `--output` requests.
 pub(super) fn render(

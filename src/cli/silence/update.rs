@@ -9,8 +9,7 @@ use super::end_after;
 use super::show::render;
 use crate::cli::amtool::Amtool;
 use crate::cli::time::parse_api_time;
-use crate::client::{ApiTime, GettableSilence, PostableSilence};
-use crate::model::printable;
+use crate::model::{ApiTime, GettableSilence, PostableSilence, printable};
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Update {

@@ -17,7 +17,7 @@ use crate::config::error::{ConfigError, Diagnostic, SourceLine};
 use crate::config::position::Position;
 use crate::config::variables::{Variables, quotes_part};
 use crate::config::warning::{FileReference, FileRole, Remarks, Warning, WarningCode};
-use crate::model::RegexBudget;
+use crate::model::{RegexBudget, clip};
 
 /// Parses `text` and decodes its root with `decode`. The error lists all diagnostics in file order.
 ///
@@ -398,7 +398,7 @@ impl<'a> Value<'a> {
     fn describe(&self) -> String {
         match &self.node.kind {
             NodeKind::Scalar(scalar) if scalar.is_null() => "null".to_owned(),
-            NodeKind::Scalar(scalar) => format!("the string {:?}", truncated(&scalar.text)),
+            NodeKind::Scalar(scalar) => format!("the string {:?}", clip(&scalar.text, 60)),
             NodeKind::Sequence(_) => "a list".to_owned(),
             NodeKind::Mapping(_) => "a mapping".to_owned(),
         }
@@ -530,14 +530,4 @@ fn has_variable(text: &str) -> bool {
     let first = text.strip_prefix('$').map(|rest| rest.trim_start_matches(['{', '(']));
     first.is_some_and(|name| name.starts_with(|c: char| c.is_ascii_alphabetic()))
         || text.split("${").skip(1).any(|name| name.starts_with(|c: char| c.is_ascii_uppercase()))
-}
-
-/// Truncates a string to 60 characters.
-fn truncated(text: &str) -> String {
-    let mut characters = text.chars();
-    let mut short: String = characters.by_ref().take(60).collect();
-    if characters.next().is_some() {
-        short.push('…');
-    }
-    short
 }

@@ -198,7 +198,7 @@ impl GettableSilence {
     /// Converts a silence as of `now`. Only its first matcher set is included, because API v2
     /// supports one.
     #[must_use]
-    pub(crate) fn new(silence: &Silence, now: Timestamp) -> Self {
+    pub fn new(silence: &Silence, now: Timestamp) -> Self {
         Self {
             id: silence.id.to_string(),
             status: SilenceStatus { state: silence.api_state_at(now).as_str().to_owned() },
@@ -210,16 +210,6 @@ impl GettableSilence {
             matchers: silence.matcher_sets.iter().take(1).flatten().map(ApiMatcher::from).collect(),
             starts_at: ApiTime::utc(silence.starts_at),
         }
-    }
-}
-
-#[cfg(feature = "internals")]
-impl Silence {
-    /// For fuzz targets. A public `GettableSilence::new` would make `Silence` part of the library's
-    /// API.
-    #[must_use]
-    pub fn to_gettable(&self, now: Timestamp) -> GettableSilence {
-        GettableSilence::new(self, now)
     }
 }
 

@@ -1,13 +1,11 @@
 //! The SigV4 algorithm.
 
-use std::fmt::Write as _;
-
 use ::http::{HeaderMap, HeaderName, HeaderValue, Method, header};
 use aws_lc_rs::{digest, hmac};
 use url::Url;
 
 use crate::config::Secret;
-use crate::model::{Timestamp, percent_encode};
+use crate::model::{Timestamp, hex, percent_encode};
 
 /// AWS credentials.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -175,11 +173,4 @@ fn normalize_whitespace(value: &[u8]) -> String {
 
 fn mac(key: &[u8], data: &str) -> Vec<u8> {
     hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), data.as_bytes()).as_ref().to_vec()
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::with_capacity(bytes.len() * 2), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
 }

@@ -17,13 +17,12 @@ pub use self::address::check_email_addresses;
 use self::progress::Progress;
 use crate::config::Secret;
 use crate::config::alertmanager::{EmailConfig, ThreadByDate};
-use crate::model::FailureReason;
+use crate::model::{FailureReason, hex};
 use crate::net::{
     Accepted, Credentials, Envelope, RejectedRecipient, SendError, SmtpError, SmtpServer,
     SmtpTimeouts, TokenSource, deliver, host_name, xoauth2_response,
 };
 use crate::notify::attempt::{Attempt, Part};
-use crate::notify::data::hex;
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;

@@ -7,12 +7,11 @@ use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 use url::Url;
 
-use super::{Endpoint, HttpClient};
 use crate::model::{
-    AlertmanagerStatus, GettableAlert, GettableSilence, PostableAlert, PostableSilence,
+    AlertmanagerStatus, Endpoint, GettableAlert, GettableSilence, PostableAlert, PostableSilence,
     without_credentials,
 };
-use crate::net::{Request, SendError};
+use crate::net::{HttpClient, Request, SendError};
 
 /// Enough for several hundred thousand alerts.
 const MAX_RESPONSE_BYTES: usize = 512 << 20;
@@ -44,28 +43,23 @@ const DELETE_SILENCE: Operation =
 /// A failed operation. The messages match amtool's, but include the server's response where amtool
 /// omits it.
 #[derive(Debug, thiserror::Error)]
-pub enum ApiError {
+pub(in crate::cli) enum ApiError {
     /// The request got no response.
     #[error("{method} {url}: {source}")]
     Send {
-        /// The request method.
         method: Method,
         /// The request URL, without credentials.
         url: Box<Url>,
-        /// The underlying error.
         source: SendError,
     },
     /// A failure that the OpenAPI specification declares: 400, 404 or 500, with a JSON string or an
     /// empty body.
     #[error("[{method} {path}][{}] {id}{}{}", .status.as_u16(), failure_name(*.status), with_leading_space(.payload))]
     Refused {
-        /// The request method.
         method: Method,
         /// The path template, with `{silenceID}` as a placeholder.
         path: &'static str,
-        /// The operation ID.
         id: &'static str,
-        /// The response status.
         status: StatusCode,
         /// The response body: a JSON string, or empty.
         payload: String,
@@ -73,13 +67,10 @@ pub enum ApiError {
     /// Any other error status, or a response that does not follow the API.
     #[error("[{method} {path}] {id} (status {}): {message}", .status.as_u16())]
     Unexpected {
-        /// The request method.
         method: Method,
         /// The path template, with `{silenceID}` as a placeholder.
         path: &'static str,
-        /// The operation ID.
         id: &'static str,
-        /// The response status.
         status: StatusCode,
         /// The server's message, or why the response is invalid.
         message: String,
@@ -89,7 +80,7 @@ pub enum ApiError {
 impl ApiError {
     /// Returns true if the requested object does not exist.
     #[must_use]
-    pub fn is_not_found(&self) -> bool {
+    pub(in crate::cli) fn is_not_found(&self) -> bool {
         matches!(self, Self::Refused { status: StatusCode::NOT_FOUND, .. })
     }
 }
@@ -109,32 +100,32 @@ fn with_leading_space(payload: &str) -> String {
 /// A filter for alerts. States that are set to false are excluded, so the default matches no alert.
 /// Start from [`AlertQuery::all`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct AlertQuery {
+pub(in crate::cli) struct AlertQuery {
     /// Include alerts that are not silenced, inhibited or muted.
-    pub active: bool,
+    pub(in crate::cli) active: bool,
     /// Include inhibited alerts.
-    pub inhibited: bool,
+    pub(in crate::cli) inhibited: bool,
     /// Include silenced alerts.
-    pub silenced: bool,
+    pub(in crate::cli) silenced: bool,
     /// Include alerts that have not been processed yet.
-    pub unprocessed: bool,
+    pub(in crate::cli) unprocessed: bool,
     /// A regular expression for the receiver name. Empty matches every receiver.
-    pub receiver: String,
+    pub(in crate::cli) receiver: String,
     /// Label matchers, which the server parses.
-    pub filter: Vec<String>,
+    pub(in crate::cli) filter: Vec<String>,
 }
 
 impl AlertQuery {
     /// Matches every alert, in any state.
     #[must_use]
-    pub fn all() -> Self {
+    pub(in crate::cli) fn all() -> Self {
         Self { active: true, inhibited: true, silenced: true, unprocessed: true, ..Self::default() }
     }
 }
 
 /// An API v2 client for one task. All its requests share one deadline.
 #[derive(Debug, Clone)]
-pub struct ApiV2 {
+pub(in crate::cli) struct ApiV2 {
     http: HttpClient,
     endpoint: Endpoint,
     deadline: Instant,
@@ -144,32 +135,26 @@ impl ApiV2 {
     /// Creates a client for the server at `endpoint`. `http` supplies the credentials and, if there
     /// is one, the Unix socket.
     #[must_use]
-    pub fn new(http: HttpClient, endpoint: Endpoint, deadline: Instant) -> Self {
+    pub(in crate::cli) fn new(http: HttpClient, endpoint: Endpoint, deadline: Instant) -> Self {
         Self { http, endpoint, deadline }
     }
 
     /// Returns the server's status.
-    ///
-    /// # Errors
-    ///
-    /// The request fails or the response is invalid.
-    pub async fn status(&self) -> Result<AlertmanagerStatus, ApiError> {
+    pub(in crate::cli) async fn status(&self) -> Result<AlertmanagerStatus, ApiError> {
         self.query(&GET_STATUS, self.url(&GET_STATUS)).await
     }
 
     /// Returns the matching alerts in the server's order.
-    ///
-    /// # Errors
-    ///
-    /// The request fails or the server rejects the query.
-    pub async fn alerts(&self, query: &AlertQuery) -> Result<Vec<GettableAlert>, ApiError> {
+    pub(in crate::cli) async fn alerts(
+        &self,
+        query: &AlertQuery,
+    ) -> Result<Vec<GettableAlert>, ApiError> {
         self.query(&GET_ALERTS, self.alerts_url(query)).await
     }
 
     /// Like [`Self::alerts`], with the events that a tocsin keeps past their timeout. Alertmanager
     /// ignores the additional parameter.
-    #[cfg(feature = "sidecar")]
-    pub(crate) async fn alerts_with_kept_events(
+    pub(in crate::cli) async fn alerts_with_kept_events(
         &self,
         query: &AlertQuery,
     ) -> Result<Vec<GettableAlert>, ApiError> {
@@ -198,15 +183,16 @@ impl ApiV2 {
 
     /// Posts alerts.
     ///
-    /// # Errors
-    ///
-    /// The request fails or the server rejects some alerts. It still accepts the valid ones.
-    pub async fn post_alerts(&self, alerts: &[PostableAlert]) -> Result<(), ApiError> {
+    /// A server that rejects some of them still accepts the valid ones.
+    pub(in crate::cli) async fn post_alerts(
+        &self,
+        alerts: &[PostableAlert],
+    ) -> Result<(), ApiError> {
         self.post_alerts_with(alerts, None).await
     }
 
     /// Like [`Self::post_alerts`], with a query parameter for tocsin. Alertmanager ignores it.
-    pub(crate) async fn post_alerts_with(
+    pub(in crate::cli) async fn post_alerts_with(
         &self,
         alerts: &[PostableAlert],
         parameter: Option<(&str, &str)>,
@@ -219,32 +205,26 @@ impl ApiV2 {
     }
 
     /// Returns the silences, in any state, that have all the matchers in `filter`.
-    ///
-    /// # Errors
-    ///
-    /// The request fails or the server rejects the query.
-    pub async fn silences(&self, filter: &[String]) -> Result<Vec<GettableSilence>, ApiError> {
+    pub(in crate::cli) async fn silences(
+        &self,
+        filter: &[String],
+    ) -> Result<Vec<GettableSilence>, ApiError> {
         let mut url = self.url(&GET_SILENCES);
         append_filter(&mut url, filter);
         self.query(&GET_SILENCES, url).await
     }
 
     /// Returns the silence with this ID, in any state.
-    ///
-    /// # Errors
-    ///
-    /// The request fails or the silence does not exist.
-    pub async fn silence(&self, id: &str) -> Result<GettableSilence, ApiError> {
+    pub(in crate::cli) async fn silence(&self, id: &str) -> Result<GettableSilence, ApiError> {
         self.query(&GET_SILENCE, self.silence_url(id)).await
     }
 
     /// Creates or updates a silence and returns its ID. If an update cannot be made in place, the
     /// server expires the old silence and returns a new ID.
-    ///
-    /// # Errors
-    ///
-    /// The request fails or the server rejects the silence.
-    pub async fn post_silence(&self, silence: &PostableSilence) -> Result<String, ApiError> {
+    pub(in crate::cli) async fn post_silence(
+        &self,
+        silence: &PostableSilence,
+    ) -> Result<String, ApiError> {
         #[derive(serde::Deserialize)]
         struct Created {
             #[serde(rename = "silenceID")]
@@ -256,11 +236,7 @@ impl ApiV2 {
     }
 
     /// Expires a silence.
-    ///
-    /// # Errors
-    ///
-    /// The request fails or the silence does not exist.
-    pub async fn delete_silence(&self, id: &str) -> Result<(), ApiError> {
+    pub(in crate::cli) async fn delete_silence(&self, id: &str) -> Result<(), ApiError> {
         self.send(&DELETE_SILENCE, self.silence_url(id), Bytes::new()).await.map(drop)
     }
 
@@ -298,7 +274,7 @@ impl ApiV2 {
         request.body = body;
 
         let (method, url) = (request.method.clone(), Box::new(without_credentials(&request.url)));
-        let response = self.http.0.send(request).await.map_err(|source| ApiError::Send {
+        let response = self.http.send(request).await.map_err(|source| ApiError::Send {
             method,
             url,
             source,
@@ -374,6 +350,7 @@ fn error_from_response(operation: &Operation, status: StatusCode, body: &[u8]) -
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::net::ClientOptions;
 
     #[test]
     fn error_messages_match_amtool() {
@@ -425,7 +402,11 @@ mod tests {
     #[test]
     fn ids_are_escaped_and_credentials_are_redacted() {
         let endpoint = Endpoint::parse("http://user:secret@am:9093/prefix").unwrap();
-        let client = ApiV2::new(HttpClient::new(&endpoint).unwrap(), endpoint, Instant::now());
+        let client = ApiV2::new(
+            HttpClient::plain(ClientOptions::default()).unwrap(),
+            endpoint,
+            Instant::now(),
+        );
         let url = client.silence_url("a/b?c");
         assert_eq!(url.path(), "/prefix/api/v2/silence/a%2Fb%3Fc");
         assert_eq!(
