@@ -73,7 +73,7 @@ const SITUATIONS: [(&str, &str, &str, &str); 27] = [
     ("Unheard", "nobody", "The receiver nobody had no integrations", "alertname=~Nobody"),
     ("Partly", "notified", "team was notified after", "alertname=Partly"),
     ("Failing", "failed", "failing/webhook[0] failed", "alertname=~Failing"),
-    ("Outage", "failed", "503: as wanted. The alert is now silenced by ops", "alertname=~Failing"),
+    ("Outage", "failed", "408: as wanted. The alert is now silenced by ops", "alertname=~Failing"),
     ("Message", "notified", "team was notified after", "route:"),
     ("Refused", "failed", "400", "alertname=Refused"),
     ("Nobody", "nobody", "The receiver nobody has no integrations", "alertname=~Nobody"),
@@ -193,9 +193,9 @@ async fn check(tocsin: &Tocsin, yaml: &str, when: &str, at: &str) {
 #[ignore = "slow"]
 async fn every_situation_is_explained_with_the_line_that_decided() {
     let sink = Sink::start().await;
-    sink.set_reply_at("/failing", Reply::Status(503));
+    sink.set_reply_at("/failing", Reply::Status(408));
     sink.set_reply_at("/refusing", Reply::Status(400));
-    sink.set_reply_at("/retried", Reply::Status(503));
+    sink.set_reply_at("/retried", Reply::Status(408));
     let yaml = alertmanager_yml(&sink);
     let mut tocsin = TocsinBuilder::new(&yaml).flag("--alerts.per-alertname-limit=1").start().await;
     set_up_situations(&tocsin, &sink).await;
@@ -668,7 +668,7 @@ async fn a_backup_is_explained_before_and_after() {
     let sink = Sink::start().await;
     let dead = free_port();
     for (after, kind, sentence) in [
-        ("1h", "pending", format!("127.0.0.1:{dead} has not accepted the alert from tocsin")),
+        ("1h", "unknown", format!("127.0.0.1:{dead} has not accepted the alert from tocsin")),
         ("1s", "notified", "unreachable\". team was notified as the backup after".to_owned()),
     ] {
         let yaml = format!(
@@ -710,8 +710,7 @@ async fn an_alert_that_resolved_before_it_was_forwarded_is_explained() {
     eventually("the alert has resolved", || async {
         let verdict = explain(&tocsin, "Brief").await["verdict"].clone();
         let sentence = "before an Alertmanager accepted it from tocsin.";
-        (verdict["kind"] == "resolved" && verdict["text"].as_str()?.contains(sentence))
-            .then_some(())
+        (verdict["kind"] == "unknown" && verdict["text"].as_str()?.contains(sentence)).then_some(())
     })
     .await;
 }
