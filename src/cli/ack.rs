@@ -181,7 +181,7 @@ mod tests {
         let command = Ack::augment_args(clap::Command::new("ack"));
         let matches = command.get_matches_from(["ack", "Disk"]);
         let hours = matches.get_one::<String>("duration").unwrap().strip_suffix('h').unwrap();
-        let declaration = format!("export const LONGEST = {hours} * 3_600_000;");
+        let declaration = format!("export const LONGEST = {hours} * HOUR;");
         assert!(include_str!("../api/ui/actions.js").contains(&declaration), "{declaration}");
     }
 }
