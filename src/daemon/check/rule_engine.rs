@@ -38,7 +38,7 @@ pub(super) fn silent(daemon: &Handle, is_reported: Option<bool>, now: Timestamp)
     let finding = |engine: &StoppedEngine| {
         let finding = stopped(engine, now);
         // A forwarder raises no alert for timeouts alone, which a removed rule causes too.
-        let needs_no_page = is_reported.unwrap_or(engine.watchdog.is_none());
+        let needs_no_page = is_reported.unwrap_or_else(|| engine.watchdog.is_none());
         if needs_no_page && backup_of(&prepared).is_none() {
             finding.keeping_heartbeat()
         } else {

@@ -31,7 +31,7 @@ pub(super) fn starts(open: &[LabeledFiring], paging: &Paging) -> BTreeMap<Firing
         };
         // A longer firing has a page of its own.
         if let Some(end) = firing.span.ended_at.filter(|end| end.since(began_at) < group_wait) {
-            streaks.entry((name, groups, end)).or_insert((start, key.alert()));
+            streaks.entry((name, groups, end)).or_insert_with(|| (start, key.alert()));
         }
     }
     starts
