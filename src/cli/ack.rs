@@ -15,7 +15,7 @@ use super::time::format_local;
 use crate::model::{
     ACKNOWLEDGEMENT, ApiTime, PostableMatcher, PostableSilence, format_label_set, printable,
 };
-use crate::net::now;
+use crate::net::clock::now;
 
 const USE_A_SILENCE: &str = "the Alertmanagers send the notifications and do not support \
     acknowledgements: create a silence there instead (tocsin silence add --alertmanager.url=THEIR-URL)";

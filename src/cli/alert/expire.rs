@@ -10,7 +10,7 @@ use crate::cli::hints;
 use crate::cli::selector::{filters, selector_in};
 use crate::daemon::EXPIRE_USER_AGENT;
 use crate::model::{ApiTime, PostableAlert};
-use crate::net::now;
+use crate::net::clock::now;
 
 const MAX_BATCH_ALERTS: usize = 1_000;
 

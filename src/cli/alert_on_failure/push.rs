@@ -82,7 +82,7 @@ impl<'a> Outbox<'a> {
             let (url, login) = split_credentials(&self.url);
             let endpoint = Endpoint::parse(&url)?;
             let file = self.http_config.as_deref().map(OsStr::new);
-            let http = client::HttpClient(http_client_as(JOB_USER_AGENT, &endpoint, login, file)?);
+            let http = http_client_as(JOB_USER_AGENT, &endpoint, login, file)?;
             let alerts = std::slice::from_ref(alert);
 
             if let Some(run) = run {

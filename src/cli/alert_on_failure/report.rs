@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::signals;
 use crate::model::{ApiLabelSet, ApiTime, PostableAlert, format_duration, utc};
-use crate::net::now;
+use crate::net::clock::now;
 use crate::spool::RESOLVE_MARGIN;
 
 /// Long enough that the alert of a rare job does not time out between runs.

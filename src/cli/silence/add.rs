@@ -15,7 +15,7 @@ use crate::cli::time::parse_api_time;
 use crate::model::{
     ApiTime, Matcher, PostableMatcher, PostableSilence, printable, printable_line, shell_word,
 };
-use crate::net::now;
+use crate::net::clock::now;
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Add {

@@ -12,7 +12,7 @@ use crate::cli::selector::{filters, selector_in};
 use crate::model::{
     GettableSilence, Matchers, Timestamp, format_duration, parse_flag_duration, printable,
 };
-use crate::net::now;
+use crate::net::clock::now;
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Query {

@@ -23,7 +23,7 @@ fn text(alert: &str, polled: &PolledRules) -> String {
     };
     let rule = RuleEvidence::new(polled, &question.matchers, at(300));
     let response = render_absence(&absence, Some(&rule), &Zone::named(None));
-    response.verdict.summary.text
+    response.verdict.text
 }
 
 fn disk(severity: &str) -> Rule {

@@ -1,5 +1,7 @@
 //! The SigV4 algorithm.
 
+use std::fmt::Write as _;
+
 use ::http::{HeaderMap, HeaderName, HeaderValue, Method, header};
 use aws_lc_rs::{digest, hmac};
 use url::Url;
