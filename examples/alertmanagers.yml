@@ -5,7 +5,8 @@
   labels:
     zone: a
 
-# A relabeling rule in prometheus.yml.example drops this target because of its maintenance label.
+# A relabeling rule in prometheus.yml.example drops this target because of its maintenance label. Stop an
+# Alertmanager before you give it that label, or it resolves incidents that still fire.
 - targets: ["127.0.0.1:19193"]
   labels:
     zone: b
