@@ -21,10 +21,8 @@ mod telemetry;
 mod ui_folder;
 mod watchdogs;
 
-#[cfg(feature = "internals")]
 pub use crate::net::clock;
 pub(crate) use audit::{AuditOptions, AuditReport, AuditedSetup};
-pub use backup::alertmanagers::logs::DeliveryStatus;
 pub(crate) use backup::alertmanagers::logs::Summary as ConfirmationSummary;
 pub use backup::alertmanagers::{UpstreamSilences, UpstreamStatus};
 pub(crate) use backup::prometheus::{PolledRules, Rule, RuleHealth, RuleState};

@@ -70,10 +70,9 @@ pub use self::fingerprint::Fingerprint;
 pub use self::group_by::GroupBy;
 pub use self::hashed::{HashedMap, hash_labels};
 pub use self::json::{
-    AlertStatus, AlertmanagerConfig, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ApiTime,
-    ClusterStatus, GettableAlert, GettableSilence, MAX_ESCAPE_BYTES, PeerStatus, PostableAlert,
-    PostableMatcher, PostableSilence, ReceiverReference, ReportedStatus, RequestError,
-    Rfc3339Error, SilenceStatus, VersionInfo, decode_alerts, decode_silence, escaped_len,
+    AlertStatus, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ApiTime, ClusterStatus,
+    GettableAlert, GettableSilence, MAX_ESCAPE_BYTES, PeerStatus, PostableAlert, PostableMatcher,
+    PostableSilence, ReportedStatus, RequestError, decode_alerts, decode_silence, escaped_len,
     push_alert, push_alert_end, push_alerts, push_json, push_labels, push_text, write_json,
 };
 pub use self::labels::{

@@ -19,13 +19,12 @@ mod tests;
 
 pub use alerts::decode_alerts;
 pub use api_v2::{
-    AlertStatus, AlertmanagerConfig, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ClusterStatus,
-    GettableAlert, GettableSilence, PeerStatus, PostableAlert, PostableMatcher, PostableSilence,
-    ReceiverReference, SilenceStatus, VersionInfo,
+    AlertStatus, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ClusterStatus, GettableAlert,
+    GettableSilence, PeerStatus, PostableAlert, PostableMatcher, PostableSilence,
 };
 pub use encode::{push_alert, push_alert_end, push_alerts};
 pub use go::{MAX_ESCAPE_BYTES, escaped_len, push_json, push_labels, push_text, write_json};
 pub use request::RequestError;
 pub use silences::decode_silence;
 pub use status::ReportedStatus;
-pub use time::{ApiTime, Rfc3339Error};
+pub use time::ApiTime;
