@@ -1,6 +1,7 @@
 //! The report's table of the firings that should have paged.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
@@ -9,7 +10,7 @@ use super::confirmation::{forward, notify, overdue, set, waiting};
 use super::instance::{Instance, Reply, at};
 use super::report::{log, matchers, report_with};
 use super::timeline::end_at_failing_pager;
-use crate::engine::{DecisionReason, FiringDecision, Report};
+use crate::engine::{DecisionReason, FiringDecision, Options, Report};
 use crate::model::{
     ConfirmationState as State, PageEvidence, PageStage, UpstreamMute, hash_labels,
 };
@@ -95,13 +96,19 @@ fn a_backup_page_has_its_own_reason_and_the_time_of_its_delivery() {
 
 #[test]
 fn a_truncated_page_is_one_page_for_all_its_alerts() {
-    let mut tocsin = Instance::new("route: {receiver: both}");
-    tocsin.replies.insert(("both", 0), Reply::FirstAlertOnly);
-    tocsin.fire("Pod n=1");
-    tocsin.fire("Pod n=2");
-    tocsin.run_until(at(60));
-    assert_eq!(rows(&tocsin), ["backup Pod 2"]);
-    assert_eq!(report(&tocsin)["totals"]["pages"]["current"], json!(1));
+    let yaml = "route: {receiver: both}";
+    let (mut local, mut backup) = (Instance::new(yaml), Instance::with(None, Some(&["am"])));
+    let (fallback_after, fallback_name) = (Some(Duration::from_mins(2)), Some("a".into()));
+    backup.reload_with(yaml, Options { fallback_after, fallback_name, ..Options::default() });
+    for (tocsin, until) in [(&mut local, 60), (&mut backup, 200)] {
+        tocsin.replies.insert(("both", 0), Reply::FirstAlertOnly);
+        tocsin.fire("Pod n=1");
+        tocsin.fire("Pod n=2");
+        tocsin.run_until(at(until));
+    }
+
+    assert_eq!(rows(&backup), ["backup Pod 2"]);
+    assert_eq!(report(&local)["totals"]["pages"]["current"], json!(1));
 }
 
 #[test]
