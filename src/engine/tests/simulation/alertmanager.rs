@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::super::sim::{Answer, secs};
-use super::notifier::{Downtime, Message, Notifier, name};
+use super::notifier::{Downtime, Message, Notifier, late_names, name};
 use crate::engine::dispatch::nflog::NotifiedAlerts;
 use crate::engine::{Nflog, Plan, PlanDefinition, alert_hash};
 use crate::model::{
@@ -201,6 +201,7 @@ impl Alertmanager {
                 is_confirmed: answer == Answer::Ok,
                 is_backup: false,
                 is_reminder: false,
+                late: late_names(&flush.alerts),
             });
         }
         run.was_attempted = true;

@@ -52,6 +52,7 @@ pub(super) enum TradeOff {
     RestoredAsFiring,
     UnconfirmedAcrossRestart,
     FiringUntilItsEnd,
+    DeliveredLate,
     BackupReminder,
 }
 
@@ -124,6 +125,8 @@ fn classify(
         && world.unreachable_at.iter().any(|at| (fired..=message.at).contains(at))
     {
         Violation::TradeOff(TradeOff::FiringUntilItsEnd)
+    } else if fires && message.late.contains(&state.0) {
+        Violation::TradeOff(TradeOff::DeliveredLate)
     } else if fires {
         Violation::FalsePage
     } else {

@@ -1,10 +1,11 @@
 //! What sends notifications in a simulation: a tocsin or an Alertmanager.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::super::sim::{Answer, Sent, Sim};
 use crate::engine::{Action, Cluster, DeliveryInput, Input, PlanDefinition};
-use crate::model::{Alert, LogEntry, LogKey, NotificationReason, NotifiedBy, Timestamp};
+use crate::model::{Alert, ENDED_AT, LogEntry, LogKey, NotificationReason, NotifiedBy, Timestamp};
 
 /// How a process is down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,6 +33,8 @@ pub(crate) struct Message {
     pub(super) is_backup: bool,
     /// Whether it is the backup's reminder. `repeat_interval` is longer than any run.
     pub(super) is_reminder: bool,
+    /// The alerts that are marked as delivered late.
+    pub(super) late: Vec<String>,
 }
 
 pub(crate) trait Notifier {
@@ -150,6 +153,7 @@ impl Notifier for Sim {
             is_backup: sent.notification.backup,
             is_reminder: sent.notification.backup
                 && sent.notification.reason == NotificationReason::RepeatIntervalElapsed,
+            late: late_names(&sent.notification.alerts),
         };
         self.sent.drain(..).map(|sent| message(&sent)).collect()
     }
@@ -158,4 +162,8 @@ impl Notifier for Sim {
 /// The alert's name.
 pub(super) fn name(alert: &Alert) -> String {
     alert.labels.get("name").unwrap_or_default().to_owned()
+}
+
+pub(super) fn late_names(alerts: &[Arc<Alert>]) -> Vec<String> {
+    alerts.iter().filter(|it| it.annotations.get(ENDED_AT).is_some()).map(|it| name(it)).collect()
 }

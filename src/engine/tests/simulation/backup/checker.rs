@@ -323,6 +323,7 @@ mod tests {
         for (seconds, sidecar, is_firing) in notifications {
             let at = START + secs(*seconds);
             let message = Message {
+                late: Vec::new(),
                 at,
                 as_of: at,
                 to: "team".to_owned(),
