@@ -180,9 +180,13 @@ impl Engine {
         if !reports.is_enabled() {
             return;
         }
-        for stored in self.alerts.iter().filter(|stored| stored.phase == Change::Firing) {
-            if !grace.is_firing(&stored.alert, due) && grace.end_of(&stored.alert) > self.swept_at {
-                reports.push(due, Report::TimedOut(grace.shown(&stored.alert)));
+        for (slot, stored) in self.alerts.slots().filter(|(_, it)| it.phase == Change::Firing) {
+            let alert = &stored.alert;
+            if !grace.is_firing(alert, due) && grace.end_of(alert) > self.swept_at {
+                // An event that is stored only for late delivery has ended at its own time.
+                let is_late = self.ledger.may_owe(slot, stored) && !self.ledger.is_accepted(slot);
+                let ended = if is_late { Arc::clone(alert) } else { grace.shown(alert) };
+                reports.push(due, Report::TimedOut(ended));
             }
         }
     }

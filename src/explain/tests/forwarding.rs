@@ -76,7 +76,8 @@ fn are_waiting(tocsin: &Instance) -> Vec<bool> {
 fn an_event_waits_until_its_end_and_then_stays_lost() {
     for hosts in [&["down"][..], &[]] {
         let mut tocsin = sidecar(hosts);
-        tocsin.push("Export", at(0), at(70));
+        // It is too short to be delivered late.
+        tocsin.push("Export", at(0), at(20));
         assert_eq!(tocsin.explain("Export")["verdict"]["label"], "WAITING");
         assert_eq!(are_waiting(&tocsin), [true]);
 
@@ -87,12 +88,22 @@ fn an_event_waits_until_its_end_and_then_stays_lost() {
     }
 }
 
+#[test]
+fn a_longer_firing_still_waits_after_its_end() {
+    let mut tocsin = sidecar(&["down"]);
+    tocsin.push("Export", at(0), at(70));
+    tocsin.run_until(at(200));
+    let response = tocsin.explain("Export");
+    assert_verdict(&response, "unknown", 3, "has ended, but tocsin will deliver it late");
+    assert_eq!(response["verdict"]["label"], "WAITING");
+}
+
 /// A frozen Alertmanager pages for the timed-out request when it resumes.
 #[test]
 fn a_firing_that_was_never_accepted_may_still_have_paged() {
     let mut tocsin = sidecar(&["frozen"]);
     tocsin.fire("Export");
-    tocsin.run_until(at(60));
+    tocsin.run_until(at(20));
     tocsin.resolve("Export", 0);
     assert_verdict(
         &tocsin.explain("Export"),
@@ -277,7 +288,7 @@ fn a_local_route_that_discards_an_alert_does_not_hide_its_forwarding() {
     assert_verdict(&response, "unknown", 3, text);
     assert_eq!(response["verdict"]["label"], "WAITING");
 
-    tocsin.run_until(at(60));
+    tocsin.run_until(at(20));
     tocsin.resolve("Disk", 0);
     let response = tocsin.explain("Disk");
     assert_verdict(&response, "unknown", 3, "ended before an Alertmanager accepted it from tocsin");

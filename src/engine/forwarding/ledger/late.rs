@@ -55,6 +55,16 @@ impl Ledger {
             && self.end_of(stored).is_some()
     }
 
+    /// Like [`Self::may_owe`], but false for a firing that is too short by the routes known now.
+    pub(super) fn expects_late(&self, slot: AlertSlot, stored: &StoredAlert) -> bool {
+        let Some(end) = self.end_of(stored) else { return false };
+        self.destinations.iter().enumerate().any(|(index, state)| {
+            state
+                .owed(slot)
+                .is_some_and(|(_, at)| self.is_long_enough(index, stored, end.since(at)))
+        })
+    }
+
     /// The firings that have ended, each with an Alertmanager that has yet to get it.
     pub fn pending_late<'a>(
         &'a self,
@@ -133,15 +143,26 @@ impl Ledger {
             Change::Resolved => is_unsent || unseen.exposure.until().is_some_and(|own| own <= now),
         };
 
-        // An inhibitor times out, because the gate may hold its resolve for minutes.
-        let ends_at = if stored.phase == Change::Firing || hold == INHIBITOR_HOLD {
+        // The gate may hold an inhibitor's resolve for minutes, so it times out or is ended here. Only
+        // an end in the past shortens an alert that Alertmanager has.
+        let is_shown = unseen.exposure != Exposure::Unsent;
+        let ends_at = if hold == INHIBITOR_HOLD && is_shown {
+            end
+        } else if stored.phase == Change::Firing || hold == INHIBITOR_HOLD {
             until.max(now + INHIBITOR_HOLD)
         } else {
             state.gate.reasons(now).map(|it| it.1).fold(until.max(now), Ord::max) + RESOLVE_MARGIN
         };
 
-        // The first request after an outage has the alerts that really fire.
-        Some(if is_due && !to.is_away { Late::Due(ends_at) } else { Late::Waits })
+        // A replica that gets the resolve later than another would open the incident again.
+        let would_outlast = !is_shown
+            && state.gate.reasons(now).next().is_some()
+            && self.exposures(index, slot).any(|it| it != Exposure::Unsent);
+
+        // The first request after an outage has the alerts that really fire. Without the status, the
+        // forwarder cannot check whether the alert fires again.
+        let is_ready = !to.is_away && !to.is_unidentified;
+        Some(if is_due && is_ready && !would_outlast { Late::Due(ends_at) } else { Late::Waits })
     }
 
     /// The alert as firing until `ends_at`.

@@ -475,7 +475,7 @@ impl Ledger {
         for (slot, stored) in alerts.slots().filter(|(_, stored)| stored.has_ended_upstream(now)) {
             let resolved_for = now.since(stored.resolved_at());
             match stored.phase {
-                _ if self.may_owe(slot, stored) => {}
+                _ if self.expects_late(slot, stored) => {}
                 Change::Firing => self.close_firing(now, alerts, slot, too_late),
                 Change::Resolved
                     if resolved_for >= end_expiry && !self.ended.contains_key(&stored.id) =>
