@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use libfuzzer_sys::fuzz_target;
-use tocsin::model::{ApiTime, Endpoint};
 use tocsin::config::Url;
+use tocsin::model::{ApiTime, Endpoint};
 use tocsin::model::{
     Timestamp, format_duration, parse_duration, parse_go_duration, quote, unquote,
 };
@@ -33,7 +33,7 @@ fuzz_target!(|text: &str| {
     }
     for time in [ApiTime::parse(text).ok(), ApiTime::parse_rfc3339(text).ok()].into_iter().flatten()
     {
-        assert!(!time.local().is_empty());
+        assert!(!time.to_string().is_empty());
     }
     if let Some(time) = Time::parse_rfc3339(text) {
         assert_eq!(time.with_zone(Zone::Utc).unix(), time.unix());

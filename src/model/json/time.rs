@@ -53,14 +53,6 @@ impl ApiTime {
         parsed.ok_or_else(|| Rfc3339Error(text.chars().take(64).collect()))
     }
 
-    /// Formats the local date and time as `2006-01-02T15:04:05.999999999`, without trailing zeros.
-    #[must_use]
-    pub fn local(self) -> String {
-        let mut text = self.shifted().to_string();
-        text.pop();
-        text
-    }
-
     fn shifted(self) -> Timestamp {
         let offset = self.offset.unwrap_or_default();
         let shift = Duration::from_secs(offset.unsigned_abs().into());
@@ -108,25 +100,17 @@ mod tests {
     #[test]
     fn keeps_the_zone_and_truncates_to_milliseconds() {
         let cases = [
-            (
-                "2026-11-21T10:00:00.123456Z",
-                "2026-11-21T10:00:00.123Z",
-                "2026-11-21T10:00:00.123456",
-            ),
-            ("2026-11-21T10:00:00+02:00", "2026-11-21T10:00:00.000+02:00", "2026-11-21T10:00:00"),
-            ("2026-01-01T00:30:00-0330", "2026-01-01T00:30:00.000-03:30", "2026-01-01T00:30:00"),
-            ("2026-11-21T10:00:00+00:00", "2026-11-21T10:00:00.000Z", "2026-11-21T10:00:00"),
-            ("2026-11-21", "2026-11-21T00:00:00.000Z", "2026-11-21T00:00:00"),
-            ("0001-01-01T00:00:00Z", "0001-01-01T00:00:00.000Z", "0001-01-01T00:00:00"),
-            ("9999-12-31T23:59:59Z", "9999-12-31T23:59:59.000Z", "9999-12-31T23:59:59"),
+            ("2026-11-21T10:00:00.123456Z", "2026-11-21T10:00:00.123Z"),
+            ("2026-11-21T10:00:00+02:00", "2026-11-21T10:00:00.000+02:00"),
+            ("2026-01-01T00:30:00-0330", "2026-01-01T00:30:00.000-03:30"),
+            ("2026-11-21T10:00:00+00:00", "2026-11-21T10:00:00.000Z"),
+            ("2026-11-21", "2026-11-21T00:00:00.000Z"),
+            ("0001-01-01T00:00:00Z", "0001-01-01T00:00:00.000Z"),
+            ("9999-12-31T23:59:59Z", "9999-12-31T23:59:59.000Z"),
         ];
-        for (text, printed, local) in cases {
+        for (text, printed) in cases {
             let time = ApiTime::parse(text).unwrap();
-            assert_eq!(
-                (time.to_string().as_str(), time.local().as_str()),
-                (printed, local),
-                "{text}"
-            );
+            assert_eq!(time.to_string(), printed, "{text}");
         }
         assert_eq!(ApiTime::parse("2026-11-21T10:00:00+00:00").unwrap().offset, Some(0));
         assert_eq!(ApiTime::parse("2026-11-21T10:00:00Z").unwrap().offset, None);

@@ -86,11 +86,8 @@ impl HttpClient {
     }
 
     /// Builds a client with the default `http_config`.
-    ///
-    /// # Errors
-    ///
-    /// The system's CA certificates are unusable.
-    pub fn plain(options: ClientOptions) -> Result<Self, NetError> {
+    #[cfg(test)]
+    pub(crate) fn plain(options: ClientOptions) -> Result<Self, NetError> {
         Self::new(&HttpClientConfig::default(), options)
     }
 
