@@ -15,7 +15,7 @@ const RULES: &str = include_str!("../../../../examples/fallback.rules.yml");
 
 /// The manual's code block that contains `text`, without its language.
 fn block(text: &str) -> &'static str {
-    let (_, section) = MANUAL.split_once("\n## Older flags").expect("the section");
+    let (_, section) = MANUAL.split_once("\n## Without named pagers").expect("the section");
     let block = section.split("```").skip(1).step_by(2).find(|block| block.contains(text));
     block.and_then(|block| block.split_once('\n')).expect("a code block").1
 }
