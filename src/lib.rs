@@ -28,12 +28,13 @@ mod seeds;
 
 cfg_if::cfg_if! {
     if #[cfg(feature = "sidecar")] {
+        mod blocking;
         mod cli;
         mod compare;
+        mod confirm;
         mod event_recorder;
         mod explain;
         mod forward;
-        mod blocking;
         mod lz4;
         mod metrics;
         mod report;

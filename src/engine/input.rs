@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
-use super::backup::failing::summary::FailingPagers;
+use super::backup::failing_pagers::FailingPagers;
 use super::backup::need::overdue::OverdueChanges;
 use super::backup::need::stored_evidence::EvidenceChanges;
 use super::backup::outcome::open::FactChanges;

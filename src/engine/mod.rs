@@ -13,18 +13,17 @@
 //! randomness, and hash order never affects its results. Replaying the journal therefore reproduces
 //! the state of [`Engine`].
 //!
-//! The backup's [`Confirmer`] is never replayed. It runs outside `Engine`, and holds what has been
-//! read from the Alertmanagers: their logs and counters, and each alert's deadline. Only its
-//! conclusions enter `Engine` as inputs. After a restart, it starts from those and reads again.
+//! What has been read from the Alertmanagers is never replayed, so `src/confirm` holds it. Only its
+//! conclusions enter `Engine`, as inputs.
 
 mod accept;
 mod action;
 mod cluster;
 mod counts;
 mod decision;
-mod dispatch;
+pub(crate) mod dispatch;
 
-mod backup;
+pub(crate) mod backup;
 #[expect(clippy::module_inception, reason = "the module is named after its main type")]
 mod engine;
 mod forwarding;
@@ -32,19 +31,17 @@ mod handle;
 mod input;
 mod intake;
 mod invariants;
-mod mute;
+pub(crate) mod mute;
 mod persist;
 mod poll;
 mod report;
-mod routing;
+pub(crate) mod routing;
 mod stopwatch;
-mod store;
+pub(crate) mod store;
 mod view;
 mod virtual_run;
 
 pub use action::{Action, Notice};
-pub use backup::confirm::*;
-pub use backup::failing::counters::{Counters, Series};
 pub use backup::need::policy::probe_interval;
 pub use backup::need::withheld::Withheld;
 pub use backup::pagers::flags::{Pagers, PagingFlags};
@@ -94,7 +91,6 @@ pub use view::version::StateVersion;
 pub use virtual_run::{Scheduled, VirtualRun};
 #[cfg(test)]
 pub use {
-    backup::failing::counters::SeriesCounts,
     dispatch::marker::GroupMarker,
     dispatch::nflog::Nflog,
     mute::inhibit::Inhibitor,

@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::forwarders::Forwarders;
 use super::options::AuditOptions;
 use super::samples::{self, Sample};
+use crate::confirm::Counters;
 use crate::daemon::backup::alertmanagers::logs::{
     DeliveryStatus, UNSUPPORTED, compile_config, parse_counters,
 };
@@ -21,7 +22,7 @@ use crate::daemon::backup::prometheus::{
 };
 use crate::daemon::check::common;
 use crate::daemon::clock;
-use crate::engine::{Counters, Plan};
+use crate::engine::Plan;
 use crate::model::{GettableSilence, ReportedStatus, Silence, Timestamp, ui_url};
 use crate::net::Redirect;
 

@@ -9,10 +9,11 @@ use super::failing;
 use super::fate::is_timed;
 use super::routes::{always_shares_alerts, describe};
 use super::verdict::{Finding, list};
+use crate::confirm::{NoLog, normal_deadline};
 use crate::daemon::Options;
 use crate::daemon::backup::alertmanagers::logs::Summary;
 use crate::daemon::backup::timers::scaled;
-use crate::engine::{NoLog, Paging, Plan, normal_deadline};
+use crate::engine::{Paging, Plan};
 use crate::model::{
     self, ConfirmationState, ConfirmationSubject, LabelSet, Timestamp, format_duration,
 };

@@ -10,7 +10,8 @@ use super::facts::Facts;
 use super::missed::MissedPages;
 use super::routes::cases;
 use super::verdict::{Finding, Subject, ago, integration_name, list};
-use crate::engine::{NoLog, PagerHealth, Paging, Plan, Series, muting_interval};
+use crate::confirm::{NoLog, PagerHealth, Series};
+use crate::engine::{Paging, Plan, muting_interval};
 use crate::model::{IntegrationId, LabelSet, LabelSetBuilder, Timestamp, base_url, ui_url};
 
 const TEST_ALERT: &str = "PagerTest";

@@ -7,8 +7,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::last_delivered::{LastDelivered, LastDeliveredView};
+use crate::confirm::ConfirmationCounts;
 use crate::discovery::Failure;
-use crate::engine::{ConfirmationCounts, Engine, FailureStreak, IntegrationCounts, Plan};
+use crate::engine::{Engine, FailureStreak, IntegrationCounts, Plan};
 use crate::forward::QueueView;
 use crate::model::{Balance, ChangeOutcome, Destination, IntegrationId, RejectedAlert, Timestamp};
 

@@ -8,9 +8,9 @@
 //!
 //! 1. `pagers` finds in Alertmanager's own configuration that the alert should reach PagerDuty. An
 //!    integration that wakes a person is a *pager*.
-//! 2. `failing` finds in Alertmanager's counters that this pager is failing. That shortens the
-//!    alert's deadline from 7m30s to 1m15s.
-//! 3. `confirm` finds no delivery in the notification log by 03:01:15, and declares the alert
+//! 2. `src/confirm/failing` finds in Alertmanager's counters that this pager is failing. That
+//!    shortens the alert's deadline from 7m30s to 1m15s.
+//! 3. `src/confirm` finds no delivery in the notification log by 03:01:15, and declares the alert
 //!    *overdue*.
 //! 4. `need` decides that the alert *needs the backup*. Local delivery then sends the page.
 //!
@@ -20,17 +20,18 @@
 //! Start with `hooks`, which shows when the backup acts. `state` has what it remembers, and
 //! `queries` what others can ask it. `src/daemon/backup` does the reading for all of this.
 //!
-//! Steps 2 and 3 share `margins`, the delays that tocsin allows for, and `basis`, the rules that
-//! differ if Alertmanager has no notification log.
+//! Steps 2 and 3 run outside the engine. `forwarded` is their input, and `need` stores their
+//! conclusions.
 
-mod basis;
-pub(super) mod confirm;
-pub(super) mod failing;
+pub(crate) mod acceptances;
+pub(crate) mod counted_results;
+pub(crate) mod failing_pagers;
+pub(crate) mod forwarded;
 mod hooks;
-mod margins;
 pub(super) mod missed;
-pub(super) mod need;
-pub(super) mod outcome;
-pub(super) mod pagers;
+pub(crate) mod need;
+pub(crate) mod outcome;
+pub(crate) mod pagers;
 mod queries;
+pub(crate) mod resends;
 pub(super) mod state;

@@ -1,7 +1,7 @@
 //! What the daemon, the views and the rest of the engine ask the backup. No query changes the
 //! engine's state: `hooks` does that.
 //!
-//! Four longer queries are with their subjects: `forwarded` in `confirm::forwarded`, `lapses` in
+//! Four longer queries are with their subjects: `forwarded` in its own module, `lapses` in
 //! `outcome::lapses`, and `explain_to_backup` and `explain_backup_reports` in `need::reason`.
 
 use super::need::overdue::OverdueChanges;

@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::confirm::acceptances::Acceptances;
-use super::confirm::resends::Resends;
+use super::acceptances::Acceptances;
 use super::missed::queue::MissedPages;
 use super::need::awaited::AwaitedEvents;
 use super::outcome::open::OpenFirings;
 use super::pagers::rules::CopiedRules;
+use crate::engine::backup::resends::Resends;
 use crate::model::{AlertId, FiringFacts, Timestamp};
 
 /// The fields that are visible outside the backup are the ones that snapshots store.

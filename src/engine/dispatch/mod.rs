@@ -27,7 +27,7 @@ pub(super) mod group;
 pub(super) mod grouping;
 pub(super) mod incident_key;
 mod inputs;
-pub(super) mod last_notification;
+pub(crate) mod last_notification;
 pub(super) mod local_delivery;
 pub(super) mod maintenance;
 pub(super) mod marker;

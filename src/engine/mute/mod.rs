@@ -1,8 +1,8 @@
 //! Silences and inhibition: the state that the pipeline's muting stages query.
 
 pub(super) mod budget;
-pub(super) mod inhibit;
+pub(crate) mod inhibit;
 pub(super) mod owners;
 pub(super) mod silence;
 pub(super) mod silence_matches;
-pub(super) mod silence_table;
+pub(crate) mod silence_table;

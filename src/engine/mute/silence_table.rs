@@ -114,7 +114,7 @@ impl SilenceTable {
 
     /// The `wanted` silences that match `labels`, in table order. Those that `known` covers are not
     /// compared again.
-    pub(in crate::engine) fn matching(
+    pub(crate) fn matching(
         &self,
         labels: &LabelSet,
         known: &MatchedSilences,
@@ -205,7 +205,7 @@ impl SilenceTable {
     }
 
     /// The approximate memory use of all silences.
-    pub(in crate::engine) fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
@@ -243,7 +243,7 @@ impl SilenceTable {
     }
 
     /// Stores a newer version. Returns how many of its matcher sets failed to compile.
-    pub(in crate::engine) fn put(&mut self, mut silence: Silence, expires_at: Timestamp) -> u64 {
+    pub(crate) fn put(&mut self, mut silence: Silence, expires_at: Timestamp) -> u64 {
         if let Some(number) = self.by_id.get(&silence.id).copied() {
             if let Some(stored) = self.stored.get_mut(&number)
                 && stored.silence.matcher_sets == silence.matcher_sets
@@ -314,7 +314,7 @@ impl SilenceTable {
         }
     }
 
-    pub(in crate::engine) fn forget(&mut self, id: &str) {
+    pub(crate) fn forget(&mut self, id: &str) {
         if let Some(number) = self.by_id.get(id) {
             self.remove(*number);
         }

@@ -1,7 +1,7 @@
 //! The configuration as the engine uses it: the plan, its route tree, receivers, inhibition rules
 //! and time intervals.
 
-pub(super) mod alertmanager_entry;
+pub(crate) mod alertmanager_entry;
 pub(super) mod definition;
 pub(super) mod escalation;
 pub(super) mod from_config;
@@ -10,5 +10,5 @@ pub(super) mod integration_set;
 pub(super) mod matcher_index;
 pub(super) mod plan;
 pub(super) mod receiver;
-pub(super) mod route;
+pub(crate) mod route;
 pub(super) mod time_interval;

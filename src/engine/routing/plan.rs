@@ -22,9 +22,9 @@ pub struct Plan {
     pub inhibit_rules: Vec<InhibitRule>,
     pub time_intervals: TimeIntervals,
     /// See [`PlanDefinition::entries`].
-    pub(in crate::engine) entries: Arc<[AlertmanagerEntry]>,
+    pub(crate) entries: Arc<[AlertmanagerEntry]>,
     /// `None` unless tocsin is a backup.
-    pub(in crate::engine) backup: Option<BackupPolicy>,
+    pub(crate) backup: Option<BackupPolicy>,
 }
 
 /// Every other field is derived from the definition.

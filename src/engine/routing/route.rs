@@ -50,7 +50,7 @@ impl RouteOptions {
     }
 
     /// The key of a group under this route. `local_name` is in the key, but not in the labels.
-    pub(in crate::engine) fn key(
+    pub(crate) fn key(
         &self,
         route_key: &str,
         group_labels: &LabelSet,

@@ -9,7 +9,7 @@ pub(super) mod eviction;
 pub(super) mod limits;
 pub(super) mod origin;
 mod paths;
-pub(super) mod restart_grace;
+pub(crate) mod restart_grace;
 pub(super) mod rule_engines;
 mod shares;
 pub(super) mod timeout_grace;

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::routing::distinct;
-use crate::engine::{ConfirmationStates, Paging, Plan, StatusView};
+use crate::confirm::ConfirmationStates;
+use crate::engine::{Paging, Plan, StatusView};
 use crate::explain::relabel_drops::RelabelDrop;
 use crate::history::{Dropped, Gap, History, HistoryError, RecordedFiring, Rules};
 use crate::model::{LabelSet, Matchers, Timestamp};

@@ -6,9 +6,9 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::instance::{Instance, assert_verdict, at, destination, question, rendered, timeline};
+use crate::confirm::{ConfirmSettings, Confirmer};
 use crate::engine::{
-    ConfirmSettings, Confirmer, DeliveryInput, EntryDefinition, Input, Options, Report,
-    VirtualRun as _, alert_hash,
+    DeliveryInput, EntryDefinition, Input, Options, Report, VirtualRun as _, alert_hash,
 };
 use crate::explain::{Question, Sources, gather};
 use crate::history::{Search, UpstreamRecord};

@@ -10,6 +10,10 @@ use clap::{Args as _, FromArgMatches as _};
 use super::model::{Labels, Route, Setup};
 use crate::config::AlertmanagerFile;
 use crate::config::alertmanager::Outline;
+use crate::confirm::{
+    ClusterState, ConfirmSettings, Confirmer, Counters, ListedAlert, NoLog, Question, ReadConfig,
+    Reading, Series, SeriesCounts, UnknownReason,
+};
 use crate::daemon::Options;
 use crate::daemon::backup::alertmanagers::logs::Summary;
 use crate::daemon::backup::prometheus::Rule;
@@ -20,9 +24,8 @@ use crate::daemon::check::settings::Hashes;
 use crate::daemon::check::verdict::Verdict;
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::engine::{
-    Cluster, ClusterState, ConfirmSettings, Confirmer, Counters, DeliveryInput, Engine,
-    EntryDefinition, Input, ListedAlert, NoLog, Plan, PlanDefinition, Question, ReadConfig,
-    Reading, Scheduled, Series, SeriesCounts, StoreLimits, UnknownReason, VirtualRun, alert_hash,
+    Cluster, DeliveryInput, Engine, EntryDefinition, Input, Plan, PlanDefinition, Scheduled,
+    StoreLimits, VirtualRun, alert_hash,
 };
 use crate::model::{
     Alert, ChangeOutcome, Contact, DeliveryOutcome, Destination, FailureReason, Fetch,

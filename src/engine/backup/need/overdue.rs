@@ -14,26 +14,26 @@ use serde::{Deserialize, Serialize};
 use crate::model::AlertId;
 
 /// The `ConfigHash` of an entry of `alertmanagers`.
-pub(in crate::engine) type EntryHash = [u8; 16];
+pub(crate) type EntryHash = [u8; 16];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::engine) struct NewOverdue {
-    pub(in crate::engine) id: AlertId,
+pub(crate) struct NewOverdue {
+    pub(crate) id: AlertId,
     /// The entry that has failed to deliver the alert.
-    pub(in crate::engine) entry: EntryHash,
+    pub(crate) entry: EntryHash,
     /// The sequence number of the firing, which may have ended while the logs were read.
-    pub(in crate::engine) firing: u64,
+    pub(crate) firing: u64,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OverdueChanges {
-    pub(in crate::engine) added: Vec<NewOverdue>,
-    pub(in crate::engine) removed: Vec<(AlertId, EntryHash)>,
+    pub(crate) added: Vec<NewOverdue>,
+    pub(crate) removed: Vec<(AlertId, EntryHash)>,
 }
 
 impl OverdueChanges {
     /// Returns `None` if nothing changes.
-    pub(in crate::engine) fn into_option(self) -> Option<Self> {
+    pub(crate) fn into_option(self) -> Option<Self> {
         (self != Self::default()).then_some(self)
     }
 }
@@ -43,7 +43,7 @@ impl OverdueChanges {
 pub(crate) struct Overdue(pub(in crate::engine) BTreeSet<(AlertId, EntryHash)>);
 
 impl Overdue {
-    pub(in crate::engine) fn iter(&self) -> impl Iterator<Item = (AlertId, EntryHash)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (AlertId, EntryHash)> {
         self.0.iter().copied()
     }
 

@@ -16,15 +16,15 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::overdue::EntryHash;
-use crate::engine::backup::failing::summary::FailingPagers;
-use crate::engine::backup::failing::without_log::CountedResults;
+use crate::engine::backup::counted_results::CountedResults;
+use crate::engine::backup::failing_pagers::FailingPagers;
 use crate::engine::backup::pagers::copies::Copies;
 use crate::engine::store::alerts::StoredAlert;
 use crate::model::{AlertId, IntegrationId, Timestamp};
 
 /// What the Alertmanagers last showed about a firing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::engine) enum LastSeen {
+pub(crate) enum LastSeen {
     /// Every pager has delivered the firing, the first at this time.
     Paged(Timestamp),
     /// A pager has delivered the firing, and the others mute it.
@@ -44,40 +44,40 @@ pub(in crate::engine) enum LastSeen {
 }
 
 impl LastSeen {
-    pub(in crate::engine) const fn counts_as_paged(self) -> bool {
+    pub(crate) const fn counts_as_paged(self) -> bool {
         matches!(self, Self::Paged(_) | Self::PagedOrMuted | Self::NoFailureSeen(_))
     }
 }
 
 /// What a restarted tocsin could not read again about a firing at one pager.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::engine) struct AtPager {
-    pub(in crate::engine) pager: IntegrationId,
+pub(crate) struct AtPager {
+    pub(crate) pager: IntegrationId,
     /// Whether this pager has missed the firing's deadline.
-    pub(in crate::engine) is_overdue: bool,
+    pub(crate) is_overdue: bool,
     /// The successes and failures that Alertmanager has counted while the firing waited.
-    pub(in crate::engine) counted: CountedResults,
+    pub(crate) counted: CountedResults,
 }
 
 /// When an alert did not fire.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::engine) struct Pauses {
+pub(crate) struct Pauses {
     /// When the alert ended, unless it has fired again.
-    pub(in crate::engine) ended_at: Option<Timestamp>,
+    pub(crate) ended_at: Option<Timestamp>,
     /// The start and the end of the alert's last pause that outlasted a deadline.
-    pub(in crate::engine) earlier: Option<(Timestamp, Timestamp)>,
+    pub(crate) earlier: Option<(Timestamp, Timestamp)>,
 }
 
 /// What keeps an old entry of the notification log from confirming a new firing. The log knows an
 /// alert only by its labels, so it may still list the previous firing. This outlasts the alerts in
 /// the store.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::engine) struct StaleEntryGuard {
+pub(crate) struct StaleEntryGuard {
     /// When each alert did not fire, by its hash in the log.
-    pub(in crate::engine) pauses: BTreeMap<u64, Pauses>,
+    pub(crate) pauses: BTreeMap<u64, Pauses>,
     /// The time of the newest entry under each key of the log, by a hash of the key. An
     /// Alertmanager that has crashed returns with older entries.
-    pub(in crate::engine) newest: BTreeMap<u64, Timestamp>,
+    pub(crate) newest: BTreeMap<u64, Timestamp>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -98,30 +98,30 @@ pub(crate) struct StoredEvidence {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct EvidenceChanges {
     /// Set if a configuration has changed.
-    pub(in crate::engine) copies: Option<Copies>,
-    pub(in crate::engine) last_seen: Vec<LastSeenChange>,
+    pub(crate) copies: Option<Copies>,
+    pub(crate) last_seen: Vec<LastSeenChange>,
     /// This field and the next have the changes of the [`StaleEntryGuard`].
-    pub(in crate::engine) pauses: Vec<(u64, Option<Pauses>)>,
-    pub(in crate::engine) newest: Vec<(u64, Option<Timestamp>)>,
+    pub(crate) pauses: Vec<(u64, Option<Pauses>)>,
+    pub(crate) newest: Vec<(u64, Option<Timestamp>)>,
     #[serde(default)]
-    pub(in crate::engine) at_pagers: Vec<AtPagersChange>,
+    pub(crate) at_pagers: Vec<AtPagersChange>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::engine) struct LastSeenChange {
-    pub(in crate::engine) id: AlertId,
+pub(crate) struct LastSeenChange {
+    pub(crate) id: AlertId,
     /// The sequence number of the firing, which may have ended during the round.
-    pub(in crate::engine) firing: u64,
-    pub(in crate::engine) last_seen: Option<LastSeen>,
+    pub(crate) firing: u64,
+    pub(crate) last_seen: Option<LastSeen>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::engine) struct AtPagersChange {
-    pub(in crate::engine) id: AlertId,
-    pub(in crate::engine) entry: EntryHash,
+pub(crate) struct AtPagersChange {
+    pub(crate) id: AlertId,
+    pub(crate) entry: EntryHash,
     /// As in [`LastSeenChange`].
-    pub(in crate::engine) firing: u64,
-    pub(in crate::engine) at_pagers: Arc<[AtPager]>,
+    pub(crate) firing: u64,
+    pub(crate) at_pagers: Arc<[AtPager]>,
 }
 
 impl StoredEvidence {
@@ -160,7 +160,7 @@ impl StoredEvidence {
 
 impl EvidenceChanges {
     /// Notes what turns the `stored` guard into the `current` one.
-    pub(in crate::engine) fn compare_stale_guard(
+    pub(crate) fn compare_stale_guard(
         &mut self,
         stored: &StaleEntryGuard,
         current: &StaleEntryGuard,

@@ -11,11 +11,11 @@
 //! | What has become of it at the backup? | `backup`, which asks `members` |
 //! | Can Prometheus reach an Alertmanager that tocsin cannot? | `lockout` |
 //! | Which firings does `tocsin check` report? | `lapses` |
-//! | What has become of it at a pager? | `confirm::facts` |
+//! | What has become of it at a pager? | `src/confirm/facts` |
 
 mod backup;
 mod lapses;
 mod lifecycle;
 mod lockout;
 pub(super) mod members;
-pub(in crate::engine) mod open;
+pub(crate) mod open;

@@ -18,14 +18,14 @@ use crate::model::{AlertId, AtBackup, FiringFacts, PageOutcome, Timestamp};
 
 /// Identifies a firing by its alert, and that alert's `startsAt` when it began to fire.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(in crate::engine) struct FiringKey(AlertId, Timestamp);
+pub(crate) struct FiringKey(AlertId, Timestamp);
 
 impl FiringKey {
-    pub(in crate::engine) const fn new(alert: AlertId, starts_at: Timestamp) -> Self {
+    pub(crate) const fn new(alert: AlertId, starts_at: Timestamp) -> Self {
         Self(alert, starts_at)
     }
 
-    pub(in crate::engine) const fn alert(self) -> AlertId {
+    pub(crate) const fn alert(self) -> AlertId {
         self.0
     }
 
@@ -42,18 +42,18 @@ impl FiringKey {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::engine) struct Span {
+pub(crate) struct Span {
     /// The firing's `startsAt`, or its arrival if that was earlier.
-    pub(in crate::engine) began_at: Timestamp,
+    pub(crate) began_at: Timestamp,
     /// When an Alertmanager first accepted the firing.
-    pub(in crate::engine) accepted_at: Option<Timestamp>,
-    pub(in crate::engine) ended_at: Option<Timestamp>,
+    pub(crate) accepted_at: Option<Timestamp>,
+    pub(crate) ended_at: Option<Timestamp>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::engine) struct OpenFiring {
-    pub(in crate::engine) span: Span,
-    pub(in crate::engine) facts: Arc<FiringFacts>,
+pub(crate) struct OpenFiring {
+    pub(crate) span: Span,
+    pub(crate) facts: Arc<FiringFacts>,
 }
 
 /// The result of a round of confirmation.
@@ -61,9 +61,9 @@ pub(in crate::engine) struct OpenFiring {
 pub struct FactChanges {
     /// New facts, each with the firings that have them. The engine ignores their `backup` field,
     /// because its own value may be newer.
-    pub(in crate::engine) changed: Vec<(FiringFacts, Vec<FiringKey>)>,
+    pub(crate) changed: Vec<(FiringFacts, Vec<FiringKey>)>,
     /// The ended firings for which no request can still arrive.
-    pub(in crate::engine) closed: Vec<FiringKey>,
+    pub(crate) closed: Vec<FiringKey>,
 }
 
 #[derive(Debug, Default)]

@@ -18,11 +18,11 @@ use crate::engine::routing::plan::Plan;
 /// The configuration of one entry of `alertmanagers`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(from = "StoredCopy", into = "StoredCopy")]
-pub(in crate::engine) struct ConfigCopy {
+pub(crate) struct ConfigCopy {
     /// The last configurations that were understood. They differ during a rollout.
-    pub(in crate::engine) plans: Vec<Arc<Plan>>,
+    pub(crate) plans: Vec<Arc<Plan>>,
     /// False if no configuration was read, or if the latest one was not understood.
-    pub(in crate::engine) is_current: bool,
+    pub(crate) is_current: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -49,9 +49,9 @@ impl From<StoredCopy> for ConfigCopy {
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(in crate::engine) struct Copies {
+pub(crate) struct Copies {
     /// By the entry's `ConfigHash`.
-    pub(in crate::engine) entries: BTreeMap<[u8; 16], (EntryKey, ConfigCopy)>,
+    pub(crate) entries: BTreeMap<[u8; 16], (EntryKey, ConfigCopy)>,
     /// The regex of `--delivery.pagers`, once it has matched an integration.
     pub(in crate::engine) matched: Option<String>,
 }
@@ -59,7 +59,7 @@ pub(in crate::engine) struct Copies {
 impl Copies {
     /// The copy for one of the `configured` entries. An entry whose targets or credentials were
     /// edited has a new hash, and takes over the copy of a removed entry with the same relabeling.
-    pub(in crate::engine) fn of(
+    pub(crate) fn of(
         &self,
         entry: &AlertmanagerEntry,
         configured: &[AlertmanagerEntry],

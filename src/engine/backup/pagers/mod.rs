@@ -15,7 +15,7 @@
 //! | Would Alertmanager mute it, if it were running? | `mutes` |
 //! | What does the engine keep of all this? | `rules` |
 
-pub(in crate::engine) mod copies;
+pub(crate) mod copies;
 pub(in crate::engine) mod flags;
 pub(in crate::engine) mod mutes;
 pub(in crate::engine) mod paging;
@@ -27,7 +27,7 @@ use crate::model::{LabelSet, PagesMissed};
 
 /// Returns true for `PagesMissed` and the shipped rules about missed pages. They must not count
 /// themselves, or they would never resolve.
-pub(in crate::engine) fn reports_missed_pages(labels: &LabelSet) -> bool {
+pub(crate) fn reports_missed_pages(labels: &LabelSet) -> bool {
     matches!(labels.get("alertname"), Some("TocsinAlertsStranded" | "TocsinAlertsOverdue"))
         || PagesMissed::of(labels).is_some()
 }

@@ -68,7 +68,7 @@ impl Pages {
 /// An entry of `alertmanagers`, with its configuration.
 #[derive(Debug, Clone)]
 pub struct PagingEntry {
-    pub(in crate::engine) rules: AlertmanagerEntry,
+    pub(crate) rules: AlertmanagerEntry,
     pub(in crate::engine) copy: ConfigCopy,
 }
 
@@ -114,7 +114,7 @@ pub struct Paging {
 impl Paging {
     /// What pages at the `configured` entries of `alertmanagers`, by the `copies` of their
     /// configurations.
-    pub(in crate::engine) fn new(
+    pub(crate) fn new(
         flags: PagingFlags,
         configured: &[AlertmanagerEntry],
         copies: &Copies,
@@ -159,7 +159,7 @@ impl Paging {
     }
 
     /// What to store, so that [`Self::new`] gives the same answers later.
-    pub(in crate::engine) fn copies(&self) -> Copies {
+    pub(crate) fn copies(&self) -> Copies {
         let mut copies = Copies::default();
         for entry in self.entries.iter().filter(|entry| !entry.plans().is_empty()) {
             copies.entries.insert(entry.rules.set, (entry.rules.key, entry.copy.clone()));
@@ -300,10 +300,7 @@ impl Paging {
 
     /// The entries on which an alert's page depends: those that route it to a pager, or else those
     /// that may do so, or else all that receive it.
-    pub(in crate::engine) fn responsible(
-        &self,
-        labels: &LabelSet,
-    ) -> Vec<(&PagingEntry, LabelSet)> {
+    pub(crate) fn responsible(&self, labels: &LabelSet) -> Vec<(&PagingEntry, LabelSet)> {
         let (paging, others): (Vec<_>, Vec<_>) = (self.receiving(labels).into_iter())
             .partition(|(entry, received)| self.reaches_pager(entry, received));
         if !paging.is_empty() {

@@ -43,7 +43,7 @@ impl Paging {
     }
 
     /// A time interval that applies `at` this time, if every route of the alert to `pager` has one.
-    pub(in crate::engine) fn time_mute(
+    pub(crate) fn time_mute(
         &self,
         labels: &LabelSet,
         pager: &ConfirmationSubject,

@@ -30,11 +30,7 @@ impl RouteTimers {
 
     /// The timers of the alert's routes to pagers that no time interval mutes. `None` if there is
     /// no such route, or if a configuration that was not understood may have another.
-    pub(in crate::engine) fn copied(
-        paging: &Paging,
-        labels: &LabelSet,
-        now: Timestamp,
-    ) -> Option<Self> {
+    pub(crate) fn copied(paging: &Paging, labels: &LabelSet, now: Timestamp) -> Option<Self> {
         let mut routes = Vec::new();
         for (entry, received) in paging.responsible(labels) {
             if !entry.is_understood() {

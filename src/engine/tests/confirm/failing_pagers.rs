@@ -2,11 +2,10 @@
 
 use super::must_page::{route, routing};
 use super::storms::push_storm;
+use crate::confirm::{NoLog, Series, SeriesCounts};
 use crate::engine::tests::sim::{Answer, START, matcher, root, secs};
 use crate::engine::tests::world::{Link, MINUTE, NOTHING, World, labels_of};
-use crate::engine::{
-    DeliveryInput, Input, NoLog, PlanDefinition, RouteDefinition, Series, SeriesCounts,
-};
+use crate::engine::{DeliveryInput, Input, PlanDefinition, RouteDefinition};
 use crate::model::{IntegrationId, LogEntry, LogKey, NotifiedBy, Timestamp};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

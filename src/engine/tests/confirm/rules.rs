@@ -1,9 +1,10 @@
 //! The corners of the rules, what a round costs, and what reaches the history.
 
 use super::scenarios::{failing, firing, inhibiting, muted_at_noon, to};
+use crate::confirm::{ListedAlert, Question};
 use crate::engine::tests::sim::{Answer, START, root, secs};
 use crate::engine::tests::world::{Link, NOTHING, World, labels_of, upstream};
-use crate::engine::{DeliveryInput, Input, ListedAlert, Question, Report, alert_hash};
+use crate::engine::{DeliveryInput, Input, Report, alert_hash};
 use crate::model::{ConfirmationState, RelabelConfig};
 
 #[test]

@@ -3,9 +3,10 @@
 use std::ops::Range;
 
 use super::must_page::{route, routing, set_flags};
+use crate::confirm::Question;
 use crate::engine::tests::sim::{Answer, labels, matcher, secs};
 use crate::engine::tests::world::{Link, NOTHING, World};
-use crate::engine::{Input, PlanDefinition, Question};
+use crate::engine::{Input, PlanDefinition};
 use crate::model::{Alert, GroupBy, LabelSet, Timestamp};
 
 /// Each `name` has a group. `source` inhibits the alerts named `warning`, which go only to chat.

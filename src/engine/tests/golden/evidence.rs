@@ -5,8 +5,8 @@ use std::sync::Arc;
 use serde_json::json;
 
 use super::values::{self, at};
-use crate::engine::backup::failing::summary::{FailingPager, FailingPagers};
-use crate::engine::backup::failing::without_log::{CountedResults, Failures};
+use crate::engine::backup::counted_results::{CountedResults, Failures};
+use crate::engine::backup::failing_pagers::{FailingPager, FailingPagers};
 use crate::engine::backup::need::stored_evidence::{
     AtPager, AtPagersChange, EvidenceChanges, LastSeen, LastSeenChange, Pauses, StaleEntryGuard,
     StoredEvidence,

@@ -6,13 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::link::{Condition, LateRequests, Passage, Request, Response, read_late};
+use crate::confirm::{
+    ClusterState, Counters, ListedAlert, NoLog, Question, Reading, Series, SeriesCounts,
+    UnknownReason,
+};
 use crate::engine::dispatch::firing::Firings;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::engine::tests::sim::Sim;
-use crate::engine::{
-    Action, Cluster, ClusterState, Counters, DeliveryInput, Input, ListedAlert, NoLog,
-    PlanDefinition, Question, Reading, Series, SeriesCounts, UnknownReason, alert_hash,
-};
+use crate::engine::{Action, Cluster, DeliveryInput, Input, PlanDefinition, alert_hash};
 use crate::model::{
     Alert, Destination, LogEntry, LogKey, NotifiedBy, Silence, Timestamp, UpstreamMute,
 };

@@ -49,8 +49,9 @@ use super::sim::{Answer, START, Sim, plan, root, secs};
 use super::simulation::notifier::Downtime;
 use super::simulation::process::Time;
 use super::stages::silence;
+use crate::confirm::{Confirmer, Question};
 use crate::daemon;
-use crate::engine::{Confirmer, DeliveryInput, Input, PlanDefinition, Question, Report};
+use crate::engine::{DeliveryInput, Input, PlanDefinition, Report};
 use crate::model::{Destination, RelabelConfig, Timestamp};
 
 pub(super) const STEP: u64 = 5;

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use super::{Condition, ENTRY, Link, MINUTE, STEP, World, clock, labels_of};
+use crate::confirm::{ConfirmSettings, Confirmer, Question, ReadConfig};
 use crate::daemon;
+use crate::engine::Input;
 use crate::engine::tests::sim::{START, secs};
-use crate::engine::{ConfirmSettings, Confirmer, Input, Question, ReadConfig};
 use crate::model::{ConfirmationState, Destination, Timestamp};
 
 /// These reads happen at the next step.

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::blocking;
+use crate::confirm::{Counters, Series};
 use crate::daemon::backup::alertmanagers::Client;
 use crate::daemon::backup::exposition::{parse_sample, split_name};
-use crate::engine::{Counters, Series};
 
 const REQUESTS: &str = "alertmanager_notification_requests_total";
 const FAILED_REQUESTS: &str = "alertmanager_notification_requests_failed_total";
@@ -79,7 +79,7 @@ pub(crate) fn parse(text: &str) -> Option<Counters> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::SeriesCounts;
+    use crate::confirm::SeriesCounts;
 
     const TEXT: &str = r#"# TYPE alertmanager_notification_requests_failed_total counter
 alertmanager_config_last_reload_success_timestamp_seconds 1.7677008e+09

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::engine::{ClusterState, UnknownReason};
+use crate::confirm::{ClusterState, UnknownReason};
 use crate::gossip::{PulledState, StateKey};
 use crate::model::statepb::{self, StateError};
 use crate::model::{NotifiedBy, Silence};

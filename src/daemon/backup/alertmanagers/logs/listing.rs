@@ -9,8 +9,9 @@ use smol_str::SmolStr;
 use tokio::time::Instant;
 
 use super::blocking;
+use crate::confirm::{ListedAlert, Question, UnknownReason};
 use crate::daemon::backup::alertmanagers::{Client, MAX_RESPONSE_BYTES};
-use crate::engine::{ListedAlert, Question, UnknownReason, alert_hash};
+use crate::engine::alert_hash;
 use crate::model::{ApiTime, MatchType, SilenceMatcher, UpstreamMute, truncate_for_display};
 
 /// The size of the filters in a URL. Proxies commonly reject a request line over 8 KiB.

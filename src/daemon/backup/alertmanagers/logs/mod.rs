@@ -1,5 +1,5 @@
 //! `--delivery.confirm`: reads the Alertmanagers' notification logs, and passes them to the engine's
-//! [`Confirmer`](crate::engine::Confirmer), which decides.
+//! [`Confirmer`](crate::confirm::Confirmer), which decides.
 //!
 //! It has its own task, and decodes and decides on blocking threads. Forwarding never waits for it.
 
@@ -23,8 +23,8 @@ pub(crate) use self::status::compile as compile_config;
 pub(crate) use self::summary::Summary;
 pub(crate) use self::task::ConfirmTask;
 use crate::config::{Config, Coordinator};
+use crate::confirm::UnknownReason;
 use crate::daemon::Options;
-use crate::engine::UnknownReason;
 
 /// They hide their log and their counters, or accept no pushes.
 pub(crate) const UNSUPPORTED: &str =

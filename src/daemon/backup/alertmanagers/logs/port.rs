@@ -10,7 +10,7 @@ use url::{Host, Url};
 use super::internal_error;
 use super::status::Member;
 use crate::config::{NUMERIC_HOST_SUFFIX, parse_url};
-use crate::engine::{NoLog, UnknownReason};
+use crate::confirm::{NoLog, UnknownReason};
 use crate::gossip::{PulledState, StateReader};
 use crate::model::truncate_for_display;
 use crate::net::host_name;

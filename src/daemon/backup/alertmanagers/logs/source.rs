@@ -9,8 +9,8 @@ use super::decode::{decode, decode_silences};
 use super::port::ClusterPort;
 use super::status::{PlanCache, Status};
 use super::{UNSUPPORTED, blocking, counters};
+use crate::confirm::{ClusterState, Counters, NoLog, ReadConfig, Reading, UnknownReason};
 use crate::daemon::backup::alertmanagers::{Client, StatusReader};
-use crate::engine::{ClusterState, Counters, NoLog, ReadConfig, Reading, UnknownReason};
 use crate::gossip::StateReader;
 use crate::model::{Silence, Timestamp};
 

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::config::alertmanager::Outline;
-use crate::engine::{Plan, PlanDefinition, ReadConfig, UnknownReason};
+use crate::confirm::{ReadConfig, UnknownReason};
+use crate::engine::{Plan, PlanDefinition};
 use crate::model::{ReportedStatus, Timestamp, truncate_for_display};
 
 /// The field `tocsin` of a tocsin's status: what `config.original` does not show.

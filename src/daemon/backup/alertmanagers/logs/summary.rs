@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::daemon::telemetry::queues::{ConfirmationView, LogView};
-use crate::engine::{
+use crate::confirm::{
     AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Confirmer, Decision, NoLog,
-    PagerHealth, Paging, UnknownReason,
+    PagerHealth, UnknownReason,
 };
+use crate::daemon::telemetry::queues::{ConfirmationView, LogView};
+use crate::engine::Paging;
 use crate::model::{IntegrationId, Timestamp, Unreceived, printable_line};
 
 const NO_PAGER: &str = "--delivery.pagers matches no integration of the Alertmanagers, so tocsin \

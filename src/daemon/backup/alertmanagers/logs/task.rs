@@ -15,10 +15,10 @@ use super::listing::{self, Answer};
 use super::metrics::Metrics;
 use super::source::Source;
 use super::{Summary, blocking, internal_error, missed_pages};
+use crate::confirm::{ConfirmSettings, Confirmer, Decision, Question, Reading, UnknownReason};
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::daemon::backup::alertmanagers::Upstream;
 use crate::daemon::{Options, cluster};
-use crate::engine::{ConfirmSettings, Confirmer, Decision, Question, Reading, UnknownReason};
 use crate::gossip::StateReader;
 use crate::model::{Destination, Timestamp};
 

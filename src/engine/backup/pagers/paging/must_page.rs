@@ -26,7 +26,7 @@ impl Paging {
 
     /// Returns true if the alert must page even if an entry with these `plans` routes it to no
     /// pager. The entry has `received` the alert's `labels` after its relabeling.
-    pub(in crate::engine) fn is_required(
+    pub(crate) fn is_required(
         &self,
         plans: &[Arc<Plan>],
         labels: &LabelSet,
