@@ -12,6 +12,7 @@ mod expand;
 pub(crate) mod glob;
 mod hash;
 mod http;
+pub(crate) mod intake_rules;
 mod kind;
 pub(crate) mod label_name;
 mod pager_list;
@@ -34,6 +35,7 @@ pub mod yaml;
 #[cfg(test)]
 mod tests;
 
+pub use self::intake_rules::IntakeRules;
 pub use alerting::AlertmanagerConfig;
 pub use alertmanager::AlertmanagerFile;
 pub(crate) use alertmanager::Purpose;

@@ -41,7 +41,6 @@ pub use options::{
 pub(crate) use options::{EXPIRE_USER_AGENT, is_alert_expire};
 pub use reload::check::{CheckedConfig, check};
 pub(crate) use reload::delivery::ESCALATION_IN_BACKUP;
-pub use reload::intake_rules::IntakeRules;
 #[cfg(test)]
 pub use reload::template_files::TemplateFileError;
 pub use reload::template_files::load_templates;

@@ -5,7 +5,7 @@ use std::sync::{Mutex, PoisonError};
 
 use serde::{Deserialize, Serialize};
 
-use crate::daemon::IntakeRules;
+use crate::config::IntakeRules;
 use crate::model::{Fingerprint, LabelSet, Matchers, Timestamp, format_label_set};
 
 /// How many dropped label sets are remembered.

@@ -11,7 +11,8 @@ use super::matchers::mistakes;
 use super::params::filter;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::Response;
-use crate::daemon::{Handle, IntakeRules};
+use crate::config::IntakeRules;
+use crate::daemon::Handle;
 use crate::engine::{Paging, Plan, Route};
 use crate::model::{
     GroupBy, LabelSet, MatchType, Matcher, MatcherMode, format_duration, format_label_set,

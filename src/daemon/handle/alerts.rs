@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 use super::Handle;
-use crate::daemon::reload::intake_rules::IntakeRules;
+use crate::config::IntakeRules;
 use crate::daemon::{COMMAND_USER_AGENT, clock};
 use crate::engine::{AlertView, DeliveryView, GroupView, Report, StateVersion, StatusView};
 use crate::history::{HistoryEvent, PushOrigin, Rules};

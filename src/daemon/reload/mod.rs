@@ -4,7 +4,6 @@ pub(super) mod check;
 pub(super) mod delivery;
 mod external_url;
 mod flag_needs;
-pub(super) mod intake_rules;
 pub(super) mod referenced_files;
 pub(super) mod reloader;
 mod target_rules;

@@ -11,8 +11,9 @@ use tokio::sync::{mpsc, watch};
 
 use super::delivery::{self, DeliverySwitch, PreparedDelivery};
 use super::external_url::ExternalUrl;
-use super::intake_rules::{self, IntakeRules};
-use crate::config::{AlertmanagerConfig, Config, ConfigError, Coordinator, SdConfig};
+use crate::config::{
+    AlertmanagerConfig, Config, ConfigError, Coordinator, IntakeRules, SdConfig, intake_rules,
+};
 use crate::daemon::actor::forward_store::ForwardStore;
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::daemon::backup::alertmanagers::Upstream;

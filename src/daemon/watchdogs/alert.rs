@@ -1,7 +1,7 @@
 //! The `RuleEngineSilent` alert about a Watchdog.
 
 use super::watchdog::Watchdog;
-use crate::daemon::IntakeRules;
+use crate::config::IntakeRules;
 use crate::daemon::routing::Routing;
 use crate::engine::{MAX_SILENT_DURATION, RULE_ENGINE_SILENT};
 use crate::model::{Alert, LabelSet, LabelSetBuilder, Timestamp, quote, shell_word};

@@ -1,7 +1,7 @@
 use fastrand::Rng;
 
 use super::*;
-use crate::daemon::IntakeRules;
+use crate::config::IntakeRules;
 use crate::model::LabelSet;
 
 const EU: &str = "http://a/graph cluster=eu pod=a";

@@ -21,11 +21,11 @@ use tokio::time::Instant;
 
 use super::mailbox::{Command, Mailbox, PushResult, ReadState};
 use super::stepped_clock::SteppedClock;
+use crate::config::IntakeRules;
 use crate::daemon::backup::alertmanagers::Upstream;
 use crate::daemon::cluster::Broadcaster;
 use crate::daemon::expected_alerts::monitor::{Monitor, States};
 use crate::daemon::reload::delivery::PreparedDelivery;
-use crate::daemon::reload::intake_rules::IntakeRules;
 use crate::daemon::routing::Routing;
 use crate::daemon::storage::state_files::SharedState;
 use crate::daemon::telemetry::late_resends::LateResendLog;

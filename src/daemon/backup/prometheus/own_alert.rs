@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::config::IntakeRules;
 use crate::daemon::actor::mailbox::EngineHandle;
-use crate::daemon::{IntakeRules, clock};
+use crate::daemon::clock;
 use crate::engine::RULE_ENGINE_SILENT;
 use crate::history::PushOrigin;
 use crate::model::{Alert, LabelSet, Timestamp};

@@ -7,9 +7,8 @@ use serde_json::{Map, Value, json};
 
 use super::rule_labels::RuleLabels;
 use super::targets::address;
-use crate::config::PrometheusConfig;
 use crate::config::yaml::reinterpret;
-use crate::daemon::IntakeRules;
+use crate::config::{IntakeRules, PrometheusConfig};
 use crate::engine::EntryDefinition;
 use crate::model::RelabelAction;
 use crate::net::Redirect;
