@@ -37,6 +37,7 @@ cfg_if::cfg_if! {
         mod forward;
         mod lz4;
         mod metrics;
+        mod remote;
         mod report;
         mod spool;
 

@@ -25,9 +25,9 @@ pub use crate::net::clock;
 pub(crate) use audit::{AuditOptions, AuditReport, AuditedSetup};
 pub(crate) use backup::alertmanagers::logs::Summary as ConfirmationSummary;
 pub use backup::alertmanagers::{UpstreamSilences, UpstreamStatus};
-pub(crate) use backup::prometheus::{PolledRules, Rule, RuleHealth, RuleState};
+pub(crate) use backup::prometheus::PolledRules;
 #[cfg(test)]
-pub(crate) use backup::prometheus::{PushCounters, SimulatedPolls, unproven_entry};
+pub(crate) use backup::prometheus::{SimulatedPolls, unproven_entry};
 pub use check::{DrillError, DrillResult, Link, LinkId, LinkStatus, Verdict};
 pub(crate) use check::{Level, RECEIVER_NAMES, RuleAnswer, RuleOutcome, count};
 pub(crate) use expected_alerts::monitor::{JobStatus, Monitor as ExpectedAlertMonitor};

@@ -11,7 +11,6 @@ use tokio::sync::watch;
 use super::mailbox::{EngineHandle, ReadState};
 use crate::blocking::run_sized;
 use crate::daemon::backup::alertmanagers::Upstream;
-use crate::daemon::backup::alertmanagers::logs::compile_config;
 use crate::daemon::storage::known_targets;
 use crate::engine::{Input, Routing};
 use crate::forward::{BoxFuture, KnownTargets, Store};
@@ -19,6 +18,7 @@ use crate::model::{
     Accepted, AlertId, Contact, Destination, DueStates, Fetch, ForwardOutcome, PendingAlerts,
     RelabelRule, RemovedOutcome, Timestamp,
 };
+use crate::remote::alertmanager::compile_config;
 
 pub(crate) struct ForwardStore {
     pub(crate) engine: EngineHandle,

@@ -9,9 +9,9 @@ use serde::Deserialize as _;
 use tokio::task::JoinSet;
 
 use super::read::{MAX_ALERTMANAGERS, STATUS, base};
-use crate::daemon::backup::alertmanagers::logs::DeliveryStatus;
-use crate::daemon::backup::prometheus::Client;
 use crate::model::ReportedStatus;
+use crate::remote::alertmanager::DeliveryStatus;
+use crate::remote::prometheus::Client;
 
 /// Tocsins can forward in a loop.
 const MAX_CHAIN: usize = 4;

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use super::arrival::Arrival;
 use super::read::AuditedSetup;
 use crate::daemon::backup::alertmanagers::logs::UNSUPPORTED;
-use crate::daemon::backup::prometheus::{FiringAlert, ReadErrorKind};
 use crate::daemon::check::{
     Kind, Level, MAX_NAMED, Mutes, Problem, Problems, Router, RuleAnswer, RuleOutcome,
     URGENT_SEVERITIES, Watched, common, list_up_to,
 };
 use crate::engine::Paging;
+use crate::remote::prometheus::{FiringAlert, ReadErrorKind};
 
 pub(super) fn find(
     setup: &AuditedSetup,

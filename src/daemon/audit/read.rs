@@ -13,18 +13,17 @@ use super::forwarders::Forwarders;
 use super::options::AuditOptions;
 use super::samples::{self, Sample};
 use crate::confirm::Counters;
-use crate::daemon::backup::alertmanagers::logs::{
-    DeliveryStatus, UNSUPPORTED, compile_config, parse_counters,
-};
-use crate::daemon::backup::prometheus::{
-    Client, FiringAlert, Identity, MAX_EMPTY_AT_STARTUP, Metrics, ReadError, ReadErrorKind, Rule,
-    Server, Settings,
-};
+use crate::daemon::backup::alertmanagers::logs::UNSUPPORTED;
 use crate::daemon::check::common;
 use crate::daemon::clock;
 use crate::engine::Plan;
 use crate::model::{GettableSilence, ReportedStatus, Silence, Timestamp, ui_url};
 use crate::net::Redirect;
+use crate::remote::alertmanager::{DeliveryStatus, compile_config, parse_counters};
+use crate::remote::prometheus::{
+    Client, FiringAlert, Identity, MAX_EMPTY_AT_STARTUP, Metrics, ReadError, ReadErrorKind, Rule,
+    Server, Settings,
+};
 
 pub(super) const MAX_ALERTMANAGERS: usize = 100;
 const RELIST_INTERVAL: Duration = Duration::from_secs(1);

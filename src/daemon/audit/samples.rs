@@ -5,10 +5,10 @@ use std::time::Duration;
 use serde::de::IgnoredAny;
 use url::form_urlencoded;
 
-use crate::daemon::backup::prometheus::{
+use crate::model::{LabelSet, MatchType, SilenceMatcher, Timestamp};
+use crate::remote::prometheus::{
     Client, FiringAlert, PUSH_PERIOD, ReadError, Rule, Server, Settings,
 };
-use crate::model::{LabelSet, MatchType, SilenceMatcher, Timestamp};
 
 /// How many firing rules are considered, and how many of them are looked up.
 const MAX_CANDIDATES: usize = 50;

@@ -1,8 +1,6 @@
 //! The I/O for paging a backup. `src/engine/backup` makes its decisions.
 //!
-//! `prometheus` and `alertmanagers` read those servers. The check and the audit use them too.
+//! `prometheus` and `alertmanagers` poll those servers through `src/remote`.
 
 pub(super) mod alertmanagers;
-mod exposition;
 pub(super) mod prometheus;
-pub(super) mod timers;

@@ -3,11 +3,10 @@
 use super::common;
 use super::verdict::{Finding, Subject, list};
 use crate::config::{AlertmanagerConfig, Config, SdConfig};
-use crate::daemon::backup::prometheus::{
-    List, Listed, Observation, ReadError, ReadErrorKind, is_implied, needs_credentials,
-};
+use crate::daemon::backup::prometheus::{List, Listed, Observation, is_implied, needs_credentials};
 use crate::forward::QueueView;
 use crate::model::{Destination, Timestamp};
+use crate::remote::prometheus::{ReadError, ReadErrorKind};
 
 const PASS_A_FILE: &str = "Pass a prometheus.yml that lists the Alertmanagers with --config.file.";
 

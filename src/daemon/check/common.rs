@@ -4,10 +4,10 @@
 use super::routes::Class;
 use super::verdict::{Finding, Risk, list};
 use crate::config::PrometheusConfig;
-use crate::daemon::backup::prometheus::{Rule, RuleLabels};
 use crate::engine::Paging;
 use crate::model::{Matchers, ui_url};
 use crate::net::Redirect;
+use crate::remote::prometheus::{Rule, RuleLabels};
 
 /// How the names of the rules that tocsin ships begin.
 pub(crate) const OWN_RULES: &str = "Tocsin";

@@ -12,11 +12,11 @@ use super::verdict::{Finding, list};
 use crate::confirm::{NoLog, normal_deadline};
 use crate::daemon::Options;
 use crate::daemon::backup::alertmanagers::logs::Summary;
-use crate::daemon::backup::timers::scaled;
 use crate::engine::{Paging, Plan};
 use crate::model::{
     self, ConfirmationState, ConfirmationSubject, LabelSet, Timestamp, format_duration,
 };
+use crate::remote::timers::scaled;
 
 /// Added to two confirmation intervals: the time until a restarted Alertmanager is probed.
 const READ_GRACE: Duration = Duration::from_secs(10);

@@ -12,9 +12,9 @@ use super::routes::{Class, cases, describe};
 use super::tally::Tally;
 use super::verdict::{Finding, PartId, Risk, Subject, count, list};
 use crate::config::Config;
-use crate::daemon::backup::prometheus::Rule;
 use crate::engine::{PROTECTION_LOST, Pagers, Paging, Plan, RULE_ENGINE_SILENT};
 use crate::model::{LabelSet, Matchers, format_label_set};
+use crate::remote::prometheus::Rule;
 
 /// How many problems of rules get a finding of their own.
 const MAX_PROBLEMS: usize = 5;

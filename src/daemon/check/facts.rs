@@ -13,11 +13,12 @@ use super::settings::SettingsHasher;
 use super::verdict::Finding;
 use super::{rule_engine, setup, storage};
 use crate::daemon::backup::alertmanagers::logs::Summary;
-use crate::daemon::backup::prometheus::{Observation, Rule, silent_labels};
+use crate::daemon::backup::prometheus::{Observation, silent_labels};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::{Handle, Options};
 use crate::engine::{IntegrationCounts, Paging, Plan};
 use crate::model::{Alert, FiringFacts, IntegrationId, LabelSet, Silence, Timestamp};
+use crate::remote::prometheus::Rule;
 
 /// How many firing alerts Coverage examines.
 const MAX_ALERTS: usize = 10_000;

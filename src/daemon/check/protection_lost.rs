@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use super::verdict::Verdict;
 use crate::daemon::backup::prometheus::{Raised, own_labels};
-use crate::daemon::backup::timers::scaled;
 use crate::daemon::{Handle, Options};
 use crate::engine::PROTECTION_LOST;
 use crate::model::LabelSet;
+use crate::remote::timers::scaled;
 
 const DELAY: Duration = Duration::from_mins(15);
 /// The delay while the only problem is an untested backup.

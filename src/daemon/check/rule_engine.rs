@@ -6,11 +6,12 @@ use super::common;
 use super::facts::backup_of;
 use super::verdict::{Finding, Subject, ago};
 use crate::daemon::Handle;
-use crate::daemon::backup::prometheus::{List, Observation, OwnTarget, PUSH_PERIOD, error_of_all};
-use crate::daemon::backup::timers::scaled;
+use crate::daemon::backup::prometheus::{List, Observation, error_of_all};
 use crate::daemon::watchdogs::{MAX_LABEL_BYTES, MAX_WATCHDOGS, StoppedEngine, expire_command};
 use crate::model::Timestamp;
 use crate::net::host_name;
+use crate::remote::prometheus::{OwnTarget, PUSH_PERIOD};
+use crate::remote::timers::scaled;
 
 const TEMPORARY_RULE: &str = "Route `alertname=\"TocsinProbe\"` to an empty receiver in \
                               Alertmanager. Then add a rule with that name and `expr: vector(1)`, \

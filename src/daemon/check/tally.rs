@@ -6,9 +6,9 @@ use std::sync::Arc;
 use super::common::OWN_RULES;
 use super::fate::{Fate, Judge, RuleJudge};
 use crate::config::{Config, Purpose};
-use crate::daemon::backup::prometheus::{Rule, RuleLabels};
 use crate::engine::Paging;
 use crate::model::{LabelSet, Matchers};
+use crate::remote::prometheus::{Rule, RuleLabels};
 
 /// The result for all rules. Sets hold rule names unless noted.
 #[derive(Debug, Default)]

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use super::Handle;
-use crate::daemon::backup::alertmanagers::logs::{DeliveryStatus, Summary};
+use crate::daemon::backup::alertmanagers::logs::Summary;
 use crate::engine::{Paging, Plan};
 use crate::model::Unreceived;
+use crate::remote::alertmanager::DeliveryStatus;
 
 impl Handle {
     /// The Alertmanagers' notifications of alerts that this tocsin has not received.

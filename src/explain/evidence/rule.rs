@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use crate::daemon::{Handle, PolledRules, Rule, RuleAnswer, RuleHealth, RuleState};
+use crate::daemon::{Handle, PolledRules, RuleAnswer};
 use crate::model::{MatchType, Matchers, Timestamp};
+use crate::remote::prometheus::{Rule, RuleHealth, RuleState};
 
 /// How many rules of one name an explanation routes.
 const MAX_ROUTED: usize = 3;

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use super::instance::{Instance, at, question};
-use crate::daemon::{PolledRules, Rule, RuleHealth, RuleState};
+use crate::daemon::PolledRules;
 use crate::explain::{ExplainError, RuleEvidence, gather, render_absence};
 use crate::history::Zone;
+use crate::remote::prometheus::{Rule, RuleHealth, RuleState};
 
 fn polled(rules: Vec<Rule>) -> PolledRules {
     PolledRules {

@@ -7,8 +7,8 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::Upstream;
-use super::client::Client;
 use crate::model::{AlertStatus, LabelSet, Silence};
+use crate::remote::alertmanager::Client;
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 

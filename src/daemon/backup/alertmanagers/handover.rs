@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Upstream;
-use super::client::{Client, CreateError, Listing};
 use super::silence_owners::scope;
 use crate::daemon::clock;
 use crate::engine::{DeliveryView, EntryKey, Input};
 use crate::model::{Destination, GettableSilence, SilenceState, Timestamp};
+use crate::remote::alertmanager::Client;
+use crate::remote::alertmanager::client::{CreateError, Listing};
 
 /// The longest that alerts wait for a handover.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);

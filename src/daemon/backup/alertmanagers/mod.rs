@@ -3,7 +3,6 @@
 //! asking what mutes an alert.
 
 mod alert_status;
-mod client;
 mod edit_log;
 mod handover;
 mod handover_plan;
@@ -21,8 +20,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 
 pub use self::alert_status::UpstreamStatus;
-use self::client::Clients;
-pub(crate) use self::client::{Client, MAX_RESPONSE_BYTES};
 use self::edit_log::EditLog;
 pub(crate) use self::handover_plan::{is_handover_id, new_silence_id, superseded};
 use self::rounds::RoundRequests;
@@ -33,6 +30,8 @@ use crate::config::Coordinator;
 use crate::daemon::Options;
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::model::{Destination, printable_line};
+use crate::remote::alertmanager::Client;
+use crate::remote::alertmanager::client::{Clients, subscribe};
 
 /// How many failed handovers readiness names.
 const MAX_HANDOVER_WARNINGS: usize = 20;
@@ -62,7 +61,7 @@ impl Upstream {
         id: Arc<str>,
         coordinator: &mut Coordinator,
     ) -> Self {
-        let clients = client::subscribe(coordinator);
+        let clients = subscribe(coordinator);
         let edits = EditLog::new(&options.storage_path);
         Self {
             engine,

@@ -8,9 +8,9 @@ use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::timeout;
 
 use super::Upstream;
-use super::logs::compile_config;
 use crate::engine::Plan;
 use crate::model::ReportedStatus;
+use crate::remote::alertmanager::compile_config;
 
 /// A page waits for this.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);

@@ -13,12 +13,13 @@ use tokio::sync::mpsc;
 use tokio::time::MissedTickBehavior;
 use tokio_util::task::AbortOnDropHandle;
 
+use super::Upstream;
 use super::silence_owners::is_copy;
-use super::{Client, Upstream};
 use crate::daemon::clock;
 use crate::engine::{DeliveryInput, Input};
 use crate::forward::Manager;
 use crate::model::{Destination, Silence, SilenceState, Timestamp};
+use crate::remote::alertmanager::Client;
 
 /// Short, because a host is often silenced less than a minute before it goes down.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);

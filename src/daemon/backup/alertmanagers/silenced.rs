@@ -10,9 +10,9 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
 use super::Upstream;
-use super::client::Client;
 use crate::daemon::clock;
 use crate::model::{Alert, Fingerprint, Silence, SilenceState};
+use crate::remote::alertmanager::Client;
 
 /// Just below the UI's polling interval, so that each poll sees a new result.
 const REFRESH_AFTER: Duration = Duration::from_secs(4);

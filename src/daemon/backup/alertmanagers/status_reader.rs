@@ -9,11 +9,11 @@ use bytes::Bytes;
 use tokio::sync::broadcast;
 use tokio::time::Instant;
 
-use super::Client;
 use crate::blocking::run_sized;
 use crate::daemon::clock;
 use crate::forward::{Api, StatusResponse};
 use crate::model::Destination;
+use crate::remote::alertmanager::Client;
 
 /// Just under a minute, so that a task with a period of 10s or 1m reads once a minute.
 const INTERVAL: Duration = Duration::from_secs(58);

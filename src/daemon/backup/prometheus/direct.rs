@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use super::observation::Observation;
 use super::proof::Proof;
-use crate::daemon::backup::timers::scaled;
 use crate::engine::DirectPath;
 use crate::forward::QueueView;
 use crate::model::{FailureReason, Timestamp, with_api_v2};
+use crate::remote::timers::scaled;
 
 /// Prometheus's counters say nothing about a push this long after they were read.
 const MAX_COUNTERS_AGE: Duration = Duration::from_secs(90);
@@ -95,10 +95,10 @@ impl DirectWatch {
 
 #[cfg(test)]
 mod tests {
-    use super::super::metrics::Notifications;
     use super::super::observation::State;
     use super::*;
     use crate::forward::LastResponse;
+    use crate::remote::prometheus::metrics::Notifications;
 
     const URL: &str = "http://a/api/v2/alerts";
 

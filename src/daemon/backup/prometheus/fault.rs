@@ -3,10 +3,9 @@
 
 use std::time::Duration;
 
-use super::client::ReadErrorKind;
 use super::observation::{List, Observation};
-use super::rules::{Rule, RuleHealth};
 use crate::model::{LabelSet, format_duration};
+use crate::remote::prometheus::{ReadErrorKind, Rule, RuleHealth};
 
 /// The last success of a rule with a longer interval may be from before an outage.
 const MAX_CURRENT_INTERVAL: Duration = Duration::from_mins(5);
@@ -112,9 +111,9 @@ pub(crate) fn error_of_all(rules: &[Rule]) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::client::ReadError;
     use super::super::observation::{ExpectedPush, State};
     use super::*;
+    use crate::remote::prometheus::ReadError;
 
     const URL: &str = "http://prometheus";
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::observation::Observation;
-use super::rules::Rule;
 use crate::daemon::Handle;
+use crate::remote::prometheus::Rule;
 
 const MAX_RULES: usize = 100;
 

@@ -7,16 +7,14 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::client::ReadError;
 use super::own_alert::{HOST, Raised};
 use super::pushes::Push;
-use super::rules::Rule;
-use super::server::{Server, sender_with_suffix};
-use super::settings::Settings;
-use super::targets::{OwnTarget, Targets, origin};
 use crate::engine::SilentRuleEngine;
 use crate::model::Timestamp;
 use crate::net::Redirect;
+use crate::remote::prometheus::server::sender_with_suffix;
+use crate::remote::prometheus::targets::{Targets, origin};
+use crate::remote::prometheus::{OwnTarget, ReadError, Rule, Server, Settings};
 
 const UNREAD: &str = "Prometheus has not been ready yet";
 const MAX_FORMER_SENDERS: usize = 16;
@@ -97,7 +95,7 @@ pub(crate) struct Observation {
     pub(crate) ready: Result<(), ReadError>,
     pub(crate) list: List,
     pub(crate) listed: Listed,
-    /// [`Metrics::failed_reload`](super::Metrics::failed_reload)
+    /// [`Metrics::failed_reload`](crate::remote::prometheus::Metrics::failed_reload)
     pub(crate) failed_reload: Option<&'static str>,
     /// Whether the server is Thanos Query, and so no rule engine.
     pub(crate) is_thanos_query: bool,

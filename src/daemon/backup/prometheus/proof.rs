@@ -6,11 +6,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::metrics::Notifications;
 use super::observation::Observation;
-use crate::daemon::backup::timers::scaled;
 use crate::forward::QueueView;
 use crate::model::{FailureReason, Timestamp, with_api_v2};
+use crate::remote::prometheus::metrics::Notifications;
+use crate::remote::timers::scaled;
 
 /// For how long Prometheus's last failed push counts.
 const ERROR_RETENTION: Duration = Duration::from_mins(5);

@@ -6,11 +6,11 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::own_alert;
-use super::rules::Rule;
 use crate::daemon::watchdogs::StoppedEngine;
 use crate::daemon::{Handle, clock};
 use crate::engine::SilentRuleEngine;
 use crate::model::{LabelSet, Timestamp};
+use crate::remote::prometheus::Rule;
 
 /// How long `explain` waits for the current state of a rule.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);

@@ -7,19 +7,20 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::client::{Client, ReadError, ReadErrorKind};
 use super::fault::error_of_all;
-use super::metrics::{Metrics, OverflowWatch};
 use super::observation::{ExpectedPush, List, Listed, Observation};
 use super::proof::Proof;
-use super::rules::{PUSH_PERIOD, Rule};
-use super::targets::{Identity, MAX_EMPTY_AT_STARTUP, Reply, empty_list_delay};
 use crate::blocking::run_sized;
 use crate::daemon::backup::alertmanagers::StatusReader;
-use crate::daemon::backup::timers::scaled;
 use crate::daemon::clock;
 use crate::forward::is_own;
 use crate::model::{ReportedStatus, Timestamp, with_api_v2};
+use crate::remote::prometheus::metrics::OverflowWatch;
+use crate::remote::prometheus::targets::{Reply, empty_list_delay};
+use crate::remote::prometheus::{
+    Client, Identity, MAX_EMPTY_AT_STARTUP, Metrics, PUSH_PERIOD, ReadError, ReadErrorKind, Rule,
+};
+use crate::remote::timers::scaled;
 
 const IDENTIFY_PERIOD: Duration = Duration::from_mins(1);
 const LARGE_METRICS_PERIOD: Duration = Duration::from_mins(1);

@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::client::ReadErrorKind;
 use super::fault::Fault;
 use super::observation::{List, Observation};
 use super::own_alert::{Raised, silent_labels};
 use super::timeouts::TimedOut;
-use crate::daemon::backup::timers::scaled;
 use crate::daemon::{Handle, clock};
 use crate::engine::SilentRuleEngine;
 use crate::model::{Change, Timestamp};
+use crate::remote::prometheus::ReadErrorKind;
+use crate::remote::timers::scaled;
 
 const SILENCE_DELAY: Duration = Duration::from_mins(12);
 const RESEND_PERIOD: Duration = Duration::from_mins(1);

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use super::direct::DirectWatch;
-use super::metrics::Notifications;
 use super::observation::{Observation, State};
 use super::proof::{Proof, Rising};
-use super::targets::Targets;
 use crate::daemon::Options;
 use crate::engine::DirectPath;
 use crate::forward::QueueView;
 use crate::model::Timestamp;
+use crate::remote::prometheus::metrics::Notifications;
+use crate::remote::prometheus::targets::Targets;
 
 /// The polls of a Prometheus that is ready, and whose list forwarding follows.
 pub(crate) struct SimulatedPolls {

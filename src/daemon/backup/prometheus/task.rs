@@ -7,7 +7,6 @@ use std::time::Duration;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::client::Client;
 use super::direct::DirectWatch;
 use super::implied::is_implied;
 use super::lacking::Lacking;
@@ -15,17 +14,16 @@ use super::observation::{Listed, Observation, State};
 use super::proof::Rising;
 use super::reader::Reader;
 use super::rule_engine_silent::Outage;
-use super::rules::PUSH_PERIOD;
-use super::targets::MAX_EMPTY_AT_STARTUP;
 use super::timeouts::{LeftOutTimeouts, QuietTimeouts, TimedOut};
 use crate::config::IntakeRules;
-use crate::daemon::backup::timers::scaled;
 use crate::daemon::reload::delivery::DeliverySwitch;
 use crate::daemon::storage::json_file::JsonFile;
 use crate::daemon::{Handle, Options, clock};
 use crate::discovery::{TargetGroup, TargetSets};
 use crate::engine::{DeliveryInput, Input};
 use crate::model::AlertId;
+use crate::remote::prometheus::{Client, MAX_EMPTY_AT_STARTUP, PUSH_PERIOD};
+use crate::remote::timers::scaled;
 
 /// The shortest pause between polls, however often a user asks for one.
 const MIN_PAUSE: Duration = Duration::from_secs(1);

@@ -18,9 +18,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::observation::Observation;
-use super::rules::{Rule, RuleHealth, RuleState};
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::model::{Alert, AlertId, Change, Timestamp};
+use crate::remote::prometheus::{Rule, RuleHealth, RuleState};
 
 /// For how many of its validities no rule must have been able to produce an alert.
 const QUIET_VALIDITIES: u32 = 3;

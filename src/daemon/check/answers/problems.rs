@@ -7,10 +7,10 @@ use serde::Serialize;
 use super::answer::{Level, RuleOutcome};
 use super::mutes::Mutes;
 use super::router::RoutingError;
-use crate::daemon::backup::prometheus::Rule;
 use crate::daemon::check::verdict::{Finding, LinkStatus, list_up_to};
 use crate::engine::Paging;
 use crate::model::{LabelSet, LabelSetBuilder, quote, truncate_for_display};
+use crate::remote::prometheus::Rule;
 
 /// How many rules or routes a message names.
 pub(crate) const MAX_NAMED: usize = 3;

@@ -8,12 +8,12 @@ use super::problems::Problems;
 use super::routed::Routed;
 use super::tree::Tree;
 use crate::config::PrometheusConfig;
-use crate::daemon::backup::prometheus::{Rule, RuleHealth, RuleLabels};
 use crate::daemon::check::fate::{RuleJudge, Spread};
 use crate::daemon::check::routes::describe;
 use crate::daemon::check::verdict::list;
 use crate::engine::{Pages, Paging, Plan};
 use crate::model::LabelSet;
+use crate::remote::prometheus::{Rule, RuleHealth, RuleLabels};
 
 /// [`RuleOutcome::NoOne`] or [`RuleOutcome::NoPager`], and its cause.
 pub(crate) type RoutingError = (RuleOutcome, String);

@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use super::answer::RuleAnswer;
 use super::router::Router;
 use crate::daemon::Handle;
-use crate::daemon::backup::prometheus::Rule;
 use crate::daemon::check::facts::backup_of;
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::engine::Paging;
+use crate::remote::prometheus::Rule;
 
 /// The last table of all rules, which the web UI polls.
 pub(crate) type TableCache = Mutex<Option<Arc<RuleTable>>>;

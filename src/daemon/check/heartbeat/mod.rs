@@ -12,10 +12,10 @@ use tokio::time::Instant;
 use self::ping::Ping;
 use super::flags::expect_protection;
 use super::verdict::{Finding, Subject, Verdict, ago};
-use crate::daemon::backup::timers::scaled;
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::{Options, clock};
 use crate::model::Timestamp;
+use crate::remote::timers::scaled;
 
 const PERIOD: Duration = Duration::from_mins(1);
 

@@ -16,7 +16,6 @@ use crate::confirm::{
 };
 use crate::daemon::Options;
 use crate::daemon::backup::alertmanagers::logs::Summary;
-use crate::daemon::backup::prometheus::Rule;
 use crate::daemon::check::checker::{CheckMemory, Checker};
 use crate::daemon::check::facts::{Facts, Rules};
 use crate::daemon::check::receivers::RoutedIntegration;
@@ -32,6 +31,7 @@ use crate::model::{
     ForwardOutcome, IntegrationId, LabelSet, MatcherMode, NameValidation, Notification, Refill,
     Timestamp, UpstreamMute,
 };
+use crate::remote::prometheus::Rule;
 
 const START: Timestamp = Timestamp::from_unix(1_767_700_800, 0);
 pub(super) const MINUTE: Duration = Duration::from_mins(1);

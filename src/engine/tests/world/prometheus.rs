@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::{Link, MINUTE, Pusher, STEP, World};
-use crate::daemon::{PushCounters, SimulatedPolls};
+use crate::daemon::SimulatedPolls;
 use crate::engine::tests::sim::{RULE_LINK, labels, secs};
 use crate::engine::{DeliveryInput, Input};
 use crate::model::{Alert, LabelSet, Timestamp};
+use crate::remote::prometheus::PushCounters;
 
 /// The name under which it pushes once it is polled.
 pub(crate) const PROMETHEUS: &str = "http://prometheus";

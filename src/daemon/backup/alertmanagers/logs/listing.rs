@@ -8,11 +8,10 @@ use serde::{Deserialize, Deserializer};
 use smol_str::SmolStr;
 use tokio::time::Instant;
 
-use super::blocking;
 use crate::confirm::{ListedAlert, Question, UnknownReason};
-use crate::daemon::backup::alertmanagers::{Client, MAX_RESPONSE_BYTES};
 use crate::engine::alert_hash;
 use crate::model::{ApiTime, MatchType, SilenceMatcher, UpstreamMute, truncate_for_display};
+use crate::remote::alertmanager::{Client, MAX_RESPONSE_BYTES, blocking};
 
 /// The size of the filters in a URL. Proxies commonly reject a request line over 8 KiB.
 const MAX_FILTER_BYTES: usize = 4000;

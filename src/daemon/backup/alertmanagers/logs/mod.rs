@@ -3,27 +3,20 @@
 //!
 //! It has its own task, and decodes and decides on blocking threads. Forwarding never waits for it.
 
-mod counters;
-mod decode;
 mod listing;
 mod metrics;
 mod missed_pages;
 mod port;
 mod source;
-mod status;
 mod summary;
 mod task;
 
 use std::sync::Arc;
 
-pub(crate) use self::counters::parse as parse_counters;
 pub(crate) use self::port::cluster_listen_address;
-pub use self::status::DeliveryStatus;
-pub(crate) use self::status::compile as compile_config;
 pub(crate) use self::summary::Summary;
 pub(crate) use self::task::ConfirmTask;
 use crate::config::{Config, Coordinator};
-use crate::confirm::UnknownReason;
 use crate::daemon::Options;
 
 /// They hide their log and their counters, or accept no pushes.
@@ -52,15 +45,4 @@ pub(crate) fn subscribe(coordinator: &mut Coordinator, options: &Options) {
         }
         Ok(Box::new(|| {}))
     });
-}
-
-/// Runs `work` on a blocking thread. Fails if it panics.
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, UnknownReason> {
-    tokio::task::spawn_blocking(work).await.map_err(internal_error)
-}
-
-fn internal_error(error: tokio::task::JoinError) -> UnknownReason {
-    UnknownReason::new(format!("internal error ({error})"), "please report it")
 }

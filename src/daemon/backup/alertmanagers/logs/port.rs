@@ -7,13 +7,13 @@ use std::time::Duration;
 use tokio_util::task::AbortOnDropHandle;
 use url::{Host, Url};
 
-use super::internal_error;
-use super::status::Member;
 use crate::config::{NUMERIC_HOST_SUFFIX, parse_url};
 use crate::confirm::{NoLog, UnknownReason};
 use crate::gossip::{PulledState, StateReader};
 use crate::model::truncate_for_display;
 use crate::net::host_name;
+use crate::remote::alertmanager::internal_error;
+use crate::remote::alertmanager::status::Member;
 
 /// The port of Alertmanager's default `--cluster.listen-address`.
 const DEFAULT_PORT: u16 = 9094;

@@ -5,14 +5,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::decode::{decode, decode_silences};
+use super::UNSUPPORTED;
 use super::port::ClusterPort;
-use super::status::{PlanCache, Status};
-use super::{UNSUPPORTED, blocking, counters};
 use crate::confirm::{ClusterState, Counters, NoLog, ReadConfig, Reading, UnknownReason};
-use crate::daemon::backup::alertmanagers::{Client, StatusReader};
+use crate::daemon::backup::alertmanagers::StatusReader;
 use crate::gossip::StateReader;
 use crate::model::{Silence, Timestamp};
+use crate::remote::alertmanager::decode::{decode, decode_silences};
+use crate::remote::alertmanager::status::{PlanCache, Status};
+use crate::remote::alertmanager::{Client, blocking, counters};
 
 /// What is remembered about an Alertmanager between reads, to make the next one cheap.
 #[derive(Debug, Default)]

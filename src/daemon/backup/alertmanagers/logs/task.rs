@@ -14,13 +14,14 @@ use tokio::time::Instant;
 use super::listing::{self, Answer};
 use super::metrics::Metrics;
 use super::source::Source;
-use super::{Summary, blocking, internal_error, missed_pages};
+use super::{Summary, missed_pages};
 use crate::confirm::{ConfirmSettings, Confirmer, Decision, Question, Reading, UnknownReason};
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::daemon::backup::alertmanagers::Upstream;
 use crate::daemon::{Options, cluster};
 use crate::gossip::StateReader;
 use crate::model::{Destination, Timestamp};
+use crate::remote::alertmanager::{blocking, internal_error};
 
 const NO_CLIENT: &str = "a reload has just changed its entry in alerting.alertmanagers";
 const STOPPED: &str = "the engine has stopped";

@@ -9,11 +9,11 @@ use crate::model::{Alert, Timestamp, parse_duration};
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Server {
     /// How the name under which it pushes ends. That tells its pushes from another replica's.
-    pub(super) sender_suffix: String,
+    pub(crate) sender_suffix: String,
     /// Prometheus reports its host name since 3.2.
-    pub(super) host: Option<String>,
+    pub(crate) host: Option<String>,
     /// `--rules.alert.resend-delay`
-    pub(super) resend_delay: Duration,
+    pub(crate) resend_delay: Duration,
     /// `--rules.alert.for-grace-period`
     pub(super) for_grace_period: Duration,
     pub(crate) started_at: Option<Timestamp>,
@@ -21,7 +21,7 @@ pub(crate) struct Server {
 
 impl Server {
     /// Takes the data of `/api/v1/status/flags` and `/api/v1/status/runtimeinfo`.
-    pub(super) fn new(flags: &Value, runtime: &Value) -> Self {
+    pub(crate) fn new(flags: &Value, runtime: &Value) -> Self {
         let flag = |name: &str| flags[name].as_str().unwrap_or_default();
         let host = runtime["hostname"].as_str();
         Self {
@@ -54,7 +54,7 @@ fn sender_suffix(external_url: &str, listen_addresses: &str, host: Option<&str>)
 }
 
 /// The only name that Prometheus can have with this suffix. `None` if its host is unknown.
-pub(super) fn sender_with_suffix(suffix: &str) -> Option<Box<str>> {
+pub(crate) fn sender_with_suffix(suffix: &str) -> Option<Box<str>> {
     if suffix.is_empty() || suffix.starts_with(':') {
         return None;
     }

@@ -7,21 +7,21 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use url::{Host, Url};
 
-use crate::daemon::backup::timers::scaled;
 use crate::discovery::TargetGroup;
 use crate::model::{Alert, LabelSet, ReportedStatus, Timestamp, with_api_v2};
+use crate::remote::timers::scaled;
 
 const REMOVAL_DELAY: Duration = Duration::from_mins(1);
 /// Prometheus's list is empty for about 5s after its startup, however often tocsin polls.
 pub(crate) const MAX_EMPTY_AT_STARTUP: Duration = Duration::from_secs(10);
 
 /// How long a list without Alertmanagers must last before forwarding follows it.
-pub(super) fn empty_list_delay(poll_interval: Duration) -> Duration {
+pub(crate) fn empty_list_delay(poll_interval: Duration) -> Duration {
     scaled(REMOVAL_DELAY, poll_interval).max(MAX_EMPTY_AT_STARTUP)
 }
 
 /// The scheme and host of a URL. Empty if it has none, or credentials.
-pub(super) fn origin(url: &str) -> &str {
+pub(crate) fn origin(url: &str) -> &str {
     Alert::sender_of(url).unwrap_or_default()
 }
 
@@ -54,7 +54,7 @@ impl Identity {
 
 /// A target's response to a request for its status.
 #[derive(Debug)]
-pub(super) enum Reply {
+pub(crate) enum Reply {
     Status(Identity),
     /// A tocsin wants credentials. It reveals only its ID, so its identity is a default.
     Denied(Identity),
@@ -63,7 +63,7 @@ pub(super) enum Reply {
 /// The target that is this tocsin.
 #[derive(Debug)]
 pub(crate) struct OwnTarget<'a> {
-    pub(super) url: &'a str,
+    pub(crate) url: &'a str,
     /// Its host and port.
     pub(crate) address: &'a str,
     /// Whether it returns this tocsin's status to a request without credentials.
@@ -90,19 +90,19 @@ impl Target {
 
 /// By push URL. This is a stored format.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Targets(BTreeMap<String, Target>);
+pub(crate) struct Targets(BTreeMap<String, Target>);
 
 impl Targets {
-    pub(super) fn contains(&self, url: &str) -> bool {
+    pub(crate) fn contains(&self, url: &str) -> bool {
         self.0.contains_key(url)
     }
 
-    pub(super) fn is_identified(&self, url: &str) -> bool {
+    pub(crate) fn is_identified(&self, url: &str) -> bool {
         self.0.get(url).is_some_and(|target| target.identity.is_some())
     }
 
     /// Adds or updates a target. `is_own_address` means that tocsin listens at its address.
-    pub(super) fn identify(&mut self, url: String, reply: Option<Reply>, is_own_address: bool) {
+    pub(crate) fn identify(&mut self, url: String, reply: Option<Reply>, is_own_address: bool) {
         let target = self.0.entry(url).or_default();
         target.is_reachable = matches!(reply, Some(Reply::Status(_)));
         match reply {
@@ -120,7 +120,7 @@ impl Targets {
     /// Removes the targets that every list has omitted for [`REMOVAL_DELAY`]. An Alertmanager leaves
     /// at once if others are listed, because it would page for alerts that Prometheus does not send
     /// to it.
-    pub(super) fn expire(&mut self, listed: &[String], now: Timestamp, poll_interval: Duration) {
+    pub(crate) fn expire(&mut self, listed: &[String], now: Timestamp, poll_interval: Duration) {
         let delay = if listed.is_empty() {
             empty_list_delay(poll_interval)
         } else {
@@ -139,17 +139,17 @@ impl Targets {
         });
     }
 
-    pub(super) fn has_alertmanager_among(&self, listed: &[String]) -> bool {
+    pub(crate) fn has_alertmanager_among(&self, listed: &[String]) -> bool {
         self.alertmanagers().any(|url| listed.iter().any(|it| it == url))
     }
 
     /// There is no list, so no target counts as omitted.
-    pub(super) fn interrupt(&mut self) {
+    pub(crate) fn interrupt(&mut self) {
         self.0.values_mut().for_each(|target| target.omitted_since = None);
     }
 
     /// If tocsin is listed more than once, prefers a target that works.
-    pub(super) fn own(&self) -> Option<OwnTarget<'_>> {
+    pub(crate) fn own(&self) -> Option<OwnTarget<'_>> {
         let own = self.0.iter().filter(|(_, target)| target.identity == Some(Identity::Itself));
         let own = own.map(|(url, target)| OwnTarget {
             url,
@@ -161,25 +161,25 @@ impl Targets {
     }
 
     /// Returns true if every target is this tocsin, and there is one.
-    pub(super) fn has_only_own(&self) -> bool {
+    pub(crate) fn has_only_own(&self) -> bool {
         !self.0.is_empty() && self.0.values().all(|it| it.identity == Some(Identity::Itself))
     }
 
     /// The address of a target with this port that has never responded.
-    pub(super) fn unidentified_at(&self, port: u16) -> Option<&str> {
+    pub(crate) fn unidentified_at(&self, port: u16) -> Option<&str> {
         let suffix = format!(":{port}");
         let unidentified = self.0.iter().filter(|(_, target)| target.identity.is_none());
         unidentified.map(|(url, _)| address(url)).find(|address| address.ends_with(&suffix))
     }
 
     /// The push URLs of the Alertmanagers, as Prometheus lists them.
-    pub(super) fn alertmanagers(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn alertmanagers(&self) -> impl Iterator<Item = &str> {
         let alertmanagers = self.0.iter().filter(|(_, target)| target.is_alertmanager());
         alertmanagers.map(|(url, _)| url.as_str())
     }
 
     /// One group for each Alertmanager.
-    pub(super) fn groups(&self) -> Vec<TargetGroup> {
+    pub(crate) fn groups(&self) -> Vec<TargetGroup> {
         let group = |url: &str| {
             let url = &with_api_v2(url);
             let origin = origin(url);
@@ -195,7 +195,7 @@ impl Targets {
     }
 
     /// Two reachable Alertmanagers that have no peer in common.
-    pub(super) fn separate_pair(&self) -> Option<[String; 2]> {
+    pub(crate) fn separate_pair(&self) -> Option<[String; 2]> {
         let mut clusters = self.0.iter().filter_map(|(url, target)| match &target.identity {
             Some(Identity::Alertmanager(peers)) if target.is_reachable && !peers.is_empty() => {
                 Some((url, peers))

@@ -75,7 +75,7 @@ impl Rule {
     }
 
     /// Returns true if it is firing, and every entry of `alertmanagers` gets its alerts.
-    pub(super) fn has_alerts_to_push(&self, settings: &Settings) -> bool {
+    pub(crate) fn has_alerts_to_push(&self, settings: &Settings) -> bool {
         // A `drop` or `keep` rule that reads a label of the series could drop any rule's alerts.
         // With one, tocsin may not notice a Prometheus that stays ready while its pushes are lost.
         self.state == RuleState::Firing
@@ -99,17 +99,17 @@ impl Rule {
     }
 
     /// The `alertname` that Prometheus sends, if that is known.
-    pub(super) fn sent_name(&self) -> Option<&str> {
+    pub(crate) fn sent_name(&self) -> Option<&str> {
         self.labels.as_ref()?.known.get("alertname")
     }
 
     /// Returns true if the rule has this name, or relabeling gives it to the rule's alerts.
-    pub(super) fn is_named(&self, name: &str) -> bool {
+    pub(crate) fn is_named(&self, name: &str) -> bool {
         self.name == name || self.sent_name() == Some(name)
     }
 
     /// Returns true if the two differ at most in their state and their timing.
-    pub(super) fn is_like(&self, other: &Self) -> bool {
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
         self.written == other.written
             && self.labels == other.labels
             && self.value_labels == other.value_labels

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::daemon::backup::exposition::{Labels, parse_sample, split_name};
+use crate::remote::exposition::{Labels, parse_sample, split_name};
 
 /// The rule engines that report their last reload, by the prefix of that metric.
 const RULE_ENGINES: [(&str, &str); 3] =
@@ -12,15 +12,15 @@ const RULE_ENGINES: [(&str, &str); 3] =
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Metrics {
     /// The size of the response.
-    pub(super) bytes: usize,
+    pub(crate) bytes: usize,
     /// When the configuration was last loaded: the source of `lastConfigTime`.
-    pub(super) config_loaded_at: Option<f64>,
+    pub(crate) config_loaded_at: Option<f64>,
     /// The name of the program, if its last reload failed. That may have applied in part.
     pub(crate) failed_reload: Option<&'static str>,
     /// Whether the server is Thanos Query, which lists the rules of its rulers as if they were its own.
-    pub(super) is_thanos_query: bool,
+    pub(crate) is_thanos_query: bool,
     /// The major and the minor version.
-    pub(super) version: Option<(u32, u32)>,
+    pub(crate) version: Option<(u32, u32)>,
     pub(crate) queue_capacity: Option<u64>,
     /// Counts the alerts that overflowed the queue, but also those that no Alertmanager accepted,
     /// and in Prometheus 2 those from before it had discovered one.
@@ -28,9 +28,9 @@ pub(crate) struct Metrics {
     /// The same by push URL. From 3.10, each target has its own queue.
     dropped_by_target: BTreeMap<String, u64>,
     pub(super) samples_appended: Option<u64>,
-    pub(super) wal_writes_failed: Option<u64>,
+    pub(crate) wal_writes_failed: Option<u64>,
     /// By push URL.
-    pub(super) notifications: Option<BTreeMap<String, Notifications>>,
+    pub(crate) notifications: Option<BTreeMap<String, Notifications>>,
 }
 
 /// Prometheus's counters for one of its Alertmanagers.
@@ -43,7 +43,7 @@ pub(crate) struct Notifications {
 
 impl Metrics {
     /// Reads the text format, and skips what it does not understand.
-    pub(super) fn parse(text: &str) -> Self {
+    pub(crate) fn parse(text: &str) -> Self {
         let mut metrics = Self { bytes: text.len(), ..Self::default() };
         for line in text.lines() {
             let (name, rest) = split_name(line);
@@ -135,7 +135,7 @@ impl Metrics {
     ///
     /// `stalled_at` is the previous result, which may be from before tocsin's restart. `previous`
     /// is the previous read of this run.
-    pub(super) fn stalled_at(
+    pub(crate) fn stalled_at(
         &self,
         previous: Option<&Self>,
         stalled_at: Option<u64>,
@@ -153,14 +153,14 @@ impl Metrics {
 
 /// Tells an overflow of the queue from the other causes of dropped alerts, by successive reads.
 #[derive(Debug, Default)]
-pub(super) struct OverflowWatch {
+pub(crate) struct OverflowWatch {
     /// Prometheus counts a failed push first, and its alerts as dropped a moment later.
     was_delivering: bool,
 }
 
 impl OverflowWatch {
     /// Returns true if the queue has overflowed between two reads.
-    pub(super) fn update(&mut self, previous: &Metrics, current: &Metrics) -> bool {
+    pub(crate) fn update(&mut self, previous: &Metrics, current: &Metrics) -> bool {
         // After a reload, Prometheus can drop alerts until it has discovered its targets again.
         // A queue that is too small overflows again at the next resend.
         let has_reloaded = previous.config_loaded_at != current.config_loaded_at;

@@ -30,11 +30,11 @@ const NOT_LOGIN_KEYS: [&str; 5] =
 #[derive(Debug, Default)]
 pub(crate) struct Settings {
     /// The external labels and all alert relabeling, as the text of a `prometheus.yml`.
-    pub(super) text: String,
+    pub(crate) text: String,
     /// Its `alertmanagers` are only the entries that have `alert_relabel_configs`.
     pub(crate) config: PrometheusConfig,
     /// A hash of each entry's HTTP client settings. Empty for settings that were restored.
-    pub(super) clients: BTreeSet<String>,
+    pub(crate) clients: BTreeSet<String>,
     /// Empty for settings that were restored.
     entries: Vec<Entry>,
 }
@@ -115,7 +115,7 @@ impl Settings {
         Ok(Self { clients, entries, ..Self::parse(text.to_string())? })
     }
 
-    pub(super) fn parse(text: String) -> Result<Self, String> {
+    pub(crate) fn parse(text: String) -> Result<Self, String> {
         let config = PrometheusConfig::parse(Path::new("prometheus.yml"), text.as_str(), &|_| None);
         let config = config.map_err(|error| error.to_string())?;
         Ok(Self { text, config, ..Self::default() })
@@ -162,7 +162,7 @@ impl Settings {
     }
 
     /// The rules that label an alert as Prometheus would.
-    pub(super) fn intake_rules(&self) -> IntakeRules {
+    pub(crate) fn intake_rules(&self) -> IntakeRules {
         IntakeRules {
             external_labels: self.config.external_labels.clone(),
             relabel: self.config.alerting.alert_relabel_configs.rules().to_vec(),

@@ -27,10 +27,10 @@ const MAX_ERROR_CHARS: usize = 500;
 
 /// The HTTP client, timeout and key of each entry of `alertmanagers`, by the entry's hash.
 #[derive(Debug, Default)]
-pub(super) struct Clients(HashMap<[u8; 16], (HttpClient, Duration, EntryKey)>);
+pub(crate) struct Clients(HashMap<[u8; 16], (HttpClient, Duration, EntryKey)>);
 
 impl Clients {
-    pub(super) fn get(&self, destination: &Destination, own_id: &Arc<str>) -> Option<Client> {
+    pub(crate) fn get(&self, destination: &Destination, own_id: &Arc<str>) -> Option<Client> {
         let (http, timeout, entry) = self.0.get(&destination.set)?.clone();
         Some(Client {
             url: Arc::clone(&destination.url),
@@ -44,7 +44,7 @@ impl Clients {
 }
 
 /// Rebuilds the clients at each reload.
-pub(super) fn subscribe(coordinator: &mut Coordinator) -> watch::Receiver<Arc<Clients>> {
+pub(crate) fn subscribe(coordinator: &mut Coordinator) -> watch::Receiver<Arc<Clients>> {
     let (publish, clients) = watch::channel(Arc::default());
     coordinator.subscribe(move |config: &Arc<Config>| {
         let entries =
@@ -75,7 +75,7 @@ pub(crate) struct Client {
     /// The push URL.
     pub(crate) url: Arc<str>,
     set: [u8; 16],
-    pub(super) entry: EntryKey,
+    pub(crate) entry: EntryKey,
     http: HttpClient,
     timeout: Duration,
     own_id: Arc<str>,
@@ -83,22 +83,22 @@ pub(crate) struct Client {
 
 /// An Alertmanager's silences.
 #[derive(Debug)]
-pub(super) struct Listing {
-    pub(super) silences: Vec<GettableSilence>,
+pub(crate) struct Listing {
+    pub(crate) silences: Vec<GettableSilence>,
     /// False for another tocsin behind which nothing notifies.
-    pub(super) notifies: bool,
+    pub(crate) notifies: bool,
 }
 
 /// An alert without its labels and annotations, which would take much memory in a storm.
 #[derive(Debug, Deserialize)]
-pub(super) struct SuppressedAlert {
-    pub(super) fingerprint: String,
-    pub(super) status: AlertStatus,
+pub(crate) struct SuppressedAlert {
+    pub(crate) fingerprint: String,
+    pub(crate) status: AlertStatus,
 }
 
 /// Why a silence was not created.
 #[derive(Debug)]
-pub(super) enum CreateError {
+pub(crate) enum CreateError {
     /// The Alertmanager, or a proxy, did not accept the request.
     Rejected(String),
     /// The Alertmanager may have processed the request, or may still do so.
@@ -106,11 +106,11 @@ pub(super) enum CreateError {
 }
 
 impl Client {
-    pub(super) fn destination(&self) -> Destination {
+    pub(crate) fn destination(&self) -> Destination {
         Destination { set: self.set, url: Arc::clone(&self.url) }
     }
 
-    pub(super) async fn silences(&self) -> Result<Listing, String> {
+    pub(crate) async fn silences(&self) -> Result<Listing, String> {
         let (silences, tocsin) = self.get(self.endpoint(&["silences"])?).await?;
         Ok(Listing {
             silences,
@@ -118,13 +118,13 @@ impl Client {
         })
     }
 
-    /// Only for the [`StatusReader`](super::StatusReader).
-    pub(super) async fn status(&self) -> Result<Response, String> {
+    /// Only for the daemon's `StatusReader`, which shares the response.
+    pub(crate) async fn status(&self) -> Result<Response, String> {
         self.send_get(self.endpoint(&["status"])?).await
     }
 
     /// The alert with exactly these labels.
-    pub(super) async fn alert(&self, labels: &LabelSet) -> Result<Option<GettableAlert>, String> {
+    pub(crate) async fn alert(&self, labels: &LabelSet) -> Result<Option<GettableAlert>, String> {
         let mut url = self.endpoint(&["alerts"])?;
         for (name, value) in labels {
             let filter =
@@ -139,14 +139,14 @@ impl Client {
     }
 
     /// The alerts that are silenced, inhibited or muted.
-    pub(super) async fn suppressed_alerts(&self) -> Result<Vec<SuppressedAlert>, String> {
+    pub(crate) async fn suppressed_alerts(&self) -> Result<Vec<SuppressedAlert>, String> {
         let mut url = self.endpoint(&["alerts"])?;
         url.set_query(Some("active=false"));
         Ok(self.get(url).await?.0)
     }
 
     /// Creates a copy of a silence. The Alertmanager chooses its ID.
-    pub(super) async fn create_silence(
+    pub(crate) async fn create_silence(
         &self,
         silence: &GettableSilence,
     ) -> Result<(), CreateError> {
@@ -178,7 +178,7 @@ impl Client {
         })
     }
 
-    pub(super) async fn expire_silence(&self, id: &str) -> Result<(), String> {
+    pub(crate) async fn expire_silence(&self, id: &str) -> Result<(), String> {
         let request = Request::new(Method::DELETE, self.endpoint(&["silence", id])?, self.timeout);
         let response = self.http.send(request).await.map_err(|error| error.to_string())?;
         if response.status.is_success() { Ok(()) } else { Err(response.status_text()) }

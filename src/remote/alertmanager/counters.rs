@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::blocking;
+use super::client::Client;
+use super::offload::blocking;
 use crate::confirm::{Counters, Series};
-use crate::daemon::backup::alertmanagers::Client;
-use crate::daemon::backup::exposition::{parse_sample, split_name};
+use crate::remote::exposition::{parse_sample, split_name};
 
 const REQUESTS: &str = "alertmanager_notification_requests_total";
 const FAILED_REQUESTS: &str = "alertmanager_notification_requests_failed_total";
@@ -24,7 +24,7 @@ const MAX_REASONS: usize = 20;
 const MAX_REASON_BYTES: usize = 100;
 
 /// The error completes "GET /metrics …".
-pub(super) async fn read(client: &Client) -> Result<Counters, String> {
+pub(crate) async fn read(client: &Client) -> Result<Counters, String> {
     let body = match tokio::time::timeout(TIMEOUT, client.metrics()).await {
         Ok(Ok(body)) => body,
         Ok(Err(error)) => return Err(format!("failed ({error})")),

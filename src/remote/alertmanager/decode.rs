@@ -11,7 +11,7 @@ use crate::model::statepb::{self, StateError};
 use crate::model::{NotifiedBy, Silence};
 
 /// Skips invalid silences: the Alertmanager's list of alerts still shows what they mute.
-pub(super) fn decode_silences(
+pub(crate) fn decode_silences(
     state: &PulledState,
     known: &HashMap<Bytes, Arc<Silence>>,
 ) -> Vec<(Bytes, Arc<Silence>)> {
@@ -30,7 +30,7 @@ pub(super) fn decode_silences(
 }
 
 /// An invalid log entry fails the read, because it might be the one that confirms an alert.
-pub(super) fn decode(
+pub(crate) fn decode(
     state: &PulledState,
     silences: &[(Bytes, Arc<Silence>)],
 ) -> Result<ClusterState, UnknownReason> {

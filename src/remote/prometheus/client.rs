@@ -73,11 +73,11 @@ pub(crate) enum ReadErrorKind {
 }
 
 impl ReadError {
-    pub(super) fn new(kind: ReadErrorKind, message: impl ToString) -> Self {
+    pub(crate) fn new(kind: ReadErrorKind, message: impl ToString) -> Self {
         Self { kind, message: truncate_for_display(&message.to_string()).into_owned() }
     }
 
-    pub(super) fn other(message: impl ToString) -> Self {
+    pub(crate) fn other(message: impl ToString) -> Self {
         Self::new(ReadErrorKind::Other, message)
     }
 
@@ -243,7 +243,7 @@ impl Client {
         Redirect::of(&self.configured.send(request).await.ok()?, &url, path)
     }
 
-    pub(super) async fn ready(&self) -> Result<(), ReadError> {
+    pub(crate) async fn ready(&self) -> Result<(), ReadError> {
         let response =
             get(&self.configured, &format!("{}/-/ready", self.root().await), TIMEOUT).await?;
         ReadError::check(&response)
@@ -299,7 +299,7 @@ impl Client {
 
     /// The rules that are called `name` or like one of `previous`. An old Prometheus ignores the
     /// filter, and returns all rules.
-    pub(super) async fn rules_named(
+    pub(crate) async fn rules_named(
         &self,
         name: &str,
         settings: Arc<Settings>,
@@ -344,7 +344,7 @@ impl Client {
     }
 
     /// Asks a listed target what it is, without credentials. `None` if the response does not say.
-    pub(super) async fn identify(self, push_url: &str, own_id: &str) -> Option<Reply> {
+    pub(crate) async fn identify(self, push_url: &str, own_id: &str) -> Option<Reply> {
         let url = status_url(&with_api_v2(push_url))?;
         let response = get(&self.plain, &url, STATUS_TIMEOUT).await.ok()?;
         let tocsin = match PeerInfo::of(&response.headers) {

@@ -25,36 +25,36 @@ pub struct DeliveryStatus {
 
 /// An Alertmanager whose notification log or counters can confirm alerts.
 #[derive(Debug)]
-pub(super) struct Status {
-    pub(super) started_at: Timestamp,
+pub(crate) struct Status {
+    pub(crate) started_at: Timestamp,
     /// `None` if clustering is off.
-    pub(super) member: Option<Member>,
+    pub(crate) member: Option<Member>,
     /// The size of its cluster.
-    pub(super) peers: usize,
-    pub(super) plan: Arc<Plan>,
-    pub(super) reports_time_mutes: bool,
-    pub(super) is_tocsin: bool,
+    pub(crate) peers: usize,
+    pub(crate) plan: Arc<Plan>,
+    pub(crate) reports_time_mutes: bool,
+    pub(crate) is_tocsin: bool,
 }
 
 /// An Alertmanager's name in its cluster, and the address that it advertises there.
 #[derive(Debug)]
-pub(super) struct Member {
-    pub(super) name: String,
-    pub(super) address: Option<SocketAddr>,
+pub(crate) struct Member {
+    pub(crate) name: String,
+    pub(crate) address: Option<SocketAddr>,
 }
 
 /// Compiles an Alertmanager's configuration only when it changes.
 #[derive(Debug, Default)]
-pub(super) struct PlanCache {
+pub(crate) struct PlanCache {
     source: (String, Option<DeliveryStatus>),
     plan: Option<Result<Arc<Plan>, UnknownReason>>,
     /// The result for the last status.
-    pub(super) latest: Option<ReadConfig>,
+    pub(crate) latest: Option<ReadConfig>,
 }
 
 impl Status {
     /// The error says why the target gives no evidence, and what to change.
-    pub(super) fn parse(body: &[u8], plans: &mut PlanCache) -> Result<Self, UnknownReason> {
+    pub(crate) fn parse(body: &[u8], plans: &mut PlanCache) -> Result<Self, UnknownReason> {
         let not_a_status = |error: &str| {
             let error = truncate_for_display(error);
             let cause = format!("/api/v2/status is not an Alertmanager's status ({error})");
