@@ -28,6 +28,7 @@ mod seeds;
 
 cfg_if::cfg_if! {
     if #[cfg(feature = "sidecar")] {
+        mod audit;
         mod blocking;
         mod cli;
         mod compare;

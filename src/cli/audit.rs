@@ -6,9 +6,8 @@ use std::process::ExitCode;
 use clap::Args;
 
 use super::rule_table;
-use crate::daemon::{
-    AuditOptions, AuditReport, AuditedSetup, Level, RECEIVER_NAMES, RuleOutcome, count,
-};
+use crate::audit::{AuditOptions, AuditReport, AuditedSetup};
+use crate::daemon::{Level, RECEIVER_NAMES, RuleOutcome, count};
 use crate::model::printable_line;
 
 // With these, the output fits on one screen.

@@ -26,16 +26,16 @@ pub(super) fn negative_is_zero<T: Default, E>(
 
 /// Parses the URL of a server. The usual error would repeat a password in the value.
 #[derive(Clone)]
-pub(super) struct ServerUrl {
+pub(crate) struct ServerUrl {
     error: &'static str,
 }
 
 impl ServerUrl {
-    pub(super) const PROMETHEUS: Self = Self {
+    pub(crate) const PROMETHEUS: Self = Self {
         error: "--prometheus.url must be like http://localhost:9090, with an optional path. \
                 Credentials go in --prometheus.http.config.file\n",
     };
-    pub(super) const ALERTMANAGER: Self = Self {
+    pub(crate) const ALERTMANAGER: Self = Self {
         error: "--alertmanager.url must be like http://localhost:9093, with an optional path. \
                 Credentials go in --http.config.file\n",
     };
@@ -135,7 +135,7 @@ pub(super) fn parse_grace(text: &str) -> Result<Duration, String> {
 
 const SELECTOR_HINT: &str = "write AlertName, label=value or 'AlertName{label=\"value\"}'";
 
-pub(super) fn parse_one_selector(text: &str) -> Result<Matchers, String> {
+pub(crate) fn parse_one_selector(text: &str) -> Result<Matchers, String> {
     let matchers = parse_selector(text.trim(), true, MatcherMode::default())
         .map_err(|error| format!("{error}; {}", selector_advice(text)))?;
     if text.contains(',') && !text.contains('{') {
@@ -154,7 +154,7 @@ fn selector_advice(text: &str) -> String {
     }
 }
 
-pub(super) fn parse_alert_name(text: &str) -> Result<String, String> {
+pub(crate) fn parse_alert_name(text: &str) -> Result<String, String> {
     let name = text.trim();
     if name.is_empty() || name.contains(['=', '{', '"', '\'', '“', '‘']) {
         return Err("write only the alert's name, without quotes or matchers".to_owned());

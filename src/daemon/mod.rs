@@ -2,13 +2,12 @@
 //! configuration reloads. The server reaches it through [`Handle`].
 
 mod actor;
-mod audit;
-mod backup;
-mod check;
+pub(crate) mod backup;
+pub(crate) mod check;
 mod cluster;
 mod expected_alerts;
 mod features;
-mod flag_parsers;
+pub(crate) mod flag_parsers;
 mod handle;
 mod host;
 mod options;
@@ -22,7 +21,6 @@ mod ui_folder;
 mod watchdogs;
 
 pub use crate::net::clock;
-pub(crate) use audit::{AuditOptions, AuditReport, AuditedSetup};
 pub(crate) use backup::alertmanagers::logs::Summary as ConfirmationSummary;
 pub use backup::alertmanagers::{UpstreamSilences, UpstreamStatus};
 pub(crate) use backup::prometheus::PolledRules;

@@ -2,5 +2,5 @@
 //!
 //! `prometheus` and `alertmanagers` poll those servers through `src/remote`.
 
-pub(super) mod alertmanagers;
+pub(crate) mod alertmanagers;
 pub(super) mod prometheus;

@@ -7,7 +7,7 @@
 mod alertmanagers;
 mod answers;
 mod checker;
-pub(super) mod common;
+pub(crate) mod common;
 mod confirmation;
 mod coverage;
 mod drill;

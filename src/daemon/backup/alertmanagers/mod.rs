@@ -6,7 +6,7 @@ mod alert_status;
 mod edit_log;
 mod handover;
 mod handover_plan;
-pub(in crate::daemon) mod logs;
+pub(crate) mod logs;
 mod plans;
 mod rounds;
 mod silence_copy;
