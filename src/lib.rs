@@ -40,6 +40,7 @@ cfg_if::cfg_if! {
         mod metrics;
         mod remote;
         mod report;
+        mod server;
         mod spool;
 
         pub use cli::run;
@@ -96,4 +97,4 @@ cfg_if::cfg_if! {
 
 #[cfg(feature = "internals")]
 #[doc(hidden)]
-pub use cli::{command, serve_until};
+pub use {cli::command, server::serve_until};

@@ -28,7 +28,6 @@ mod explain;
 mod help;
 mod hints;
 mod history;
-mod listen;
 mod markdown;
 mod notify_test;
 mod queues;
@@ -37,7 +36,6 @@ mod replay;
 mod report;
 mod rule_table;
 mod selector;
-mod serve;
 mod silence;
 mod template_render;
 mod terminal;
@@ -55,12 +53,10 @@ use clap::error::{ContextKind, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
-#[cfg(feature = "internals")]
-pub use serve::serve_until;
-
 use self::alert_on_failure::AlertOnFailure;
 use crate::daemon::{self, Options};
 use crate::model::printable;
+use crate::server;
 
 /// A Prometheus-side notifier sidecar. It forwards alerts durably to every Alertmanager, and pages
 /// a backup when Alertmanager does not. It can also notify receivers in Alertmanager's place.
@@ -213,7 +209,7 @@ fn dispatch(command_line: CommandLine, is_bare: bool) -> anyhow::Result<ExitCode
             eprintln!("{}", help::short());
             Err(anyhow::anyhow!(help::NO_CONFIGURATION))
         }
-        None => serve::run(command_line.options),
+        None => server::run(command_line.options),
         Some(Command::Demo(command)) => command.run(),
         Some(Command::Audit(command)) => command.run(),
         Some(Command::Check(command)) => command.run(),

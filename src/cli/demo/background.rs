@@ -10,11 +10,11 @@ use tokio_util::sync::CancellationToken;
 use tracing::subscriber::NoSubscriber;
 
 use super::listen;
-use crate::cli::listen::bind;
-use crate::cli::serve::serve_on;
 use crate::daemon::{DeliveryMode, Options};
 use crate::journal::Disk;
 use crate::net::{ListenAddress, Listener};
+use crate::server::listen::bind;
+use crate::server::serve_on;
 
 /// Forwards and routes what is pushed to `socket`, until `stop`.
 pub(super) async fn notifier(

@@ -28,12 +28,12 @@ use self::files::TemporaryDirectory;
 use self::rule_engine::RuleEngine;
 use self::stand_ins::StandIns;
 use super::amtool::http_client;
-use super::listen::bind;
-use super::serve::{serve_on, until_signalled};
 use crate::client::{Client, Endpoint, PushOptions};
 use crate::daemon::{LogLevel, Options, clock, start_logging};
 use crate::journal::Disk;
 use crate::net::{ListenAddress, Listener, Request};
+use crate::server::listen::bind;
+use crate::server::{serve_on, until_signalled};
 
 /// The preferred address of the mock Alertmanager and receivers.
 const STAND_INS: SocketAddr = loopback(19093);

@@ -31,7 +31,7 @@ const OFF_THE_WORKER: &[&str] = &[
 ];
 
 /// The code that delays no page even in an async function: commands, and binding at startup.
-const EXEMPT: &[&str] = &["cli/", "net/listen/unix.rs"];
+const EXEMPT: &[&str] = &["cli/", "net/listen/unix.rs", "server/listen.rs"];
 
 static BLOCKING: LazyLock<Regex> = LazyLock::new(|| {
     let calls = [

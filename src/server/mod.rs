@@ -1,6 +1,8 @@
 //! `tocsin` without a command: runs the daemon and its HTTP server until SIGTERM or SIGINT. Sockets
 //! are bound first, so that a port conflict fails early, and served last.
 
+pub(crate) mod listen;
+
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +13,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::listen::{bind, external_url, is_standalone, own_names, route_prefix};
+use self::listen::{bind, external_url, is_standalone, own_names, route_prefix};
 use crate::api::{
     Api, ApiConfig, ApiMetrics, BodyLimits, GetLimit, Intake, Members, Origins, SpoolTask, UiFiles,
     WebConfig, serve,
@@ -27,7 +29,7 @@ const SIGXFSZ: i32 = 25;
 const REQUESTS_DEADLINE: Duration = Duration::from_secs(5);
 
 /// Runs the server until it is signalled.
-pub(super) fn run(options: Options) -> anyhow::Result<ExitCode> {
+pub(crate) fn run(options: Options) -> anyhow::Result<ExitCode> {
     start_logging(options.log_level, options.log_format).context("cannot start logging")?;
     until_signalled(async |stop| {
         let files = Disk::in_storage(&options.storage_path);
@@ -36,7 +38,7 @@ pub(super) fn run(options: Options) -> anyhow::Result<ExitCode> {
 }
 
 /// Runs `task` on a new runtime. SIGTERM and SIGINT cancel the token that it is given.
-pub(super) fn until_signalled<T>(
+pub(crate) fn until_signalled<T>(
     task: impl AsyncFnOnce(CancellationToken) -> anyhow::Result<T>,
 ) -> anyhow::Result<T> {
     let mut builder = tokio::runtime::Builder::new_multi_thread();
@@ -99,7 +101,7 @@ pub async fn serve_until(
 
 /// Like [`serve_until`], on sockets that are already bound. Without `spool`, it leaves the jobs'
 /// files alone.
-pub(super) async fn serve_on(
+pub(crate) async fn serve_on(
     listeners: Vec<Listener>,
     spool: Option<DefaultAddress>,
     mut options: Options,

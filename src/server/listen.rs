@@ -9,7 +9,7 @@ use crate::daemon::{Options, SIDECAR_ADDRESS};
 use crate::net::{ConnectionLimit, ListenAddress, Listener, SocketOptions, systemd_listeners};
 
 /// Binds the sockets without accepting connections yet.
-pub(super) async fn bind(options: &Options) -> anyhow::Result<Vec<Listener>> {
+pub(crate) async fn bind(options: &Options) -> anyhow::Result<Vec<Listener>> {
     let limit = ConnectionLimit::new(options.max_connections);
     if options.systemd_socket {
         let listeners = systemd_listeners(&limit)?;
