@@ -30,6 +30,7 @@ cfg_if::cfg_if! {
     if #[cfg(feature = "sidecar")] {
         mod audit;
         mod blocking;
+        mod check;
         mod cli;
         mod compare;
         mod confirm;

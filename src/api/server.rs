@@ -42,6 +42,7 @@ use super::v2::intake::{Intake, describe_client};
 use super::v2::push_api::PushApi;
 use super::v2::{alerts, groups, openapi, receivers, silences, status};
 use crate::blocking::run_blocking;
+use crate::check::CheckHandle;
 use crate::daemon::Handle;
 use crate::forward::{TOCSIN_ID, TOCSIN_PATH, tocsin_path};
 use crate::model::Matchers;
@@ -62,6 +63,7 @@ const CLOSED_CLIENT_GRACE: Duration = Duration::from_secs(1);
 /// The server's settings and dependencies.
 pub struct ApiConfig {
     pub daemon: Arc<Handle>,
+    pub check: Arc<CheckHandle>,
     pub intake: Intake,
     pub limits: BodyLimits,
     pub origins: Origins,
@@ -285,7 +287,7 @@ impl Api {
     }
 
     async fn dispatch(&self, route: Route, request: Request<impl IncomingBody>) -> Response {
-        let ApiConfig { daemon, intake, limits, metrics, page, .. } = &self.config;
+        let ApiConfig { daemon, check, intake, limits, metrics, page, .. } = &self.config;
         let (tables, uri, headers) = (&self.tables, request.uri(), request.headers());
         if checks_accept(route)
             && let Some(rejection) = response::check_accept(headers)
@@ -302,16 +304,16 @@ impl Api {
             Route::Root => operations::root(),
             Route::UiFile => page.file(uri.path(), headers).await,
             Route::Healthy => operations::healthy(),
-            Route::Ready => operations::ready(daemon, query).await,
+            Route::Ready => operations::ready(daemon, check, query).await,
             Route::Reload => operations::reload(daemon).await,
             Route::Metrics => {
                 daemon.update_metrics().await;
                 metrics::render(&self.config.registry)
             }
             Route::Alertmanagers => operations::alertmanagers(daemon),
-            Route::Check => v1::check::get(daemon, query).await,
-            Route::CheckRules => v1::check::rules(daemon, query, headers).await,
-            Route::Drill => v1::check::drill(daemon, query).await,
+            Route::Check => v1::check::get(daemon, check, query).await,
+            Route::CheckRules => v1::check::rules(daemon, check, query, headers).await,
+            Route::Drill => v1::check::drill(daemon, check, query).await,
             Route::Queues => operations::queues(daemon, intake.drops(), query).await,
             Route::RetryRejected => operations::retry_rejected(daemon, query, mode).await,
             Route::History => v1::history::list(daemon, query, headers, mode).await,
@@ -594,7 +596,7 @@ async fn handle_guarded(server: &Server, request: Request<Incoming>, peer: Peer)
     let status = response.status();
     if has_alerts && matches!(status, StatusCode::UNAUTHORIZED | StatusCode::TOO_MANY_REQUESTS) {
         let client = describe_client(agent.as_ref(), Some(&peer));
-        api.config.daemon.warn_of_rejected_push(&client, &format!("{status} (--web.config.file)"));
+        api.config.check.warn_of_rejected_push(&client, &format!("{status} (--web.config.file)"));
 
         // wget sends its password only after a 401.
         if has_credentials || status != StatusCode::UNAUTHORIZED {

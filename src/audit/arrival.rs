@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::read::AuditedSetup;
-use crate::daemon::check::common;
+use crate::check::common;
 use crate::model::Timestamp;
 
 /// A restart of either program explains both push errors and missing alerts for a while.

@@ -7,11 +7,10 @@ use url::Url;
 
 use super::options::AuditOptions;
 use super::read::{Alertmanager, AuditedSetup};
+use crate::check::common::OWN_RULES;
+use crate::check::{Receiver, RuleAnswer, RuleJudge, URGENT_SEVERITIES};
 use crate::config::{PagerList, PrometheusConfig, Purpose};
-use crate::daemon::RuleAnswer;
 use crate::daemon::backup::alertmanagers::logs::cluster_listen_address;
-use crate::daemon::check::common::OWN_RULES;
-use crate::daemon::check::{Receiver, RuleJudge, URGENT_SEVERITIES};
 use crate::engine::Paging;
 use crate::model::shell_word;
 

@@ -5,12 +5,11 @@ use std::collections::BTreeMap;
 
 use super::arrival::Arrival;
 use super::read::AuditedSetup;
-use crate::daemon::backup::alertmanagers::logs::UNSUPPORTED;
-use crate::daemon::check::{
-    Kind, MAX_NAMED, Mutes, Problem, Problems, Router, URGENT_SEVERITIES, Watched, common,
-    list_up_to,
+use crate::check::{
+    Kind, Level, MAX_NAMED, Mutes, Problem, Problems, Router, RuleAnswer, RuleOutcome,
+    URGENT_SEVERITIES, Watched, common, list_up_to,
 };
-use crate::daemon::{Level, RuleAnswer, RuleOutcome};
+use crate::daemon::backup::alertmanagers::logs::UNSUPPORTED;
 use crate::engine::Paging;
 use crate::remote::prometheus::{FiringAlert, ReadErrorKind};
 

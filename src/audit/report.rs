@@ -12,9 +12,8 @@ use super::command::{self, Suggestion};
 use super::options::AuditOptions;
 use super::problems;
 use super::read::AuditedSetup;
+use crate::check::{Level, Problem, Receiver, Router, RuleAnswer, Watched, count};
 use crate::config::PagerList;
-use crate::daemon::check::{Problem, Receiver, Router, Watched};
-use crate::daemon::{Level, RuleAnswer, count};
 use crate::engine::{Paging, Plan};
 use crate::model::format_duration;
 

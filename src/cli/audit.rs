@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::rule_table;
 use crate::audit::{AuditOptions, AuditReport, AuditedSetup};
-use crate::daemon::{Level, RECEIVER_NAMES, RuleOutcome, count};
+use crate::check::{Level, RECEIVER_NAMES, RuleOutcome, count};
 use crate::model::printable_line;
 
 // With these, the output fits on one screen.

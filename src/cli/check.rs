@@ -17,7 +17,7 @@ use super::connection::Connection;
 use super::rule_table;
 use super::terminal::{self, Screen};
 use crate::api::v1::check::{DrillResponse, RulePage};
-use crate::daemon::{DrillResult, Link, LinkId, LinkStatus, RuleAnswer, Verdict};
+use crate::check::{DrillResult, Link, LinkId, LinkStatus, RuleAnswer, Verdict};
 use crate::model::{parse_flag_duration, printable_line};
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);

@@ -5,7 +5,7 @@ use std::io::{self, BufWriter, Write};
 use serde::Serialize;
 
 use super::terminal::{FOLD, Screen};
-use crate::daemon::{Level, RuleAnswer};
+use crate::check::{Level, RuleAnswer};
 use crate::model::{printable, printable_line};
 
 /// A longer cell shifts only its own row.

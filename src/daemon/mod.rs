@@ -1,9 +1,8 @@
 //! Everything behind the HTTP server: startup and shutdown, the task that owns the engine, and
 //! configuration reloads. The server reaches it through [`Handle`].
 
-mod actor;
+pub(crate) mod actor;
 pub(crate) mod backup;
-pub(crate) mod check;
 mod cluster;
 mod expected_alerts;
 mod features;
@@ -11,14 +10,14 @@ pub(crate) mod flag_parsers;
 mod handle;
 mod host;
 mod options;
-mod receiver_tests;
-mod reload;
+pub(crate) mod receiver_tests;
+pub(crate) mod reload;
 mod routing;
 mod start;
-mod storage;
+pub(crate) mod storage;
 mod telemetry;
 mod ui_folder;
-mod watchdogs;
+pub(crate) mod watchdogs;
 
 pub use crate::net::clock;
 pub(crate) use backup::alertmanagers::logs::Summary as ConfirmationSummary;
@@ -26,8 +25,6 @@ pub use backup::alertmanagers::{UpstreamSilences, UpstreamStatus};
 pub(crate) use backup::prometheus::PolledRules;
 #[cfg(test)]
 pub(crate) use backup::prometheus::{SimulatedPolls, unproven_entry};
-pub use check::{DrillError, DrillResult, Link, LinkId, LinkStatus, Verdict};
-pub(crate) use check::{Level, RECEIVER_NAMES, RuleAnswer, RuleOutcome, count};
 pub(crate) use expected_alerts::monitor::{JobStatus, Monitor as ExpectedAlertMonitor};
 pub use features::{Features, matcher_mode};
 pub use handle::{Handle, PushOutcome, SilenceEditError};

@@ -19,7 +19,6 @@ use super::actor::mailbox::{EngineHandle, Mailbox};
 use super::actor::task;
 use super::backup::alertmanagers::logs::ConfirmTask;
 use super::backup::prometheus::{PrometheusTask, Pushes, is_implied};
-use super::check::CheckTask;
 use super::cluster::ClusterPeer;
 use super::expected_alerts::monitor::{Monitor, States};
 use super::handle::{Handle, Scrapes};
@@ -67,8 +66,6 @@ pub struct Daemon {
     saving_senders: JoinHandle<()>,
     tests: ReceiverTests,
     discovering: CancellationToken,
-    check: AbortOnDropHandle<()>,
-    checking: CancellationToken,
     /// Tasks that are aborted at shutdown.
     background: Vec<AbortOnDropHandle<()>>,
 }
@@ -144,10 +141,8 @@ impl Daemon {
         let manager = handle.manager.clone();
         let forwarding = tokio::spawn(async move { manager.run(parts.targets).await });
         let (engine, prepared) = (handle.engine.clone(), handle.prepared.clone());
-        let drilled = Arc::clone(&handle.check.drilled);
+        let drilled = Arc::clone(&handle.drilled);
         let tests = ReceiverTests::start(&options.storage_path, engine, prepared, drilled).await?;
-        let checking = CancellationToken::new();
-        let check = spawn(parts.check.run(Arc::clone(&handle), checking.clone()));
         Ok(Self {
             handle,
             maintenance,
@@ -155,8 +150,6 @@ impl Daemon {
             saving_senders: parts.saving_senders,
             tests,
             discovering,
-            check,
-            checking,
             background,
         })
     }
@@ -168,7 +161,9 @@ impl Daemon {
 
     /// Shuts down after the HTTP server has stopped. Drains the queues and the notifications in
     /// flight within `drain_deadline`, leaves the cluster and writes a final snapshot.
-    pub async fn stop(mut self, drain_deadline: Duration) {
+    ///
+    /// `stop_check` runs after the drain and before the engine stops, which the check reads.
+    pub async fn stop(mut self, drain_deadline: Duration, stop_check: impl Future<Output = ()>) {
         let Handle { engine, manager, cluster, .. } = &*self.handle;
         self.discovering.cancel();
         manager.stop();
@@ -191,9 +186,8 @@ impl Daemon {
             peer.leave().await;
         }
         self.background.clear();
-        self.checking.cancel();
 
-        let stored = async { tokio::join!(self.tests.stop(), self.check) };
+        let stored = async { tokio::join!(self.tests.stop(), stop_check) };
         drop(tokio::time::timeout(STATE_FILE_TIMEOUT, stored).await);
         if tokio::time::timeout(STATE_FILE_TIMEOUT, self.maintenance.write()).await.is_err() {
             tracing::error!(component = "state", "Timed out writing the silences and nflog files");
@@ -235,7 +229,6 @@ struct Components {
     confirm: Option<ConfirmTask>,
     prometheus: Option<PrometheusTask>,
     delivery: Arc<DeliverySwitch>,
-    check: CheckTask,
     discovery: ManagerTask,
     targets: mpsc::Receiver<TargetSets>,
 }
@@ -277,7 +270,6 @@ async fn assemble(
     // The configuration comes first, so that a bad one fails before any state is touched.
     let (engine, commands) = EngineHandle::new();
     let prometheus = PrometheusTask::new(options, &listeners).await?;
-    let (check_handle, check) = CheckTask::new(options, &listeners, registry)?;
     let wiring = Wiring::new(options, &engine, listeners, external_url, registry)?;
     wiring.delivery_switch.set_proven(prometheus.as_ref().is_some_and(PrometheusTask::is_proven));
     let reloader =
@@ -311,7 +303,8 @@ async fn assemble(
         prometheus: prometheus_handle,
         pushes: Pushes::default(),
         spool: spool::Status::new(options.systemd_socket),
-        check: check_handle,
+        command_pushes: Pushes::default(),
+        drilled: Arc::default(),
         scrapes: Scrapes::new(registry)?,
         delivery_metrics: Arc::new(DeliveryMetrics::new(registry, options.features.series)?),
         ready: AtomicBool::new(true),
@@ -341,7 +334,6 @@ async fn assemble(
         confirm,
         prometheus,
         delivery: wiring.delivery_switch,
-        check,
         discovery: wiring.discovery,
         targets: wiring.targets,
     })
@@ -514,7 +506,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let daemon = start(directory.path(), SimulatedDisk::new()).await;
         let handle = Arc::clone(daemon.handle());
-        daemon.stop(Duration::ZERO).await;
+        daemon.stop(Duration::ZERO, async {}).await;
         assert_eq!(push(&handle, 0..1).await, PushOutcome::Stopping);
     }
 

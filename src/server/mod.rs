@@ -1,5 +1,5 @@
-//! `tocsin` without a command: runs the daemon and its HTTP server until SIGTERM or SIGINT. Sockets
-//! are bound first, so that a port conflict fails early, and served last.
+//! `tocsin` without a command: runs the daemon, the check and the HTTP server until SIGTERM or
+//! SIGINT. Sockets are bound first, so that a port conflict fails early, and served last.
 
 pub(crate) mod listen;
 
@@ -18,6 +18,7 @@ use crate::api::{
     Api, ApiConfig, ApiMetrics, BodyLimits, GetLimit, Intake, Members, Origins, SpoolTask, UiFiles,
     WebConfig, serve,
 };
+use crate::check::{CheckHandle, CheckTask};
 use crate::daemon::{Daemon, Options, SIDECAR_ADDRESS, flush_log, start_logging, systemd};
 use crate::journal::{Disk, Files};
 use crate::net::Listener;
@@ -120,11 +121,16 @@ pub(crate) async fn serve_on(
     let members = members.transpose().context("--web.socket-group")?;
     let external_url = external_url(&options, &listeners);
     let registry = Registry::new();
-    let addresses = listeners.iter().filter_map(Listener::local_addr).collect();
+    let addresses = Vec::from_iter(listeners.iter().filter_map(Listener::local_addr));
+
+    // A mistake in the check's flags must fail before the daemon touches any state.
+    let check = CheckTask::new(&options, &addresses, &registry)?;
+    let check_handle = check.handle();
     let daemon = Daemon::start(&options, files, addresses, &external_url, &registry).await?;
+    let check = check.start(Arc::clone(daemon.handle()));
 
     let stop_serving = CancellationToken::new();
-    let mut config = api_config(&options, &daemon, members, &external_url, registry)?;
+    let mut config = api_config(&options, &daemon, check_handle, members, &external_url, registry)?;
     if let Some(address) = spool {
         let (daemon, metrics) = (Arc::clone(&config.daemon), config.metrics.clone());
         SpoolTask { address, daemon, metrics, web: Arc::clone(&web) }
@@ -152,7 +158,7 @@ pub(crate) async fn serve_on(
     if tokio::time::timeout(REQUESTS_DEADLINE, finished).await.is_err() {
         tracing::warn!(component = "web", "Aborted requests that were still running at shutdown");
     }
-    daemon.stop(options.drain_deadline).await;
+    daemon.stop(options.drain_deadline, check.stop()).await;
     tracing::info!("See you next time!");
     Ok(())
 }
@@ -160,14 +166,16 @@ pub(crate) async fn serve_on(
 fn api_config(
     options: &Options,
     daemon: &Daemon,
+    check: Arc<CheckHandle>,
     members: Option<Members>,
     external_url: &str,
     registry: Registry,
 ) -> anyhow::Result<ApiConfig> {
     let daemon = Arc::clone(daemon.handle());
     Ok(ApiConfig {
-        intake: Intake::new(&daemon),
+        intake: Intake::new(&daemon, Arc::clone(&check)),
         daemon,
+        check,
         limits: BodyLimits::new(options.max_body_size, options.read_timeout),
         origins: Origins::new(
             options.cors_origin.clone(),

@@ -220,7 +220,7 @@ fn the_cycle_check_follows_paths_groups_and_reexports() {
 
 #[test]
 fn the_engine_and_the_check_have_no_large_import_cycle() {
-    for folder in ["src/engine", "src/daemon/check"] {
+    for folder in ["src/engine", "src/check"] {
         let mut modules = BTreeMap::new();
         for file in sources(&root().join(folder)).into_iter().filter(|file| !is_test(file)) {
             let relative =

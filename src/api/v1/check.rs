@@ -9,12 +9,13 @@ use super::params::number;
 use crate::api::http::etag::json_with_etag;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::{self, Response};
-use crate::daemon::{DrillError, DrillResult, Handle};
+use crate::check::{CheckHandle, DrillError, DrillResult, RuleTable};
+use crate::daemon::Handle;
 
 const MAX_RULES: usize = 500;
 const MAX_WORDS: usize = 10;
 
-/// One page of the table of rules. The server borrows each [`RuleAnswer`](crate::daemon::RuleAnswer).
+/// One page of the table of rules. The server borrows each [`RuleAnswer`](crate::check::RuleAnswer).
 #[derive(Serialize, Deserialize)]
 pub(crate) struct RulePage<Rule> {
     /// Why the rules are unknown.
@@ -36,14 +37,21 @@ fn parameter(query: Option<&str>, wanted: &str) -> Option<String> {
 }
 
 /// Responds with 200 for either verdict.
-pub(crate) async fn get(daemon: &Handle, query: Option<&str>) -> Response {
-    let verdict = daemon.check(parameter(query, "refresh").is_some_and(|it| it == "true")).await;
+pub(crate) async fn get(daemon: &Handle, check: &CheckHandle, query: Option<&str>) -> Response {
+    let verdict =
+        check.verdict(daemon, parameter(query, "refresh").is_some_and(|it| it == "true")).await;
     response::json(StatusCode::OK, format!("{}\n", json!(*verdict)))
 }
 
 /// Lists the rules whose rows contain every word of `text`.
-pub(crate) async fn rules(daemon: &Handle, query: Option<&str>, headers: &HeaderMap) -> Response {
-    let (table, query) = (daemon.full_rule_table().await, Query::new(query));
+pub(crate) async fn rules(
+    daemon: &Handle,
+    check: &CheckHandle,
+    query: Option<&str>,
+    headers: &HeaderMap,
+) -> Response {
+    let (table, query) =
+        (RuleTable::of_all_rules(daemon, &check.rule_table).await, Query::new(query));
     let body = run_query(move || {
         let offset = number(&query, "offset")?.unwrap_or(0);
         let limit = number(&query, "limit")?.unwrap_or(MAX_RULES).min(MAX_RULES);
@@ -68,8 +76,8 @@ pub(crate) async fn rules(daemon: &Handle, query: Option<&str>, headers: &Header
     }
 }
 
-pub(crate) async fn drill(daemon: &Handle, query: Option<&str>) -> Response {
-    match daemon.drill(parameter(query, "receiver").as_deref()).await {
+pub(crate) async fn drill(daemon: &Handle, check: &CheckHandle, query: Option<&str>) -> Response {
+    match check.drill(daemon, parameter(query, "receiver").as_deref()).await {
         Ok(drill) => {
             response::json(StatusCode::OK, format!("{}\n", json!(DrillResponse { drill })))
         }

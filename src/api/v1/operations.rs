@@ -12,6 +12,7 @@ use super::params::filter;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::{self, Response};
 use crate::blocking::run_blocking;
+use crate::check::CheckHandle;
 use crate::daemon::{Handle, JobStatus, Queues};
 use crate::engine::PendingChange;
 use crate::explain::{RelabelDrop, RelabelDrops};
@@ -36,7 +37,7 @@ pub fn healthy() -> Response {
 }
 
 /// `GET /-/ready`. With `?verbose`, also lists the state of each component.
-pub(crate) async fn ready(daemon: &Handle, query: Option<&str>) -> Response {
+pub(crate) async fn ready(daemon: &Handle, check: &CheckHandle, query: Option<&str>) -> Response {
     let readiness = daemon.readiness();
     let status = if readiness.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     let summary = if readiness.ready { "OK" } else { "Service Unavailable" };
@@ -44,7 +45,7 @@ pub(crate) async fn ready(daemon: &Handle, query: Option<&str>) -> Response {
         return response::text(status, summary);
     }
     let mut body = format!("{summary}\n");
-    let (health, verdict) = tokio::join!(daemon.delivery_health(), daemon.check(false));
+    let (health, verdict) = tokio::join!(daemon.delivery_health(), check.verdict(daemon, false));
     let check = verdict.lines().into_iter().map(|line| ("check".to_owned(), line));
     for (part, state) in readiness.details.into_iter().chain(health).chain(check) {
         body.push_str(&part);

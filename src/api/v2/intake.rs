@@ -20,6 +20,7 @@ use crate::api::http::request_body::BodyLimits;
 use crate::api::http::response::{self, Response};
 use crate::api::metrics::ApiMetrics;
 use crate::blocking::run_sized;
+use crate::check::CheckHandle;
 use crate::config::{IntakeRules, TENANT_LABEL};
 use crate::daemon::{Handle, PushOutcome, clock, is_alert_expire};
 use crate::explain::RelabelDrops;
@@ -36,6 +37,7 @@ use crate::spool::{is_job, restored_end};
 pub struct Intake {
     id: Arc<str>,
     rules: watch::Receiver<Arc<IntakeRules>>,
+    check: Arc<CheckHandle>,
     drops: Arc<RelabelDrops>,
     rejections: Arc<RejectionLog>,
     /// `None` unless this tocsin takes the spool.
@@ -49,17 +51,17 @@ struct Push<'a> {
     daemon: &'a Handle,
     metrics: &'a ApiMetrics,
     client: &'a str,
-    /// See [`Handle::tenant_of`].
+    /// See `Tenants::tenant_of`.
     tenant: Option<&'a str>,
 }
 
 impl Intake {
     /// Creates an intake that follows the daemon's rules across reloads.
     #[must_use]
-    pub fn new(daemon: &Handle) -> Self {
+    pub fn new(daemon: &Handle, check: Arc<CheckHandle>) -> Self {
         let id = Arc::clone(daemon.id());
         let rules = daemon.intake_rules().clone();
-        Self { id, rules, drops: Arc::default(), rejections: Arc::default(), turns: None }
+        Self { id, rules, check, drops: Arc::default(), rejections: Arc::default(), turns: None }
     }
 
     pub(super) fn order_jobs_by(&mut self, turns: Turns) {
@@ -98,7 +100,7 @@ impl Intake {
         let turns = self.turns.as_ref().filter(|_| is_job(&client));
         let turn = turns.map(|turns| turns.of(&request, daemon));
         let is_over_socket = matches!(request.extensions().get::<Peer>(), Some(Peer::Unix { .. }));
-        let tenant = daemon.tenant_of(request.headers()).await;
+        let tenant = self.check.tenants.tenant_of(daemon, request.headers()).await;
 
         let body = match limits.read(request).await {
             Ok(body) => body,
@@ -187,7 +189,7 @@ impl Intake {
     }
 
     fn record(&self, push: Push<'_>, rejection: Rejection) {
-        self.rejections.record(push.daemon, push.metrics, push.client, rejection);
+        self.rejections.record(push.daemon, &self.check, push.metrics, push.client, rejection);
     }
 
     /// Stores the valid alerts, and reports the others.
@@ -228,7 +230,7 @@ impl Intake {
         let body = limits.read(request).await.ok();
         let body = body.as_ref().map(AsRef::as_ref).unwrap_or_default();
         let rejection = Rejection::of_request(status, reason, body);
-        self.rejections.record(daemon, metrics, &client, rejection);
+        self.rejections.record(daemon, &self.check, metrics, &client, rejection);
     }
 }
 

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use crate::api::http::refusals::LogLimit;
 use crate::api::metrics::ApiMetrics;
+use crate::check::CheckHandle;
 use crate::daemon::{Handle, clock};
 use crate::model::{LabelSet, truncate_for_display};
 
@@ -62,6 +63,7 @@ impl RejectionLog {
     pub(super) fn record(
         &self,
         daemon: &Handle,
+        check: &CheckHandle,
         metrics: &ApiMetrics,
         client: &str,
         rejection: Rejection,
@@ -75,7 +77,7 @@ impl RejectionLog {
             Some(name) => format!("{name:.100}: {reason}"),
             None => reason.clone(),
         };
-        daemon.warn_of_rejected_push(client, &warning);
+        check.warn_of_rejected_push(client, &warning);
 
         if let Some(suppressed) = self.0.admit(status, Instant::now()) {
             tracing::warn!(

@@ -10,8 +10,9 @@ use serde_json::Value;
 
 use super::stand_ins::{PAGER, StandIns};
 use super::{PAGERS, endpoint, is_interactive, print_line, program, request};
+use crate::check::Verdict;
 use crate::client::{Client, Endpoint, PushOptions};
-use crate::daemon::{Verdict, clock};
+use crate::daemon::clock;
 use crate::model::{Alert, LabelSet, Timestamp};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);

@@ -2,6 +2,6 @@
 
 pub(super) mod forward_store;
 pub(super) mod live_cache;
-pub(super) mod mailbox;
+pub(crate) mod mailbox;
 mod stepped_clock;
 pub(super) mod task;

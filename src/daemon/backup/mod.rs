@@ -3,4 +3,4 @@
 //! `prometheus` and `alertmanagers` poll those servers through `src/remote`.
 
 pub(crate) mod alertmanagers;
-pub(super) mod prometheus;
+pub(crate) mod prometheus;

@@ -53,7 +53,7 @@ impl Handle {
 
     /// When a sender or a command last pushed an alert. `None` if none has since startup.
     pub(crate) fn last_push_at(&self) -> Option<Timestamp> {
-        let pushes = [&self.pushes, &self.check.command_pushes];
+        let pushes = [&self.pushes, &self.command_pushes];
         pushes.into_iter().filter_map(|all| all.latest("")).map(|push| push.at).max()
     }
 
@@ -66,7 +66,7 @@ impl Handle {
             let is_job = spool::is_job(&push.sender);
             let is_command = push.sender.starts_with(COMMAND_USER_AGENT);
             if is_command || (is_job && self.prometheus.is_some()) {
-                self.check.command_pushes.record(alert);
+                self.command_pushes.record(alert);
             } else {
                 self.pushes.record(alert);
             }

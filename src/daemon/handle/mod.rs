@@ -10,7 +10,7 @@ mod silences;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 pub use self::alerts::PushOutcome;
 pub(super) use self::scrape::Scrapes;
@@ -20,7 +20,6 @@ use super::actor::mailbox::EngineHandle;
 use super::backup::alertmanagers::Upstream;
 use super::backup::alertmanagers::logs::Summary;
 use super::backup::prometheus::{PrometheusHandle, Pushes};
-use super::check::CheckHandle;
 use super::cluster::ClusterPeer;
 use super::expected_alerts::monitor::States;
 use super::reload::delivery::PreparedDelivery;
@@ -39,35 +38,38 @@ use crate::spool;
 
 /// Handles to the daemon's components, shared by all requests.
 pub struct Handle {
-    pub(super) id: Arc<str>,
-    pub(super) rules: watch::Receiver<Arc<IntakeRules>>,
-    pub(super) configuration: watch::Receiver<Arc<str>>,
-    pub(super) prepared: watch::Receiver<Arc<PreparedDelivery>>,
-    pub(super) engine: EngineHandle,
+    pub(crate) id: Arc<str>,
+    pub(crate) rules: watch::Receiver<Arc<IntakeRules>>,
+    pub(crate) configuration: watch::Receiver<Arc<str>>,
+    pub(crate) prepared: watch::Receiver<Arc<PreparedDelivery>>,
+    pub(crate) engine: EngineHandle,
     pub(super) live: LiveCache,
-    pub(super) journal: Journal,
-    pub(super) unreadable: watch::Receiver<UnreadableFiles>,
+    pub(crate) journal: Journal,
+    pub(crate) unreadable: watch::Receiver<UnreadableFiles>,
     pub(super) expected_alerts: watch::Receiver<States>,
-    pub(super) history: Option<History>,
+    pub(crate) history: Option<History>,
     /// Alertmanager's event recorder, if its feature is enabled.
     pub(super) events: Option<Recorder>,
-    pub(super) manager: Manager,
+    pub(crate) manager: Manager,
     pub(super) discovery_failures: Failures,
-    pub(super) upstream: Arc<Upstream>,
+    pub(crate) upstream: Arc<Upstream>,
     /// `None` without `--delivery.confirm`.
-    pub(super) confirmation: Option<watch::Receiver<Arc<Summary>>>,
+    pub(crate) confirmation: Option<watch::Receiver<Arc<Summary>>>,
     /// `None` without `--prometheus.url`.
-    pub(super) prometheus: Option<PrometheusHandle>,
-    pub(super) pushes: Pushes,
-    pub(super) spool: spool::Status,
-    pub(super) check: CheckHandle,
-    pub(super) reloader: Reloader,
-    pub(super) cluster: Option<ClusterPeer>,
+    pub(crate) prometheus: Option<PrometheusHandle>,
+    pub(crate) pushes: Pushes,
+    pub(crate) spool: spool::Status,
+    /// The pushes of tocsin's own commands, which are no evidence of a rule engine.
+    pub(crate) command_pushes: Pushes,
+    /// Notified when the engine has a result of a drill, so that it is stored.
+    pub(crate) drilled: Arc<Notify>,
+    pub(crate) reloader: Reloader,
+    pub(crate) cluster: Option<ClusterPeer>,
     pub(super) scrapes: Scrapes,
     pub(super) delivery_metrics: Arc<DeliveryMetrics>,
-    pub(super) started: Timestamp,
+    pub(crate) started: Timestamp,
     /// True until shutdown begins.
-    pub(super) ready: AtomicBool,
+    pub(crate) ready: AtomicBool,
 }
 
 impl Handle {

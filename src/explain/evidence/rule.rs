@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use crate::daemon::{Handle, PolledRules, RuleAnswer};
+use crate::check::{RuleAnswer, RuleTable};
+use crate::daemon::{Handle, PolledRules};
 use crate::model::{MatchType, Matchers, Timestamp};
 use crate::remote::prometheus::{Rule, RuleHealth, RuleState};
 
@@ -81,7 +82,7 @@ impl RuleEvidence {
     ) -> Self {
         let rules = polled.rules.as_deref().unwrap_or_default().iter();
         let selected = rules.filter(|rule| may_match(rule, matchers)).take(MAX_ROUTED);
-        let answers = daemon.rule_table(selected.cloned().collect()).answers().to_vec();
+        let answers = RuleTable::new(daemon, selected.cloned().collect()).answers().to_vec();
         Self { answers, ..Self::new(polled, matchers, now) }
     }
 }

@@ -1,7 +1,7 @@
 //! Checks the verdict against the truth, with real programs. The unit tests of the check run the same
 //! setups in virtual time.
 
-#[path = "../../../../src/daemon/check/tests/model.rs"]
+#[path = "../../../../src/check/tests/model.rs"]
 mod model;
 
 use std::time::Duration;

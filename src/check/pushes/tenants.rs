@@ -14,8 +14,8 @@ use std::time::Duration;
 use http::HeaderMap;
 use tokio::sync::{OnceCell, watch};
 
+use crate::check::verdict::{Finding, list};
 use crate::config::{Config, TENANT_HEADER};
-use crate::daemon::check::verdict::{Finding, list};
 use crate::daemon::storage::json_file::JsonFile;
 use crate::daemon::{Handle, clock};
 use crate::model::{Timestamp, truncate_for_display};
@@ -32,7 +32,7 @@ const MAX_TENANTS: usize = 1000;
 pub(crate) struct UnknownTenant(String);
 
 #[derive(Debug)]
-pub(in crate::daemon::check) struct Tenants {
+pub(crate) struct Tenants {
     /// When each tenant last pushed, since startup.
     last_pushes: Mutex<BTreeMap<String, Timestamp>>,
     /// The tenants that have ever pushed while an entry sent them. The first tenant's push reads them.
@@ -41,9 +41,35 @@ pub(in crate::daemon::check) struct Tenants {
 }
 
 impl Tenants {
-    pub(in crate::daemon::check) fn new(storage: &Path) -> Self {
+    pub(in crate::check) fn new(storage: &Path) -> Self {
         let file = JsonFile::new(storage.join("tenants.json"), "intake", "the list of tenants");
         Self { last_pushes: Mutex::default(), real: OnceCell::new(), file }
+    }
+
+    /// The tenant that a push's alerts belong to. `None` unless both the push and an entry name one.
+    pub(crate) async fn tenant_of(
+        &self,
+        daemon: &Handle,
+        headers: &HeaderMap,
+    ) -> Result<Option<String>, UnknownTenant> {
+        let Some(name) = headers.get(TENANT_HEADER).filter(|name| !name.is_empty()) else {
+            return Ok(None);
+        };
+        let real = self.real.get_or_init(|| self.load()).await;
+
+        let name = String::from_utf8_lossy(name.as_bytes());
+        let prepared = daemon.prepared.borrow();
+        let sent = sent_tenants(&prepared.config);
+        if sent.contains(&*name) {
+            real.send_if_modified(|real| real.insert(name.clone().into_owned()));
+        }
+        self.record(&name, clock::now());
+
+        match self.recipient(&name, &sent) {
+            Some(tenant) => Ok(Some(tenant.to_owned())),
+            None if sent.is_empty() => Ok(None),
+            None => Err(UnknownTenant(truncate_for_display(&name).into_owned())),
+        }
     }
 
     /// Reads the file, and keeps it up to date.
@@ -75,11 +101,7 @@ impl Tenants {
     }
 
     /// Only warns if no entry sends a tenant, because the Alertmanager then merges them anyway.
-    pub(in crate::daemon::check) fn finding(
-        &self,
-        config: &Config,
-        now: Timestamp,
-    ) -> Option<Finding> {
+    pub(in crate::check) fn finding(&self, config: &Config, now: Timestamp) -> Option<Finding> {
         let sent = sent_tenants(config);
         let mut unsent = self.last_pushes().clone();
         unsent.retain(|name, at| now.since(*at) < PERIOD && self.recipient(name, &sent).is_none());
@@ -106,32 +128,4 @@ impl Tenants {
 
 fn sent_tenants(config: &Config) -> BTreeSet<&str> {
     config.prometheus.as_ref().map(|file| file.alerting.tenants()).unwrap_or_default()
-}
-
-impl Handle {
-    /// The tenant that a push's alerts belong to. `None` unless both the push and an entry name one.
-    pub(crate) async fn tenant_of(
-        &self,
-        headers: &HeaderMap,
-    ) -> Result<Option<String>, UnknownTenant> {
-        let Some(name) = headers.get(TENANT_HEADER).filter(|name| !name.is_empty()) else {
-            return Ok(None);
-        };
-        let tenants = &self.check.tenants;
-        let real = tenants.real.get_or_init(|| tenants.load()).await;
-
-        let name = String::from_utf8_lossy(name.as_bytes());
-        let prepared = self.prepared.borrow();
-        let sent = sent_tenants(&prepared.config);
-        if sent.contains(&*name) {
-            real.send_if_modified(|real| real.insert(name.clone().into_owned()));
-        }
-        tenants.record(&name, clock::now());
-
-        match tenants.recipient(&name, &sent) {
-            Some(tenant) => Ok(Some(tenant.to_owned())),
-            None if sent.is_empty() => Ok(None),
-            None => Err(UnknownTenant(truncate_for_display(&name).into_owned())),
-        }
-    }
 }

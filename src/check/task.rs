@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use prometheus::{IntGauge, IntGaugeVec, Registry};
-use tokio::sync::{Notify, Semaphore, mpsc, oneshot, watch};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::answers::TableCache;
 use super::checker::{CheckMemory, Checker};
@@ -19,7 +20,6 @@ use super::pushes::RejectedPushes;
 use super::pushes::tenants::Tenants;
 use super::verdict::{Finding, Link, LinkId, Risk, Verdict};
 use super::{flags, setup};
-use crate::daemon::backup::prometheus::Pushes;
 use crate::daemon::storage::json_file::JsonFile;
 use crate::daemon::{Handle, Options, clock};
 use crate::metrics::Instruments;
@@ -31,39 +31,36 @@ const MAX_INTERVAL: Duration = Duration::from_secs(15);
 const TIMEOUT: Duration = Duration::from_secs(4);
 const MAX_WAITING: usize = 64;
 
+/// The interface through which the HTTP server uses the check.
 #[derive(Debug)]
-pub(crate) struct CheckHandle {
+pub struct CheckHandle {
     requests: mpsc::Sender<oneshot::Sender<Arc<Verdict>>>,
     gauge: IntGauge,
     untested: IntGauge,
     risks: IntGaugeVec,
-    pub(super) rule_table: TableCache,
+    pub(crate) rule_table: TableCache,
     pub(super) rejected: RejectedPushes,
-    pub(super) tenants: Tenants,
-    /// The pushes of tocsin's own commands, which are no evidence of a rule engine.
-    pub(crate) command_pushes: Pushes,
+    pub(crate) tenants: Tenants,
     /// Held by the drill that is running.
     pub(super) drill: Arc<Semaphore>,
-    /// Notified when the engine has a result of a drill, so that it is stored.
-    pub(crate) drilled: Arc<Notify>,
     /// `--prometheus.poll-interval`
     pub(super) poll_interval: Duration,
 }
 
-impl Handle {
+impl CheckHandle {
     /// Makes the check warn of a push that was rejected in whole or in part.
     pub(crate) fn warn_of_rejected_push(&self, client: &str, reason: &str) {
-        self.check.rejected.record(client, reason, clock::now());
+        self.rejected.record(client, reason, clock::now());
     }
 
     /// Checks every link. With `refresh`, rereads Prometheus first.
-    pub async fn check(&self, refresh: bool) -> Arc<Verdict> {
-        if let Some(prometheus) = self.prometheus.as_ref().filter(|_| refresh) {
+    pub(crate) async fn verdict(&self, daemon: &Handle, refresh: bool) -> Arc<Verdict> {
+        if let Some(prometheus) = daemon.prometheus.as_ref().filter(|_| refresh) {
             prometheus.refresh().await;
         }
         let (reply, response) = oneshot::channel();
         let asked = async {
-            self.check.requests.send(reply).await.ok()?;
+            self.requests.send(reply).await.ok()?;
             response.await.ok()
         };
         timeout(TIMEOUT, asked).await.ok().flatten().unwrap_or_else(|| {
@@ -80,6 +77,7 @@ impl Handle {
 }
 
 pub(crate) struct CheckTask {
+    handle: Arc<CheckHandle>,
     requests: mpsc::Receiver<oneshot::Sender<Arc<Verdict>>>,
     options: Options,
     /// Where tocsin listens.
@@ -92,7 +90,7 @@ impl CheckTask {
         options: &Options,
         listeners: &[SocketAddr],
         registry: &Registry,
-    ) -> anyhow::Result<(CheckHandle, Self)> {
+    ) -> anyhow::Result<Self> {
         for mistake in flags::mistakes(options) {
             tracing::warn!(component = "configuration", "{mistake}");
         }
@@ -120,21 +118,32 @@ impl CheckTask {
             rule_table: TableCache::default(),
             rejected: RejectedPushes::default(),
             tenants: Tenants::new(&options.storage_path),
-            command_pushes: Pushes::default(),
             drill: Arc::new(Semaphore::new(1)),
-            drilled: Arc::default(),
             poll_interval: options.prometheus_interval,
         };
 
         let heartbeat = Heartbeat::new(options)?;
-        Ok((
-            handle,
-            Self { requests, options: options.clone(), listeners: listeners.into(), heartbeat },
-        ))
+        Ok(Self {
+            handle: Arc::new(handle),
+            requests,
+            options: options.clone(),
+            listeners: listeners.into(),
+            heartbeat,
+        })
+    }
+
+    pub(crate) fn handle(&self) -> Arc<CheckHandle> {
+        Arc::clone(&self.handle)
+    }
+
+    pub(crate) fn start(self, daemon: Arc<Handle>) -> RunningCheck {
+        let stopping = CancellationToken::new();
+        let task = AbortOnDropHandle::new(tokio::spawn(self.run(daemon, stopping.clone())));
+        RunningCheck { task, stopping }
     }
 
     /// Returns once the evidence is stored after `stopping`.
-    pub(crate) async fn run(self, daemon: Arc<Handle>, stopping: CancellationToken) {
+    async fn run(self, daemon: Arc<Handle>, stopping: CancellationToken) {
         let path = self.options.storage_path.join("check.json");
         let file = JsonFile::new(path, "check", "the evidence for `tocsin check`");
         let evidence: CheckMemory = file.load("a drill is needed again").await.unwrap_or_default();
@@ -163,13 +172,13 @@ impl CheckTask {
 
         loop {
             let Some((mut verdict, returned)) = self.compute(daemon, checker).await else {
-                return daemon.check.gauge.set(0);
+                return self.handle.gauge.set(0);
             };
             checker = returned;
 
-            daemon.check.gauge.set(verdict.protected.into());
+            self.handle.gauge.set(verdict.protected.into());
             for (risk, reason) in Risk::ALL {
-                daemon.check.risks.with_label_values(&[reason]).set(verdict.has_risk(risk).into());
+                self.handle.risks.with_label_values(&[reason]).set(verdict.has_risk(risk).into());
             }
             log_changes(previous.as_deref(), &verdict);
             if let Some(heartbeat) = &mut self.heartbeat {
@@ -183,7 +192,7 @@ impl CheckTask {
             checker.evidence.loss.update(daemon, &self.options, &verdict, elapsed).await;
             let is_chore =
                 checker.evidence.loss.is_chore(&verdict, self.options.prometheus_interval);
-            daemon.check.untested.set(is_chore.into());
+            self.handle.untested.set(is_chore.into());
 
             if *stored.borrow() != checker.evidence {
                 stored.send_replace(checker.evidence.clone());
@@ -209,15 +218,17 @@ impl CheckTask {
         let seen = &mut checker.evidence.senders;
         seen.update(daemon);
         let address = self.listeners.first().copied();
-        let mut facts = Facts::collect(daemon, &self.options, address, *seen).await?;
+        let mut facts =
+            Facts::collect(daemon, &self.handle.rejected, &self.options, address, *seen).await?;
         if let Some(heartbeat) = &mut self.heartbeat {
             let condition = Condition::of(&self.options, &facts.prepared);
             facts.observed.heartbeat.push(heartbeat.finding(condition, facts.now));
         }
 
-        let (handle, listeners) = (Arc::clone(daemon), Arc::clone(&self.listeners));
+        let (daemon, check) = (Arc::clone(daemon), self.handle());
+        let listeners = Arc::clone(&self.listeners);
         let mut job = spawn_blocking(move || {
-            facts.read_files(&handle, &checker.options);
+            facts.read_files(&daemon, &check.tenants, &checker.options);
             let file = facts.prepared.config.prometheus.as_deref();
             let open = setup::open_listener(file, &checker.options, &listeners);
             if !std::mem::replace(&mut checker.was_open, open.is_some())
@@ -238,9 +249,22 @@ impl CheckTask {
         }
 
         // A secret file may be on a disk that hangs.
-        daemon.check.gauge.set(0);
-        daemon.check.untested.set(0);
+        self.handle.gauge.set(0);
+        self.handle.untested.set(0);
         job.await.ok()
+    }
+}
+
+pub(crate) struct RunningCheck {
+    task: AbortOnDropHandle<()>,
+    stopping: CancellationToken,
+}
+
+impl RunningCheck {
+    /// Returns once the evidence is stored.
+    pub(crate) async fn stop(self) {
+        self.stopping.cancel();
+        drop(self.task.await);
     }
 }
 

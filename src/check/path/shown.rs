@@ -1,7 +1,7 @@
 //! Gives each finding the status that people see, and adds what the firing alerts show.
 
-use crate::daemon::check::facts::Facts;
-use crate::daemon::check::verdict::{Finding, Link, LinkId, LinkStatus, Subject, Verdict, count};
+use crate::check::facts::Facts;
+use crate::check::verdict::{Finding, Link, LinkId, LinkStatus, Subject, Verdict, count};
 use crate::model::ui_url;
 
 #[derive(Default)]

@@ -1,8 +1,8 @@
 //! The Jobs link: the entries of `expected_alerts`. It never fails the check, because
 //! `ExpectedAlertMissing` already pages for an overdue entry.
 
+use crate::check::verdict::{Finding, Subject, list};
 use crate::daemon::JobStatus;
-use crate::daemon::check::verdict::{Finding, Subject, list};
 
 const OVERDUE_JOB: &str = "Check an overdue job's cron line or timer.";
 const OVERDUE_ALERT: &str = "Check that an overdue alert's sender runs and can reach tocsin.";
@@ -11,7 +11,7 @@ const UNSEEN_JOB: &str =
 const UNSEEN_ALERT: &str = "If an alert is firing but has not arrived, correct its matchers.";
 
 /// One finding for all entries, or none without entries.
-pub(in crate::daemon::check) fn findings(entries: &[JobStatus]) -> Vec<Finding> {
+pub(in crate::check) fn findings(entries: &[JobStatus]) -> Vec<Finding> {
     if entries.is_empty() {
         return Vec::new();
     }

@@ -6,7 +6,8 @@ use std::sync::{Arc, LazyLock};
 
 use super::alertmanagers::{self, Forwarding};
 use super::missed::Overdue;
-use super::pushes::lost_event_findings;
+use super::pushes::tenants::Tenants;
+use super::pushes::{RejectedPushes, lost_event_findings};
 use super::receivers::{RoutedIntegration, routed};
 use super::senders::{SeenSenders, Senders, jobs};
 use super::settings::SettingsHasher;
@@ -136,6 +137,7 @@ impl Facts {
     /// stopped.
     pub(super) async fn collect(
         daemon: &Handle,
+        rejected: &RejectedPushes,
         options: &Options,
         address: Option<SocketAddr>,
         seen: SeenSenders,
@@ -165,11 +167,12 @@ impl Facts {
             alertmanagers::alertmanager_findings(polled, &forwarding, &prepared.config, is_backup);
         alertmanagers.extend(setup::alertmanager_warnings(daemon, &forwarding.queues));
 
-        let rule_engine = sender_findings(daemon, &senders, polled, address, is_backup).await?;
+        let rule_engine =
+            sender_findings(daemon, options, &senders, polled, address, is_backup).await?;
         let observed = Observed {
             configuration: setup::configuration(daemon, options),
             rule_engine,
-            pushes: [daemon.check.rejected.findings(now), lost_event_findings(&lost, now)].concat(),
+            pushes: [rejected.findings(now), lost_event_findings(&lost, now)].concat(),
             jobs: jobs::findings(&daemon.jobs().await),
             alertmanagers,
             peers: setup::peers(daemon, options),
@@ -205,9 +208,9 @@ impl Facts {
     }
 
     /// Adds what has to be read from a disk. This blocks.
-    pub(super) fn read_files(&mut self, daemon: &Handle, options: &Options) {
+    pub(super) fn read_files(&mut self, daemon: &Handle, tenants: &Tenants, options: &Options) {
         self.observed.storage = storage::findings(daemon, &options.storage_path);
-        match daemon.check.tenants.finding(&self.prepared.config, self.now) {
+        match tenants.finding(&self.prepared.config, self.now) {
             Some(warning) if warning.status.passes() => self.observed.pushes.push(warning),
             // Only this link fails `--forwarding` too, and stops a forwarder's heartbeat.
             failure => self.observed.alertmanagers.extend(failure),
@@ -242,6 +245,7 @@ impl Facts {
 
 async fn sender_findings(
     daemon: &Handle,
+    options: &Options,
     senders: &Senders,
     polled: Option<&Observation>,
     address: Option<SocketAddr>,
@@ -257,7 +261,7 @@ async fn sender_findings(
     findings.extend(is_over_limit.then(rule_engine::too_many_watchdogs));
     match polled {
         Some(polled) => {
-            let own = rule_engine::findings(daemon, polled, address, now).into_iter();
+            let own = rule_engine::findings(daemon, options, polled, address, now).into_iter();
             let needs_no_page = polled.silent.is_some() && is_reported == Some(true) && !is_backup;
             findings.extend(own.map(|it| if needs_no_page { it.keeping_heartbeat() } else { it }));
         }

@@ -8,6 +8,11 @@ use std::time::Duration;
 use clap::{Args as _, FromArgMatches as _};
 
 use super::model::{Labels, Route, Setup};
+use crate::check::checker::{CheckMemory, Checker};
+use crate::check::facts::{Facts, Rules};
+use crate::check::receivers::RoutedIntegration;
+use crate::check::settings::Hashes;
+use crate::check::verdict::Verdict;
 use crate::config::AlertmanagerFile;
 use crate::config::alertmanager::Outline;
 use crate::confirm::{
@@ -16,11 +21,6 @@ use crate::confirm::{
 };
 use crate::daemon::Options;
 use crate::daemon::backup::alertmanagers::logs::Summary;
-use crate::daemon::check::checker::{CheckMemory, Checker};
-use crate::daemon::check::facts::{Facts, Rules};
-use crate::daemon::check::receivers::RoutedIntegration;
-use crate::daemon::check::settings::Hashes;
-use crate::daemon::check::verdict::Verdict;
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::engine::{
     Cluster, DeliveryInput, Engine, EntryDefinition, Input, Plan, PlanDefinition, Scheduled,

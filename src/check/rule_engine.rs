@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use super::common;
 use super::facts::backup_of;
 use super::verdict::{Finding, Subject, ago};
-use crate::daemon::Handle;
 use crate::daemon::backup::prometheus::{List, Observation, error_of_all};
 use crate::daemon::watchdogs::{MAX_LABEL_BYTES, MAX_WATCHDOGS, StoppedEngine, expire_command};
+use crate::daemon::{Handle, Options};
 use crate::model::Timestamp;
 use crate::net::host_name;
 use crate::remote::prometheus::{OwnTarget, PUSH_PERIOD};
@@ -83,6 +83,7 @@ pub(super) fn too_many_watchdogs() -> Finding {
 /// For the rule engine at `--prometheus.url`. `address` is where tocsin listens.
 pub(super) fn findings(
     daemon: &Handle,
+    options: &Options,
     observed: &Observation,
     address: Option<SocketAddr>,
     now: Timestamp,
@@ -97,7 +98,7 @@ pub(super) fn findings(
 
     let link = polled(observed, address, now);
     if link.status.passes() {
-        findings.extend(missing_pushes(daemon, observed, now));
+        findings.extend(missing_pushes(daemon, options, observed, now));
     }
     findings.push(link);
 
@@ -115,13 +116,18 @@ pub(super) fn findings(
 }
 
 /// An earlier push, or another rule's, does not show that every alert arrives.
-fn missing_pushes(daemon: &Handle, observed: &Observation, now: Timestamp) -> Option<Finding> {
+fn missing_pushes(
+    daemon: &Handle,
+    options: &Options,
+    observed: &Observation,
+    now: Timestamp,
+) -> Option<Finding> {
     if !observed.lacking.is_empty() {
         return Some(common::not_arriving(observed.lacking.clone(), "tocsin"));
     }
     let idle = now.since(observed.last_push_at.unwrap_or(daemon.started));
     let is_idle =
-        idle > scaled(PUSH_PERIOD, daemon.check.poll_interval) && !observed.may_resend_after(now);
+        idle > scaled(PUSH_PERIOD, options.prometheus_interval) && !observed.may_resend_after(now);
     let message = "it has pushed nothing lately, so nothing shows that it still sends to tocsin";
     (is_idle && observed.list == List::Unsupported).then(|| Finding::warning(message, WATCHDOG))
 }

@@ -9,6 +9,7 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
 use super::receivers::routed;
+use super::task::CheckHandle;
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::daemon::receiver_tests::{ReceiverUpdate, TestResult};
 use crate::daemon::{Handle, clock};
@@ -49,14 +50,18 @@ pub enum DrillError {
     Internal(String),
 }
 
-impl Handle {
+impl CheckHandle {
     /// Tests `receiver`, or else each receiver that a route names.
     ///
     /// # Errors
     ///
     /// There is nothing to test, or another drill is running.
-    pub async fn drill(&self, receiver: Option<&str>) -> Result<Vec<DrillResult>, DrillError> {
-        let prepared = Arc::clone(&self.prepared.borrow());
+    pub(crate) async fn drill(
+        &self,
+        daemon: &Handle,
+        receiver: Option<&str>,
+    ) -> Result<Vec<DrillResult>, DrillError> {
+        let prepared = Arc::clone(&daemon.prepared.borrow());
         let all = prepared.integrations.iter().chain(&prepared.unrouted);
         let tested: Vec<&Arc<Integration>> = match receiver {
             _ if prepared.is_shadow() => return Err(DrillError::Shadow),
@@ -68,14 +73,14 @@ impl Handle {
             return Err(unknown.unwrap_or(DrillError::NoReceiver));
         }
 
-        let permit = Arc::clone(&self.check.drill).try_acquire_owned();
+        let permit = Arc::clone(&self.drill).try_acquire_owned();
         let permit = permit.map_err(|_taken| DrillError::Running)?;
         // Not registered: tests stay out of the notification metrics.
         let metrics = Metrics::new(SeriesLabels::default());
         let metrics = Arc::new(metrics.map_err(|error| DrillError::Internal(error.to_string()))?);
 
         // A delivery counts only for settings that a check has seen before it.
-        self.check(false).await;
+        self.verdict(daemon, false).await;
 
         let mut tests = JoinSet::new();
         for integration in tested {
@@ -84,17 +89,17 @@ impl Handle {
             let test = Test {
                 integration: Arc::clone(integration),
                 labels: test.map(|test| test.labels.clone()).unwrap_or_default(),
-                engine: self.engine.clone(),
+                engine: daemon.engine.clone(),
                 metrics: Arc::clone(&metrics),
-                drilled: Arc::clone(&self.check.drilled),
+                drilled: Arc::clone(&daemon.drilled),
             };
-            tests.spawn(test.run(RESOLVE_DELAY.min(self.check.poll_interval)));
+            tests.spawn(test.run(RESOLVE_DELAY.min(self.poll_interval)));
         }
 
         // The resolves are sent even if the client goes away.
         let finished = tokio::spawn(async move { (tests.join_all().await, permit).0 });
         // A drill usually follows a change to Prometheus's list, and its verdict ends the setup.
-        if let Some(prometheus) = &self.prometheus {
+        if let Some(prometheus) = &daemon.prometheus {
             prometheus.settle().await;
         }
 

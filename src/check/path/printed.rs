@@ -1,8 +1,8 @@
 //! Prepares the links for `tocsin check`.
 
 use super::shown::Shown;
-use crate::daemon::check::facts::Facts;
-use crate::daemon::check::verdict::{
+use crate::check::facts::Facts;
+use crate::check::verdict::{
     Finding, Link, LinkStatus, PagingPath, PartId, Printed, Subject, list,
 };
 use crate::model::ui_url;

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::tree::Tree;
 use super::typos::Typo;
-use crate::daemon::check::routes::describe;
-use crate::daemon::check::verdict::list;
+use crate::check::routes::describe;
+use crate::check::verdict::list;
 use crate::model::{LabelSet, quote};
 
 pub(crate) const URGENT_SEVERITIES: [&str; 2] = ["critical", "page"];

@@ -27,7 +27,7 @@ pub(super) struct SeenSenders {
 impl SeenSenders {
     pub(super) fn update(&mut self, daemon: &Handle) {
         self.has_pushed |= daemon.pushes.latest("").is_some();
-        self.has_command_pushed |= daemon.check.command_pushes.latest("").is_some();
+        self.has_command_pushed |= daemon.command_pushes.latest("").is_some();
     }
 }
 
@@ -47,7 +47,7 @@ impl Senders {
         let pushes = daemon.pushes.matching("");
         let mut last_push_at = pushes.first().map(|push| push.at);
         if counts_commands {
-            let command = daemon.check.command_pushes.latest("");
+            let command = daemon.command_pushes.latest("");
             last_push_at = last_push_at.max(command.map(|push| push.at));
         }
         Self { last_push_at, pushes, counts_commands, seen }

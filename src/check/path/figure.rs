@@ -1,7 +1,7 @@
 //! The few words under each part's name.
 
-use crate::daemon::check::facts::Facts;
-use crate::daemon::check::verdict::{LinkId, LinkStatus, PartFinding, PartId, Verdict, ago, count};
+use crate::check::facts::Facts;
+use crate::check::verdict::{LinkId, LinkStatus, PartFinding, PartId, Verdict, ago, count};
 use crate::model::AtBackup;
 
 /// `findings` has the worst first.

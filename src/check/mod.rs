@@ -38,12 +38,13 @@ mod watched;
 
 pub(crate) use self::answers::{
     Kind, Level, MAX_NAMED, Mutes, Problem, Problems, Receiver, Router, RuleAnswer, RuleOutcome,
-    URGENT_SEVERITIES,
+    RuleTable, URGENT_SEVERITIES,
 };
 pub(crate) use self::common::RECEIVER_NAMES;
 pub use self::drill::{DrillError, DrillResult};
 pub(crate) use self::fate::RuleJudge;
-pub(crate) use self::task::{CheckHandle, CheckTask};
+pub use self::task::CheckHandle;
+pub(crate) use self::task::CheckTask;
 pub use self::verdict::{Link, LinkId, LinkStatus, Verdict};
 pub(crate) use self::verdict::{count, list_up_to};
 pub(crate) use self::watched::Watched;

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::check::routes::cases;
 use crate::config::nearest;
-use crate::daemon::check::routes::cases;
 use crate::engine::Plan;
 use crate::model::{LabelSet, LabelSetBuilder, Matcher, Matchers, quote};
 

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::answer::{Level, RuleOutcome};
 use super::mutes::Mutes;
 use super::router::RoutingError;
-use crate::daemon::check::verdict::{Finding, LinkStatus, list_up_to};
+use crate::check::verdict::{Finding, LinkStatus, list_up_to};
 use crate::engine::Paging;
 use crate::model::{LabelSet, LabelSetBuilder, quote, truncate_for_display};
 use crate::remote::prometheus::Rule;

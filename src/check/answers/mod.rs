@@ -15,4 +15,5 @@ pub(crate) use self::mutes::Mutes;
 pub(crate) use self::problems::{Kind, MAX_NAMED, Problem, Problems};
 pub(crate) use self::routed::URGENT_SEVERITIES;
 pub(crate) use self::router::{Router, RoutingError};
+pub(crate) use self::table::RuleTable;
 pub(super) use self::table::TableCache;

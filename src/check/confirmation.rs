@@ -317,7 +317,7 @@ impl WatchedRoutes<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::daemon::check::LinkStatus::{self, Failed, Warning};
+    use crate::check::LinkStatus::{self, Failed, Warning};
 
     /// Runs a check every 20s, each with one gap, and returns the gaps' statuses. The grace is 30s.
     fn statuses(checks: &[(&str, LinkStatus)]) -> Vec<LinkStatus> {

@@ -7,10 +7,10 @@ use super::answer::{Level, OtherReceiver, Receiver, RoutingProblem, RuleAnswer, 
 use super::problems::Problems;
 use super::routed::Routed;
 use super::tree::Tree;
+use crate::check::fate::{RuleJudge, Spread};
+use crate::check::routes::describe;
+use crate::check::verdict::list;
 use crate::config::PrometheusConfig;
-use crate::daemon::check::fate::{RuleJudge, Spread};
-use crate::daemon::check::routes::describe;
-use crate::daemon::check::verdict::list;
 use crate::engine::{Pages, Paging, Plan};
 use crate::model::LabelSet;
 use crate::remote::prometheus::{Rule, RuleHealth, RuleLabels};

@@ -2,7 +2,7 @@
 
 use super::model::{Labels, Route, Rule, Setup};
 use super::world::{MINUTE, World, rejected};
-use crate::daemon::check::verdict::{LinkId, LinkStatus, PartId};
+use crate::check::verdict::{LinkId, LinkStatus, PartId};
 use crate::model::{DeliveryOutcome, FailureReason};
 
 /// A setup in which Alertmanager pages `oncall` for the one rule, `A`.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::answer::Receiver;
 use super::typos::Vocabulary;
-use crate::daemon::check::routes::{Class, cases};
+use crate::check::routes::{Class, cases};
 use crate::engine::Plan;
 use crate::model::{LabelSet, Matcher, Matchers};
 

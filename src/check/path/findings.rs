@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::daemon::check::facts::Facts;
-use crate::daemon::check::verdict::{
+use crate::check::facts::Facts;
+use crate::check::verdict::{
     Finding, Link, LinkId, LinkStatus, PartFinding, PartId, Subject, Verdict,
 };
 

@@ -4,8 +4,8 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use super::answer::RuleAnswer;
 use super::router::Router;
+use crate::check::facts::backup_of;
 use crate::daemon::Handle;
-use crate::daemon::check::facts::backup_of;
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::engine::Paging;
 use crate::remote::prometheus::Rule;
@@ -24,6 +24,28 @@ pub(crate) struct RuleTable {
 }
 
 impl RuleTable {
+    pub(crate) fn new(daemon: &Handle, rules: Arc<[Rule]>) -> Self {
+        Self {
+            rules,
+            paging: daemon.paging().unwrap_or_default(),
+            prepared: Arc::clone(&daemon.prepared.borrow()),
+            relabels: daemon.rules.borrow().changes_labels(),
+            answers: OnceLock::new(),
+        }
+    }
+
+    /// The table of all rules, or why they are unknown.
+    pub(crate) async fn of_all_rules(
+        daemon: &Handle,
+        cache: &TableCache,
+    ) -> Result<Arc<Self>, String> {
+        let polled = daemon.polled_rules(None).await.ok_or("--prometheus.url is not set")?;
+        let table = Self::new(daemon, polled.rules?);
+        let mut cached = cache.lock().unwrap_or_else(PoisonError::into_inner);
+        cached.take_if(|old| !old.has_inputs_of(&table));
+        Ok(Arc::clone(cached.get_or_insert_with(|| Arc::new(table))))
+    }
+
     /// The first call blocks.
     pub(crate) fn answers(&self) -> &[RuleAnswer] {
         self.answers.get_or_init(|| {
@@ -38,26 +60,5 @@ impl RuleTable {
         Arc::ptr_eq(&self.rules, &other.rules)
             && Arc::ptr_eq(&self.paging, &other.paging)
             && Arc::ptr_eq(&self.prepared, &other.prepared)
-    }
-}
-
-impl Handle {
-    pub(crate) fn rule_table(&self, rules: Arc<[Rule]>) -> RuleTable {
-        RuleTable {
-            rules,
-            paging: self.paging().unwrap_or_default(),
-            prepared: Arc::clone(&self.prepared.borrow()),
-            relabels: self.rules.borrow().changes_labels(),
-            answers: OnceLock::new(),
-        }
-    }
-
-    /// The table of all rules, or why they are unknown.
-    pub(crate) async fn full_rule_table(&self) -> Result<Arc<RuleTable>, String> {
-        let polled = self.polled_rules(None).await.ok_or("--prometheus.url is not set")?;
-        let table = self.rule_table(polled.rules?);
-        let mut cached = self.check.rule_table.lock().unwrap_or_else(PoisonError::into_inner);
-        cached.take_if(|old| !old.has_inputs_of(&table));
-        Ok(Arc::clone(cached.get_or_insert_with(|| Arc::new(table))))
     }
 }
