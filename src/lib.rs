@@ -32,17 +32,15 @@ cfg_if::cfg_if! {
         mod blocking;
         mod check;
         mod cli;
-        mod compare;
         mod confirm;
         mod event_recorder;
-        mod explain;
         mod forward;
         mod lz4;
         mod metrics;
         mod remote;
-        mod report;
         mod server;
         mod spool;
+        mod views;
 
         pub use cli::run;
     }

@@ -13,9 +13,9 @@ use super::connection::Connection;
 use super::selector::selector;
 use super::terminal::Screen;
 use super::time::{format_local, parse_time, zone};
-use crate::explain::is_internal_label;
-use crate::explain::response::{Explanation, NoAlert, Position, Summary};
 use crate::model::{LabelMap, WordedOutcome, printable, printable_line, truncate_for_display};
+use crate::views::explain::is_internal_label;
+use crate::views::explain::response::{Explanation, NoAlert, Position, Summary};
 
 /// How many other matching alerts are listed without `--verbose`.
 const MAX_MATCHES: usize = 20;

@@ -16,7 +16,7 @@ use super::terminal::Screen;
 use super::time::{Since, parse_since, parse_time};
 use crate::history::Zone;
 use crate::model::{self, PageOutcome, format_duration, printable, printable_line};
-use crate::report::response::{self, Named, NamedFirings, Outage, PagedRow, Pair, Problem};
+use crate::views::report::response::{self, Named, NamedFirings, Outage, PagedRow, Pair, Problem};
 
 const CHAT_COUNTS: &str = "Messages to chat count as pages. --receiver selects one pager.";
 

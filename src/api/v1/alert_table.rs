@@ -15,10 +15,10 @@ use crate::engine::{
     LiveAlert, LiveGroup, LiveMember, MuteReason, Paging, StatusView, Target, Withheld,
     muted_in_all,
 };
-use crate::explain::GroupMute;
 use crate::model::{
     Alert, AlertId, Confirmation, ConfirmationState, LabelSet, Silence, Timestamp, UpstreamMute,
 };
+use crate::views::explain::GroupMute;
 
 /// Holds the most recent [`AlertTable`].
 #[derive(Debug, Default)]

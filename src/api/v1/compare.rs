@@ -11,10 +11,10 @@ use super::error::{history_error, shutting_down};
 use super::params::{has_peers, time};
 use crate::api::http::query::{Query, SUMMARIES, run_with_permit};
 use crate::api::http::response::{self, Response};
-use crate::compare::report;
 use crate::daemon::{Handle, clock};
-use crate::explain::Sources;
 use crate::history::Zone;
+use crate::views::compare::report;
+use crate::views::explain::Sources;
 
 const DEFAULT_PERIOD: Duration = Duration::from_hours(7 * 24);
 

@@ -13,11 +13,11 @@ use crate::api::http::query::{Query, run_filter_query};
 use crate::api::http::response::{self, Response};
 use crate::blocking::run_blocking;
 use crate::daemon::{Handle, clock};
-use crate::explain::{
-    ExplainError, Question, RelabelDrop, RuleEvidence, Sources, gather, render, render_absence,
-};
 use crate::history::Zone;
 use crate::model::{MatcherMode, Matchers, Timestamp};
+use crate::views::explain::{
+    ExplainError, Question, RelabelDrop, RuleEvidence, Sources, gather, render, render_absence,
+};
 
 /// How far the client's clock may be ahead of the server's.
 const MAX_CLOCK_SKEW: Duration = Duration::from_mins(1);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use crate::engine::LiveAlert;
-use crate::explain::is_internal_label;
+use crate::views::explain::is_internal_label;
 
 /// The labels that are most often filtered on, in display order.
 const COMMON_LABELS: [&str; 8] =

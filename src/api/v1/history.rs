@@ -14,10 +14,10 @@ use crate::api::http::query::{Query, run_filter_query};
 use crate::api::http::response::Response;
 use crate::daemon::{Handle, clock};
 use crate::engine::{Plan, StatusView};
-use crate::explain::response::Position;
-use crate::explain::{check_receiver, gap_notes};
 use crate::history::{AlertName, Gap, History, Search, SearchEntry, SearchResult, Zone};
 use crate::model::{LabelSet, MatcherMode, Timestamp};
+use crate::views::explain::response::Position;
+use crate::views::explain::{check_receiver, gap_notes};
 
 const HOUR: Duration = Duration::from_hours(1);
 /// The longest histogram: one week.

@@ -9,11 +9,11 @@ use super::alert_table::{AlertTable, Entry, who_notifies};
 use crate::engine::{
     ForwardStatus, LiveAlert, LiveGroup, LiveMember, MuteReason, NotifyStatus, Withheld,
 };
-use crate::explain::{host, receiver_of};
 use crate::model::{
     Confirmation, ConfirmationState, ConfirmationSubject, FiringFacts, Progress, Timestamp,
     UpstreamMute,
 };
+use crate::views::explain::{host, receiver_of};
 
 /// The state of one summary line. Lines are sorted in variant order, so problems come first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]

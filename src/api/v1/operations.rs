@@ -15,8 +15,8 @@ use crate::blocking::run_blocking;
 use crate::check::CheckHandle;
 use crate::daemon::{Handle, JobStatus, Queues};
 use crate::engine::PendingChange;
-use crate::explain::{RelabelDrop, RelabelDrops};
 use crate::model::{Change, MatcherMode, Timestamp, printable_line};
+use crate::views::explain::{RelabelDrop, RelabelDrops};
 
 const MAX_PENDING_CHANGES: usize = 100;
 /// Among how many pending changes the most severe are sought. The engine waits while they are copied.

@@ -10,10 +10,10 @@ use super::params::{filter, has_peers, pagers, time};
 use crate::api::http::query::{Query, SUMMARIES, run_with_permit};
 use crate::api::http::response::{self, Response};
 use crate::daemon::{Handle, clock};
-use crate::explain::check_receiver;
 use crate::history::{Scope, Zone};
 use crate::model::{MatcherMode, Matchers, Timestamp};
-use crate::report::{Request, report};
+use crate::views::explain::check_receiver;
+use crate::views::report::{Request, report};
 
 const DEFAULT_PERIOD: Duration = Duration::from_hours(7 * 24);
 

@@ -14,8 +14,8 @@ use super::selection::Selection;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::Response;
 use crate::daemon::{Handle, clock};
-use crate::explain::host;
 use crate::model::{GettableSilence, MatcherMode, Silence, truncate_for_display, ui_url};
+use crate::views::explain::host;
 
 /// How many alerts a preview lists.
 const MAX_PREVIEW_ALERTS: usize = 20;

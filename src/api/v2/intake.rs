@@ -23,7 +23,6 @@ use crate::blocking::run_sized;
 use crate::check::CheckHandle;
 use crate::config::{IntakeRules, TENANT_LABEL};
 use crate::daemon::{Handle, PushOutcome, clock, is_alert_expire};
-use crate::explain::RelabelDrops;
 use crate::forward::{leads_through, tocsin_path};
 use crate::history::PushOrigin;
 use crate::model::{
@@ -32,6 +31,7 @@ use crate::model::{
 };
 use crate::net::Peer;
 use crate::spool::{is_job, restored_end};
+use crate::views::explain::RelabelDrops;
 
 #[derive(Clone)]
 pub struct Intake {

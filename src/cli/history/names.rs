@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::json::{list, text};
-use crate::explain::is_internal_label;
 use crate::model::clip;
+use crate::views::explain::is_internal_label;
 
 /// The limits of the column. `tocsin history show` lists every alert.
 const MAX_NAMES: usize = 3;

@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::api::v1::alert_table::AlertTable;
 use crate::api::v1::notifications::DISCOVERY_NAME;
 use crate::engine::{ForwardStatus, NotifyStatus};
-use crate::explain::host;
+use crate::views::explain::host;
 
 /// The failures that currently keep alerts from reaching Alertmanagers.
 #[derive(Debug, Default)]

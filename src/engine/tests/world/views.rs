@@ -11,10 +11,10 @@ use super::World;
 use crate::api::v1::testing;
 use crate::engine::Report;
 use crate::engine::tests::sim::{START, matcher, secs};
-use crate::explain::{Question, Sources, gather, render};
 use crate::history::{History, HistoryEvent, Rules, Scope, Settings, Zone};
 use crate::model::{FiringFacts, Matchers, Timestamp};
-use crate::report::{Request, report};
+use crate::views::explain::{Question, Sources, gather, render};
+use crate::views::report::{Request, report};
 
 pub(crate) struct Views {
     history: History,
