@@ -22,7 +22,6 @@
 
 pub mod client;
 
-mod backoff;
 #[cfg(test)]
 mod seeds;
 

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use url::Url;
 
 use super::{Alert, Endpoint};
-use crate::backoff::Backoff;
+use crate::model::backoff::Backoff;
 use crate::model::{self, Timestamp, push_alerts, without_credentials};
 
 /// Settings for a [`Client`].

@@ -14,8 +14,8 @@ use super::metrics::Metrics;
 use super::provider::Provider;
 use super::refresh::{Update, Updates};
 use super::state::{DiscoverySet, State, TargetSets};
-use crate::backoff::Backoff;
 use crate::config::ConfigHash;
+use crate::model::backoff::Backoff;
 use crate::net;
 
 /// Updates buffered for the manager. When the buffer is full, providers wait.

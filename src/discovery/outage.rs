@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use super::failures::{Failures, Listed};
-use crate::backoff::Backoff;
+use crate::model::backoff::Backoff;
 
 /// Retry backoff. It starts short, because a restarting server is usually back soon.
 const RETRY_BACKOFF: Backoff =

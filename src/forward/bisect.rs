@@ -17,8 +17,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::backoff::Backoff;
 use crate::model::AlertId;
+use crate::model::backoff::Backoff;
 
 /// How often an alert must fail alone before it is rejected.
 const MAX_ATTEMPTS: u32 = 5;

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use tracing::{error, info};
 
 use super::post::ForwardError;
-use crate::backoff::Backoff;
+use crate::model::backoff::Backoff;
 use crate::model::{FailureReason, Timestamp};
 use crate::net::Redirect;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::backoff::Backoff;
+use crate::model::backoff::Backoff;
 
 /// The defaults are the daemon's.
 #[derive(Debug, Clone)]

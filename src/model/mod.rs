@@ -6,6 +6,7 @@
 
 mod alert;
 mod backlog;
+pub(crate) mod backoff;
 mod change;
 mod confirmation;
 mod duration;

@@ -11,7 +11,7 @@ use std::future::Future;
 use std::io::Read as _;
 use std::time::Duration;
 
-use crate::backoff::Backoff;
+use crate::model::backoff::Backoff;
 
 use super::{
     Disk, Durability, Files, Journal, Options, Position, Recovered, SimulatedDisk, Status,
