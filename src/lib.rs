@@ -34,7 +34,6 @@ cfg_if::cfg_if! {
         mod confirm;
         mod event_recorder;
         mod forward;
-        mod lz4;
         mod metrics;
         mod remote;
         mod server;

@@ -13,7 +13,7 @@ use super::store::alerts::Alerts;
 use super::store::disagreements::Disagreements;
 use super::store::limits::StoreLimits;
 use super::store::rule_engines::{RuleEngines, SilentRuleEngine};
-use crate::lz4::Compressor;
+use crate::model::lz4::Compressor;
 use crate::model::{Sequence, Timestamp};
 
 /// The alert store, the forwarding ledger, the backup and local delivery, as a pure function of

@@ -19,6 +19,8 @@ mod hashed;
 mod json;
 mod labels;
 mod log_entry;
+#[cfg(feature = "sidecar")]
+pub(crate) mod lz4;
 #[cfg_attr(
     not(feature = "internals"),
     expect(unnameable_types, reason = "reachable only through `From`")

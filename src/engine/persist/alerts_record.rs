@@ -30,7 +30,7 @@ use super::codec::{DecodeError, Reader, VERSION, Writer, read_id, write_id};
 use super::record_kind::{ALERTS, COMPRESSED, begin_record};
 use crate::engine::store::alerts::Paths;
 use crate::engine::store::timeout_grace::Extension;
-use crate::lz4::Compressor;
+use crate::model::lz4::Compressor;
 use crate::model::{Alert, AlertId, ChangeOutcome, Expiry, Timestamp};
 
 /// The record sizes worth compressing: larger than a disk block, and small enough to compress

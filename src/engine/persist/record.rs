@@ -35,7 +35,7 @@ use super::record_kind::{
 };
 use crate::engine::forwarding::ledger::RecordedOutcome;
 use crate::engine::forwarding::ledger::exposure::LateStep;
-use crate::lz4::decompress_block;
+use crate::model::lz4::decompress_block;
 use crate::model::{AlertId, Change, ChangeOutcome, Destination, RemovedOutcome, Timestamp};
 
 /// The versions that share this layout. Version 1 has a reader of its own.

@@ -47,7 +47,7 @@ use crate::engine::persist::backup_snapshot::{
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, Paths, StoredAlert};
 use crate::engine::store::limits::{StoreLimits, count_alertnames};
 use crate::engine::store::timeout_grace::Extension;
-use crate::lz4::{Compressor, decompress_block};
+use crate::model::lz4::{Compressor, decompress_block};
 use crate::model::{
     Alert, AlertId, Balance, Change, Destination, RejectedAlert, Sequence, Timestamp,
 };

@@ -11,7 +11,7 @@ use rusqlite::{Connection, OptionalExtension as _};
 
 use super::labels::{Labels, LabelsWriter, NAME_LABEL};
 use crate::history::event::PushOrigin;
-use crate::lz4::{Compressor, decompress_block};
+use crate::model::lz4::{Compressor, decompress_block};
 use crate::model::{Alert, LabelSet, MatchType, Matcher, Matchers};
 
 /// The content of an alert, without its times.

@@ -16,7 +16,7 @@ use crate::engine::persist::record;
 use crate::engine::persist::record::Record;
 use crate::engine::store::alerts::Paths;
 use crate::engine::store::timeout_grace::Extension;
-use crate::lz4::Compressor;
+use crate::model::lz4::Compressor;
 use crate::model::{
     Alert, AlertId, Change, ChangeOutcome, DeliveryId, DeliveryOutcome, Expiry, RemovedOutcome,
     Timestamp,
