@@ -28,7 +28,6 @@ mod seeds;
 cfg_if::cfg_if! {
     if #[cfg(feature = "sidecar")] {
         mod audit;
-        mod blocking;
         mod check;
         mod cli;
         mod confirm;

@@ -41,11 +41,11 @@ use super::v1::{self, operations};
 use super::v2::intake::{Intake, describe_client};
 use super::v2::push_api::PushApi;
 use super::v2::{alerts, groups, openapi, receivers, silences, status};
-use crate::blocking::run_blocking;
 use crate::check::CheckHandle;
 use crate::daemon::Handle;
 use crate::forward::{TOCSIN_ID, TOCSIN_PATH, tocsin_path};
 use crate::model::Matchers;
+use crate::net::blocking::run_blocking;
 use crate::net::{Activity, Connection, Listener, Peer, UserSource};
 
 /// How long a client may take to send the headers of its first request. Also the HTTP/2 ping

@@ -16,9 +16,9 @@ use super::metrics::Metrics;
 use super::outage::{Outage, Severity};
 use super::refresh::Updates;
 use super::target_group::{ADDRESS, TargetGroup, join_host_port};
-use crate::blocking::run_sized;
 use crate::config::ConsulSdConfig;
 use crate::model::{LabelSet, to_legacy_label_name};
+use crate::net::blocking::run_sized;
 use crate::net::{ClientOptions, HttpClient, NetError, Request};
 
 /// How long the server may block a query. It adds up to 1/16 of this as jitter.

@@ -14,9 +14,9 @@ use super::failures::Listed;
 use super::metrics::{Metrics, RefreshMetrics};
 use super::refresh::{Updates, poll};
 use super::target_group::{ADDRESS, TargetGroup, join_host_port};
-use crate::blocking::run_blocking;
 use crate::config::{DnsRecordType, DnsSdConfig};
 use crate::model::LabelSet;
+use crate::net::blocking::run_blocking;
 
 const META: &str = "__meta_dns_name";
 const META_SRV_TARGET: &str = "__meta_dns_srv_record_target";

@@ -13,8 +13,8 @@ use super::failures::Listed;
 use super::metrics::Metrics;
 use super::refresh::{Updates, ticker};
 use super::target_group::{META_FILEPATH, TargetGroup};
-use crate::blocking::run_blocking;
 use crate::config::{FileSdConfig, glob, text_file};
+use crate::net::blocking::run_blocking;
 
 /// Delay between a file event and the read, so that a file written in pieces is likely complete.
 const DEBOUNCE: Duration = Duration::from_millis(50);

@@ -6,8 +6,8 @@ use ::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use super::metrics::{Metrics, RefreshMetrics};
 use super::refresh::{Updates, poll};
 use super::target_group::TargetGroup;
-use crate::blocking::run_sized;
 use crate::config::HttpSdConfig;
+use crate::net::blocking::run_sized;
 use crate::net::{ClientOptions, HttpClient, NetError, Request, Response};
 
 const MAX_BODY_BYTES: usize = 64 << 20;

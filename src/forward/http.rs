@@ -14,12 +14,12 @@ use super::post::{
     Api, BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, PostResponse,
     StatusResponse,
 };
-use crate::blocking::run_sized;
 use crate::config::{AlertmanagerConfig, parse_url};
 use crate::model::{
     ApiTime, ENDED_AT, FailureReason, GettableSilence, LabelSet, ReportedStatus, Silence,
     Timestamp, parse_duration, status_url,
 };
+use crate::net::blocking::run_sized;
 use crate::net::{ClientOptions, HttpClient, NetError, Redirect, Request, Response, SendError};
 
 /// Timeout of a status request. A target that does not respond to it may still accept alerts.

@@ -3,6 +3,7 @@
 //! This module knows nothing about alerts. All input from peers is limited in size, files are
 //! reread because they can change at runtime, and secrets appear only in requests.
 
+pub(crate) mod blocking;
 mod certificate;
 mod client;
 pub mod clock;

@@ -2,7 +2,7 @@
 
 use tokio::sync::Semaphore;
 
-use crate::blocking::run_blocking;
+use crate::net::blocking::run_blocking;
 use crate::template::Environment;
 
 /// The work that a rendering may do on the worker: 10ms to 25ms.

@@ -13,10 +13,10 @@ use tokio::time::{sleep, timeout};
 use super::integration::Integration;
 use super::metrics::Metrics;
 use super::start_queue::StartQueue;
-use crate::blocking::{BLOCKING_THRESHOLD_BYTES, run_blocking_if_large};
 use crate::model::{
     DeliveryId, DeliveryOutcome, FailureReason, HashedMap, IntegrationId, Notification, Receipt,
 };
+use crate::net::blocking::{BLOCKING_THRESHOLD_BYTES, run_blocking_if_large};
 
 /// How long an attempt may continue after a reload changed its integration. The engine then retries
 /// it.

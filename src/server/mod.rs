@@ -44,7 +44,7 @@ pub(crate) fn until_signalled<T>(
 ) -> anyhow::Result<T> {
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     // The engine is one task, so more workers would mostly wake each other. Heavy work leaves the
-    // worker through `crate::blocking`, which needs the multi-thread runtime.
+    // worker through `crate::net::blocking`, which needs the multi-thread runtime.
     if std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
         builder.worker_threads(1);
     }

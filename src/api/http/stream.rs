@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::body;
 use super::response::{self, Response};
-use crate::blocking::run_blocking;
+use crate::net::blocking::run_blocking;
 
 /// The approximate size of a chunk.
 const CHUNK_BYTES: usize = 240 << 10;

@@ -11,10 +11,10 @@ use super::params::{filter, has_peers, time};
 use crate::api::http::etag::json_with_etag;
 use crate::api::http::query::{Query, run_filter_query};
 use crate::api::http::response::{self, Response};
-use crate::blocking::run_blocking;
 use crate::daemon::{Handle, clock};
 use crate::history::Zone;
 use crate::model::{MatcherMode, Matchers, Timestamp};
+use crate::net::blocking::run_blocking;
 use crate::views::explain::{
     ExplainError, Question, RelabelDrop, RuleEvidence, Sources, gather, render, render_absence,
 };

@@ -11,11 +11,11 @@ use super::error::shutting_down;
 use super::params::filter;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::{self, Response};
-use crate::blocking::run_blocking;
 use crate::check::CheckHandle;
 use crate::daemon::{Handle, JobStatus, Queues};
 use crate::engine::PendingChange;
 use crate::model::{Change, MatcherMode, Timestamp, printable_line};
+use crate::net::blocking::run_blocking;
 use crate::views::explain::{RelabelDrop, RelabelDrops};
 
 const MAX_PENDING_CHANGES: usize = 100;

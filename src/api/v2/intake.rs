@@ -19,7 +19,6 @@ use crate::api::http::body::IncomingBody;
 use crate::api::http::request_body::BodyLimits;
 use crate::api::http::response::{self, Response};
 use crate::api::metrics::ApiMetrics;
-use crate::blocking::run_sized;
 use crate::check::CheckHandle;
 use crate::config::{IntakeRules, TENANT_LABEL};
 use crate::daemon::{Handle, PushOutcome, clock, is_alert_expire};
@@ -30,6 +29,7 @@ use crate::model::{
     format_label_set,
 };
 use crate::net::Peer;
+use crate::net::blocking::run_sized;
 use crate::spool::{is_job, restored_end};
 use crate::views::explain::RelabelDrops;
 

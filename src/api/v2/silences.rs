@@ -12,13 +12,13 @@ use crate::api::http::query::{Query, run_query};
 use crate::api::http::request_body::BodyLimits;
 use crate::api::http::response::{self, Response};
 use crate::api::http::stream;
-use crate::blocking::run_sized;
 use crate::daemon::{Handle, SilenceEditError, clock};
 use crate::engine::{DeliveryView, SilenceError, SilenceQuery};
 use crate::model::{
     GettableSilence, MatcherMode, RegexBudget, Silence, SilenceMatcher, SilenceState, Timestamp,
     decode_silence, push_json, quote,
 };
+use crate::net::blocking::run_sized;
 
 /// Lists the silences that contain every matcher of `filter` literally and are in a requested
 /// state. Active ones come first, by end time; then pending ones, by start time; then expired ones,

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 use super::mailbox::{EngineHandle, ReadState};
-use crate::blocking::run_sized;
 use crate::daemon::backup::alertmanagers::Upstream;
 use crate::daemon::storage::known_targets;
 use crate::engine::{Input, Routing};
@@ -18,6 +17,7 @@ use crate::model::{
     Accepted, AlertId, Contact, Destination, DueStates, Fetch, ForwardOutcome, PendingAlerts,
     RelabelRule, RemovedOutcome, Timestamp,
 };
+use crate::net::blocking::run_sized;
 use crate::remote::alertmanager::compile_config;
 
 pub(crate) struct ForwardStore {

@@ -8,12 +8,12 @@ use smol_str::SmolStr;
 use tokio::sync::Semaphore;
 
 use super::Handle;
-use crate::blocking::run_blocking;
 use crate::daemon::actor::mailbox::SilenceResult;
 use crate::daemon::backup::alertmanagers::UpstreamSilences;
 use crate::daemon::clock;
 use crate::engine::{DeliveryRole, DeliveryView, SilenceError};
 use crate::model::{Silence, SilenceState, printable_line};
+use crate::net::blocking::run_blocking;
 
 /// How many silences [`Handle::silence_warnings`] names.
 const MAX_WARNINGS: usize = 20;

@@ -15,9 +15,9 @@ use super::access::Access;
 use super::cluster::Change;
 use super::collection::{Collection, Kind};
 use super::object::Object;
-use crate::blocking::run_sized;
 use crate::discovery::metrics::Metrics;
 use crate::discovery::outage::{Outage, Severity};
+use crate::net::blocking::run_sized;
 use crate::net::{Request, Response, SendError, StreamedResponse};
 
 /// Timeout for one page of a list, or for the headers of a watch.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use super::Manager;
 use super::send::outcomes;
 use super::state::Recipient;
-use crate::blocking::run_blocking;
 use crate::model::{Accepted, ChangeOutcome, Silence, Suppression, Timing};
+use crate::net::blocking::run_blocking;
 
 impl Manager {
     pub(super) async fn without_silenced(

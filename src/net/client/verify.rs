@@ -9,7 +9,7 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
-use crate::blocking::run_blocking;
+use crate::net::blocking::run_blocking;
 use crate::net::handshake_signature;
 
 /// Verifies server certificates according to a `tls_config`.

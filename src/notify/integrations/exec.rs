@@ -15,10 +15,10 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::{Child, Command};
 
-use crate::blocking::run_blocking;
 use crate::config::Secret;
 use crate::config::alertmanager::ExecConfig;
 use crate::model::{FailureReason, format_duration};
+use crate::net::blocking::run_blocking;
 use crate::notify::attempt::Attempt;
 use crate::notify::failure::Failure;
 use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};

@@ -11,7 +11,6 @@ use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use url::Url;
 
-use crate::blocking::run_sized;
 use crate::config::{Config, Coordinator, parse_url};
 use crate::engine::{EntryDefinition, EntryKey};
 use crate::forward::{PeerInfo, TOCSIN_PATH};
@@ -19,6 +18,7 @@ use crate::model::{
     AlertStatus, Destination, GettableAlert, GettableSilence, LabelSet, MatchType, PostableSilence,
     SilenceMatcher, base_url,
 };
+use crate::net::blocking::run_sized;
 use crate::net::{ClientOptions, HttpClient, NetError, Request, Response};
 
 pub(crate) const MAX_RESPONSE_BYTES: usize = 64 << 20;

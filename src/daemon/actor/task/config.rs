@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::EngineTask;
-use crate::blocking::run_sized;
 use crate::engine::{DeliveryInput, Input, Report, probe_interval};
 use crate::model::Timestamp;
+use crate::net::blocking::run_sized;
 
 impl EngineTask {
     /// Switches to the latest configuration.

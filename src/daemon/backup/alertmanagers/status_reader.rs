@@ -9,10 +9,10 @@ use bytes::Bytes;
 use tokio::sync::broadcast;
 use tokio::time::Instant;
 
-use crate::blocking::run_sized;
 use crate::daemon::clock;
 use crate::forward::{Api, StatusResponse};
 use crate::model::Destination;
+use crate::net::blocking::run_sized;
 use crate::remote::alertmanager::Client;
 
 /// Just under a minute, so that a task with a period of 10s or 1m reads once a minute.

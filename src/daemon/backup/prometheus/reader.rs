@@ -10,11 +10,11 @@ use tokio::time::Instant;
 use super::fault::error_of_all;
 use super::observation::{ExpectedPush, List, Listed, Observation};
 use super::proof::Proof;
-use crate::blocking::run_sized;
 use crate::daemon::backup::alertmanagers::StatusReader;
 use crate::daemon::clock;
 use crate::forward::is_own;
 use crate::model::{ReportedStatus, Timestamp, with_api_v2};
+use crate::net::blocking::run_sized;
 use crate::remote::prometheus::metrics::OverflowWatch;
 use crate::remote::prometheus::targets::{Reply, empty_list_delay};
 use crate::remote::prometheus::{
