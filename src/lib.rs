@@ -31,7 +31,6 @@ cfg_if::cfg_if! {
         mod check;
         mod cli;
         mod confirm;
-        mod event_recorder;
         mod forward;
         mod metrics;
         mod remote;

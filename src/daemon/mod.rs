@@ -4,6 +4,7 @@
 pub(crate) mod actor;
 pub(crate) mod backup;
 mod cluster;
+mod event_recorder;
 mod expected_alerts;
 mod features;
 pub(crate) mod flag_parsers;

@@ -24,6 +24,7 @@ use super::stepped_clock::SteppedClock;
 use crate::config::IntakeRules;
 use crate::daemon::backup::alertmanagers::Upstream;
 use crate::daemon::cluster::Broadcaster;
+use crate::daemon::event_recorder::Recorder;
 use crate::daemon::expected_alerts::monitor::{Monitor, States};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::routing::Routing;
@@ -35,7 +36,6 @@ use crate::daemon::watchdogs::{Record, StoppedEngine, Watchdogs};
 use crate::engine::{
     Cluster, DeliveryInput, DeliveryRole, Engine, Handled, Input, Report, ReportLevel,
 };
-use crate::event_recorder::Recorder;
 use crate::forward::Manager;
 use crate::history::{History, PushOrigin, Rules};
 use crate::journal::{Durability, Journal, WriteSnapshot};

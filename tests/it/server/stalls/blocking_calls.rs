@@ -22,7 +22,7 @@ const OFF_THE_WORKER: &[&str] = &[
     "discovery/file.rs",
     "discovery/kubernetes/access.rs",
     "discovery/kubernetes/kubeconfig.rs",
-    "event_recorder/output.rs",
+    "daemon/event_recorder/output.rs",
     "history/",
     "journal/",
     "net/client/tls.rs",
