@@ -11,6 +11,7 @@ use crate::docs::markdown::{Page, code_spans, files, is_test, read, root};
 
 const ARCHITECTURE: &str = "docs/dev/architecture.md";
 const MAX_FILES_PER_CYCLE: usize = 5;
+const MAX_DAEMON_LINES: usize = 20_000;
 
 fn sources(directory: &Path) -> Vec<PathBuf> {
     files(directory, "rs")
@@ -103,16 +104,47 @@ fn every_fuzz_target_has_seeds() {
     }
 }
 
+/// Each top-level module with those that it may use, from the lowest layer to the highest.
+fn layers() -> Vec<(String, Vec<String>)> {
+    let layer = |row: Vec<String>| {
+        let may_use = row[2].split(',').map(str::trim).filter(|module| *module != "–");
+        (row[0].trim_matches('`').to_owned(), may_use.map(str::to_owned).collect())
+    };
+    Page::read(ARCHITECTURE).table("| Module |").into_iter().map(layer).collect()
+}
+
+/// This also rules out a cycle between top-level modules.
+#[test]
+fn modules_may_use_only_lower_layers() {
+    let mut lower = BTreeSet::new();
+    for (module, may_use) in layers() {
+        for used in &may_use {
+            assert!(lower.contains(used), "{module} may not use {used}, which is no lower layer");
+        }
+        lower.insert(module);
+    }
+    assert!(lower.contains("cli"));
+}
+
+/// Whatever the engine can import, it can hold, and a replay would have to reproduce it.
+#[test]
+fn the_engine_uses_only_values_and_the_configuration() {
+    let (_, may_use) = layers().into_iter().find(|(module, _)| module == "engine").expect("a row");
+    assert_eq!(may_use, ["model", "config"]);
+}
+
+/// The daemon may use most other modules, so new code fits there too easily.
+#[test]
+fn the_daemon_stays_small() {
+    let mut files = sources(&root().join("src/daemon"));
+    files.retain(|file| !is_test(file));
+    let lines: usize = files.iter().map(|file| read(file).lines().count()).sum();
+    assert!(lines < MAX_DAEMON_LINES, "src/daemon has {lines} lines: give a job its own folder");
+}
+
 #[test]
 fn modules_use_only_their_allowed_dependencies() {
-    let allowed: BTreeMap<String, Vec<String>> = Page::read(ARCHITECTURE)
-        .table("| Module |")
-        .into_iter()
-        .map(|row| {
-            let may_use = row[2].split(',').map(|module| module.trim().to_owned()).collect();
-            (row[0].trim_matches('`').to_owned(), may_use)
-        })
-        .collect();
+    let allowed = BTreeMap::from_iter(layers());
     let mut violations = Vec::new();
     for entry in std::fs::read_dir(root().join("src")).expect("the sources") {
         let path = entry.expect("an entry").path();
@@ -219,8 +251,8 @@ fn the_cycle_check_follows_paths_groups_and_reexports() {
 }
 
 #[test]
-fn the_engine_and_the_check_have_no_large_import_cycle() {
-    for folder in ["src/engine", "src/check"] {
+fn the_deciding_modules_have_no_large_import_cycle() {
+    for folder in ["src/engine", "src/confirm", "src/check"] {
         let mut modules = BTreeMap::new();
         for file in sources(&root().join(folder)).into_iter().filter(|file| !is_test(file)) {
             let relative =
