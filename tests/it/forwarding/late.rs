@@ -44,7 +44,7 @@ async fn it_pages_once_unless_a_silence_had_covered_it() {
         tokio::time::sleep(GROUP_WAIT * 3).await;
     }
     let queues = tocsin.json("/api/v1/queues").await;
-    assert_eq!(queues["alertmanagers"][0]["late"], json!({ "pending": 2, "delivered": 0 }));
+    assert_eq!(queues["data"]["alertmanagers"][0]["late"], json!({ "pending": 2, "delivered": 0 }));
 
     alertmanager.start_again().await;
     wait_for_pages(&sink, "/pager", &["+Down", "-Down"]).await;
