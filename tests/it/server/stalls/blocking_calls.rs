@@ -13,6 +13,7 @@ const OFF_THE_WORKER: &[&str] = &[
     "config/",
     "daemon/actor/stepped_clock.rs",
     "check/settings.rs",
+    "check/setup.rs",
     "check/storage.rs",
     "daemon/host/",
     "daemon/reload/",
@@ -26,8 +27,10 @@ const OFF_THE_WORKER: &[&str] = &[
     "history/",
     "journal/",
     "net/client/tls.rs",
+    "net/listen/groups.rs",
     "net/sigv4/chain.rs",
     "net/web/tls.rs",
+    "spool/",
 ];
 
 /// The code that delays no page even in an async function: commands, and binding at startup.
