@@ -151,6 +151,8 @@ async fn with_a_backup_the_same_flags_get_no_warning() {
     let mut builder = forwarder(&alertmanager).file("fallback.yml", backup);
     let flags =
         format!("config.file=fallback.yml delivery.confirm {NO_CLUSTER} {FLAGS_WITH_A_WARNING}");
+    // That one is only for local routes.
+    let flags = flags.replace("silences.copy", "");
     for flag in flags.replace("shadow", "fallback").replace("tls.yml", "").split_whitespace() {
         builder = builder.flag(format!("--{flag}"));
     }
