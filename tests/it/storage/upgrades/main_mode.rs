@@ -320,11 +320,13 @@ async fn a_failing_pager_and_its_missed_pages_are_kept() {
 async fn outcomes_and_a_held_alert_are_kept() {
     in_own_network(module_path!(), "outcomes_and_a_held_alert_are_kept", async {
         for fixture in Fixture::all("held") {
+            // Its last records are replayed under today's rules, by which the wait was too long.
+            let is_killed = fixture.ending == "killed";
             let site = Upgraded::start(fixture, "15s").await;
             for (name, outcome) in [
                 ("Confirmed", "PAGED"),
                 ("Unseen", "UNKNOWN"),
-                ("Held", "WAITING"),
+                ("Held", if is_killed { "BACKUP PAGED" } else { "WAITING" }),
                 ("Watchdog", "NO PAGE DUE"),
             ] {
                 eventually(&format!("{name} is {outcome}"), || async {
@@ -335,7 +337,8 @@ async fn outcomes_and_a_held_alert_are_kept() {
             }
             let alertmanager = Sink::start_at(ALERTMANAGER.parse().expect("an address")).await;
             alertmanager.wait_for_body(|body| body.to_string().contains("\"Held\"")).await;
-            assert_eq!(site.receiver.count(), 0);
+            let expected: &[&str] = if is_killed { &["team firing Held"] } else { &[] };
+            assert_eq!(notifications(&site.receiver), expected);
         }
     })
     .await;
