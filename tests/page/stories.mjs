@@ -409,7 +409,10 @@ const stories = {
   'an alert that starts later': async ({ page, url, tocsin }) => {
     const [startsAt, endsAt] = [1.5, 2].map(hours => new Date(Date.now() + hours * 3_600_000));
     const generatorURL = 'http://prometheus.example.org/graph?g0.expr=up';
-    await tocsin.push([{ ...firing({ alertname: 'Planned', severity: 'info' }), startsAt, endsAt, generatorURL }]);
+    const planned = [{ ...firing({ alertname: 'Planned', severity: 'info' }), startsAt, endsAt, generatorURL }];
+    // Until its resend, an alert that is valid for so long is an event, which fires on arrival.
+    await tocsin.push(planned);
+    await tocsin.push(planned);
     await page.goto(url);
     await row(page, 'Planned').getByText('in 1h').waitFor();
   },
