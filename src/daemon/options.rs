@@ -259,8 +259,8 @@ pub struct Options {
         default_value = "15m", value_parser = parse_positive)]
     pub maintenance_interval: Duration,
 
-    /// Maximum alerts in the store. At the limit, resolved alerts are evicted. If all are firing, a
-    /// push with a new alert gets a 503.
+    /// Maximum alerts in the store. At the limit, resolved alerts are evicted, and then those of an
+    /// alert name with a much larger share. Otherwise a push with a new alert gets a 503.
     #[arg(long = "alerts.max", help_heading = ALERTS, value_name = "N",
         default_value_t = 1_000_000)]
     pub alerts_max: usize,
