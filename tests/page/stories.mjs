@@ -457,6 +457,7 @@ const settings = {
     page.on('requestfinished', request => sizes.has(request.url()) || sizes.set(request.url(), request.sizes()));
     await page.goto(tocsin.url);
     await hasRows(page, 50);
+    page.removeAllListeners('requestfinished');
     const bytes = (await Promise.all(sizes.values())).reduce((sum, one) => sum + one.responseHeadersSize + one.responseBodySize, 0);
     console.log(`50,000 alerts: the first list after ${bytes} bytes`);
     assert.ok(bytes < 80_000);
