@@ -52,7 +52,7 @@ fn an_alert_that_falls_through_to_an_empty_receiver_is_paged() {
             world.reasons(),
             ["Alertmanager routed this alert only to null (no integrations)"]
         );
-        assert_eq!(world.pages(), ["3:00 a"]);
+        assert_eq!(world.pages(), ["3:30 a"]);
     }
 }
 
@@ -67,12 +67,12 @@ fn an_alert_that_reaches_only_chat_is_paged_until_its_route_is_fixed() {
     world.run(9 * 60);
     assert!(matches!(&world.states("a")[..], [state] if state.starts_with("confirmed")));
     assert_eq!(world.reasons(), ["Alertmanager routed this alert only to chat (webhook)"]);
-    assert_eq!(world.pages(), ["3:00 a"]);
+    assert_eq!(world.pages(), ["3:30 a"]);
 }
 
 #[test]
 fn a_route_that_discards_the_alert_is_deliberate_unless_it_also_reaches_chat() {
-    for (continues, pages) in [(false, &[][..]), (true, &["3:00 a"])] {
+    for (continues, pages) in [(false, &[][..]), (true, &["3:30 a"])] {
         let discard = RouteDefinition { continues, ..route("alertname=a", "null") };
         let mut world = paging(&routing("team", vec![discard, route("name=a", "chat")]));
         world.run(20);
@@ -95,14 +95,14 @@ fn a_silence_or_an_inhibition_mutes_a_misrouted_alert_and_a_time_interval_does_n
         RouteDefinition { mute_time_intervals: vec!["noon".into()], ..route("name=a", "chat") };
     let mut world = paging(&routing("team", vec![muted]));
     world.run(20);
-    assert_eq!(world.pages(), ["3:00 a"]);
+    assert_eq!(world.pages(), ["3:30 a"]);
 }
 
 #[test]
 fn an_alert_is_not_misrouted_while_another_entry_pages_it_or_is_unknown() {
     let other = |root| routing(root, vec![]);
     for (root, is_readable, pages) in
-        [("team", true, &[][..]), ("chat", false, &[]), ("chat", true, &["3:00 a"])]
+        [("team", true, &[][..]), ("chat", false, &[]), ("chat", true, &["3:30 a"])]
     {
         let mut world = paging(&other("chat"));
         world.add_entry(&other(root));
@@ -118,7 +118,7 @@ fn an_alert_is_not_misrouted_while_another_entry_pages_it_or_is_unknown() {
     world.run(20);
     world.alertmanagers[1].sim.apply(routing("chat", vec![route("name=a", "null")]));
     world.run(40);
-    assert_eq!(world.pages(), ["29:00 a"]);
+    assert_eq!(world.pages(), ["29:30 a"]);
 }
 
 #[test]

@@ -87,7 +87,7 @@ fn one_failing_integration_is_enough_unless_it_is_excluded() {
     two_kinds.receivers[0].integrations[1].kind = "slack".into();
     for (only, state, pages) in [
         (None, "overdue", &["8:00 a"][..]),
-        (Some("team/slack"), "overdue", &["8:00 a"]),
+        (Some("team/slack"), "overdue", &["8:30 a"]),
         (Some(".*/webhook"), "excluded", &[]),
     ] {
         let mut world = World::new(&two_kinds, 1);

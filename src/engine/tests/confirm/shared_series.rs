@@ -224,7 +224,7 @@ fn long_storm_of_60_000_warnings() {
 
 #[test]
 fn a_route_that_is_dropped_for_4m_pages_only_the_alerts_that_were_not_paged() {
-    for (was_paged, pages) in [(true, &[][..]), (false, &["13:00 a"])] {
+    for (was_paged, pages) in [(true, &[][..]), (false, &["13:30 a"])] {
         let with_route = routing("chat", vec![route("name=a", "team")]);
         let mut world = world(&with_route);
         if was_paged {
