@@ -29,7 +29,7 @@ impl Engine {
             refill => self.refill(now, to, refill),
         }
 
-        // While it is away, its configuration may be unknown.
+        // Until the Alertmanager accepts a request, its configuration may be unknown.
         if !to.is_away && self.ledger.has_unseen(&to.destination) {
             self.poll(now);
             let steps = self.ledger.review_late(now, &to.destination, &self.alerts);

@@ -24,7 +24,7 @@ impl Ledger {
                 && self.is_due(index, to.healthy_since, slot, stored, now)
         };
 
-        // While it is away, the next request may be the first to arrive.
+        // Until the Alertmanager accepts a request, the next one may be the first to arrive.
         let may_lack_firing = || to.is_away && alerts.slots().any(|it| is_due_firing(&it));
         let shut = (state.gate.awaits(now))
             .or_else(|| may_lack_firing().then_some(GateReason::Return))
