@@ -134,6 +134,34 @@ const tests = {
     await page.getByText('No firing alerts in this CrashLooping group').waitFor();
   },
 
+  'a press right after a canceled dialog counts': async ({ page, start }) => {
+    const tocsin = await start();
+    await tocsin.push([alert('NodeDown')]);
+    await page.goto(`${tocsin.url}#/ack?receiver=oncall&label.alertname=NodeDown`);
+    await button(page, 'Acknowledge').click();
+    await page.getByRole('dialog').evaluate(async dialog => {
+      await new Promise(resolve => {
+        dialog.addEventListener('close', () => setTimeout(resolve));
+        dialog.close();
+      });
+      document.querySelector('.ack .main').click();
+    });
+    await giveName(page, 'ana');
+    await page.getByText('Acknowledged by ana').waitFor();
+  },
+
+  'two changes of the address between two frames both apply': async ({ page, start }) => {
+    const tocsin = await start();
+    await page.goto(`${tocsin.url}#/history`);
+    await page.getByRole('group', { name: 'Date range' }).evaluate(range => {
+      for (const field of range.querySelectorAll('input')) {
+        field.value = '2020-01-01T12:00';
+        field.dispatchEvent(new Event('input'));
+      }
+    });
+    assert.match(await page.evaluate(() => location.hash), /since=2020.*at=2020/);
+  },
+
   'the link acknowledges for 8h, or for the chosen time': async ({ page, start, receiver, picture }) => {
     const tocsin = await start();
     await tocsin.push([alert('NodeDown')]);
@@ -539,7 +567,8 @@ const tests = {
     await sidecar.push([alert('QueueFull')]);
     await page.getByText('accepts no alerts').waitFor();
     await row(page, 'NodeDown').waitFor();
-    assert.equal(await page.getByText('Cannot read the silences').count(), 0);
+    // The list and the path are polled separately, so the list may be one poll behind.
+    await page.getByText('Cannot read the silences').waitFor({ state: 'detached' });
     await page.getByRole('link', { name: 'Silences', exact: true }).click();
     await page.getByText(`Cannot read the silences of ${host}`).waitFor();
   },

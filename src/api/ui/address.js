@@ -38,6 +38,12 @@ export function linkTo(view, params, changes = {}) {
   return next.size ? `#/${view}?${next}` : `#/${view}`;
 }
 
+/** Like `linkTo`, for the current address. An event can come before the redraw, when its handler still has the old one. */
+export function linkHere(changes) {
+  const { view, params } = readAddress();
+  return linkTo(view, params, changes);
+}
+
 export function openLink(link) {
   location.hash = link;
 }

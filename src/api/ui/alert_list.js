@@ -3,7 +3,7 @@
 import { html, keyed } from './html.js';
 import { acknowledgementsUrl, alertQuery } from './acknowledgements.js';
 import { acknowledgeSelected, openSilenceForm, unacknowledge } from './actions.js';
-import { linkTo, openLink, readAddress, replaceLink } from './address.js';
+import { linkHere, linkTo, openLink, readAddress, replaceLink } from './address.js';
 import { send } from './feed.js';
 import { icon } from './icons.js';
 import { age, labelList, number, plural } from './parts.js';
@@ -72,7 +72,7 @@ function groupRow(group, { view, params }, feed, sorted, shownReasons) {
     if (isSingle) return openLink(link);
     if (!isPaged) return toggle(opened, group.key);
     opened.delete(group.key);
-    replaceLink(linkTo(view, params, { open: null, offset: null }));
+    replaceLink(linkHere({ open: null, offset: null }));
   };
   const click = event => {
     if (!event.target.closest('a, button, input, .members') && !getSelection().toString()) open();

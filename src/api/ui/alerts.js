@@ -2,7 +2,7 @@
 
 import { html } from './html.js';
 import { acknowledgeSelected, copyLink, unacknowledge } from './actions.js';
-import { linkTo, openLink } from './address.js';
+import { linkHere, linkTo, openLink } from './address.js';
 import { DEFAULT_STATES, alertList, changeChosen, selectionBar, silenceChosen, toggleSelected, unfreeze } from './alert_list.js';
 import { currentPath, pathPicture } from './check.js';
 import { icon } from './icons.js';
@@ -122,14 +122,14 @@ function stateBar({ counts, facets, notifies }, { params }) {
   const shown = statesIn(params);
   const toggle = state => {
     const next = shown.includes(state) ? shown.filter(one => one !== state) : [...shown, state];
-    openLink(linkTo('alerts', params, { state: next.join() || DEFAULT_STATES, limit: null }));
+    openLink(linkHere({ state: next.join() || DEFAULT_STATES, limit: null }));
   };
   const button = ([state, name]) => filterButton(name, counts[state], shown.includes(state), () => toggle(state));
   const option = name => html`<option value=${name}>${name}</option>`;
   const names = new Set([...facets.map(facet => facet.name), 'instance', params.get('group') ?? 'instance']);
   const isKnown = state => notifies !== 'alertmanagers' || state === 'firing' || state === 'silenced';
   const states = Object.entries(STATES).filter(([state]) => isKnown(state));
-  const regroup = event => openLink(linkTo('alerts', params, { group: event.target.value }));
+  const regroup = event => openLink(linkHere({ group: event.target.value }));
   return html`
     <div class="filters">
       <div role="group" aria-label="States">${states.map(button)}</div>

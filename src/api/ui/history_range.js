@@ -1,7 +1,7 @@
 // The date range of the History view: the `since` and `at` parameters of its address.
 
 import { html } from './html.js';
-import { linkTo, replaceLink } from './address.js';
+import { linkHere, replaceLink } from './address.js';
 import { toMs } from './time.js';
 import { timeField } from './time_field.js';
 
@@ -18,7 +18,7 @@ export function rangeFields(params) {
   const field = (label, name, offset) =>
     timeField(label, toMs(params.get(name)) || undefined, time => {
       const value = time ? new Date(time + offset).toISOString() : null;
-      replaceLink(linkTo('history', params, { [name]: value, limit: null }));
+      replaceLink(linkHere({ [name]: value, limit: null }));
     });
   return html`
     <div class="range" role="group" aria-label="Date range">

@@ -1,7 +1,7 @@
 // The entries of `expected_alerts`, in Delivery: when each job last ran, and when it is due.
 
 import { html } from './html.js';
-import { linkTo, replaceLink } from './address.js';
+import { linkHere, linkTo, replaceLink } from './address.js';
 import { findingLine } from './check.js';
 import { distance, number } from './parts.js';
 import { now, toMs } from './time.js';
@@ -26,7 +26,7 @@ export function jobSection(jobs, params) {
   if (!jobs.length) return null;
   const sorted = jobs.toSorted((a, b) => urgency(b) - urgency(a));
   const shown = params.get('jobs') === 'all' ? sorted : sorted.slice(0, FIRST_ROWS);
-  const showAll = () => replaceLink(linkTo('delivery', params, { jobs: 'all' }));
+  const showAll = () => replaceLink(linkHere({ jobs: 'all' }));
   return html`
     <section class="jobs" aria-label="Jobs">
       <h2 class="section">Jobs <span class="count">${number(jobs.length)}</span></h2>

@@ -1,7 +1,7 @@
 // `#/report`: the figures of `GET /api/v1/report` for an on-call review, each beside the previous period.
 
 import { html } from './html.js';
-import { linkTo, openLink, replaceLink } from './address.js';
+import { linkHere, linkTo, openLink, replaceLink } from './address.js';
 import { icon } from './icons.js';
 import { matchersFor, printMatchers } from './matchers.js';
 import { loadStyles } from './on_demand.js';
@@ -144,7 +144,7 @@ function filterFields(params) {
     event.preventDefault();
     const [receiver, { hash }] = [value('receiver').trim(), location];
     const read = value('filter') ? await readField({ typed: value('filter') }) : { matchers: [] };
-    if (read && hash === location.hash) openLink(linkTo('report', params, { filter: printMatchers(read.matchers), receiver }));
+    if (read && hash === location.hash) openLink(linkHere({ filter: printMatchers(read.matchers), receiver }));
   };
   const isFiltered = FILTERS.some(name => params.has(name));
   return html`
@@ -167,10 +167,10 @@ function iso(time) {
 function periodFields(params) {
   const { days, until } = periodOf(params);
   /** @param {number | undefined} end */
-  const endingAt = end => linkTo('report', params, { until: end && end < now() ? iso(end) : null });
+  const endingAt = end => linkHere({ until: end && end < now() ? iso(end) : null });
   /** @param {number} length */
   const choice = length => {
-    const choose = () => openLink(linkTo('report', params, { days: length }));
+    const choose = () => openLink(linkHere({ days: length }));
     return html`<button class="filter" aria-pressed=${length === days} @click=${choose}>${length}d</button>`;
   };
   /** @param {number} periods */

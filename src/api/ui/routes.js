@@ -1,7 +1,7 @@
 // Who is notified of an alert with certain labels.
 
 import { html } from './html.js';
-import { linkTo, replaceLink } from './address.js';
+import { linkHere, replaceLink } from './address.js';
 import { icon } from './icons.js';
 import { caution, waitingFor } from './parts.js';
 
@@ -18,7 +18,7 @@ export const routes = {
     const answer = feed.get('routes');
     if (!answer.data) return waitingFor(answer);
     const { tree, matched, notifies, alertmanagers, hints, answer: sentences } = answer.data;
-    const type = event => replaceLink(linkTo('routes', params, { filter: event.target.value, relabeled: null }));
+    const type = event => replaceLink(linkHere({ filter: event.target.value, relabeled: null }));
     return html`
       <div class="title"><h1>Routes</h1></div>
       <label class="question">

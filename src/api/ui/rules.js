@@ -1,7 +1,7 @@
 // Whom each of Prometheus's rules would notify: the table of `tocsin check --rules`, in Delivery.
 
 import { html } from './html.js';
-import { linkTo, replaceLink } from './address.js';
+import { linkHere, replaceLink } from './address.js';
 import { number, plural } from './parts.js';
 
 const FIRST_ROWS = 20;
@@ -45,7 +45,7 @@ export function rulesUrl(params) {
 export function ruleSection({ total, matching, rules }, params) {
   if (!total) return null;
   /** @param {{ target: HTMLInputElement }} event */
-  const type = ({ target }) => replaceLink(linkTo('delivery', params, { text: target.value, limit: null }));
+  const type = ({ target }) => replaceLink(linkHere({ text: target.value, limit: null }));
   const count = matching < total ? `${number(matching)} of ${number(total)}` : number(total);
   return html`
     <section class="rules" aria-label="Rules">
@@ -55,7 +55,7 @@ export function ruleSection({ total, matching, rules }, params) {
           .value=${params.get('text') ?? ''} @input=${type} />
       </div>
       ${rules.length ? ruleTable(rules) : html`<p class="faint">No rule matches.</p>`}
-      ${matching > rules.length && moreRules(rules.length, matching, params)}
+      ${matching > rules.length && moreRules(rules.length, matching)}
     </section>
   `;
 }
@@ -104,11 +104,10 @@ function describe({ name, integrations, condition = '' }) {
 /**
  * @param {number} shown
  * @param {number} matching
- * @param {URLSearchParams} params
  */
-function moreRules(shown, matching, params) {
+function moreRules(shown, matching) {
   const left = plural(matching - shown, 'more rule');
   if (shown >= MAX_ROWS) return html`<p class="faint more">${left}. Search to see them.</p>`;
-  const showMore = () => replaceLink(linkTo('delivery', params, { limit: Math.min(shown * 5, MAX_ROWS) }));
+  const showMore = () => replaceLink(linkHere({ limit: Math.min(shown * 5, MAX_ROWS) }));
   return html`<button class="more" @click=${showMore}>Show more (${left})</button>`;
 }

@@ -21,7 +21,7 @@ export const writing = new Set();
 /**
  * @param {string} subject A second press for it is ignored until the first has finished.
  * @param {import('./feed.js').Feed} feed
- * @param {() => Promise<Plan | string | undefined> | Plan} prepare A string says why nothing changes.
+ * @param {() => Promise<Plan | string | undefined> | Plan} prepare A string says why nothing changes. It is empty if the user cancels.
  */
 export async function write(subject, feed, prepare, canUndo = true) {
   if (writing.has(subject)) return;
@@ -31,13 +31,15 @@ export async function write(subject, feed, prepare, canUndo = true) {
   const inverse = [];
   let text;
   try {
-    const [plan] = await Promise.all([prepare(), new Promise(done => setTimeout(done, DOUBLE_TAP))]);
+    const pause = new Promise(done => setTimeout(done, DOUBLE_TAP));
+    const plan = await prepare();
+    if (plan) await pause;
     text = typeof plan === 'object' ? await carryOut(plan, inverse) : plan;
   } catch (error) {
     text = `Request failed: ${/** @type {Error} */ (error).message}`;
   }
 
-  await feed.refresh();
+  if (text) await feed.refresh();
   writing.delete(subject);
   const restore = async () => ({ changes: (await Promise.all(inverse.map(exact))).flat(), done: () => 'Undone.' });
   showToast(text, canUndo && inverse.length > 0 && (() => write(subject, feed, restore, false)));
