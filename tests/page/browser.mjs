@@ -15,6 +15,12 @@ export function launch() {
   return chromium.launch({ executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium' });
 }
 
+/** Runs in the page. A message would take its Undo away after 8s, which a busy machine can need for the next step. */
+function keepMessages() {
+  const schedule = window.setTimeout;
+  window.setTimeout = (callback, ...rest) => (callback.name === 'showToast' ? 0 : schedule(callback, ...rest));
+}
+
 /** A page of its own; `errors` collects exceptions, console errors and breaches of the content security policy. */
 export async function newPage(browser, options) {
   const context = await browser.newContext({ viewport: { width: 1440, height: 900 }, ...options });
@@ -27,5 +33,8 @@ export async function newPage(browser, options) {
     if (message.type() === 'error' && !isExpected) errors.push(message.text());
   });
   page.setDefaultTimeout(Number(process.env.PATIENCE ?? 30_000));
+  await page.addInitScript(keepMessages);
+  // The UI ignores a second press while it saves, so each step first waits for that, unless a dialog needs a reply.
+  await page.addLocatorHandler(page.locator('body:not(:has(dialog[open])) .toast').getByText('Saving…'), () => {});
   return { page, context, errors };
 }

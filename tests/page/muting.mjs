@@ -109,10 +109,10 @@ const tests = {
     await tocsin.push(alerts('Many', 'late'));
 
     await open(`alerts?alert=${fingerprint}`);
-    const asked = page.waitForEvent('dialog');
+    // An open question blocks the page, and with it the end of the press.
+    const asked = page.waitForEvent('dialog').then(dialog => dialog.accept().then(() => dialog.message()));
     await press(button(page.locator('.panel'), 'Unacknowledge'));
-    assert.match((await asked).message(), /also covers 24 other alerts/);
-    await (await asked).accept();
+    assert.match(await asked, /also covers 24 other alerts/);
     await toast(page, 'Acknowledgement removed.');
     await press(button(page, 'Undo'));
     await toast(page, 'Undone.');

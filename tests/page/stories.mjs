@@ -84,7 +84,9 @@ const stories = {
     await page.locator('.verdict', { hasText: 'pagerduty-sre was notified' }).waitFor();
     await page.locator('.timeline').getByText('May have notified slack-payments').first().waitFor();
     await page.getByRole('link', { name: 'History' }).click();
-    await page.getByRole('button', { name: 'Silenced' }).click();
+    await page.getByRole('group', { name: 'Outcomes' }).getByRole('button', { name: 'Silenced' }).click();
+    // Until the response comes, the list still has the alerts that NodeDown inhibits.
+    await page.locator('.log .inhibited').first().waitFor({ state: 'detached' });
     await page.locator('.log a', { hasText: 'NodeDown' }).first().click();
     await page.locator('.verdict', { hasText: 'silenced by' }).waitFor();
     await page.getByRole('link', { name: 'View silence' }).click();
@@ -358,6 +360,7 @@ const stories = {
     await silence.getByRole('link', { name: 'Edit…' }).click();
     await page.getByLabel('Add a matcher').fill('cluster="eu-west-1"');
     await page.getByRole('button', { name: 'Add' }).click();
+    await page.getByRole('button', { name: 'cluster="eu-west-1"' }).waitFor();
     await page.getByRole('button', { name: 'Save' }).click();
     await page.locator('.silence.active', { hasText: 'Changed' }).getByText('cluster="eu-west-1"').waitFor();
     await page.locator('.silence.expired', { hasText: 'Changed' }).waitFor();
@@ -368,7 +371,8 @@ const stories = {
     await page.locator('.log a').first().waitFor();
     const hours = page.locator('.hours a');
     assert.equal(await hours.count(), 24);
-    await hours.first().click();
+    // The first bar leaves when the next hour begins.
+    await hours.nth(1).click();
     await page.getByText('No matching entries').waitFor();
     await page.locator('.hours a[aria-current]').click();
     await page.locator('.log a').first().waitFor();
