@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::route::RouteOptions;
-use crate::model::{LabelSet, RelabelRule, Relabelled, Timestamp, hash_labels, relabel};
+use crate::model::{LabelSet, RelabelRule, Timestamp, hash_labels, relabel_for_entry};
 
 /// A route with a longer `group_interval` is no pager's.
 const MAX_INTERVAL: Duration = Duration::from_mins(15);
@@ -40,12 +40,10 @@ pub struct Routing {
 impl Routing {
     pub(super) const UNKNOWN: &Self = &Self { plan: None, rules: Vec::new() };
 
-    /// The labels that the Alertmanager is sent.
+    /// The labels that the Alertmanager is sent. The other entries' rules are not known here, so an
+    /// alert of tocsin's own counts as sent until the forwarder reports that it has dropped it.
     pub(super) fn sent(&self, labels: &LabelSet) -> Option<LabelSet> {
-        match relabel(&self.rules, labels) {
-            Relabelled::Kept(labels) => Some(labels),
-            Relabelled::Dropped { .. } => None,
-        }
+        relabel_for_entry(&self.rules, [], labels)
     }
 
     /// `None` if the alert reaches no integration.
@@ -88,5 +86,20 @@ impl Routing {
             }
         });
         groups.into_iter().flatten()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::{NameValidation, RelabelAction, RelabelConfig};
+
+    #[test]
+    fn relabeling_does_not_keep_tocsins_own_alerts_from_being_late() {
+        let drop_all = RelabelConfig { action: Some(RelabelAction::Drop), ..Default::default() };
+        let routing =
+            Routing { plan: None, rules: vec![drop_all.compile(NameValidation::Utf8).unwrap()] };
+        let groups = |name| routing.groups(&LabelSet::from_iter([("alertname", name)])).count();
+        assert_eq!([groups("RuleEngineSilent"), groups("DiskFull")], [1, 0]);
     }
 }
