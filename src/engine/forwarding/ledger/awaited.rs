@@ -19,10 +19,7 @@ impl Ledger {
         alerts: &Alerts,
     ) -> Passage<'_> {
         let state = &self.destinations[index];
-        let is_due_firing = |&(slot, stored): &(AlertSlot, &StoredAlert)| {
-            stored.phase == Change::Firing
-                && self.is_due(index, to.healthy_since, slot, stored, now)
-        };
+        let is_due_firing = |it: &(AlertSlot, &StoredAlert)| self.lacks_firing(now, index, to, *it);
 
         // Until the Alertmanager accepts a request, the next one may be the first to arrive.
         let may_lack_firing = || to.is_away && alerts.slots().any(|it| is_due_firing(&it));
@@ -38,6 +35,16 @@ impl Ledger {
         Passage { gate: &state.gate, now, shut, earliest_firing }
     }
 
+    fn lacks_firing(
+        &self,
+        now: Timestamp,
+        index: usize,
+        to: &Contact,
+        (slot, stored): (AlertSlot, &StoredAlert),
+    ) -> bool {
+        stored.phase == Change::Firing && self.is_due(index, to.healthy_since, slot, stored, now)
+    }
+
     /// An Alertmanager has returned. Resolves wait until it has the due firing alerts.
     pub(in crate::engine) fn await_missed(
         &mut self,
@@ -50,8 +57,7 @@ impl Ledger {
         // A running hold keeps what it waits for.
         let is_running = self.destinations[index].gate.awaits(now).is_some();
         for (slot, stored) in alerts.slots() {
-            let is_missed = stored.phase == Change::Firing
-                && self.is_due(index, to.healthy_since, slot, stored, now);
+            let is_missed = self.lacks_firing(now, index, to, (slot, stored));
             let progress = self.destinations[index].progress_mut(slot);
             progress.set_awaited(is_missed || (is_running && progress.is_awaited()));
         }
