@@ -114,6 +114,8 @@ fn step_of(disturbance: Disturbance, which: usize, seconds: u64) -> Option<Step>
         Disturbance::Pager(answer) => Step::Receiver { which, answer },
         // Other steps have the same effect, since no script pushes here, and steps overlap.
         Disturbance::FailsToStart | Disturbance::Reboot => return None,
+        // A step cannot change a flag.
+        Disturbance::SmallQueues => return None,
         // The upstream is one minimal Alertmanager at a fixed address. It has no proxy, peers or
         // reloads, and reads its requests in order. No tocsin here confirms delivery.
         Disturbance::Partition(_)

@@ -202,7 +202,7 @@ pub(crate) struct Daemon {
     discovery: Option<mpsc::Sender<TargetSets>>,
     forwarder: Option<(Manager, JoinHandle<()>, Process)>,
     clock_offset: Arc<Mutex<Duration>>,
-    pub(super) queue_capacity: usize,
+    pub(crate) queue_capacity: usize,
     pub(super) max_batch_size: usize,
 }
 

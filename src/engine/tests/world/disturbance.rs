@@ -17,7 +17,10 @@ pub(crate) enum Disturbance {
     Link(Condition),
     /// A replica's peers cannot reach it either.
     Partition(Response),
+    /// A replica leaves discovery, and keeps running.
     NotDiscovered,
+    /// tocsin's queues hold two alerts, so they overflow. That lasts for the whole run.
+    SmallQueues,
     /// The cluster port is unreachable.
     UnreadableLog,
     UnreadableCounters,
@@ -72,7 +75,7 @@ pub(crate) enum Part {
     Pager,
 }
 
-const ALL: [Disturbance; 43] = {
+const ALL: [Disturbance; 46] = {
     use Condition::{Blocked, FailsBadAlert};
     use Disturbance::{Failover, Freeze, Link, Pager, Partition, Tocsin};
     use Response::Status;
@@ -97,6 +100,8 @@ const ALL: [Disturbance; 43] = {
         Link(Condition::LosesResponses),
         Link(Condition::Overloaded),
         Link(Condition::GatewayTimeout),
+        Link(Condition::FailsAfterApplying(500)),
+        Link(Condition::FailsAfterApplying(503)),
         Link(Condition::Delayed),
         Link(Condition::StatusHangs),
         Link(Condition::Slow),
@@ -107,6 +112,7 @@ const ALL: [Disturbance; 43] = {
         Partition(Response::Refused),
         Partition(Response::Timeout),
         Disturbance::NotDiscovered,
+        Disturbance::SmallQueues,
         Disturbance::UnreadableLog,
         Disturbance::UnreadableCounters,
         Tocsin(Downtime::Stop),
@@ -141,6 +147,7 @@ impl Disturbance {
             Self::Link(_)
             | Self::Partition(_)
             | Self::NotDiscovered
+            | Self::SmallQueues
             | Self::UnreadableLog
             | Self::UnreadableCounters => Part::Link,
             Self::Outage
@@ -166,6 +173,7 @@ impl Disturbance {
             Self::QuickRestart
                 | Self::Failover(_)
                 | Self::Reload
+                | Self::SmallQueues
                 | Self::ChangedEntry
                 | Self::ClockSetBack
         )

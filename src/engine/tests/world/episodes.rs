@@ -50,6 +50,11 @@ impl Effects {
 impl World {
     /// Begins and ends the episodes whose time has come. Call it at each step.
     pub(crate) fn disturb(&mut self, episodes: &[Episode]) {
+        if self.has_sidecar && episodes.iter().any(|it| it.disturbance == Disturbance::SmallQueues)
+        {
+            self.set_queue_capacity(2);
+        }
+
         let second = self.elapsed();
         for episode in episodes.iter().filter(|it| it.period.start == second) {
             self.set_ongoing([&self.ongoing[..], std::slice::from_ref(episode)].concat());

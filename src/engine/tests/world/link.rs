@@ -21,6 +21,8 @@ pub(crate) enum Condition {
     Overloaded,
     /// A proxy responds with 504 after 5s, and Alertmanager applies the request after 7s.
     GatewayTimeout,
+    /// Alertmanager applies each request, and it or a proxy then responds with this 5xx.
+    FailsAfterApplying(u16),
     /// Each request arrives after 5s to 25s, so a later one can overtake it.
     Delayed,
     /// Pushes work, but the status and the list of alerts time out.
@@ -71,6 +73,9 @@ impl Passage {
             (Some(Condition::LosesResponses), _) => Self::applied(0, 0, Response::Timeout),
             (Some(Condition::Overloaded), _) => Self::applied(12, 12, Response::Original),
             (Some(Condition::GatewayTimeout), _) => Self::applied(7, 5, Response::Status(504)),
+            (Some(Condition::FailsAfterApplying(status)), _) => {
+                Self::applied(0, 0, Response::Status(status))
+            }
             (Some(Condition::Delayed), _) => {
                 let delay = Rng::with_seed(now.since(START).as_millis() as u64).u64(5..=25);
                 Self::applied(delay, delay, Response::Original)

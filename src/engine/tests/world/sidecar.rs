@@ -199,6 +199,13 @@ impl World {
         self.forward();
     }
 
+    pub(super) fn set_queue_capacity(&mut self, capacity: usize) {
+        if self.sidecar.daemon.queue_capacity != capacity {
+            self.sidecars().for_each(|it| it.daemon.queue_capacity = capacity);
+            self.reconnect();
+        }
+    }
+
     pub(crate) fn kill_sidecar(&mut self) {
         self.take_reports();
         self.sidecar.kill();

@@ -225,6 +225,8 @@ fn step_of(
         Disturbance::Pager(answer) => Step::Receivers { answer, seconds },
         // Other steps have the same effect, since no script pushes here, and steps overlap.
         Disturbance::FailsToStart | Disturbance::Reboot => return None,
+        // A step cannot change a flag.
+        Disturbance::SmallQueues => return None,
         // No tocsin here confirms delivery, so only the responses to pushes count. To those, these
         // do no more than a link or an outage.
         Disturbance::Partition(_)
