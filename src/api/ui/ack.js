@@ -6,7 +6,7 @@ import { LONGEST, acknowledgement, openSilenceForm, unacknowledge } from './acti
 import { askForAuthor, knownAuthor } from './author.js';
 import { icon } from './icons.js';
 import { linkify } from './links.js';
-import { matchersFor, printMatchers } from './matchers.js';
+import { filterFor } from './matchers.js';
 import { age, choiceButton, message, number, plural, waitingFor } from './parts.js';
 import { differingFirst, plainLabels } from './row_labels.js';
 import { draw } from './screen.js';
@@ -59,8 +59,7 @@ export const ack = {
 function queryOf(params) {
   const labels = [...params].filter(([name]) => name.startsWith(LABEL_PREFIX));
   const groupLabels = Object.fromEntries(labels.map(([name, value]) => [name.slice(LABEL_PREFIX.length), value]));
-  const filter = printMatchers(matchersFor([groupLabels]));
-  return { 'notified-group': 'true', receiver: params.get('receiver') ?? '', filter };
+  return { 'notified-group': 'true', receiver: params.get('receiver') ?? '', filter: filterFor(groupLabels) };
 }
 
 /** @param {URLSearchParams} params */
@@ -84,7 +83,7 @@ function content(group, params, feed) {
   const { count, alerts, escalation } = group;
   const { alertname, ...shared } = group.labels;
   const sorted = differingFirst(alerts.map(alert => alert.labels));
-  const all = new URLSearchParams({ filter: printMatchers(matchersFor([group.labels])) });
+  const all = new URLSearchParams({ filter: filterFor(group.labels) });
   return html`
     <div class="ack">
       <h1>${icon(alerts[0].severity, alerts[0].severity)}<bdi>${alertname ?? plural(count, 'alert')}</bdi></h1>

@@ -2,7 +2,7 @@
 
 import { html } from './html.js';
 import { icon } from './icons.js';
-import { byAuthor, distance } from './parts.js';
+import { ago, byAuthor, distance } from './parts.js';
 import { minute, now, toMs } from './time.js';
 
 /**
@@ -44,7 +44,7 @@ export function acknowledgementList(acknowledgements) {
     <li>
       ${icon('acknowledged')}
       <p>
-        Acknowledged${byAuthor(by)} ${distance(at, 1)} ago
+        Acknowledged${byAuthor(by)} ${ago(at)}
         <small><bdi>${comment && `${comment} · `}</bdi>expires ${minute(until)}</small>
       </p>
     </li>

@@ -5,7 +5,7 @@ import { openLink } from './address.js';
 import { askForAuthor, knownAuthor } from './author.js';
 import { send } from './feed.js';
 import { fromApi, matchersFor, narrowed, printMatchers } from './matchers.js';
-import { number, plural } from './parts.js';
+import { number, plural, sum } from './parts.js';
 import { attempt, showToast } from './screen.js';
 import { HOUR, now } from './time.js';
 import { currentSilence, write } from './writes.js';
@@ -61,11 +61,11 @@ export async function countsOf(matchers) {
 }
 
 function describe(selections) {
-  const total = field => selections.reduce((sum, { toAcknowledge }) => sum + toAcknowledge[field], 0);
+  const total = field => sum(selections, one => one.toAcknowledge[field]);
   const [name, ...others] = new Set(selections.map(({ labels }) => labels.alertname));
   const what = plural(total('alerts'), name && !others.length ? `${name} alert` : 'alert');
   if (total('left')) return `Acknowledged ${what}. Acknowledge again for the other ${number(total('left'))}.`;
-  const covered = selections.reduce((sum, selection) => sum + selection.covered, 0);
+  const covered = sum(selections, one => one.covered);
   if (covered) return `Acknowledged ${what}. That stops only the backup. To stop Alertmanager too, use a silence.`;
   if (selections[0].alsoForwarded)
     return `Acknowledged ${what}. That stops only tocsin's local routes. To stop Alertmanager too, add a silence there.`;

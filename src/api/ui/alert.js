@@ -6,7 +6,7 @@ import { acknowledgeSelected, copyLink, unacknowledge } from './actions.js';
 import { linkTo } from './address.js';
 import { icon } from './icons.js';
 import { linkify } from './links.js';
-import { matchersFor, printMatchers } from './matchers.js';
+import { filterFor } from './matchers.js';
 import { distance, labelList, nameList, plural, safeLink, waitingFor } from './parts.js';
 import { canAcknowledge, canSilence, forwardsOnly } from './settings.js';
 import { clock, duration, now, toMs, zone } from './time.js';
@@ -52,7 +52,7 @@ export function alertPanel(feed, { view, params }) {
 
 function content({ alert, verdict, events, next, routes = [], alertmanagerRoutes = [], firings, notes = [] }, feed, time, address) {
   const { labels, annotations, generatorURL } = alert;
-  const filter = encodeURIComponent(printMatchers(matchersFor([labels])));
+  const filter = encodeURIComponent(filterFor(labels));
   const { acknowledgements = [], escalation } = feed.get('acknowledgements').data ?? {};
   const suggestsAcknowledging = verdict.pageOutcome === 'backup_paged' && !time && !acknowledgements.length;
   const silenceLink = html`<a class="button ${suggestsAcknowledging ? '' : 'main'}" href="#/silences/new?filter=${filter}&expected=1">Silence…</a>`;

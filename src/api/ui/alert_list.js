@@ -6,7 +6,7 @@ import { acknowledgeSelected, openSilenceForm, unacknowledge } from './actions.j
 import { linkHere, linkTo, openLink, readAddress, replaceLink } from './address.js';
 import { send } from './feed.js';
 import { icon } from './icons.js';
-import { age, labelList, number, plural } from './parts.js';
+import { age, labelList, number, plural, sum } from './parts.js';
 import { differingFirst, differingLabel, ownLabels } from './row_labels.js';
 import { attempt, draw } from './screen.js';
 import { canAcknowledge, canSilence, hasHistory, seesNotifications } from './settings.js';
@@ -242,7 +242,7 @@ async function changeGroups(change, groups, feed) {
 
 function isAcknowledged({ count, notifications }) {
   const lines = notifications.filter(({ state }) => state === 'acknowledged');
-  return lines.reduce((sum, line) => sum + (line.count ?? count), 0) === count;
+  return sum(lines, line => line.count ?? count) === count;
 }
 
 /** Selects a row's alerts under the view's filters. If the row lists them all, one that has joined since is left out. */
@@ -259,7 +259,7 @@ function silenceGroups(groups) {
 }
 
 function countAlerts(groups) {
-  return groups.reduce((sum, group) => sum + group.count, 0);
+  return sum(groups, group => group.count);
 }
 
 function toggle(set, key) {

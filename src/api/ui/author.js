@@ -12,7 +12,7 @@ export function knownAuthor() {
 }
 
 /** @param {string} name */
-export function rememberAuthor(name) {
+function rememberAuthor(name) {
   if (!serverUser && name.trim()) localStorage.setItem('author', name.trim());
 }
 

@@ -4,7 +4,7 @@ import { html } from './html.js';
 import { currentPath, findingLine, pathPicture } from './check.js';
 import { icon } from './icons.js';
 import { jobSection } from './jobs.js';
-import { distance, hostOf, nameList, number, plural, waitingFor } from './parts.js';
+import { ago, distance, hostOf, nameList, number, plural, sum, waitingFor } from './parts.js';
 import { pendingList } from './pending.js';
 import { ruleSection, rulesUrl } from './rules.js';
 import { hasHistory } from './settings.js';
@@ -79,15 +79,14 @@ function forwarding({ alertmanagers, undiscovered, droppedTargets = [] }, findin
 
 /** `accepted` is counted when a change arrives, all else when its outcome is known: so the sum proves something. */
 function unaccounted(alertmanagers) {
-  const counted = one => Object.keys(OUTCOMES).reduce((total, name) => total + (one.outcomes[name] ?? 0), 0);
-  return alertmanagers.reduce((total, one) => total + one.accepted - counted(one), 0);
+  return sum(alertmanagers, one => one.accepted - sum(Object.keys(OUTCOMES), name => one.outcomes[name]));
 }
 
 function outcomes(alertmanagers) {
-  const sum = name => alertmanagers.reduce((total, one) => total + (one.outcomes[name] ?? 0), 0);
-  const accepted = alertmanagers.reduce((total, one) => total + one.accepted, 0);
+  const total = name => sum(alertmanagers, one => one.outcomes[name]);
+  const accepted = sum(alertmanagers, one => one.accepted);
   const item = ([name, meaning]) => html`
-    <div class="${name} ${sum(name) ? '' : 'none'}" title=${meaning}><dt>${name === 'delivered' ? 'forwarded' : name}</dt><dd>${number(sum(name))}</dd></div>
+    <div class="${name} ${total(name) ? '' : 'none'}" title=${meaning}><dt>${name === 'delivered' ? 'forwarded' : name}</dt><dd>${number(total(name))}</dd></div>
   `;
   return html`
     <details class="counters">
@@ -122,13 +121,12 @@ function alertmanagerTable(alertmanagers, findings) {
 function alertmanagerRow(one) {
   const { lastAnswer, backOffUntil } = one;
   const retry = backOffUntil && html`<small>Retry in ${distance(backOffUntil)}</small>`;
-  const last = lastAnswer ? html`${distance(lastAnswer.at, 1)} ago` : 'None';
   const usual = lastAnswer ? { status: 'ok', message: 'Up' } : { status: 'unknown', message: 'Not used yet' };
   return html`
     <tr>
       <th scope="row">${hostOf(one.alertmanager)} ${one.tocsin && html`<small>tocsin</small>`} ${one.entry && html`<small>${one.entry}</small>`}</th>
       <td data-name="State">${state(one.findings, one.failing ? { status: 'failed', message: lastAnswer?.error || 'No response' } : usual)}</td>
-      <td data-name="Last attempt" class="one-line"><div>${last}${retry}</div></td>
+      <td data-name="Last attempt" class="one-line"><div>${ago(lastAnswer?.at) ?? 'None'}${retry}</div></td>
       <td data-name="Pending" class="number">${number(one.outcomes.pending)} ${one.late.pending > 0 && html`<small>${one.late.pending} late</small>`}</td>
       <td data-name="Rejected" class="number">${number(one.outcomes.rejected)}</td>
     </tr>
@@ -151,12 +149,11 @@ function pagerTable(pagers, findings) {
 function pagerRow({ name, receiver, lastPageAt, untested, missedAt, findings }, hasTimes) {
   const healthy = untested ? { status: 'unknown', message: 'No page seen yet' } : NOT_FAILING;
   const usual = missedAt ? { status: 'warning', message: 'May be failing' } : healthy;
-  const last = lastPageAt ? html`${distance(lastPageAt, 1)} ago` : 'None';
   return html`
     <tr>
       <th scope="row">${receiverLink(receiver, name)}</th>
       <td data-name="State">${state(findings, usual)}</td>
-      ${hasTimes && html`<td data-name="Last confirmed page"><span>${last}</span></td>`}
+      ${hasTimes && html`<td data-name="Last confirmed page"><span>${ago(lastPageAt) ?? 'None'}</span></td>`}
     </tr>
   `;
 }
@@ -182,7 +179,7 @@ function receiverLink(receiver, text = receiver) {
 function receiverRow(one) {
   const usual = one.lastAt ? NOT_FAILING : { status: 'unknown', message: 'Nothing delivered yet' };
   const details = one.failingSince && html`<small>${plural(one.attempts, 'attempt')} in ${distance(one.failingSince)}</small>`;
-  const last = ({ integration, at }) => html`<div class="one-line">${integration}: ${at ? html`${distance(at, 1)} ago` : 'never'}</div>`;
+  const last = ({ integration, at }) => html`<div class="one-line">${integration}: ${ago(at) ?? 'never'}</div>`;
   return html`
     <tr>
       <th scope="row">${receiverLink(one.name)}</th>
@@ -208,33 +205,22 @@ function state(findings, otherwise) {
 /** What an Alertmanager has rejected for good. */
 function rejectedList(alertmanagers) {
   const rejected = alertmanagers.flatMap(one => one.rejected.map(alert => ({ ...alert, by: one.alertmanager })));
-  if (!rejected.length) return null;
-  const row = ({ labels, by, reason, at }) => html`
-    <li>
-      ${icon('rejected')}
-      <span><b>${labels.alertname}</b> by ${hostOf(by)}<small>${reason}</small></span>
-      <time datetime=${at}>${clock(at)}</time>
-    </li>
-  `;
-  return html`
-    <h2 class="section">Rejected alerts <span class="count">${rejected.length}</span></h2>
-    <ul class="list rejected">${rejected.map(row)}</ul>
-  `;
+  const row = ({ labels, by, reason }) => html`<b>${labels.alertname}</b> by ${hostOf(by)}<small>${reason}</small>`;
+  return lossList('Rejected alerts', 'rejected', rejected, row);
 }
 
 /** What our own `alert_relabel_configs` have dropped. */
 function dropList(drops) {
-  if (!drops.length) return null;
-  const row = ({ labels, rule, at, count }) => html`
-    <li>
-      ${icon('muted')}
-      <span>${labels}<small>alert_relabel_configs[${rule}], ${plural(count, 'time')}</small></span>
-      <time datetime=${at}>${clock(at)}</time>
-    </li>
-  `;
+  const row = ({ labels, rule, count }) => html`${labels}<small>alert_relabel_configs[${rule}], ${plural(count, 'time')}</small>`;
+  return lossList('Dropped by relabeling', 'muted', drops, row);
+}
+
+function lossList(title, picture, losses, row) {
+  if (!losses.length) return null;
+  const item = one => html`<li>${icon(picture)}<span>${row(one)}</span><time datetime=${one.at}>${clock(one.at)}</time></li>`;
   return html`
-    <h2 class="section">Dropped by relabeling <span class="count">${drops.length}</span></h2>
-    <ul class="list rejected">${drops.map(row)}</ul>
+    <h2 class="section">${title} <span class="count">${losses.length}</span></h2>
+    <ul class="list rejected">${losses.map(item)}</ul>
   `;
 }
 

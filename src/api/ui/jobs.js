@@ -3,7 +3,7 @@
 import { html } from './html.js';
 import { linkHere, linkTo, replaceLink } from './address.js';
 import { findingLine } from './check.js';
-import { distance, number } from './parts.js';
+import { ago, distance, number } from './parts.js';
 import { now, toMs } from './time.js';
 
 const FIRST_ROWS = 20;
@@ -52,7 +52,7 @@ function jobRow(job) {
     <tr>
       <th scope="row"><bdi>${job.name}</bdi></th>
       <td data-name="Result"><div>${result(job)}</div></td>
-      <td data-name="Last run" class="one-line"><span>${job.lastRunAt ? html`${distance(job.lastRunAt, 1)} ago` : '–'}</span></td>
+      <td data-name="Last run" class="one-line"><span>${ago(job.lastRunAt) ?? '–'}</span></td>
       <td data-name="Due" class="one-line">${due(job)}</td>
     </tr>
   `;

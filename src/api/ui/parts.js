@@ -11,6 +11,10 @@ export function distance(time, units) {
   return html`<time datetime=${time} title=${clock(time)}>${duration(Math.abs(toMs(time) - now()), units)}</time>`;
 }
 
+export function ago(time) {
+  return time && html`${distance(time, 1)} ago`;
+}
+
 /** For how long an alert has been firing. Some are sent ahead of their start. */
 export function age(since) {
   return toMs(since) > now() + 1000 ? html`in ${distance(since, 1)}` : distance(since);
@@ -52,12 +56,12 @@ const NOTIFICATIONS = {
   unconfirmed: one => html`<b>${one.receiver}</b> unknown`,
   pending: one => html`<b>${one.receiver}</b> ${waiting(one.next)}`,
   no_failure_seen: one => html`<b>${one.receiver}</b> probably notified`,
-  notified: one => html`<b>${one.receiver}</b> ${one.at && html`${distance(one.at, 1)} ago`}`,
-  withheld: one => html`<b>${one.receiver}</b> would have been notified ${one.at && html`${distance(one.at, 1)} ago`}`,
+  notified: one => html`<b>${one.receiver}</b> ${ago(one.at)}`,
+  withheld: one => html`<b>${one.receiver}</b> would have been notified ${ago(one.at)}`,
   sent: one => html`<b>${one.receiver}</b> accepted`,
   nobody: one => html`<b>${one.receiver}</b> has no integrations`,
   dropped: one => html`Not sent to <b>${one.receiver}</b>`,
-  acknowledged: one => html`Acknowledged${byAuthor(one.by)} ${distance(one.at, 1)} ago`,
+  acknowledged: one => html`Acknowledged${byAuthor(one.by)} ${ago(one.at)}`,
   silenced: one => html`Silenced${byAuthor(one.by)}, ${distance(one.until)} left`,
   inhibited: one => html`Inhibited by <b>${one.by}</b>`,
   muted: one =>
@@ -146,6 +150,10 @@ export function waitingFor({ error, isOffline }) {
 /** In place of a list that has nothing to show. */
 export function message(title, text) {
   return html`<div class="empty" role="status"><h2>${title}</h2>${text && html`<p>${text}</p>`}</div>`;
+}
+
+export function sum(items, valueOf = item => item) {
+  return items.reduce((total, item) => total + (valueOf(item) ?? 0), 0);
 }
 
 export function number(value) {

@@ -3,7 +3,7 @@
 import { html } from './html.js';
 import { linkHere, linkTo, openLink, replaceLink } from './address.js';
 import { icon } from './icons.js';
-import { matchersFor, printMatchers } from './matchers.js';
+import { filterFor, printMatchers } from './matchers.js';
 import { loadStyles } from './on_demand.js';
 import { number, plural, waitingFor, withCode } from './parts.js';
 import { barTable, figure, hourChart } from './report_charts.js';
@@ -202,19 +202,19 @@ function content(data, isWaiting, params) {
   const totals = paging ? { ...data.totals, pages: paging.totals.pages, notifications: data.totals.pages } : data.totals;
   const more = { ...data.more, ...paged.more };
   /** @param {Record<string, string>} filters */
-  const history = filters => linkTo('history', new URLSearchParams({ since, at: until, ...filtersOf(params), ...filters }));
+  const history = filters => linkTo('history', { since, at: until, ...filtersOf(params), ...filters });
   const receivers = paged.receivers.map(({ name, pages }) => ({
     name: html`<a href=${history({ receiver: name })}>${name}</a>`,
     pair: pages,
   }));
   const alerts = paged.alerts.map(({ name, pages }) => ({
-    name: html`<a href=${history(filterFor({ alertname: name }))}>${name || UNNAMED}</a>`,
+    name: html`<a href=${history({ filter: filterFor({ alertname: name }) })}>${name || UNNAMED}</a>`,
     pair: pages,
   }));
   const sorted = differingFirst(data.flapping.map(({ labels }) => labels));
   const flapping = data.flapping.map(({ labels, flaps }) => ({
     name: html`
-      <a href=${history(filterFor(labels))}>${labels.alertname ?? UNNAMED}</a>
+      <a href=${history({ filter: filterFor(labels) })}>${labels.alertname ?? UNNAMED}</a>
       <span class="labels">${plainLabels(ownLabels(sorted(labels)))}</span>
     `,
     pair: flaps,
@@ -308,7 +308,7 @@ const listRow = (picture, at, subject, [outcome, detail], tone) => html`
  */
 function alertCell({ at, alertname, alerts }, unit = 'alert', labels = {}) {
   const around = { since: iso(toMs(at) - HOUR), at: iso(toMs(at) + HOUR) };
-  const link = linkTo('history', new URLSearchParams({ ...around, ...filterFor({ alertname, ...labels }) }));
+  const link = linkTo('history', { ...around, filter: filterFor({ alertname, ...labels }) });
   const others = Object.entries(labels).filter(([name]) => name !== 'alertname').map(pair => pair.join('='));
   return html`<a href=${link}>${alertname || UNNAMED}</a> <small>${alerts > 1 ? plural(alerts, unit) : others.join(' ')}</small>`;
 }
@@ -328,11 +328,6 @@ function comparison({ current, previous }, format) {
   if (current === null) return `Previously ${format(previous)}`;
   if (current === previous) return 'Unchanged';
   return `${current > previous ? 'Up' : 'Down'} from ${format(previous)}`;
-}
-
-/** @param {Labels} labels */
-function filterFor(labels) {
-  return { filter: printMatchers(matchersFor([labels])) };
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import { html, svg } from './html.js';
 import { Feed } from './feed.js';
-import { number, plural } from './parts.js';
+import { number, plural, sum } from './parts.js';
 import { draw } from './screen.js';
 import { confirms, hasHistory } from './settings.js';
 import { minute, now, toMs } from './time.js';
@@ -148,22 +148,20 @@ function slotTime({ since, slotSeconds }, slot) {
  * @param {Timeline} timeline
  */
 function describe({ firing, started, muted, pages, missed }, timeline) {
-  /** @param {number[]} counts */
-  const total = counts => counts.reduce((sum, count) => sum + count, 0);
   /** @param {number} slot */
   const during = slot => `between ${slotTime(timeline, slot)} and ${slotTime(timeline, slot + 1).slice(-5)}`;
   /** @param {number[]} counts */
-  const last = counts => `${total(counts) > 1 ? 'the last ' : ''}${during(counts.findLastIndex(Boolean))}`;
+  const last = counts => `${sum(counts) > 1 ? 'the last ' : ''}${during(counts.findLastIndex(Boolean))}`;
   const peak = Math.max(...firing);
   const sentences = [];
-  if (total(started)) sentences.push(`${plural(total(started), 'firing')} began, ${last(started)}.`);
+  if (sum(started)) sentences.push(`${plural(sum(started), 'firing')} began, ${last(started)}.`);
   else sentences.push(peak ? 'No new firing began.' : 'Did not fire.');
   if (peak > 1) sentences.push(`Up to ${number(peak)} alerts, first ${during(firing.indexOf(peak))}.`);
-  if (total(muted)) sentences.push(`Last muted ${during(muted.findLastIndex(Boolean))}.`);
-  if (total(pages)) sentences.push(`${plural(total(pages), 'page')}, ${last(pages)}.`);
+  if (sum(muted)) sentences.push(`Last muted ${during(muted.findLastIndex(Boolean))}.`);
+  if (sum(pages)) sentences.push(`${plural(sum(pages), 'page')}, ${last(pages)}.`);
   // Without their log, the Alertmanagers' pages leave no record.
   else if (!confirms) sentences.push('No page recorded.');
-  if (total(missed)) sentences.push(`${plural(total(missed), 'failed page')}, ${last(missed)}.`);
+  if (sum(missed)) sentences.push(`${plural(sum(missed), 'failed page')}, ${last(missed)}.`);
   if (firstRecordedSlot(timeline) > 0) sentences.push(`Unknown before ${minute(timeline.recordedSince)}.`);
   return sentences.join(' ');
 }
