@@ -124,7 +124,11 @@ impl FiringRows<'_> {
         if let Some(first) = delivered.clone().next() {
             AtBackup::Paged(receivers.into_iter().collect(), cause(first))
         } else if self.has_local_routes && self.own.is_empty() {
-            let is_muted = self.was_last_muted() && !is_overdue;
+            // A local silence does not reach Alertmanager. What mutes a local route stands in for
+            // Alertmanager's state only if that was never read.
+            let state = self.last_state();
+            let is_muted =
+                state.map_or(self.muted_at.is_some(), |it| is_mute(it.outcome)) && !is_overdue;
             if is_muted { AtBackup::Held(Hold::UnnamedMute) } else { AtBackup::Absent }
         } else if self.has_open_incident && was_due {
             AtBackup::OpenIncident(Vec::new())
@@ -141,12 +145,16 @@ impl FiringRows<'_> {
         }
     }
 
-    /// An outage makes every state unknown, but does not undo what was known.
     fn was_last_muted(&self) -> bool {
+        let last = self.last_state();
+        self.muted_at > last.map(|one| one.at) || last.is_some_and(|one| is_mute(one.outcome))
+    }
+
+    /// An outage makes every state unknown, but does not undo what was known.
+    fn last_state(&self) -> Option<&Observed> {
         let states =
             self.observed.iter().filter(|one| one.pager.is_some() && one.outcome.is_confirmation());
-        let last = states.into_iter().rfind(|one| one.outcome != Stored::UpstreamUnknown);
-        self.muted_at > last.map(|one| one.at) || last.is_some_and(|one| is_mute(one.outcome))
+        states.copied().rfind(|one| one.outcome != Stored::UpstreamUnknown)
     }
 }
 

@@ -23,7 +23,8 @@ impl Paged {
             PageReason::BackupPaged(_, cause) if is_repeat(&firing, cause) => Got::Pager,
             _ => got(judgment.outcome(), judgment.reason, must_page)?,
         };
-        let got = if got == Got::NoOne && !firing.local.is_empty() { Got::Local } else { got };
+        let is_only_local = matches!(got, Got::NoOne | Got::Muted) && !firing.local.is_empty();
+        let got = if is_only_local { Got::Local } else { got };
         let at = if got == Got::Pager { firing.paged_at } else { firing.backup_paged_at };
         Some(Self {
             outcome: judgment.outcome(),

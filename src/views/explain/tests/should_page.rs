@@ -168,6 +168,33 @@ fn a_firing_that_a_copied_rule_muted_was_not_due() {
 }
 
 #[test]
+fn a_firing_that_was_silenced_after_its_page_was_not_muted_instead() {
+    let yaml = "route: {receiver: pager, group_by: [alertname], group_interval: 1m,
+        routes: [{matchers: [alertname=~Forwarded|Early], receiver: void}]}";
+    let mut tocsin = Instance::with(Some(yaml), Some(&["am"]));
+    let silenced = || State::Muted(UpstreamMute::Silence("id".into()));
+    let states = [
+        ("Both", waiting()),
+        ("Forwarded", waiting()),
+        ("Local", silenced()),
+        ("Early", silenced()),
+    ];
+    for (name, state) in states {
+        let alert = forward(&mut tocsin, name);
+        set(&mut tocsin, &alert, "oncall", state);
+    }
+    tocsin.run_until(at(40));
+    for name in ["Both", "Forwarded"] {
+        tocsin.silence(name, Duration::from_hours(1));
+    }
+    tocsin.run_until(at(200));
+
+    let notes = report(&tocsin)["notes"].to_string();
+    assert!(notes.contains("are not counted as missed: 1 (Early)."), "{notes}");
+    assert_eq!(rows(&tocsin), ["local Local 1"]);
+}
+
+#[test]
 fn the_problems_follow_the_facts_of_a_pagers_firing() {
     let mut tocsin = Instance::with(None, Some(&["am"]));
     for (name, state) in [("Short", waiting()), ("Paged", waiting()), ("Long", overdue())] {
