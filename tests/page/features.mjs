@@ -479,6 +479,18 @@ const tests = {
     assert.equal(await words(page.locator('ol.sample .names')), 'PostgresDown new CPUThrottlingHigh 2 oncall');
   },
 
+  "a History row never shows one alert's labels with another's summary": async ({ page, start }) => {
+    const tocsin = await start();
+    const nodes = nodeNames('db', 4);
+    await tocsin.push(nodes.map(node => alert('NodeDown', { node }, { summary: `${node} is down` })));
+    for (const text of ['', ...nodes]) {
+      await page.goto(`${tocsin.url}#/history?outcome=notified&text=${text}`);
+      const words = await page.locator('.log .what', { hasText: `node=${text}` }).innerText();
+      assert.equal(new Set(words.match(/db-\d+/g)).size, 1, words);
+      if (!text) assert.match(words, /is down/);
+    }
+  },
+
   'a view that cannot be downloaded offers a reload': async ({ page, start }) => {
     const tocsin = await start();
     await page.route('**/history.js', request => request.abort());

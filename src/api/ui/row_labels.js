@@ -108,10 +108,10 @@ export function alertNames({ names, count }) {
 
 /**
  * The summary of a notification, unless it is about another alert than the one that is named first.
- * @param {{ names: Name[], alertname: string, summary: string }} entry
+ * @param {{ names: Name[], fingerprint: string, summary: string }} entry
  */
-export function leadingSummary({ names, alertname, summary }) {
-  return names[0]?.name === alertname ? summary : '';
+export function leadingSummary({ names, fingerprint, summary }) {
+  return names[0]?.fingerprint === fingerprint ? summary : '';
 }
 
 /**

@@ -63,6 +63,8 @@ pub(super) fn add_names(
     for entry in entries.iter_mut().filter(|entry| entry.names.is_empty()) {
         let mut listed = alerts.remove(&entry.id.cast_unsigned()).unwrap_or_default();
         listed.extend(entry.firings.iter().map(|alert| (*alert, true)));
+        // Of equally relevant alerts the first leads, and the entry has only this one's summary.
+        listed.sort_by_key(|(alert, _)| *alert != entry.alert);
         let listed = listed.into_iter().filter_map(|(alert, is_firing)| {
             let matches = wanted.is_some_and(|wanted| wanted.contains_key(&alert));
             let is_new = entry.new_alerts.contains(alert, is_firing);
