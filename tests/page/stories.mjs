@@ -395,6 +395,12 @@ const stories = {
     await page.waitForFunction(() => document.querySelectorAll('.matched').length === 2);
   },
 
+  'a route to a receiver without integrations is not green': async ({ page, url }) => {
+    await page.goto(`${url}#/routes?filter=severity=info`);
+    await page.locator('.matched[data-tone=gray]', { hasText: /nobody\s+no integrations/ }).waitFor();
+    assert.equal(await page.locator('.matched .icon-notified').count(), 0);
+  },
+
   'a filter that the server cannot read': async ({ page, url }) => {
     await page.goto(`${url}#/alerts?filter=${encodeURIComponent('{cluster=~"("}')}`);
     await page.getByText('missing closing )').waitFor();

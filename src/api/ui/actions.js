@@ -12,6 +12,7 @@ import { currentSilence, write } from './writes.js';
 
 /** Whoever has forgotten an alert is notified again after this time. */
 export const LONGEST = 8 * HOUR;
+export const ONLY_LOCAL = "That stops only tocsin's local routes. To stop Alertmanager too, add a silence there.";
 
 function select(queries) {
   return Promise.all(queries.map(query => send('GET', acknowledgementsUrl(query))));
@@ -67,8 +68,7 @@ function describe(selections) {
   if (total('left')) return `Acknowledged ${what}. Acknowledge again for the other ${number(total('left'))}.`;
   const covered = sum(selections, one => one.covered);
   if (covered) return `Acknowledged ${what}. That stops only the backup. To stop Alertmanager too, use a silence.`;
-  if (selections[0].alsoForwarded)
-    return `Acknowledged ${what}. That stops only tocsin's local routes. To stop Alertmanager too, add a silence there.`;
+  if (selections[0].alsoForwarded) return `Acknowledged ${what}. ${ONLY_LOCAL}`;
   return `Acknowledged ${what}. A group stops repeating once all its alerts are acknowledged.`;
 }
 

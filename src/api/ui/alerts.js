@@ -60,7 +60,7 @@ export const alerts = {
   },
 
   keys: {
-    x: key => toggleSelected(key),
+    x: toggleSelected,
     a: (key, feed) => canAcknowledge && changeChosen(acknowledgeSelected, key, feed),
     u: (key, feed) => canAcknowledge && changeChosen(unacknowledge, key, feed),
     s: (key, feed) => canSilence && silenceChosen(key, feed),

@@ -60,13 +60,14 @@ function routeRows(route, matched, depth) {
   const muted = name => html`<small>${icon('muted')}muted by ${name}</small>`;
   const active = name => html`<small>${icon('muted')}active only during ${name}</small>`;
   const row = html`
-    <tr class="depth-${Math.min(depth, DEEPEST)} ${isMatched ? 'matched' : ''}">
+    <tr class="depth-${Math.min(depth, DEEPEST)} ${isMatched ? 'matched' : ''}" data-tone=${route.discards ? 'gray' : 'green'}>
       <td>
         <code>${route.matchers || 'all alerts'}</code>
         ${route.continue && html`<small>continue: true</small>`}
       </td>
       <td>
-        ${isMatched && icon('notified', 'Matched')}<b>${route.receiver}</b>
+        ${isMatched && icon(route.discards ? 'none' : 'notified', 'Matched')}<b>${route.receiver}</b>
+        ${route.discards && html`<small>no integrations</small>`}
         ${route.pager && html`<small>${icon('alerts')}pager</small>`}
         ${route.muteTimeIntervals.map(muted)}${route.activeTimeIntervals.map(active)}
       </td>

@@ -1,9 +1,10 @@
 // A new silence, or one that is changed. The right half shows what it silences.
 
 import { html } from './html.js';
-import { countsOf } from './actions.js';
+import { ONLY_LOCAL, countsOf } from './actions.js';
 import { askAgain, linkTo, openLink, replaceLink } from './address.js';
 import { authorField, knownAuthor } from './author.js';
+import { send } from './feed.js';
 import { fromApi, printMatcher, printMatchers, toApi } from './matchers.js';
 import { caution, choiceButton, plural, waitingFor } from './parts.js';
 import { showToast } from './screen.js';
@@ -29,7 +30,7 @@ let edits;
 let origin;
 
 export const silenceForm = {
-  title: () => heading(),
+  title: heading,
 
   enter: ({ view, params }, before, opener) => {
     const [id, filter] = [params.get('id') ?? undefined, params.get('filter') ?? ''];
@@ -68,7 +69,9 @@ async function load(loading) {
   try {
     const silence = id && (await currentSilence(id));
     const read = !id && (await readField({ filter }));
+    const isCopy = id && (await send('GET', 'api/v1/silenced')).editUpstream.includes(silence.id);
     if (draft !== loading) return;
+    if (isCopy) return replaceLink(`#/silences/${silence.id}`);
     if (!silence) Object.assign(draft, read ? { matchers: switchedOn(read.matchers) } : { typed: filter });
     else if (isExpired(silence)) return replaceLink(linkToRenew(silence));
     else adopt(silence);
@@ -231,11 +234,12 @@ function save(event, feed) {
     startsAt: new Date(before || start ? startsAt() : now() - HOUR),
     endsAt: new Date(endsAt()),
   };
+  const limit = feed.get('preview').data?.unmuted ? ONLY_LOCAL : '';
   const done = async () => {
     openLink(start ? '#/silences' : (origin ?? (before ? '#/silences' : '#/alerts')));
-    if (before) return 'Silence updated.';
-    if (start) return `Silence scheduled for ${length} from ${start}.`;
-    return `${plural((await countsOf(after.matchers)).silenced, 'alert')} silenced for ${length}.`;
+    if (before) return `Silence updated. ${limit}`;
+    if (start) return `Silence scheduled for ${length} from ${start}. ${limit}`;
+    return `${plural((await countsOf(after.matchers)).silenced, 'alert')} silenced for ${length}. ${limit}`;
   };
   write('form', feed, async () => (before && (await conflict(before, after))) || { changes: [{ before, after }], done });
 }

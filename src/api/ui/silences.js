@@ -103,17 +103,19 @@ function silenceRow(silence, feed) {
   `;
 }
 
-function buttons(silence, { expireUpstream, alertmanagers }, feed) {
+function buttons(silence, { expireUpstream, editUpstream, alertmanagers }, feed) {
   if (forwardsOnly) return openInAlertmanager(silence);
   const isExpired = silence.status.state === 'expired';
   const expireButton = text => html`<button @click=${() => expire(silence, feed)}>${text}</button>`;
   if (isAcknowledgement(silence)) return !isExpired && expireButton('Unacknowledge');
   if (isExpired) return html`<a class="button" href=${linkToRenew(silence)}>Recreate…</a>`;
+  const links = alertmanagers.map(url => openInAlertmanager({ ...silence, url }));
+  if (editUpstream.includes(silence.id)) return links;
   const hint = 'Extend by 1h';
   return html`
     <button aria-label=${hint} title=${hint} @click=${() => extend(silence, feed)}>+1h</button>
     <a class="button" href="#/silences/${silence.id}/edit">Edit…</a>
-    ${expireUpstream.includes(silence.id) ? alertmanagers.map(url => openInAlertmanager({ ...silence, url })) : expireButton('Expire')}
+    ${expireUpstream.includes(silence.id) ? links : expireButton('Expire')}
   `;
 }
 

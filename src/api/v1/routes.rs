@@ -116,8 +116,7 @@ fn destinations(labels: &LabelSet, own: Option<&Plan>, paging: Option<&Paging>) 
 
     let Some(own) = own else { return sentences };
     let receivers = own.receivers_of(labels).into_iter().map(|name| {
-        let is_empty = own.receiver(&name).is_some_and(|it| it.integrations.is_empty());
-        format!("{name}{}", if is_empty { " (no integrations)" } else { "" })
+        format!("{name}{}", if discards(own, &name) { " (no integrations)" } else { "" })
     });
     let receivers = Vec::from_iter(receivers).join(", ");
     sentences.push(if !gets(own, labels, paging) {
@@ -128,6 +127,10 @@ fn destinations(labels: &LabelSet, own: Option<&Plan>, paging: Option<&Paging>) 
         format!("tocsin routes it to {receivers}.")
     });
     sentences
+}
+
+fn discards(plan: &Plan, receiver: &str) -> bool {
+    plan.receiver(receiver).is_some_and(|it| it.integrations.is_empty())
 }
 
 /// Says what tocsin's own routes are for. They are a backup's also while it is paging.
@@ -183,6 +186,7 @@ fn tree(plan: &Plan, index: usize, paging: Option<&Paging>) -> Value {
         "matchers": matchers,
         "continue": route.continues,
         "receiver": options.receiver,
+        "discards": discards(plan, &options.receiver),
         "groupBy": match &options.group_by {
             GroupBy::All => json!(["..."]),
             GroupBy::Labels(names) => json!(names),

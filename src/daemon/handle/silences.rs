@@ -35,6 +35,8 @@ pub enum SilenceEditError {
 pub(crate) struct SilenceOrigins {
     /// The IDs of the silences that only an Alertmanager can expire.
     expire_upstream: Vec<SmolStr>,
+    /// Those of them that only an Alertmanager can edit, too.
+    edit_upstream: Vec<SmolStr>,
     /// A handover gives a silence a second ID. This maps the one to ignore to the one to use.
     replaced_by: BTreeMap<SmolStr, SmolStr>,
 }
@@ -43,11 +45,9 @@ impl Handle {
     /// Creates a silence, or updates the one with its ID, and waits until the change is durable.
     /// Returns the ID of the resulting silence. A zero start time means now.
     pub async fn set_silence(&self, silence: Silence) -> Result<SmolStr, SilenceEditError> {
-        // Beside local routes, the Alertmanagers would never hear of the edit.
         if !silence.id.is_empty()
             && let Some(view) = self.engine.delivery().await
-            && view.plan().options().has_local_routes()
-            && view.silences().get(&silence.id).is_some_and(|old| self.belongs_upstream(&view, old))
+            && view.silences().get(&silence.id).is_some_and(|old| self.is_read_only(&view, old))
         {
             return Err(SilenceError::Copied.into());
         }
@@ -73,6 +73,12 @@ impl Handle {
             return Err(SilenceError::Copied.into());
         }
         self.await_durable(self.engine.expire_silence(id).await).await.map(|_id| ())
+    }
+
+    /// Returns true if only an Alertmanager can edit the silence. Beside local routes, the
+    /// Alertmanagers would never hear of the edit.
+    fn is_read_only(&self, view: &DeliveryView, silence: &Silence) -> bool {
+        view.plan().options().has_local_routes() && self.belongs_upstream(view, silence)
     }
 
     /// Returns true if only an Alertmanager can expire the silence.
@@ -101,6 +107,9 @@ impl Handle {
             for (silence, _) in view.silences().iter().filter(|(silence, _)| is_live(silence)) {
                 if self.belongs_upstream(&view, silence) {
                     origins.expire_upstream.push(silence.id.clone());
+                }
+                if self.is_read_only(&view, silence) {
+                    origins.edit_upstream.push(silence.id.clone());
                 }
                 let original = self.upstream.edits.original_id(silence, now);
                 let original = original.and_then(|id| view.silences().get(&id));
