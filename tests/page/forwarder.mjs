@@ -1,6 +1,9 @@
 // A forwarder's views: during an outage and after it, and with local routes.
 
 import assert from 'node:assert/strict';
+import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { newPage } from './browser.mjs';
 import { axeFaults, layoutFaults } from './pictures.mjs';
 import { SIZES, alertmanagerYml, critical } from './sidecars.mjs';
@@ -49,24 +52,86 @@ async function bothPathsShow(page, tocsin, alertmanager) {
   assert.equal(link, `${alertmanager.url}#/silences/new?filter=${filter}`);
   await page.getByRole('button', { name: 'Silence 1 alert' }).waitFor();
   assert.deepEqual([...(await layoutFaults(page)), ...(await axeFaults(page))], []);
+  await page.getByRole('button', { name: 'Silence 1 alert' }).click();
+  await page.locator('.toast').getByText(/1 alert silenced for 2h.*To stop Alertmanager too/).waitFor();
+}
+
+async function copiesAreReadOnly(page, tocsin, alertmanager) {
+  const times = { startsAt: new Date(), endsAt: new Date(Date.now() + 3_600_000) };
+  const silence = value => ({ matchers: [{ name: 'alertname', value, isRegex: false }], ...times, createdBy: 'ana', comment: '' });
+  const { silenceID } = await alertmanager.silence(silence('Theirs'));
+  await tocsin.silence(silence('Ours'));
+  const actions = async name => {
+    const row = page.locator('.silence', { hasText: name });
+    await row.waitFor();
+    return row.locator('.buttons > *').allInnerTexts();
+  };
+
+  await page.goto(`${tocsin.url}#/silences`);
+  assert.deepEqual(await actions('Theirs'), ['Open in Alertmanager']);
+  assert.deepEqual(await actions('Ours'), ['+1h', 'Edit…', 'Expire']);
+  await page.goto(`${tocsin.url}#/silences/${silenceID}/edit`);
+  await page.getByRole('link', { name: 'Show all silences' }).waitFor();
+  assert.deepEqual(await actions('Theirs'), ['Open in Alertmanager']);
+}
+
+async function targetsChange(page, tocsin, setTargets) {
+  const mistyped = '127.0.0.1:9094,127.0.0.1:9096';
+  await tocsin.push([critical('DiskFull', 'db', 'Full')]);
+  await page.goto(tocsin.url);
+  await page.locator('li.group', { hasText: 'DiskFull' }).locator('li.no_failure_seen').waitFor();
+
+  setTargets([mistyped]);
+  await page.goto(`${tocsin.url}#/history`);
+  await page.locator('.log .alertmanager_unknown', { hasText: mistyped }).first().waitFor();
+
+  await tocsin.push([critical('NodeDown', 'db', 'Down')]);
+  await page.goto(`${tocsin.url}#/alerts?text=NodeDown`);
+  const lines = page.locator('li.group', { hasText: 'NodeDown' }).locator('.notifications');
+  await lines.getByText(`${mistyped} waiting`).waitFor();
+  setTargets([]);
+  await lines.getByText('The discovery of Alertmanagers failing').waitFor();
+  assert.equal(await lines.getByText(mistyped).count(), 0);
 }
 
 export async function testForwarder(browser, { address }, report) {
-  await report('feature: a forwarder with local routes shows both paths', async () => {
-    const routes = { 'alertmanager.yml': alertmanagerYml(address) };
-    const alertmanager = await startTocsin({ files: routes });
-    const config = `alerting: {alertmanagers: [{static_configs: [{targets: ['${new URL(alertmanager.url).host}']}]}]}`;
-    const tocsin = await startTocsin({ files: { 'prometheus.yml': config, ...routes }, flags: ['--delivery.local=always'] });
-    const { page, context, errors } = await newPage(browser, { viewport: SIZES.phone, reducedMotion: 'reduce' });
+  const routes = { 'alertmanager.yml': alertmanagerYml(address) };
+  for (const [name, test] of Object.entries({ 'shows both paths': bothPathsShow, 'offers no edit of a copied silence': copiesAreReadOnly }))
+    await report(`feature: a forwarder with local routes ${name}`, async () => {
+      const alertmanager = await startTocsin({ files: routes });
+      const config = `alerting: {alertmanagers: [{static_configs: [{targets: ['${new URL(alertmanager.url).host}']}]}]}`;
+      const tocsin = await startTocsin({ files: { 'prometheus.yml': config, ...routes }, flags: ['--delivery.local=always'] });
+      const { page, context, errors } = await newPage(browser, { viewport: SIZES.phone, reducedMotion: 'reduce' });
 
-    await bothPathsShow(page, tocsin, alertmanager);
+      await test(page, tocsin, alertmanager);
+      assert.deepEqual(errors, []);
+      await context.close();
+      await Promise.all([tocsin.remove(), alertmanager.remove()]);
+    });
+
+  await report('feature: a forwarder names a mistyped target, and waits for none that has left', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'tocsin-targets-'));
+    const [file, draft] = ['targets.json', 'draft'].map(name => join(folder, name));
+    const setTargets = targets => {
+      writeFileSync(draft, JSON.stringify([{ targets }]));
+      renameSync(draft, file);
+    };
+    const alertmanager = await startTocsin({ files: routes });
+    setTargets([new URL(alertmanager.url).host]);
+    const config = `alerting: {alertmanagers: [{file_sd_configs: [{files: ['${file}']}]}]}`;
+    const flags = ['local=always', 'pagers=db/.*', 'confirm-interval=500ms', 'fallback-after=5s'].map(flag => `--delivery.${flag}`);
+    const tocsin = await startTocsin({ files: { 'prometheus.yml': config, ...routes }, flags });
+    const { page, context, errors } = await newPage(browser);
+
+    await targetsChange(page, tocsin, setTargets);
     assert.deepEqual(errors, []);
     await context.close();
     await Promise.all([tocsin.remove(), alertmanager.remove()]);
+    rmSync(folder, { recursive: true });
   });
 
   await report('feature: a forwarder lists what waits', async () => {
-    const alertmanager = await startTocsin({ files: { 'alertmanager.yml': alertmanagerYml(address) } });
+    const alertmanager = await startTocsin({ files: routes });
     await alertmanager.stop();
     const entry = `{static_configs: [{targets: ['${new URL(alertmanager.url).host}']}]}`;
     const config = `{global: {resolve_timeout: 1s}, alerting: {alertmanagers: [${entry}]}}`;

@@ -34,7 +34,9 @@ impl AlertTableCache {
         let upstream = daemon.upstream_silences().await;
         let live = daemon.live().await?;
         let (cache, confirmation) = (Arc::clone(self), daemon.confirmation());
-        Some(move || cache.of(live, upstream, confirmation))
+        let mut departed = live.alertmanagers.clone();
+        departed.retain(|url| !daemon.is_discovered(url));
+        Some(move || cache.of(live, upstream, confirmation, departed))
     }
 
     fn of(
@@ -42,10 +44,12 @@ impl AlertTableCache {
         live: Arc<StatusView>,
         upstream: Option<Arc<UpstreamSilences>>,
         confirmation: Option<Arc<ConfirmationSummary>>,
+        departed: Vec<Arc<str>>,
     ) -> Arc<AlertTable> {
         let mut newest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let is_current = |table: &AlertTable| {
             Arc::ptr_eq(&table.source, &live)
+                && table.departed == departed
                 && table.upstream.as_ref().map(Arc::as_ptr) == upstream.as_ref().map(Arc::as_ptr)
                 && table.confirmation.as_ref().map(Arc::as_ptr)
                     == confirmation.as_ref().map(Arc::as_ptr)
@@ -54,7 +58,7 @@ impl AlertTableCache {
             Some(table) if is_current(table) => Arc::clone(table),
             _ => {
                 let table = AlertTable::new(live, upstream, confirmation, newest.as_deref());
-                Arc::clone(newest.insert(Arc::new(table)))
+                Arc::clone(newest.insert(Arc::new(AlertTable { departed, ..table })))
             }
         }
     }
@@ -169,6 +173,9 @@ pub(super) struct AlertTable {
     /// Set if tocsin only forwards alerts.
     pub(super) upstream: Option<Arc<UpstreamSilences>>,
     confirmation: Option<Arc<ConfirmationSummary>>,
+    /// The push URLs of the Alertmanagers that have left discovery. The engine keeps an entry's last
+    /// ones, so that their successors inherit what is pending.
+    pub(super) departed: Vec<Arc<str>>,
     /// Parallel to [`StatusView::alerts`].
     pub(super) entries: Vec<Entry>,
     pub(super) rows: Vec<Row>,
@@ -248,6 +255,7 @@ impl AlertTable {
             muted,
             memberships,
             responses: ResponseCache::default(),
+            departed: Vec::new(),
             source,
             live,
             upstream,

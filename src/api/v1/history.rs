@@ -14,10 +14,12 @@ use crate::api::http::query::{Query, run_filter_query};
 use crate::api::http::response::Response;
 use crate::daemon::{Handle, clock};
 use crate::engine::{Plan, StatusView};
-use crate::history::{AlertName, Gap, History, Search, SearchEntry, SearchResult, Zone};
+use crate::history::{
+    AlertName, Gap, History, NotificationOutcome, Search, SearchEntry, SearchResult, Zone,
+};
 use crate::model::{LabelSet, MatcherMode, Timestamp};
 use crate::views::explain::response::Position;
-use crate::views::explain::{check_receiver, gap_notes};
+use crate::views::explain::{check_receiver, gap_notes, host};
 
 const HOUR: Duration = Duration::from_hours(1);
 /// The longest histogram: one week.
@@ -179,6 +181,17 @@ fn name(alerts: &AlertName, with_labels: bool) -> Value {
     name
 }
 
+/// The reason of an Unknown entry is a fault of one Alertmanager, and a list has no other place to
+/// say which.
+fn reason(entry: &SearchEntry) -> String {
+    match entry.alertmanager.as_deref().map(host) {
+        Some(host) if entry.outcome == NotificationOutcome::UpstreamUnknown && !host.is_empty() => {
+            format!("{host}: {}", entry.reason)
+        }
+        _ => entry.reason.clone(),
+    }
+}
+
 pub(super) fn event(entry: &SearchEntry, with_labels: bool) -> Value {
     let mut event = json!({
         "id": entry.id,
@@ -191,7 +204,7 @@ pub(super) fn event(entry: &SearchEntry, with_labels: bool) -> Value {
         "outcome": entry.outcome.as_str(),
         "receivers": entry.receivers,
         "integrations": entry.integrations,
-        "reason": entry.reason,
+        "reason": reason(entry),
         "attempts": entry.attempts,
         "answeredAt": entry.answered_at.to_rfc3339_millis(),
         "why": entry.why,

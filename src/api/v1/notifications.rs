@@ -317,7 +317,10 @@ fn add_receiver(
 }
 
 fn add_alertmanagers(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert) {
-    if table.live.alertmanagers.is_empty() && who_notifies(&table.live) != "shadow" {
+    let awaits_discovery = table.live.alertmanagers.is_empty()
+        || (table.live.at_alertmanagers(alert))
+            .any(|(url, at)| at == ForwardStatus::Pending && table.departed.contains(url));
+    if awaits_discovery && who_notifies(&table.live) != "shadow" {
         count(summaries, LineState::Failed, DISCOVERY_NAME);
         if alert.has_timed_out {
             count(summaries, LineState::Pending, ALERTMANAGER);
@@ -329,6 +332,7 @@ fn add_alertmanagers(summaries: &mut Summaries, table: &AlertTable, alert: &Live
     for (url, at) in table.live.at_alertmanagers(alert) {
         let (kind, error) = match at {
             ForwardStatus::Accepted if has_receivers => continue,
+            ForwardStatus::Pending if table.departed.contains(url) => continue,
             ForwardStatus::Pending => (LineState::Pending, None),
             ForwardStatus::Accepted => (LineState::Sent, None),
             ForwardStatus::Rejected(reason) => (LineState::Failed, Some(reason.into())),

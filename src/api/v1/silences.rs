@@ -134,7 +134,8 @@ pub(crate) async fn preview(
 
         // A tocsin that only forwards has no silences of its own.
         let is_upstream = table.live.delivery.is_none();
-        let elsewhere = table.live.alertmanagers.iter().filter(|_| is_upstream);
+        let elsewhere = table.live.alertmanagers.iter();
+        let elsewhere = elsewhere.filter(|url| is_upstream && !table.departed.contains(url));
         let elsewhere: Vec<&str> = elsewhere.map(|url| ui_url(url)).collect();
         let sample = sample.collect::<Vec<_>>();
         let mut body = json!({ "alerts": found.len(), "sample": sample, "elsewhere": elsewhere });

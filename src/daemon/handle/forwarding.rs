@@ -49,6 +49,11 @@ impl Handle {
         (list(&found.active), list(&found.dropped))
     }
 
+    /// Returns true if discovery lists the Alertmanager with this push URL.
+    pub(crate) fn is_discovered(&self, url: &str) -> bool {
+        self.engine.active().borrow().iter().any(|to| *to.url == *url)
+    }
+
     /// Asks the Alertmanagers with these push URLs what mutes an alert. Leaves out those that do
     /// not respond quickly.
     pub async fn upstream_statuses(
