@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The machine on which walkthroughs.rs follows the guides. It is sourced as the first process of new mount, network and
-# PID namespaces, so nothing that it writes or starts outlives the test. TOCSIN, RULE_ENGINE, ALERTMANAGER and PROMETHEUS
-# name the binaries, and ROOT the repository.
+# PID namespaces, so nothing that it writes or starts outlives the test. TOCSIN, RULE_ENGINE, ALERTMANAGER, PROMETHEUS
+# and VMALERT name the binaries, and ROOT the repository.
 
 [ $$ = 1 ] || { echo "sandbox.sh needs its own namespaces" >&2; exit 1; }
 
@@ -12,6 +12,9 @@ service_user=65534
 tocsin_pid=''
 service_pid=''
 prometheus_pid=''
+alertmanager_pids=()
+has_peer=false
+peer_pid=''
 timers=(--delivery.confirm-interval=1s)
 trap '[ $? = 0 ] || { set +x; tail -n 15 "$work"/*.log >&2; }' EXIT
 
@@ -44,7 +47,7 @@ ip address add 10.0.0.1/24 dev lo
 ip route add default dev lo src 10.0.0.1
 rm -f /etc/hosts
 printf '%s\n' "127.0.0.1 localhost prometheus $HOSTNAME" '10.0.1.10 alertmanager-0' '10.0.1.11 alertmanager-1' \
-  '10.0.0.20 hooks.example.org heartbeat.example.org' >/etc/hosts
+  '10.0.1.1 prometheus-0' '10.0.1.10 prometheus-1' '10.0.0.20 hooks.example.org heartbeat.example.org' >/etc/hosts
 
 # Repeats a command until it succeeds, for up to a minute.
 retry() {
@@ -72,6 +75,7 @@ save() {
     sed -e '/^  routes:$/r '<(grep '^    - ' <<<"$2") -e '/^receivers:$/r '<(grep '^  - ' <<<"$2") before.yml >paging.yml
     return
   fi
+  [ "$1" != "Alertmanager's web.yml" ] || { change_alertmanagers_password "$2"; return; }
   if [ "$1" = '/etc/default/tocsin, additions' ]; then
     printf %s "$2" >>/etc/default/tocsin
     return
@@ -108,8 +112,11 @@ sudo() {
   [ "$1" != packaging/install.sh ] || start_tocsin_service
 }
 
-# Prints the values of a key in tocsin's installed units.
-unit_value() { sed -n "s/^$1=//p" /usr/lib/systemd/system/tocsin.{service,socket}; }
+# Prints the values of a key in tocsin's installed units, and in the socket's drop-ins.
+unit_value() (
+  shopt -s nullglob
+  sed -n "s/^$1=//p" /usr/lib/systemd/system/tocsin.{service,socket} /etc/systemd/system/tocsin.socket.d/*.conf
+)
 
 # Runs the installed unit's command as its user and on its sockets. systemd's own parser reads /etc/default/tocsin.
 start_tocsin_service() {
@@ -120,14 +127,24 @@ start_tocsin_service() {
   variables=$(XDG_CONFIG_HOME=$work/.config /usr/lib/systemd/user-environment-generators/30-systemd-environment-d-generator)
   read -ra start < <(sh -euc "$(unit_value Environment); $variables; echo $(unit_value ExecStart)")
   [[ ${start[*]} != *--delivery.pagers* ]] || read -ra start <<<"${start[*]} $SHORT_TIMERS"
-  mapfile -t addresses < <(unit_value ListenStream)
+  # An empty value clears the list.
+  mapfile -t addresses < <(unit_value ListenStream | tac | sed '/^$/,$d' | tac)
 
   [ -z "$tocsin_pid" ] || stop "$tocsin_pid"
   systemd-socket-activate "${addresses[@]/#/--listen=}" setpriv --reuid=tocsin --regid=tocsin --init-groups "${start[@]}" 2>>"$work/service.log" &
   tocsin_pid=$!
-  retry shows "${addresses[1]}/-/ready" OK
+  retry shows 127.0.0.1:9095/-/ready OK
   chgrp "$(unit_value SocketGroup)" "${addresses[0]}"
   chmod "$(unit_value SocketMode)" "${addresses[0]}"
+  [ $has_peer = false ] || start_peer "${start[@]}"
+}
+
+# Runs the service's command on the pair's other host, which shares the Alertmanagers' network.
+start_peer() {
+  [ -z "$peer_pid" ] || stop "$peer_pid"
+  ip netns exec alertmanagers systemd-socket-activate --listen=9095 "${@/=\/var\/lib\/tocsin/=$work/peer}" 2>>"$work/peer.log" &
+  peer_pid=$!
+  retry shows prometheus-1:9095/-/ready OK
 }
 
 # Runs the command of the notifier guide's unit, as an unprivileged user with the unit's groups.
@@ -163,7 +180,7 @@ systemctl() {
   [ "$*" != "enable --now rule-engine" ] || { start_rule_engine_service; return; }
   [[ $1 != @(daemon-reload|enable) ]] || return 0
   [ "$*" != "reload prometheus" ] || { kill -HUP "$prometheus_pid"; return; }
-  [ "$*" != "restart tocsin" ] || { start_tocsin_service; return; }
+  [[ $* != restart*' tocsin' ]] || { start_tocsin_service; return; }
   [ "$*" = "restart $unit" ]
   [ -z "$service_pid" ] || stop "$service_pid"
   local start
@@ -172,6 +189,14 @@ systemctl() {
   service_pid=$!
   retry shows localhost:9093/-/ready OK
 }
+
+# The guides use ssh only to stop an Alertmanager.
+ssh() {
+  [ "${*:2}" = "sudo systemctl stop $unit" ]
+  stop "${alertmanager_pids[${1#alertmanager-}]}"
+}
+
+vmalert() { "$VMALERT" "$@" -evaluationInterval=3s 2>"$work/vmalert.log" & }
 
 # Starts Prometheus with the guide's file, and waits until it has discovered each of the given Alertmanagers.
 prometheus_finds() {
@@ -213,9 +238,8 @@ ThreadingHTTPServer(("hooks.example.org", 80), Handler).serve_forever()
 ' >"$work/webhook.log" 2>/dev/null &
 retry curl -sf hooks.example.org
 
-# A Prometheus with two Alertmanagers. They get their own network namespace, so that tocsin can listen on port 9093 of all
-# interfaces.
-with_prometheus() {
+# Two Alertmanagers. They get their own network namespace, so that tocsin can listen on port 9093 of all interfaces.
+with_alertmanagers() {
   ip netns add alertmanagers
   ip link add local type veth peer name remote netns alertmanagers
   ip address add 10.0.1.1/24 dev local
@@ -235,13 +259,20 @@ receivers:
   - {name: chat, slack_configs: [{api_url: "http://hooks.example.org/chat"}]}
   - {name: on-call, pagerduty_configs: [{routing_key: key, url: "http://hooks.example.org/revoked"}]}
 '
+  touch alertmanager-web.yml
   for index in 0 1; do
     ip -n alertmanagers address add 10.0.1.1$index/24 dev remote
     ip netns exec alertmanagers $unit --config.file=paging.yml --storage.path="$work/alertmanager-$index" \
       --web.listen-address=10.0.1.1$index:9093 --cluster.listen-address=10.0.1.1$index:9094 --cluster.peer=10.0.1.10:9094 \
-      2>"$work/alertmanager-$index.log" &
+      --web.config.file=alertmanager-web.yml 2>"$work/alertmanager-$index.log" &
+    alertmanager_pids+=($!)
     retry shows alertmanager-$index:9093/-/ready OK
   done
+}
+
+# A Prometheus that sends to them.
+with_prometheus() {
+  with_alertmanagers
   save /etc/prometheus/rules.yml 'groups: [{name: all, rules: [{alert: LowDisk, expr: vector(1), labels: {severity: warning}},
     {alert: DiskFull, expr: vector(0) > 1, labels: {severity: critical}}]}]'
   save /etc/prometheus/prometheus.yml '
@@ -392,10 +423,9 @@ before_service() {
   mount -t tmpfs -o size=1m none /srv
 }
 
-# Succeeds if the local route and the Alertmanagers' pager have got DiskAlmostFull: with the status $1, and the action $2.
+# Succeeds if the local route and the Alertmanagers' pager have got the alert $1: with the status $2, and the action $3.
 both_paths_got() {
-  grep -q "^{[^{]*\"status\":\"$1\".*DiskAlmostFull" "$work/webhook.log" &&
-    grep -q "\"event_action\":\"$2\".*DiskAlmostFull" "$work/webhook.log"
+  grep -q "^{[^{]*\"status\":\"$2\".*$1" "$work/webhook.log" && grep -q "\"event_action\":\"$3\".*$1" "$work/webhook.log"
 }
 
 after_service() {
@@ -405,15 +435,121 @@ after_service() {
   curl --fail -X POST localhost:9095/-/reload
 
   fallocate --length 1m /srv/full
-  retry both_paths_got firing trigger
+  retry both_paths_got DiskAlmostFull firing trigger
   rm /srv/full
-  retry both_paths_got resolved resolve
+  retry both_paths_got DiskAlmostFull resolved resolve
 
   # The example's relabeling keeps Watchdog, and the local routes discard it.
   retry shows 'alertmanager-1:9093/api/v2/alerts?filter=cluster=example' Watchdog
   [ "$(grep -c '^{[^{]*"status":.*Watchdog' "$work/webhook.log")" = 0 ]
   [ ! -s "$work/rule-engine.log" ]
   setpriv --reuid=$service_user --regid=tocsin --clear-groups test -e /etc/tocsin/routes.yml -a ! -r /etc/tocsin/routes.yml
+}
+
+before_whole_setup() { before_service; }
+
+fire_from_every_sender() {
+  curl --fail -X POST alertmanager-{0,1}:9093/-/reload
+  sed -i 's/^route:$/&\n  group_wait: 0s\n  group_interval: 1s/' /etc/tocsin/routes.yml
+  curl --fail -X POST localhost:9095/-/reload
+
+  sed -i 's/vector(0) > 1/vector(1)/' /etc/prometheus/rules.yml
+  kill -HUP "$prometheus_pid"
+
+  fallocate --length 1m /srv/full
+  install examples/rule_engine.py /usr/local/bin
+  setpriv --reuid=$service_user --regid=$service_user --groups=tocsin rule_engine.py /run/tocsin/tocsin.sock /srv 2>"$work/rule-engine.log" &
+
+  # The job is not installed, so it exits with 127.
+  setpriv --reuid=www-data --regid=www-data --init-groups sh -c "$(sed -n 's/.* www-data //p' /etc/cron.d/export)" || [ $? = 127 ]
+}
+
+after_whole_setup() {
+  for alert in DiskFull DiskAlmostFull ExportFailed; do
+    retry both_paths_got $alert firing trigger
+  done
+  retry grep -q 'heartbeat from' "$work/webhook.log"
+  [[ $(tocsin check) == *'1 watched'* ]]
+}
+
+# The installed service, which forwards to the Alertmanagers in the list $1.
+with_forwarder() {
+  with_checkout
+  packaging/install.sh .cargo/bin/tocsin
+  save /etc/tocsin/alertmanagers.yml "- targets: [$1]"
+  start_tocsin_service
+}
+
+before_draining() {
+  with_alertmanagers
+  with_forwarder alertmanager-0:9093
+  tocsin alert add ExportFailed --end=+1h
+  retry shows alertmanager-0:9093/api/v2/alerts ExportFailed
+}
+
+after_draining() {
+  retry shows alertmanager-1:9093/api/v2/alerts ExportFailed
+  [[ $(tocsin queues) != *alertmanager-0* ]]
+}
+
+# Prints a web configuration with the hash of the password $2 in place of HASH in $1.
+with_hash() { echo "${1/HASH/$(htpasswd -niB prometheus <<<"$2" | cut -d: -f2)}"; }
+
+before_rotation() {
+  password=old
+  with_alertmanagers
+  with_hash 'basic_auth_users: {prometheus: HASH}' $password >alertmanager-web.yml
+  save /etc/prometheus/alertmanager.password $password
+  with_forwarder 'alertmanager-0:9093, alertmanager-1:9093'
+  echo '      basic_auth: {username: prometheus, password_file: /etc/prometheus/alertmanager.password}' >>/etc/tocsin/prometheus.yml
+  curl --fail -X POST localhost:9095/-/reload
+  tocsin alert add Before --end=+1h
+  retry shows prometheus:old@alertmanager-1:9093/api/v2/alerts Before
+}
+
+has_401() { [[ $(tocsin queues) == *'401 Unauthorized'* ]]; }
+
+# Applies the web configuration $1. An alert fires before tocsin has the new password.
+change_alertmanagers_password() {
+  with_hash "$1" "$password" >new.yml
+  mv new.yml alertmanager-web.yml
+  tocsin alert add Between --end=+1h
+  retry has_401
+}
+
+after_rotation() {
+  for index in 0 1; do
+    retry shows "prometheus:$password@alertmanager-$index:9093/api/v2/alerts" Between
+  done
+}
+
+before_vmalert() {
+  "${VMALERT%/*}/victoria-metrics" -storageDataPath="$work/metrics" 2>"$work/victoria-metrics.log" &
+  with_alertmanagers
+  with_forwarder 'alertmanager-0:9093, alertmanager-1:9093'
+  retry shows localhost:8428/health OK
+}
+
+after_vmalert() { retry shows alertmanager-1:9093/api/v2/alerts Watchdog; }
+
+# Two hosts with the same local routes.
+before_pair() {
+  with_prometheus
+  with_forwarder 'alertmanager-0:9093, alertmanager-1:9093'
+  sed -i 's/^route:$/&\n  group_wait: 0s/' /etc/tocsin/routes.yml
+  echo 'LOCAL_ROUTES="--config.file=/etc/tocsin/routes.yml --delivery.local=always"' >>/etc/default/tocsin
+  has_peer=true
+}
+
+is_notified_at() { output=$(tocsin explain DiskFull --receiver local --tocsin.url="http://$1:9095"); }
+
+after_pair() {
+  retry shows localhost:9090/api/v1/alertmanagers prometheus-1:9095
+  sed -i 's/vector(0) > 1/vector(1)/' /etc/prometheus/rules.yml
+  kill -HUP "$prometheus_pid"
+  retry is_notified_at prometheus-0
+  retry is_notified_at prometheus-1
+  [ "$(grep -c '^{[^{]*"status":"firing".*DiskFull' "$work/webhook.log")" = 1 ]
 }
 
 before_deployment() {

@@ -73,6 +73,7 @@ async fn run_in_sandbox(name: &str, steps: &str) {
         )
         .env("ALERTMANAGER", Release::Newest.server())
         .env("PROMETHEUS", program("prometheus", "3.", "prometheus"))
+        .env("VMALERT", program("victoria-metrics", "", "vmalert"))
         .current_dir(&directory)
         .stdin(Stdio::null())
         .kill_on_drop(true)
@@ -140,6 +141,40 @@ async fn the_notifier_works_as_a_service_with_the_python_rule_engine() {
         "docs/scripts.md#watch-a-cron-job",
     ];
     follow("service", &sections).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers and systemd"]
+async fn the_whole_setup_works_and_shows_who_was_paged() {
+    let setup = script(&Page::section("docs/notifier/README.md#the-whole-setup"));
+    let history = script(&Page::section("docs/on-call.md#find-out-who-was-paged"));
+    run_in_sandbox("whole_setup", &format!("{setup}fire_from_every_sender\n{history}")).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers and systemd"]
+async fn an_alertmanager_is_added_and_another_drained() {
+    follow("draining", &["docs/operations.md#add-or-drain-an-alertmanager"]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers and systemd"]
+async fn rotating_alertmanagers_password_loses_no_alert() {
+    follow("rotation", &["docs/operations.md#rotate-alertmanagers-password"]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers and systemd"]
+async fn forwarding_for_vmalert_works() {
+    follow("vmalert", &["docs/notifier/README.md#forward-for-vmalert"]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers and systemd"]
+async fn a_pair_with_local_routes_pages_once() {
+    let sections =
+        ["docs/install.md#open-the-port", "docs/notifier/README.md#an-ha-pair-with-local-routes"];
+    follow("pair", &sections).await;
 }
 
 /// `.ci/run` runs the README's demo and test commands.
