@@ -1,11 +1,10 @@
-//! `expected_alerts`, and the recipe for an outgoing heartbeat.
+//! `expected_alerts`, and a `Watchdog` that is routed to a dead man's switch.
 
 use std::time::Duration;
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::docs::markdown::Page;
 use crate::harness::{Prometheus, Reply, Sink, TocsinBuilder, eventually};
 
 const EXPECTED: &str = "expected_alerts:
@@ -97,16 +96,37 @@ async fn the_gauge_shows_a_failing_receiver_until_it_recovers() {
     eventually("the gauge is 0", || async { (failing().await == Some(0.0)).then_some(()) }).await;
 }
 
-/// The manual's `alertmanager.yml` and the shipped rule, with short timers.
+/// The inhibition's source excludes the `heartbeat` receiver. Otherwise an outage of the switch
+/// would inhibit the only notification that can clear it.
+const WATCHDOG_ROUTES: &str = r#"
+route:
+  receiver: oncall
+  routes:
+    - matchers: [alertname="Watchdog"]
+      receiver: heartbeat
+      group_wait: 0s
+      group_interval: 1m
+      repeat_interval: 1m
+inhibit_rules:
+  - source_matchers: [alertname="TocsinReceiverFailing", receiver!="heartbeat"]
+    target_matchers: [alertname="Watchdog"]
+receivers:
+  - name: oncall
+    webhook_configs:
+      - url: https://pager.example.org/hooks/oncall
+  - name: heartbeat
+    webhook_configs:
+      - url: https://switch.example.org/ping
+        send_resolved: false
+"#;
+
+/// The shipped rule `TocsinReceiverFailing` inhibits the `Watchdog`, with short timers.
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn the_outgoing_heartbeat_stops_while_a_receiver_fails() {
     let oncall = Sink::start().await;
     let switch = Sink::start().await;
-    let page =
-        Page::section("docs/replacing-alertmanager/README.md#route-watchdog-to-a-dead-mans-switch");
-    let recipe = &page.blocks.last().expect("the routes").text;
-    let recipe = recipe
+    let recipe = WATCHDOG_ROUTES
         .replace("https://pager.example.org", &format!("http://{}", oncall.address()))
         .replace("https://switch.example.org", &format!("http://{}", switch.address()))
         .replace("1m", "500ms")
