@@ -9,17 +9,17 @@ use super::terminal::Screen;
 use crate::daemon::Options;
 
 const INTRODUCTION: &str = "\
-tocsin forwards and routes alerts, and pages you when Alertmanager does not.
+tocsin forwards alerts durably, and pages a backup when Alertmanager does not.
 Start with `tocsin demo`. It needs no configuration, and pages no one.";
 
 pub(super) const RECIPES: &str = "\
-Protect a Prometheus. fallback.yml names a backup, in Alertmanager's format:
+Forward alerts to discovered Alertmanagers (see prometheus.yml.example):
+  tocsin --config.file=prometheus.yml --web.listen-address=unix:tocsin.sock
+Page a backup, which fallback.yml names in Alertmanager's format:
   tocsin --prometheus.url=http://localhost:9090 --config.file=fallback.yml \\
     --delivery.pagers=pagerduty
 Add 127.0.0.1:9095 to Prometheus's alerting.alertmanagers, reload it, and run:
-  tocsin check --drill --wait=2m
-Forward from a socket to discovered Alertmanagers (see prometheus.yml.example):
-  tocsin --config.file=prometheus.yml --web.listen-address=unix:tocsin.sock";
+  tocsin check --drill --wait=2m";
 
 /// The short help has no room for this.
 const CRON_RECIPE: &str = "\
@@ -49,8 +49,8 @@ const GROUPS: [(&str, &[&str]); 4] = [
         "Commands for setting up",
         &["demo", "audit", "check", "check-config", "notify", "completion"],
     ),
-    ("Commands for being on call", &["explain", "ack", "unack", "silence", "history", "report"]),
     ("Commands for forwarding", &["alert", "alert-on-failure", "queues", "rejected"]),
+    ("Commands for being on call", &["explain", "ack", "unack", "silence", "history", "report"]),
     (
         "Commands for replacing Alertmanager (--config.file=alertmanager.yml)",
         &["config", "cluster", "template", "test", "replay", "compare"],

@@ -403,7 +403,8 @@ pub struct Options {
     pub must_page: Vec<Matchers>,
 
     /// URL of an external dead man's switch. tocsin requests it every minute while `tocsin check`
-    /// passes, or fails only because a changed backup is untested. Without receivers,
+    /// passes, or fails only because a changed backup is untested. Without a backup, a dead rule
+    /// engine stops it only until RuleEngineSilent is delivered. Without receivers,
     /// --prometheus.url, --delivery.pagers and --delivery.must-page, `tocsin check --forwarding`
     /// decides.
     #[arg(long = "heartbeat.url", help_heading = HEARTBEAT, value_name = "URL",

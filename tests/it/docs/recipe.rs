@@ -26,7 +26,9 @@ fn the_short_help_and_the_service_have_the_flags_of_the_readme() {
     let readme = read("README.md");
     let (_, steps) = readme.split_once("## Page a backup").expect("the recipe");
     let recipe = flags_in(steps);
-    assert_eq!(flags_in(&read("src/cli/help.rs").replace(r"\\", r"\")), recipe);
+    let help = read("src/cli/help.rs").replace(r"\\", r"\");
+    let (_, steps) = help.split_once("Page a backup").expect("the recipe");
+    assert_eq!(flags_in(steps), recipe);
 
     let service = service_recipe();
     for flag in recipe.replace("=fallback.yml", "=/etc/tocsin/fallback.yml").split(' ') {
