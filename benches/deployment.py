@@ -55,6 +55,13 @@ class Fault:
 
 
 @dataclass
+class Firing:
+    group: str
+    start: int
+    end: int
+
+
+@dataclass
 class Message:
     """A delivered notification. `firing` has each alert's `key` label, or its name."""
 

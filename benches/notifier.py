@@ -3,9 +3,9 @@
 
 PART is `prometheus` or `events`.
 Each case runs at two sites at once. The senders push to Alertmanager directly at one,
-and only through tocsin at the other. Prometheus sends to three clustered Alertmanagers,
-and scripts push their events to one. Either part takes about 20m, and leaves
-each site's logs and messages in DIRECTORY.
+and only through tocsin at the other. A page is due if a site without the fault sends it.
+Prometheus sends to three clustered Alertmanagers, and scripts push their events to one.
+Either part takes about 20m, and leaves each site's logs and messages in DIRECTORY.
 Needs root, and TOCSIN_PEERS=$(tests/peers.sh).
 """
 
@@ -16,14 +16,13 @@ import subprocess
 import sys
 from collections.abc import Awaitable, Callable
 from contextlib import ExitStack, suppress
-from dataclasses import dataclass
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from signal import SIGCONT, SIGHUP, SIGSTOP
 
 import notifier_events
 from counter_proxy import copy
-from deployment import Deployment, minutes, next_start, peer, timed_rule
+from deployment import Deployment, Firing, minutes, next_start, peer, timed_rule
 from processes import (
     Response,
     free_address,
@@ -58,13 +57,6 @@ ip rule add pref 100 lookup local
 ip rule del pref 0
 TOCSIN_BENCHMARK_NAMESPACE=1 exec "$@"
 """
-
-
-@dataclass
-class Firing:
-    group: str
-    start: int
-    end: int
 
 
 def usual_firings() -> dict[str, Firing]:
@@ -159,7 +151,11 @@ class Site(Deployment):
         )
 
     async def start_tocsin(self) -> None:
-        flags = ["--config.file=forward.yml", "--storage.path=data"]
+        flags = [
+            "--config.file=forward.yml",
+            "--storage.path=data",
+            f"--prometheus.url=http://{self.prometheus_api}",
+        ]
         if self.socket is None:
             await self.launch("tocsin", self.tocsin_api, self.program, *flags)
             return
@@ -331,12 +327,13 @@ FAULTS: list[Callable[[Site], Awaitable[None]]] = [
     tocsin_is_killed_with_socket_activation,
 ]
 CASES = {fault.__name__: fault for fault in FAULTS}
+RESTARTS = (all_restart, all_restart_with_start_delay)
 
 
-async def run(site: Site, case: str) -> None:
-    fault = CASES[case]
-    if fault in (all_restart, all_restart_with_start_delay):
+async def run(site: Site, case: str, has_fault: bool) -> dict[str, Firing]:
+    if CASES[case] in RESTARTS:
         site.firings |= joining_firings()
+    fault = CASES[case] if has_fault else healthy
     if fault is all_respond_after_the_timeout:
         site.relays = {number: free_address() for number in site.apis}
     if fault is tocsin_is_killed_with_socket_activation:
@@ -347,10 +344,17 @@ async def run(site: Site, case: str) -> None:
     await site.sleep_until(FAULT_AT)
     await fault(site)
     await site.sleep_until(END)
+    # After SIGTERM, it would drain its queue through a proxy that has stopped.
+    site.processes["prometheus"].kill()
+    return site.firings
 
 
-def result(site: Deployment, starts: dict[str, int]) -> dict[str, object]:
+Played = tuple[Deployment, dict[str, Firing]]
+
+
+def result(played: Played, undisturbed: Deployment) -> dict[str, object]:
     """A message is extra if an earlier one of its group had the same firing alerts."""
+    site, firings = played
     unresolved = extra_pages = extra_resolves = 0
     for group in {it.group for it in site.messages}:
         states = [frozenset(it.firing) for it in site.messages if it.group == group]
@@ -360,9 +364,14 @@ def result(site: Deployment, starts: dict[str, int]) -> dict[str, object]:
         extra_resolves += max(len(states) - len(firing) - 1, 0)
 
     pages = site.first_pages("pager")
-    delay = max((at - starts[key] for key, at in pages.items()), default=0)
+    due = firings.keys() & undisturbed.first_pages("pager").keys()
+    delay = max(
+        (pages[key] - firings[key].start for key in due & pages.keys()), default=0
+    )
     return {
-        "pages lost": len(starts) - len(pages),
+        "pages due": len(due),
+        "pages lost": len(due - pages.keys()),
+        "false resolves": false_resolves(site, firings),
         "resolves lost": unresolved,
         "extra pages": extra_pages,
         "extra resolves": extra_resolves,
@@ -370,40 +379,40 @@ def result(site: Deployment, starts: dict[str, int]) -> dict[str, object]:
     }
 
 
-def false_resolves(site: Site) -> int:
-    """Count the messages that close an incident while one of its rules fires."""
+def false_resolves(site: Deployment, firings: dict[str, Firing]) -> int:
+    """Count the messages that close an incident while one of its alerts fires."""
     return sum(
         any(
             f'"{it.group}"' in message.group and it.start <= message.at < it.end
-            for it in site.firings.values()
+            for it in firings.values()
         )
         for message in site.messages
         if not message.firing
     )
 
 
-async def measure(
-    directory: Path, began: int, program: str, case: str
-) -> dict[str, object]:
+async def play(
+    directory: Path, began: int, program: str, case: str, has_fault: bool = True
+) -> Played:
     with ExitStack() as stack:
         if case in notifier_events.CASES:
             events = notifier_events.EventSite(stack, directory, began, program)
-            row = result(events, await notifier_events.run(events, case))
+            played: Played = events, await notifier_events.run(events, case, has_fault)
         else:
             site = Site(stack, directory, began, program)
-            await run(site, case)
-            starts = {key: it.start for key, it in site.firings.items()}
-            row = result(site, starts) | {"false resolves": false_resolves(site)}
-            # After SIGTERM, it would drain its queue through a proxy that has stopped.
-            site.processes["prometheus"].kill()
-    return row
+            played = site, await run(site, case, has_fault)
+    return played
 
 
-async def compare(directory: Path, began: int, case: str) -> dict[str, str]:
-    direct, tocsin = await asyncio.gather(
-        measure(directory / "direct", began, "", case),
-        measure(directory / "tocsin", began, str(Path(sys.argv[1]).resolve()), case),
+async def compare(
+    directory: Path, began: int, case: str, undisturbed: Awaitable[Played]
+) -> dict[str, str]:
+    *both, (reference, _) = await asyncio.gather(
+        play(directory / "direct", began, "", case),
+        play(directory / "tocsin", began, str(Path(sys.argv[1]).resolve()), case),
+        undisturbed,
     )
+    direct, tocsin = (result(played, reference) for played in both)
     cells = {column: f"{direct[column]} / {tocsin[column]}" for column in direct}
     return {"direct / tocsin": case} | cells
 
@@ -418,7 +427,20 @@ async def main() -> None:
         sys.exit(f"The cases of this part are: {' '.join(known)}")
 
     root, began = Path(sys.argv[2]).resolve(), next_start() + 30
-    rows = await asyncio.gather(*(compare(root / it, began, it) for it in cases))
+
+    @cache
+    def undisturbed(case: str) -> Awaitable[Played]:
+        directory = root / case / "undisturbed"
+        return asyncio.create_task(play(directory, began, "", case, has_fault=False))
+
+    # The restart has the alerts of every case with Prometheus, so they share its site.
+    references = [all_restart.__name__ if it in CASES else it for it in cases]
+    rows = await asyncio.gather(
+        *(
+            compare(root / case, began, case, undisturbed(reference))
+            for case, reference in zip(cases, references, strict=True)
+        )
+    )
     print(*rows[0], sep=" | ")
     for row in rows:
         print(*row.values(), sep=" | ")

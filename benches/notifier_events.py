@@ -13,10 +13,11 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from counter_proxy import copy
-from deployment import Deployment, peer
+from deployment import Deployment, Firing, peer
 from processes import free_address, listen_at, stop
 
 FAULT_AT, END = 90, 1230
+RESOLVE_TIMEOUT = 300
 CURL = "curl --fail --retry 10 --retry-all-errors --retry-max-time 60 --max-time 30"
 
 
@@ -136,21 +137,22 @@ SENDERS: dict[str, list[tuple[int, int | None]]] = {
 }
 
 
-async def run(site: EventSite, case: str) -> dict[str, int]:
-    """Return the start of each event."""
+async def run(site: EventSite, case: str, has_fault: bool) -> dict[str, Firing]:
     fault, seconds = CASES[case]
     await site.set_up()
 
-    starts: dict[str, int] = {}
+    firings: dict[str, Firing] = {}
     async with asyncio.TaskGroup() as tasks:
         for offset in (-60, -10, 2, seconds // 2, seconds + 15):
             for sender, pushes in SENDERS.items():
-                name = f"{sender}{offset:+}"
-                starts[name] = FAULT_AT + offset
+                name, start = f"{sender}{offset:+}", FAULT_AT + offset
                 for delay, ends_in in pushes:
-                    tasks.create_task(site.push(name, starts[name] + delay, ends_in))
+                    tasks.create_task(site.push(name, start + delay, ends_in))
+                    lasts = RESOLVE_TIMEOUT if ends_in is None else ends_in
+                    firings[name] = Firing(name, start, start + delay + lasts)
         await site.sleep_until(FAULT_AT)
-        await fault(site, seconds)
+        if has_fault:
+            await fault(site, seconds)
 
     await site.sleep_until(END)
-    return starts
+    return firings
