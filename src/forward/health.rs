@@ -62,7 +62,7 @@ pub(super) enum OutageChange {
     Ended,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Health {
     url: Arc<str>,
     /// No request has failed since this time. States received before then are being sent late.
@@ -83,17 +83,7 @@ pub(super) struct Health {
 
 impl Health {
     pub(super) fn new(url: Arc<str>, now: Timestamp) -> Self {
-        Self {
-            url,
-            healthy_since: now,
-            failures: 0,
-            backoff_until: None,
-            outage_logged_at: None,
-            blocked: None,
-            blocked_check_at: None,
-            reported_failing: None,
-            last_response: None,
-        }
+        Self { url, healthy_since: now, ..Self::default() }
     }
 
     pub(super) fn failures(&self) -> u32 {

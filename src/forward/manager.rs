@@ -21,7 +21,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
 use tracing::warn;
 
-use self::state::{Recipient, State};
+use self::state::{Recipient, State, TaskResult};
 use super::alertmanager::{InFlight, Step};
 use super::json::JsonCache;
 use super::metrics::Metrics;
@@ -279,22 +279,26 @@ impl Manager {
                 let Some(step) = alertmanager.next_step(max, probe_interval, now) else { continue };
                 let to = Recipient::of(alertmanager, &entry, &step);
 
-                let store = Arc::clone(&self.0.store);
                 let count = if let Step::Post(ids) = &step { ids.len() } else { 0 };
-                let (tasks, this) = (&mut state.tasks, self.clone());
-                let task = match step {
-                    Step::Handshake => {
-                        tasks.spawn(this.with_attempt_report(to.handshake_task(store)))
-                    }
-                    Step::Probe => tasks.spawn(this.with_attempt_report(self.clone().probe(to))),
-                    Step::FetchBacklog(fetch) => tasks.spawn(to.fetch_backlog(store, fetch)),
-                    Step::Post(ids) => {
-                        tasks.spawn(this.with_attempt_report(self.clone().send_one(to, ids)))
-                    }
-                };
+                let task = state.tasks.spawn(self.clone().run_step(to, step));
                 alertmanager.in_flight = Some(InFlight { task: task.id(), count, since: now });
             }
         }
+    }
+
+    /// Also tells the store whether the step's request was accepted.
+    async fn run_step(self, to: Recipient, step: Step) -> TaskResult {
+        let store = &*self.0.store;
+        let done = match step {
+            Step::Handshake => to.unsent(Vec::new(), to.handshake(store).await),
+            Step::FetchBacklog(fetch) => to.fetch_backlog(store, fetch).await,
+            Step::Probe => self.probe(to).await,
+            Step::Post(ids) => self.send_one(&to, ids).await,
+        };
+        if let TaskResult::Posted { destination, sent, .. } = &done {
+            self.report_attempt(destination, sent).await;
+        }
+        done
     }
 
     fn inbox(&self) -> std::sync::MutexGuard<'_, Inbox> {

@@ -4,9 +4,6 @@
 //! Unlike in Prometheus, `queue_capacity` has the `alertmanager` label, as `queue_length` does. The
 //! PrometheusNotificationQueueRunningFull alert compares the two and needs matching labels.
 
-use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
-
 use prometheus::{CounterVec, GaugeVec, HistogramVec, IntCounter, IntGaugeVec, Opts, Registry};
 
 use crate::metrics::{Instruments, SummaryVec, register};
@@ -27,8 +24,6 @@ pub struct Metrics {
     pub(super) behind: GaugeVec,
     pub(super) failing: GaugeVec,
     pub(super) inbox_overflows: IntCounter,
-    /// Reference count of each URL's series: two sets may discover the same URL.
-    users: Mutex<BTreeMap<String, usize>>,
 }
 
 impl Metrics {
@@ -93,18 +88,11 @@ impl Metrics {
                 "tocsin_forward_inbox_overflows_total",
                 "Times that alerts arrived too fast to queue and were sent from the store later.",
             )?,
-            users: Mutex::default(),
         })
     }
 
     /// Initializes the series of an Alertmanager.
     pub(super) fn add(&self, url: &str, capacity: usize) {
-        *self
-            .users
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .entry(url.to_owned())
-            .or_default() += 1;
         let label = &[url];
         for vector in [&self.sent, &self.errors, &self.dropped] {
             vector.with_label_values(label).inc_by(0.0);
@@ -115,16 +103,8 @@ impl Metrics {
         self.queue_capacity.with_label_values(label).set(capacity as f64);
     }
 
-    /// Removes the series of an Alertmanager, unless another set uses the same URL.
+    /// Removes the series of an Alertmanager.
     pub(super) fn remove(&self, url: &str) {
-        let mut users = self.users.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(count) = users.get_mut(url) {
-            *count -= 1;
-            if *count > 0 {
-                return;
-            }
-        }
-        users.remove(url);
         let label = &[url];
         // Removal fails only if the series does not exist.
         for vector in [&self.sent, &self.errors, &self.dropped] {

@@ -33,7 +33,7 @@ impl Manager {
         self.0.probe_interval.borrow().map_or(MAX_STATUS_AGE, |interval| interval * 7)
     }
 
-    pub(super) async fn probe(self, mut to: Recipient) -> TaskResult {
+    pub(super) async fn probe(&self, mut to: Recipient) -> TaskResult {
         let sent = self.post_probe(&to).await;
         let is_rejected = matches!(
             &sent,
@@ -54,12 +54,12 @@ impl Manager {
             let fetch = Fetch::new(Refill::Nothing, self.0.options.max_batch_size);
             let due = self.0.store.backlog(to.contact.clone(), fetch).await.alerts.into_iter();
             let ids = Vec::from_iter(due.filter(|it| wanted.contains(&it.1)).map(|(id, _)| id));
-            let resolved = self.send_one(to.clone(), ids).await;
+            let resolved = self.send_one(&to, ids).await;
             if let TaskResult::Posted { sent: SendResult::Responded { .. }, .. } = resolved {
                 return resolved;
             }
         }
-        to.without_alerts(sent)
+        to.unsent(Vec::new(), sent)
     }
 
     async fn post_probe(&self, to: &Recipient) -> SendResult {
@@ -79,18 +79,6 @@ impl Manager {
             }
         }
         sent
-    }
-
-    /// Runs `task`, and tells the store whether its request was accepted.
-    pub(super) async fn with_attempt_report(
-        self,
-        task: impl Future<Output = TaskResult>,
-    ) -> TaskResult {
-        let done = task.await;
-        if let TaskResult::Posted { destination, sent, .. } = &done {
-            self.report_attempt(destination, sent).await;
-        }
-        done
     }
 
     pub(super) async fn report_attempt(&self, destination: &Destination, sent: &SendResult) {

@@ -107,7 +107,7 @@ impl Manager {
                 if tocsin.id == self.0.options.id =>
             {
                 drop_self(state, destination);
-                self.0.metrics.remove(&destination.url);
+                self.remove_series(state, &destination.url);
                 Refill::Nothing
             }
             // The stored start times tell a restart of the Alertmanager from one of tocsin.

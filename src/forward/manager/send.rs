@@ -41,7 +41,7 @@ enum Content {
 impl Manager {
     /// Sends the latest states of these alerts to one Alertmanager, and reports the outcomes to the
     /// store.
-    pub(super) async fn send_one(self, to: Recipient, ids: Vec<AlertId>) -> TaskResult {
+    pub(super) async fn send_one(&self, to: &Recipient, ids: Vec<AlertId>) -> TaskResult {
         let store = &self.0.store;
         let DueStates { states, held } = store.batch(to.contact.clone(), ids.clone()).await;
         let (states, dropped) = to.entry.relabel(states);
@@ -50,7 +50,7 @@ impl Manager {
             store.report(to.destination(), outcomes, true).await;
         }
 
-        let states = self.without_silenced(&to, states).await;
+        let states = self.without_silenced(to, states).await;
         let mut result = self.send_states(to, ids, states).await;
         if let TaskResult::Posted { batch, .. } = &mut result {
             batch.held = held;
@@ -61,12 +61,12 @@ impl Manager {
     /// Sends `states`, which are those of `ids` that are due.
     async fn send_states(
         &self,
-        to: Recipient,
+        to: &Recipient,
         ids: Vec<AlertId>,
         states: Vec<Accepted>,
     ) -> TaskResult {
         let (store, own) = (&self.0.store, &self.0.options.id);
-        let states = match self.without_outdated(&to, states).await {
+        let states = match self.without_outdated(to, states).await {
             Ok(states) if states.is_empty() => return to.unsent(ids, SendResult::Nothing),
             Ok(states) => states,
             Err(interrupted) => return to.unsent(ids, interrupted),
@@ -75,14 +75,14 @@ impl Manager {
         let (states, later) = first_request(states);
         let path = self.path_of(&states);
 
-        let sent = self.post_alerts(&to, &states, &path).await;
+        let sent = self.post_alerts(to, &states, &path).await;
         let is_unverified = sent.is_rejected() && to.defers_verification;
         let sent = if is_unverified {
             sent
         } else if sent.is_rejected() {
-            self.verify_rejection(&to, sent, &states, &path).await
+            self.verify_rejection(to, sent, &states, &path).await
         } else {
-            self.diagnose_failure(&to, sent, &path).await
+            self.diagnose_failure(to, sent, &path).await
         };
 
         if let SendResult::Responded { verdict, tocsin, .. } = &sent {
@@ -98,7 +98,7 @@ impl Manager {
             }
         }
         let batch = Batch { is_unverified, ..Batch::of(&states) };
-        TaskResult::Posted { destination: to.contact.destination, batch, later, sent }
+        TaskResult::Posted { destination: to.destination(), batch, later, sent }
     }
 
     /// The `Tocsin-Path` of a request with these states.

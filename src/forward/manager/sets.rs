@@ -37,8 +37,7 @@ impl Manager {
             state.update_known(|known| {
                 known.add(hash, &synced.appeared);
                 known.prune(|url| {
-                    synced.appeared.iter().any(|new| **new == *url)
-                        || state.active().any(|am| *am.destination.url == *url)
+                    state.has_url(url) || synced.appeared.iter().any(|it| **it == *url)
                 });
             });
         }
@@ -114,7 +113,7 @@ impl Manager {
     fn retire(&self, state: &mut State, alertmanager: Alertmanager) {
         let started_at = alertmanager.restart().started_at();
         let Alertmanager { destination, in_flight, .. } = alertmanager;
-        self.0.metrics.remove(&destination.url);
+        self.remove_series(state, &destination.url);
 
         if let Some(started_at) = started_at {
             if state.started.len() >= MAX_START_TIMES {
@@ -124,6 +123,13 @@ impl Manager {
         }
         if let Some(in_flight) = in_flight {
             state.leaving.insert(in_flight.task, destination);
+        }
+    }
+
+    /// Two entries may discover the same URL, and then share its series.
+    pub(super) fn remove_series(&self, state: &State, url: &str) {
+        if !state.has_url(url) {
+            self.0.metrics.remove(url);
         }
     }
 
@@ -139,11 +145,7 @@ impl Manager {
             }
         }
 
-        let leaving = state
-            .leaving
-            .values()
-            .filter(|gone| !state.active().any(|am| am.destination.url == gone.url));
-        active.extend(leaving.cloned());
+        active.extend(state.leaving.values().filter(|gone| !state.has_url(&gone.url)).cloned());
         active.sort_unstable();
 
         // The store may have restored destinations, so the first list is reported even if it is empty.

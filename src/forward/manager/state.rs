@@ -24,7 +24,7 @@ use crate::model::{
     Timestamp,
 };
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct State {
     pub(super) sets: BTreeMap<ConfigHash, AlertmanagerSet>,
     /// Removed Alertmanagers that still have a task running, by that task.
@@ -44,7 +44,7 @@ pub(super) struct State {
 }
 
 /// What a spawned task needs to know about its Alertmanager.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub(super) struct Recipient {
     pub(super) contact: Contact,
     pub(super) entry: Arc<Entry>,
@@ -129,7 +129,7 @@ impl Recipient {
     }
 
     /// Fetches the Alertmanager's pending alerts from the store.
-    pub(super) async fn fetch_backlog(self, store: Arc<dyn Store>, fetch: Fetch) -> TaskResult {
+    pub(super) async fn fetch_backlog(self, store: &dyn Store, fetch: Fetch) -> TaskResult {
         let (destination, refill) = (self.destination(), fetch.refill);
         if let Some(since) = self.serving_since
             && (refill.is_restart() || refill == Refill::Interrupted)
@@ -139,12 +139,6 @@ impl Recipient {
 
         let backlog = store.backlog(self.contact, fetch).await;
         TaskResult::Backlog { destination, refill, backlog }
-    }
-
-    /// A handshake without alerts: on first contact, and after an outage.
-    pub(super) async fn handshake_task(self, store: Arc<dyn Store>) -> TaskResult {
-        let sent = self.handshake(&*store).await;
-        self.without_alerts(sent)
     }
 
     /// The result of a POST that has ended.
@@ -169,15 +163,10 @@ impl Recipient {
         SendResult::Responded { verdict, tocsin, took }
     }
 
-    /// The result of a request that carried no alerts.
-    pub(super) fn without_alerts(self, sent: SendResult) -> TaskResult {
-        self.unsent(Vec::new(), sent)
-    }
-
-    /// The result for alerts that no request has carried.
-    pub(super) fn unsent(self, ids: Vec<AlertId>, sent: SendResult) -> TaskResult {
+    /// The result of a step that has sent no alerts. `ids` were meant to be sent.
+    pub(super) fn unsent(&self, ids: Vec<AlertId>, sent: SendResult) -> TaskResult {
         TaskResult::Posted {
-            destination: self.contact.destination,
+            destination: self.destination(),
             batch: Batch { ids, ..Batch::default() },
             later: Vec::new(),
             sent,
@@ -230,23 +219,16 @@ impl SendResult {
 
 impl State {
     pub(super) fn new(seed: u64, known: watch::Sender<KnownTargets>) -> Self {
-        Self {
-            sets: BTreeMap::new(),
-            leaving: HashMap::new(),
-            started: BTreeMap::new(),
-            known,
-            targets: TargetSets::new(),
-            tasks: JoinSet::new(),
-            random: fastrand::Rng::with_seed(seed),
-            is_configured: false,
-            reported: None,
-            removed_at: None,
-            removed_tasks: JoinSet::new(),
-        }
+        Self { known, random: fastrand::Rng::with_seed(seed), ..Self::default() }
     }
 
     pub(super) fn active(&self) -> impl Iterator<Item = &Alertmanager> {
         self.sets.values().flat_map(AlertmanagerSet::active)
+    }
+
+    /// Whether any entry has an Alertmanager with this URL.
+    pub(super) fn has_url(&self, url: &str) -> bool {
+        self.active().any(|am| *am.destination.url == *url)
     }
 
     pub(super) fn active_mut(&mut self) -> impl Iterator<Item = &mut Alertmanager> {
