@@ -135,8 +135,8 @@ fn queue_lines(view: &AlertmanagerView) -> Vec<String> {
     }
 
     if let Some(dropped @ 1..) = view.outcomes.get("suppressed") {
-        lines
-            .push(format!("  dropped    {dropped} changes, by this entry's alert_relabel_configs"));
+        let causes = "by alert_relabel_configs, or as late alerts that were silenced";
+        lines.push(format!("  dropped    {dropped} changes, {causes}"));
     }
     for rejected in &view.rejected {
         lines.push(format!(
@@ -201,7 +201,7 @@ mod tests {
                oldest     2026-01-01T00:00:00.000Z\n  \
                response   failed at 2026-01-01T00:00:01.000Z: bad response status 503\n  \
                next retry 2026-01-01T00:00:05.000Z\n  \
-               dropped    7 changes, by this entry's alert_relabel_configs\n  \
+               dropped    7 changes, by alert_relabel_configs, or as late alerts that were silenced\n  \
                rejected   {\"alertname\":\"x\"} (2 times, last at then): no\n\
              Dropped target: http://old:9093/api/v2/alerts\n\
              Dropped targets: 2 more, which /api/v1/alertmanagers lists\n\
