@@ -59,7 +59,8 @@ impl Alert {
         let mut annotations = LabelSetBuilder::new(&self.annotations);
         annotations.set(ENDED_AT, &ended_at);
         if let Some(text) = self.annotations.get("description") {
-            annotations.set("description", &format!("Delivered late: ended at {ended_at}. {text}"));
+            // With a colon, Alertmanager would parse the text as YAML for PagerDuty's details.
+            annotations.set("description", &format!("Delivered late, ended at {ended_at}. {text}"));
         }
         Self { annotations: annotations.build(), ..self }
     }

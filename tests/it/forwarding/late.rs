@@ -49,7 +49,7 @@ async fn it_pages_once_unless_a_silence_had_covered_it() {
     alertmanager.start_again().await;
     wait_for_pages(&sink, "/pager", &["+Down", "-Down"]).await;
     let description = sink.bodies()[0]["alerts"][0]["annotations"]["description"].to_string();
-    assert!(description.starts_with("\"Delivered late: ended at 20"), "{description}");
+    assert!(description.starts_with("\"Delivered late, ended at 20"), "{description}");
 
     eventually("the outcomes", || async {
         let late = tocsin.metric("tocsin_changes_total", &["reason=\"late\""]).await;
