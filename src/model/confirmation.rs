@@ -176,6 +176,9 @@ pub enum UpstreamMute {
 }
 
 impl UpstreamMute {
+    /// Late delivery does not report which silences covered a firing.
+    pub(crate) const UNNAMED_SILENCE: Self = Self::Silence(SmolStr::new_static(""));
+
     /// The muted alert's state in JSON.
     pub(crate) const fn state_name(&self) -> &'static str {
         match self {

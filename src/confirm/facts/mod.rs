@@ -94,13 +94,14 @@ impl FactReader {
         for of_alert in open.chunk_by(|one, next| one.key.alert() == next.key.alert()) {
             let mut earlier = None;
             let mut may_close = true;
-            for (index, LabeledFiring { key, firing: old, labels }) in of_alert.iter().enumerate() {
+            for (index, labeled) in of_alert.iter().enumerate() {
+                let LabeledFiring { key, firing: old, labels, may_be_late } = labeled;
                 let refired_at = of_alert.get(index + 1).map(|next| next.firing.span.began_at);
                 let facts = round.facts(*key, old, labels, earlier.as_ref(), refired_at);
 
                 // An alert's firings close in order, or an earlier one would be taken for the
                 // latest.
-                may_close &= is_final(&facts, old, clock.began_at);
+                may_close &= !may_be_late && is_final(&facts, old, clock.began_at);
                 if may_close {
                     closed.push(*key);
                 }

@@ -21,7 +21,7 @@ pub(super) fn starts(open: &[LabeledFiring], paging: &Paging) -> BTreeMap<Firing
     // By name, groups and end: each streak's start, and its last alert.
     let mut streaks = HashMap::new();
 
-    for LabeledFiring { key, firing, labels } in adjacent(open) {
+    for LabeledFiring { key, firing, labels, .. } in adjacent(open) {
         let (groups, group_wait) = pager_groups(labels, paging);
         let (name, began_at) = (alertname(labels), firing.span.began_at);
 

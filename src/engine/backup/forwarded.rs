@@ -52,6 +52,8 @@ pub(crate) struct LabeledFiring {
     pub(crate) key: FiringKey,
     pub(crate) firing: OpenFiring,
     pub(crate) labels: LabelSet,
+    /// Whether late delivery can still page for it.
+    pub(crate) may_be_late: bool,
 }
 
 #[derive(Debug)]
@@ -135,9 +137,12 @@ impl Engine {
         let Some(open) = &self.backup.outcomes else { return Vec::new() };
         let mut all = Vec::with_capacity(open.all.len());
         for (key, firing) in &open.all {
-            if let Some(stored) = self.alerts.get_by_id(key.alert()) {
+            if let Some(slot) = self.alerts.slot_of_id(key.alert())
+                && let Some(stored) = self.alerts.at(slot)
+            {
                 let labels = stored.alert.labels.clone();
-                all.push(LabeledFiring { key: *key, firing: firing.clone(), labels });
+                let may_be_late = self.ledger.may_owe(slot, stored);
+                all.push(LabeledFiring { key: *key, firing: firing.clone(), labels, may_be_late });
             }
         }
         all

@@ -34,9 +34,10 @@ impl Engine {
     /// would hide its sender's death.
     pub(in crate::engine) fn due_since(&self, stored: &StoredAlert) -> Option<Timestamp> {
         self.ledger.tracks_since?;
+        let mut all = self.ledger.destinations().iter();
         let is_tracked = matches!(stored.origin, Origin::RuleEngine | Origin::Event { .. })
             && self.delivery.needs.is_none()
-            && !self.delivery.direct.resends(stored)
+            && !all.any(|it| self.delivery.direct.carries(stored, &it.destination))
             && !self.limits.switches.iter().any(|name| name == stored.alert.name());
 
         let alert = &stored.alert;

@@ -334,6 +334,7 @@ fn lost(why: LostEvidence, to: &str) -> String {
 
 fn muted(by: &UpstreamMute) -> String {
     match by {
+        _ if *by == UpstreamMute::UNNAMED_SILENCE => "A silence muted it.".to_owned(),
         UpstreamMute::Silence(id) => format!("The silence {id} muted it."),
         UpstreamMute::Inhibition(source) => format!("The alert {source} inhibited it."),
         UpstreamMute::Time(name) => format!("The time interval {name} muted it."),

@@ -12,7 +12,7 @@
 //! | The first read from 10:07:30 | `close_firing` | Is counted, and queued for `PagesMissed` if its page was lost |
 //!
 //! The last wait is `group_wait` plus `group_interval`. A firing that every pager has confirmed
-//! skips it.
+//! skips it. One that is delivered late stays open until its hold has ended.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,7 @@ use crate::engine::report::RecordedFacts;
 use crate::engine::store::alerts::Origin;
 use crate::model::{
     Alert, AlertId, AtBackup, Change, ChangeOutcome, FiringFacts, FiringPhase, LostEvidence,
-    PageStage, PagerFacts, Timestamp, hash_labels,
+    PageStage, PagerFacts, Suppression, Timestamp, UpstreamMute, hash_labels,
 };
 
 /// Beyond this, a flapping alert's oldest firing is closed early.
@@ -156,6 +156,26 @@ impl Engine {
             {
                 firing.span.accepted_at.get_or_insert(now);
             }
+        }
+    }
+
+    /// Notes the ended firings that were not delivered late because of a silence. No Alertmanager has
+    /// had them, so no read would show that mute.
+    pub(in crate::engine::backup) fn note_silenced(
+        &mut self,
+        now: Timestamp,
+        recorded: &[RecordedOutcome],
+    ) {
+        let silenced = (Change::Firing, ChangeOutcome::Suppressed(Suppression::Silence));
+        for one in recorded.iter().filter(|it| (it.change, it.outcome) == silenced) {
+            let Some(open) = &self.backup.outcomes else { return };
+            let Some((&key, firing)) = open.of(one.id).next_back() else { continue };
+
+            let mut facts = FiringFacts::clone(&firing.facts);
+            for page in &mut facts.pagers {
+                page.stage = PageStage::Muted(UpstreamMute::UNNAMED_SILENCE);
+            }
+            self.set_facts(now, key, facts);
         }
     }
 

@@ -104,7 +104,8 @@ impl Ledger {
         loss: Loss,
     ) {
         let alert = &stored.alert;
-        let is_plain_resolve = loss == Loss::ArrivedEnded && alert.starts_at >= alert.ends_at;
+        let is_plain_resolve = loss == Loss::ArrivedEnded
+            && (alert.starts_at >= alert.ends_at || self.ended.contains_key(&stored.id));
         if !stored.is_event()
             || is_plain_resolve
             || self.destinations.iter().any(|state| state.progress(slot).has_accepted_firing())

@@ -6,10 +6,10 @@ use super::sender::DAY;
 use super::site::{
     copies, definition, ending, event, notified, resolve, restart, with_link, world,
 };
-use crate::engine::Input;
 use crate::engine::tests::sim::{labels, secs};
-use crate::engine::tests::world::{MINUTE, NOTHING, World, alert};
-use crate::model::{Alert, ChangeOutcome, ENDED_AT, NamedTimeInterval, TimeInterval};
+use crate::engine::tests::world::{MINUTE, NOTHING, PROMETHEUS, World, alert};
+use crate::engine::{DeliveryInput, DirectPath, Input};
+use crate::model::{Alert, ChangeOutcome, ENDED_AT, NamedTimeInterval, PageOutcome, TimeInterval};
 
 const PAGED_AND_RESOLVED: [&str; 2] = ["job", "-job"];
 
@@ -39,7 +39,7 @@ fn a_late_page_has_the_firings_text_and_its_real_end() {
     assert_eq!(after_return(&mut world), PAGED_AND_RESOLVED);
 
     let annotations = &world.alertmanagers[0].sim.sent[0].notification.alerts[0].annotations;
-    let description = format!("Delivered late: ended at {ended_at}. The export has failed.");
+    let description = format!("Delivered late, ended at {ended_at}. The export has failed.");
     assert_eq!(annotations.get(ENDED_AT), Some(&*ended_at));
     assert_eq!(annotations.get("description"), Some(&*description));
     assert_eq!(world.sidecar.engine.ledger().balance().count(ChangeOutcome::DeliveredLate), 1);
@@ -118,6 +118,51 @@ fn a_jobs_stored_failure_pages_although_its_stored_success_follows_at_once() {
     world.push(vec![ending(&world, "job", world.now() - secs(30 * MINUTE))]);
     world.run(world.elapsed() / MINUTE + 12);
     assert_eq!(notified(&world), PAGED_AND_RESOLVED);
+}
+
+#[test]
+fn the_polled_prometheus_is_late_unless_it_lists_the_alertmanager() {
+    for (is_listed, expected) in [(false, &PAGED_AND_RESOLVED[..]), (true, &[])] {
+        let mut world = world(false, 1);
+        let url = world.alertmanagers[0].destination.url.clone();
+        world.sidecar.handle(Input::Delivery(DeliveryInput::DirectPath(Box::new(DirectPath {
+            sender: Some(PROMETHEUS.into()),
+            listed: is_listed.then_some(url).into_iter().collect(),
+            has_list: true,
+            is_only_path: !is_listed,
+            ..DirectPath::default()
+        }))));
+        world.run(1);
+
+        world.kill_alertmanagers();
+        let (starts_at, link) = (world.now(), format!("{PROMETHEUS}/graph?g0.expr=up"));
+        for lasts in [4 * MINUTE, 0] {
+            let now = world.now();
+            world.push(vec![alert("job", &link, (starts_at, now + secs(lasts)), now)]);
+            world.wait(MINUTE);
+        }
+        assert_eq!(after_return(&mut world), expected, "listed: {is_listed}");
+    }
+}
+
+#[test]
+fn a_late_or_silenced_firing_is_not_reported_as_lost() {
+    for (is_silenced, outcome) in [(false, PageOutcome::Paged), (true, PageOutcome::NoPageDue)] {
+        let mut world = world(false, 1);
+        world.flags.confirm = true;
+        world.start();
+        if is_silenced {
+            world.silence("job", 10 * MINUTE);
+        }
+        fire_during_outage(&mut world, 2 * MINUTE);
+        world.wait(20 * MINUTE);
+        after_return(&mut world);
+
+        let mut counts = world.sidecar.engine.outcome_counts();
+        counts.retain(|(_, count)| *count > 0);
+        assert_eq!(counts, [(outcome, 1)]);
+        assert_eq!(world.sidecar.engine.ledger().lost_events().len(), 0);
+    }
 }
 
 #[test]

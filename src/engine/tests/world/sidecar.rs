@@ -288,9 +288,12 @@ impl World {
         let options = Options { max_requests: usize::MAX, ..self.flags.backup(name) };
         let definition = PlanDefinition { options, entries: planned, ..self.backup.clone() };
         let (limits, confirms) = (self.flags.store(), self.flags.confirm);
+        let has_backup = self.has_backup;
         let sim = &mut self.sidecar_at(index).sim;
         sim.engine.limits = limits;
-        Notifier::apply(sim, definition);
+        if has_backup {
+            Notifier::apply(sim, definition);
+        }
         if confirms {
             sim.engine.track_acceptances(&entries);
         }
@@ -301,7 +304,7 @@ impl World {
 
     /// Configures a sidecar, and starts its forwarder unless that was only suspended.
     pub(crate) fn start_sidecar(&mut self, index: usize) {
-        if self.has_backup {
+        if self.has_backup || self.flags.confirm {
             self.configure_sidecar(index);
         }
         let entries = self.forwarder_entries(index);
