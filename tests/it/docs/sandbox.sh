@@ -487,9 +487,11 @@ before_draining() {
   retry shows alertmanager-0:9093/api/v2/alerts ExportFailed
 }
 
+lacks_queue() { output=$(tocsin queues) && [[ $output != *"$1"* ]]; }
+
 after_draining() {
   retry shows alertmanager-1:9093/api/v2/alerts ExportFailed
-  [[ $(tocsin queues) != *alertmanager-0* ]]
+  retry lacks_queue alertmanager-0
 }
 
 # Prints a web configuration with the hash of the password $2 in place of HASH in $1.
