@@ -23,7 +23,7 @@ use url::Host;
 pub(crate) use self::reader::{Content, Reader, SpoolError};
 pub(crate) use self::result::{RESOLVE_MARGIN, is_job, restored_end};
 pub(crate) use self::status::Status;
-pub(crate) use self::writer::RunFile;
+pub(crate) use self::writer::{RunFile, Unsynced};
 use crate::model::Endpoint;
 use crate::net::Listener;
 

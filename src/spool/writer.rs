@@ -4,6 +4,7 @@ use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use rustix::process::geteuid;
 use uuid::Uuid;
@@ -19,14 +20,26 @@ const MAX_LINE_BYTES: usize = MAX_FILE_BYTES / 3;
 /// The file of one run. It is locked until this is dropped.
 #[derive(Debug)]
 pub(crate) struct RunFile {
-    file: File,
+    file: Arc<File>,
     name: String,
     ticket: PathBuf,
 }
 
+/// A line that a power cut can still lose.
+#[must_use]
+pub(crate) struct Unsynced(Arc<File>);
+
+impl Unsynced {
+    /// The directory cannot be opened for a sync of its own. On ext4, XFS and Btrfs, syncing a new
+    /// file also syncs its name.
+    pub(crate) fn sync(self) -> io::Result<()> {
+        self.0.sync_all()
+    }
+}
+
 impl RunFile {
     /// Creates the file with the alert that counts if no other follows.
-    pub(crate) fn create(unfinished: &PostableAlert) -> io::Result<Self> {
+    pub(crate) fn create(unfinished: &PostableAlert) -> io::Result<(Self, Unsynced)> {
         let uid = geteuid().as_raw();
         let ticket = take_ticket(uid)?;
         let name = format!("{uid}-{}", Uuid::new_v4().simple());
@@ -34,14 +47,14 @@ impl RunFile {
             .inspect_err(|_| drop(fs::remove_file(&ticket)))?;
 
         // The lock comes before the first byte, because tocsin leaves only an empty file alone.
-        let mut run = Self { file, name, ticket };
+        let run = Self { file: Arc::new(file), name, ticket };
         let prepared = run.file.lock().and_then(|()| {
             // The umask may have removed the group's permission.
             run.file.set_permissions(Permissions::from_mode(FILE_MODE))?;
             run.append(unfinished)
         });
         match prepared {
-            Ok(()) => Ok(run),
+            Ok(line) => Ok((run, line)),
             Err(error) => {
                 drop(run.remove());
                 Err(error)
@@ -53,19 +66,16 @@ impl RunFile {
         &self.name
     }
 
-    /// Makes `alert` the run's result, durably.
-    ///
-    /// The directory cannot be opened for a sync of its own. On ext4, XFS and Btrfs, syncing a new
-    /// file also syncs its name.
-    pub(crate) fn append(&mut self, alert: &PostableAlert) -> io::Result<()> {
+    /// Makes `alert` the run's result.
+    pub(crate) fn append(&self, alert: &PostableAlert) -> io::Result<Unsynced> {
         let mut line = serde_json::to_vec(&[alert])?;
         line.push(b'\n');
         if line.len() > MAX_LINE_BYTES {
             return Err(io::Error::other(format!("the alert exceeds {MAX_LINE_BYTES} bytes")));
         }
 
-        self.file.write_all(&line)?;
-        self.file.sync_all()
+        self.file.as_ref().write_all(&line)?;
+        Ok(Unsynced(Arc::clone(&self.file)))
     }
 
     pub(crate) fn remove(self) -> io::Result<()> {

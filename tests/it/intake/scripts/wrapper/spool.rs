@@ -12,7 +12,9 @@ use serde_json::json;
 use tokio::process::{Child, Command};
 
 use super::{ROUTING, job_command, only_alert};
-use crate::harness::{Sink, Tocsin, TocsinBuilder, eventually, in_own_network, shell};
+use crate::harness::{
+    Sink, Tocsin, TocsinBuilder, compile_library, eventually, in_own_network, shell,
+};
 
 const SPOOL: &str = "/var/spool/tocsin";
 
@@ -258,6 +260,24 @@ async fn without_a_usable_spool_the_job_runs_and_its_push_is_retried() {
             tocsin.command(&["alert", "expire", "Export"]).await;
             tocsin.stop().await;
         }
+    })
+    .await;
+}
+
+const HUNG_SYNC: &str = "#include <unistd.h>\nint fsync(int file) { for (;;) pause(); }";
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn a_success_pages_no_one_although_its_syncs_hang() {
+    with_spool(module_path!(), "a_success_pages_no_one_although_its_syncs_hang", async {
+        let tocsin = on_default_port(TocsinBuilder::new(ROUTING)).start().await;
+        let library = compile_library(tocsin.directory(), HUNG_SYNC).await;
+        let output = run(&tocsin, &format!("LD_PRELOAD={library} $WRAP true")).await;
+        let warnings = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success() && warnings.contains("timed out"), "{output:?}");
+
+        wait_until_taken().await;
+        assert_eq!(tocsin.firing("alertname").await, [""; 0]);
     })
     .await;
 }
