@@ -26,10 +26,17 @@ run_from_cron() {
   done
 }
 
-# Runs a job that succeeds, and one that is still running. Their names start with $1.
+# Starts a job that keeps running, and two that succeed. tocsin accepts the first success, and is stopped for the second, which
+# is then only in the spool. The jobs' names start with $1.
 start_jobs() {
-  run_from_cron "$1Healthy" "$1Running"
-  retry has_run "$1Healthy" ended
+  run_from_cron "$1Running" "$1PushedHealthy"
+  retry has_run "$1PushedHealthy" ended
+  sleep 20 # the group_wait of any alert
+  fails grep -E "firing:$1(Running|PushedHealthy)" /run/requests
+
+  sudo systemctl stop tocsin.socket tocsin
+  run_from_cron "$1SpooledHealthy"
+  retry has_run "$1SpooledHealthy" ended
 }
 
 has_empty_spool() { [ -z "$(sudo find /var/spool/tocsin -type f -size +0)" ]; }
@@ -56,11 +63,7 @@ step_the_failure_pages_once_tocsin_runs() {
   pages_alone StoppedFailed
 }
 
-# With tocsin stopped, the success is only in the spool too.
-step_a_job_runs_before_a_reboot() {
-  sudo systemctl stop tocsin.socket tocsin
-  start_jobs Reboot
-}
+step_a_job_runs_before_a_reboot() { start_jobs Reboot; }
 
 step_after_a_reboot_the_interrupted_job_pages() {
   resume_alertmanager
@@ -72,9 +75,6 @@ step_after_a_reboot_the_interrupted_job_pages() {
 step_a_job_runs_before_a_power_cut() {
   sudo systemctl disable cron
   sync
-  run_from_cron PushedHealthy
-  retry has_run PushedHealthy ended
-  sudo systemctl stop tocsin.socket tocsin
   start_jobs Cut
 }
 
