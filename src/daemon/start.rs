@@ -37,7 +37,7 @@ use super::storage::state_files::SharedState;
 use super::storage::unreadable::UnreadableFiles;
 use super::telemetry::delivery_metrics::DeliveryMetrics;
 use super::telemetry::discovery_log;
-use super::watchdogs::{self, Record, Watchdogs};
+use super::watchdogs::{self, Watchdog, Watchdogs};
 use super::{DeliveryMode, Options, clock, expected_alerts};
 use crate::discovery::{ManagerTask, TargetSets};
 use crate::engine::{Cluster, DeliveryInput, Engine, Input, WorkBudget};
@@ -236,20 +236,19 @@ struct Components {
 /// What tocsin expects of its senders. The engine task publishes it here.
 struct SenderStates {
     expected_alerts: watch::Sender<States>,
-    watchdogs: watch::Sender<Vec<Record>>,
+    watchdogs: watch::Sender<Vec<Watchdog>>,
 }
 
 impl SenderStates {
     /// Reads the files. The returned task keeps them up to date.
     async fn load(storage: &Path) -> (Self, JoinHandle<()>) {
-        let (states, records) = tokio::join!(
+        let (states, (records, save_records)) = tokio::join!(
             expected_alerts::state_file::load(storage),
-            watchdogs::state_file::load(storage)
+            watchdogs::state_file::open(storage)
         );
-        let (states, records) = (watch::Sender::new(states), watch::Sender::new(records));
+        let states = watch::Sender::new(states);
 
         let save_states = expected_alerts::state_file::save_changes(storage, states.subscribe());
-        let save_records = watchdogs::state_file::save_changes(storage, records.subscribe());
         let saving = tokio::spawn(async {
             tokio::join!(save_states, save_records);
         });

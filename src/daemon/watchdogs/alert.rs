@@ -20,7 +20,7 @@ impl Labeling<'_> {
         let text = watchdog.text();
         let own = [
             ("alertname", RULE_ENGINE_SILENT),
-            ("rule_engine", watchdog.record.sender.as_str()),
+            ("rule_engine", watchdog.sender.as_str()),
             ("severity", "critical"),
             ("watchdog", text.as_str()),
         ];
@@ -39,7 +39,7 @@ impl Labeling<'_> {
 pub(super) fn firing(watchdog: &Watchdog, now: Timestamp) -> Option<Alert> {
     let labels = watchdog.raised()?;
     let since = watchdog.stopped(now)?.last_push_at.to_rfc3339_millis();
-    let (text, sender) = (watchdog.text(), &watchdog.record.sender);
+    let (text, sender) = (watchdog.text(), &watchdog.sender);
 
     // Without an external URL, Loki's and Cortex's rulers are named by a path.
     let summary = if sender.contains("://") {

@@ -21,8 +21,7 @@ use std::time::Duration;
 
 pub(crate) use self::alert::{Labeling, expire_command};
 pub(crate) use self::stopped::StoppedEngine;
-pub(crate) use self::watchdog::Record;
-use self::watchdog::Watchdog;
+pub(crate) use self::watchdog::Watchdog;
 use crate::engine::RULE_ENGINE_SILENT;
 use crate::model::{Alert, LabelSet, Timestamp};
 
@@ -52,13 +51,13 @@ pub(crate) struct Watchdogs {
 
 impl Watchdogs {
     /// Call [`Self::resume`] next.
-    pub(crate) fn new(names: Vec<String>, records: &[Record]) -> Self {
-        let all = records.iter().take(MAX_WATCHDOGS).cloned().map(Watchdog::restored).collect();
+    pub(crate) fn new(names: Vec<String>, records: &[Watchdog]) -> Self {
+        let all = records.iter().take(MAX_WATCHDOGS).cloned().collect();
         Self { names, all, ..Self::default() }
     }
 
-    pub(crate) fn records(&self) -> Vec<Record> {
-        self.all.iter().filter(|it| it.is_watched).map(|it| it.record.clone()).collect()
+    pub(crate) fn records(&self) -> Vec<Watchdog> {
+        self.all.iter().filter(|it| !it.awaits_resend).cloned().collect()
     }
 
     /// The rule engines whose Watchdog is late or silent.
@@ -117,11 +116,11 @@ impl Watchdogs {
 
         let polled = self.polled.clone();
         let mut alerts = self.remove(now, |it| {
-            let was_never_resent = !it.is_watched && it.has_timed_out(now);
-            was_never_resent || Some(it.record.sender.as_str()) == polled.as_deref()
+            let was_never_resent = it.awaits_resend && it.has_timed_out(now);
+            was_never_resent || Some(it.sender.as_str()) == polled.as_deref()
         });
         while let Some((new, old)) = self.find_succession(now) {
-            self.all[new].record.is_new = false;
+            self.all[new].is_new = false;
             let (new, old) = (self.all[new].text(), self.all.remove(old).text());
             tracing::info!(component = "watchdogs", old, new, "A new Watchdog replaces a late one");
             self.has_changed = true;
@@ -175,7 +174,7 @@ impl Watchdogs {
 
     fn remove(&mut self, now: Timestamp, is_ended: impl Fn(&Watchdog) -> bool) -> Vec<Alert> {
         let mut resolved = Vec::new();
-        for removed in self.all.extract_if(.., |it| is_ended(it)).filter(|it| it.is_watched) {
+        for removed in self.all.extract_if(.., |it| is_ended(it)).filter(|it| !it.awaits_resend) {
             let watchdog = removed.text();
             tracing::info!(component = "watchdogs", watchdog, "Stopped watching a Watchdog");
             self.has_changed = true;

@@ -4,22 +4,15 @@ use std::path::Path;
 
 use tokio::sync::watch;
 
-use super::Record;
+use super::Watchdog;
 use crate::daemon::storage::json_file::JsonFile;
 
-fn file(storage: &Path) -> JsonFile {
-    JsonFile::new(storage.join("watchdogs.json"), "watchdogs", "the list of Watchdogs")
-}
-
-pub(crate) async fn load(storage: &Path) -> Vec<Record> {
-    let consequence = "a rule engine that has already stopped goes unnoticed";
-    file(storage).load(consequence).await.unwrap_or_default()
-}
-
-/// Keeps the file up to date, until the engine task has stopped.
-pub(crate) fn save_changes(
+/// Reads the file. The returned future keeps it up to date, until the sender is dropped.
+pub(crate) async fn open(
     storage: &Path,
-    records: watch::Receiver<Vec<Record>>,
-) -> impl Future<Output = ()> + use<> {
-    file(storage).save_changes(records)
+) -> (watch::Sender<Vec<Watchdog>>, impl Future<Output = ()> + use<>) {
+    let file = JsonFile::new(storage.join("watchdogs.json"), "watchdogs", "the list of Watchdogs");
+    let consequence = "a rule engine that has already stopped goes unnoticed";
+    let (sender, changes) = watch::channel(file.load(consequence).await.unwrap_or_default());
+    (sender, file.save_changes(changes))
 }

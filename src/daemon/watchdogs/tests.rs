@@ -40,7 +40,7 @@ impl Run {
     }
 
     fn restart(&mut self, at: i64) {
-        let records: Vec<Record> = serde_json::from_str(&self.file).unwrap();
+        let records: Vec<Watchdog> = serde_json::from_str(&self.file).unwrap();
         self.watchdogs = Watchdogs::new(vec!["Watchdog".to_owned()], &records);
         self.watchdogs.resume(minute(at - 1));
         self.now = at;

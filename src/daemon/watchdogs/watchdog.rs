@@ -1,6 +1,5 @@
 //! The state of one Watchdog.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -17,8 +16,8 @@ const RECENT: Duration = Duration::from_mins(15);
 /// This is a stored format. 0.13.0 wrote only the fields up to `silent`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(crate) struct Record {
-    labels: BTreeMap<String, String>,
+pub(crate) struct Watchdog {
+    pub(super) labels: LabelSet,
     /// See [`Alert::sender`]. Empty if the link names none.
     pub(super) sender: String,
     /// The longest recent time from a push to its `endsAt`.
@@ -33,6 +32,12 @@ pub(crate) struct Record {
     missing_for: Duration,
     /// Until then, a push with a shorter validity may just have been delayed.
     keeps_validity_until: Timestamp,
+    /// Without a link to a rule, only a resend shows that its sender is a rule engine.
+    #[serde(skip)]
+    pub(super) awaits_resend: bool,
+    /// The last push, plus tocsin's downtime since.
+    #[serde(skip)]
+    waits_since: Timestamp,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,37 +48,23 @@ struct Silent {
     /// How many alerts of its sender had timed out.
     alerts: usize,
     /// The labels of its `RuleEngineSilent`. A reload may change the relabeling before the resolve.
-    raised: Option<BTreeMap<String, String>>,
-}
-
-#[derive(Debug, Default)]
-pub(super) struct Watchdog {
-    pub(super) labels: LabelSet,
-    pub(super) record: Record,
-    /// Without a link to a rule, only a resend shows that its sender is a rule engine.
-    pub(super) is_watched: bool,
-    /// The last push, plus tocsin's downtime since.
-    waits_since: Timestamp,
+    raised: Option<LabelSet>,
 }
 
 impl Watchdog {
-    pub(super) fn restored(record: Record) -> Self {
-        Self { labels: record.labels.iter().collect(), record, is_watched: true, ..Self::default() }
-    }
-
     pub(super) fn first_pushed(now: Timestamp, alert: &Alert) -> Self {
         let shortest = alert.ends_at.since(alert.starts_at).min(RESEND_DELAY);
-        let record = Record {
-            labels: to_map(&alert.labels),
+        Self {
+            labels: alert.labels.clone(),
             sender: alert.sender().unwrap_or_default().to_owned(),
             validity: alert.ends_at.since(now).max(shortest),
             is_new: true,
             first_push_at: now,
             last_push_at: now,
-            ..Record::default()
-        };
-        let is_watched = links_to_rule(&alert.generator_url);
-        Self { is_watched, waits_since: now, ..Self::restored(record) }
+            awaits_resend: !links_to_rule(&alert.generator_url),
+            waits_since: now,
+            ..Self::default()
+        }
     }
 
     /// Such as `Watchdog{cluster="eu"}`. Alertmanager's PagerDuty template would parse a leading
@@ -84,33 +75,32 @@ impl Watchdog {
     }
 
     pub(super) fn resume(&mut self, now: Timestamp) {
-        self.waits_since = now - self.record.missing_for;
-        if self.record.last_push_at.is_zero() {
-            self.record.last_push_at = now;
+        self.waits_since = now - self.missing_for;
+        if self.last_push_at.is_zero() {
+            self.last_push_at = now;
         }
     }
 
-    /// Returns true if the record should be saved at once.
+    /// Returns true if it should be saved at once.
     pub(super) fn record_push(&mut self, now: Timestamp, alert: &Alert) -> bool {
-        let is_news = self.record.first_resend_at.is_none() || self.has_timed_out(now);
-        if self.record.first_push_at < now {
-            self.is_watched = true;
-            self.record.first_resend_at.get_or_insert(now);
+        let is_news = self.first_resend_at.is_none() || self.has_timed_out(now);
+        if self.first_push_at < now {
+            self.awaits_resend = false;
+            self.first_resend_at.get_or_insert(now);
         }
 
         // With a slow clock, each push expires before the next one is due.
-        let interval = now.since(self.record.last_push_at).min(self.record.validity);
+        let interval = now.since(self.last_push_at).min(self.validity);
         let validity = alert.ends_at.since(now).max(interval);
-        let longest =
-            if now < self.record.keeps_validity_until { self.record.validity } else { validity };
+        let longest = if now < self.keeps_validity_until { self.validity } else { validity };
         if validity >= longest - longest / 10 {
-            self.record.validity = validity.max(longest);
-            self.record.keeps_validity_until = now + self.silent_after().min(RECENT);
+            self.validity = validity.max(longest);
+            self.keeps_validity_until = now + self.silent_after().min(RECENT);
         }
 
-        alert.sender().unwrap_or_default().clone_into(&mut self.record.sender);
-        (self.record.last_push_at, self.waits_since) = (now, now);
-        (self.record.missing_for, self.record.silent) = (Duration::ZERO, None);
+        alert.sender().unwrap_or_default().clone_into(&mut self.sender);
+        (self.last_push_at, self.waits_since) = (now, now);
+        (self.missing_for, self.silent) = (Duration::ZERO, None);
         is_news
     }
 
@@ -120,13 +110,13 @@ impl Watchdog {
         now: Timestamp,
         count_timed_out: impl Fn(&str, Timestamp) -> usize,
     ) -> bool {
-        self.record.missing_for = now.since(self.waits_since);
-        let is_due = self.is_late(now) && self.record.missing_for >= self.silent_after();
+        self.missing_for = now.since(self.waits_since);
+        let is_due = self.is_late(now) && self.missing_for >= self.silent_after();
         if is_due {
             // The store may have dropped the Watchdog itself, and the metric must not be 0.
-            let alerts = count_timed_out(&self.record.sender, self.record.last_push_at).max(1);
-            let since = self.record.last_push_at.unix_seconds();
-            self.record.silent = Some(Silent { since, alerts, raised: None });
+            let alerts = count_timed_out(&self.sender, self.last_push_at).max(1);
+            let since = self.last_push_at.unix_seconds();
+            self.silent = Some(Silent { since, alerts, raised: None });
         }
         is_due
     }
@@ -134,10 +124,9 @@ impl Watchdog {
     /// Two Watchdogs that began together, or that ran side by side for a validity, come from two
     /// rule engines.
     pub(super) fn may_succeed(&self, old: &Self) -> bool {
-        let Record { first_push_at, first_resend_at, last_push_at, validity, .. } = old.record;
-        let began_at = self.record.first_push_at;
-        (self.is_watched && self.record.is_new && self.record.silent.is_none())
-            && (old.is_watched && old.record.silent.is_none())
+        let Self { first_push_at, first_resend_at, last_push_at, validity, .. } = *old;
+        let began_at = self.first_push_at;
+        (self.is_new && self.counts_as_alive() && old.counts_as_alive())
             && first_resend_at.unwrap_or(first_push_at + validity) < began_at
             && last_push_at < began_at + validity
     }
@@ -145,49 +134,48 @@ impl Watchdog {
     /// The number of labels in common. The sender counts as one.
     pub(super) fn similarity(&self, other: &Self) -> usize {
         let is_shared = |(name, value): &(&str, &str)| other.labels.get(name) == Some(*value);
-        let has_same_sender = self.record.sender == other.record.sender;
+        let has_same_sender = self.sender == other.sender;
         self.labels.iter().filter(is_shared).count() + usize::from(has_same_sender)
     }
 
     /// `None` while it arrives in time.
     pub(super) fn stopped(&self, now: Timestamp) -> Option<StoppedEngine> {
-        let silent = self.record.silent.as_ref();
+        let silent = self.silent.as_ref();
         (silent.is_some() || self.is_late(now)).then(|| StoppedEngine {
-            name: self.record.sender.as_str().into(),
+            name: self.sender.as_str().into(),
             watchdog: Some(self.text()),
-            last_push_at: silent
-                .map_or(self.record.last_push_at, |it| Timestamp::from_unix(it.since, 0)),
+            last_push_at: silent.map_or(self.last_push_at, |it| Timestamp::from_unix(it.since, 0)),
             left_firing: silent.map(|silent| silent.alerts),
             raised: self.raised(),
         })
     }
 
     pub(super) fn is_unraised(&self) -> bool {
-        self.record.silent.as_ref().is_some_and(|silent| silent.raised.is_none())
+        self.silent.as_ref().is_some_and(|silent| silent.raised.is_none())
     }
 
     /// The labels of its `RuleEngineSilent`.
     pub(super) fn raised(&self) -> Option<LabelSet> {
-        Some(self.record.silent.as_ref()?.raised.as_ref()?.iter().collect())
+        self.silent.as_ref()?.raised.clone()
     }
 
     pub(super) fn set_raised(&mut self, labels: &LabelSet) {
-        self.record.silent.iter_mut().for_each(|silent| silent.raised = Some(to_map(labels)));
+        self.silent.iter_mut().for_each(|silent| silent.raised = Some(labels.clone()));
     }
 
     pub(super) fn is_late(&self, now: Timestamp) -> bool {
-        self.is_watched && self.record.silent.is_none() && self.has_timed_out(now)
+        self.counts_as_alive() && self.has_timed_out(now)
+    }
+
+    fn counts_as_alive(&self) -> bool {
+        !self.awaits_resend && self.silent.is_none()
     }
 
     pub(super) fn has_timed_out(&self, now: Timestamp) -> bool {
-        now >= self.waits_since + self.record.validity
+        now >= self.waits_since + self.validity
     }
 
     fn silent_after(&self) -> Duration {
-        self.record.validity.saturating_mul(SILENT_AFTER_PERIODS)
+        self.validity.saturating_mul(SILENT_AFTER_PERIODS)
     }
-}
-
-fn to_map(labels: &LabelSet) -> BTreeMap<String, String> {
-    labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }

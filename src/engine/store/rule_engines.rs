@@ -240,30 +240,17 @@ pub(crate) fn silent_alert(silent: &SilentRuleEngine, now: Timestamp) -> Alert {
         last_push_at.to_rfc3339_millis()
     );
     Alert {
-        labels: labels_of(name),
-        annotations: LabelSet::from_iter([
-            ("summary", summary.as_str()),
-            ("description", description.as_str()),
-        ]),
-        starts_at: now,
+        annotations: LabelSet::from_iter([("summary", summary), ("description", description)]),
         ends_at: now + MAX_SILENT_DURATION,
-        updated_at: now,
-        generator_url: "".into(),
-        timeout: false,
+        ..resolved_silent_alert(name, now)
     }
 }
 
 /// The resolve of a rule engine's `RuleEngineSilent` alert.
 pub(crate) fn resolved_silent_alert(rule_engine: &str, now: Timestamp) -> Alert {
-    Alert::ended(labels_of(rule_engine), now)
-}
-
-fn labels_of(rule_engine: &str) -> LabelSet {
-    LabelSet::from_iter([
-        ("alertname", RULE_ENGINE_SILENT),
-        ("rule_engine", rule_engine),
-        ("severity", "critical"),
-    ])
+    let labels =
+        [("alertname", RULE_ENGINE_SILENT), ("rule_engine", rule_engine), ("severity", "critical")];
+    Alert::ended(LabelSet::from_iter(labels), now)
 }
 
 /// Returns true if the sender set `endsAt`, and so must resend the alert while it fires.

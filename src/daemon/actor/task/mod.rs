@@ -32,7 +32,7 @@ use crate::daemon::storage::state_files::SharedState;
 use crate::daemon::telemetry::late_resends::LateResendLog;
 use crate::daemon::telemetry::stats::TaskCounters;
 use crate::daemon::telemetry::{debug_log, notices};
-use crate::daemon::watchdogs::{Record, StoppedEngine, Watchdogs};
+use crate::daemon::watchdogs::{StoppedEngine, Watchdog, Watchdogs};
 use crate::engine::{
     Cluster, DeliveryInput, DeliveryRole, Engine, Handled, Input, Report, ReportLevel,
 };
@@ -73,7 +73,7 @@ pub(crate) struct Dependencies {
     pub(crate) expected_alert_states: watch::Sender<States>,
     pub(crate) watchdogs: Watchdogs,
     /// Publishes the state of `watchdogs` to its file.
-    pub(crate) watchdog_records: watch::Sender<Vec<Record>>,
+    pub(crate) watchdog_records: watch::Sender<Vec<Watchdog>>,
     /// `--log.silences`
     pub(crate) log_silences: bool,
     pub(crate) history: Option<History>,

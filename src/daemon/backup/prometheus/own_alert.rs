@@ -1,6 +1,5 @@
 //! The alerts that tocsin raises about its own setup, such as `RuleEngineSilent`.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
@@ -45,15 +44,14 @@ pub(super) fn labels(
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Raised {
-    labels: BTreeMap<String, String>,
+    labels: LabelSet,
     /// Unix seconds.
     starts_at: i64,
 }
 
 impl Raised {
     pub(crate) fn new(labels: &LabelSet) -> Self {
-        let labels = labels.iter().map(|(name, value)| (name.into(), value.into())).collect();
-        Self { labels, starts_at: clock::now().unix_seconds() }
+        Self { labels: labels.clone(), starts_at: clock::now().unix_seconds() }
     }
 
     /// Fires or resends the alert.
@@ -66,17 +64,14 @@ impl Raised {
     }
 
     async fn push(&self, engine: &EngineHandle, validity: Duration, annotations: LabelSet) {
-        let labels = self.labels.iter().collect();
+        let labels = self.labels.clone();
         let starts_at = Timestamp::from_unix(self.starts_at, 0);
         let raised = engine.read(move |state| {
             let alert = Alert {
-                labels,
                 annotations,
                 starts_at: starts_at.min(state.now),
                 ends_at: state.now + validity,
-                updated_at: state.now,
-                generator_url: "".into(),
-                timeout: false,
+                ..Alert::ended(labels, state.now)
             };
             state.engine.raised(state.now, alert)
         });
