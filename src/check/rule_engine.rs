@@ -267,7 +267,7 @@ mod tests {
     #[test]
     fn a_late_rule_engine_is_a_warning() {
         let last_push_at = Timestamp::from_unix(1_800_000_000, 0);
-        let engine = StoppedEngine::late("http://a", last_push_at);
+        let engine = StoppedEngine::by_timeouts("http://a", last_push_at, None);
         let finding = stopped(&engine, last_push_at + Duration::from_mins(5));
         assert_eq!(finding.status, LinkStatus::Warning);
         assert_eq!(finding.message, "http://a is late, and last pushed 5m ago");

@@ -142,15 +142,12 @@ impl Watchdogs {
         self.all.iter().any(Watchdog::is_unraised)
     }
 
-    /// Raises `RuleEngineSilent` for the Watchdogs that have become silent.
-    pub(crate) fn raise(&mut self, now: Timestamp, labeling: &Labeling<'_>) -> Vec<Alert> {
-        self.has_changed = true;
-        let unraised = self.all.iter_mut().filter(|it| it.is_unraised());
-        let raised = unraised.filter_map(|watchdog| {
-            watchdog.set_raised(&labeling.labels(watchdog));
-            alert::firing(watchdog, now)
-        });
-        raised.collect()
+    /// Labels the `RuleEngineSilent` of each Watchdog that has become silent. The next poll sends it.
+    pub(crate) fn raise(&mut self, labeling: &Labeling<'_>) {
+        for watchdog in self.all.iter_mut().filter(|it| it.is_unraised()) {
+            watchdog.set_raised(labeling.labels(watchdog));
+        }
+        (self.poll_at, self.renew_at) = (Timestamp::ZERO, Timestamp::ZERO);
     }
 
     fn record_firing(&mut self, now: Timestamp, alert: &Alert) -> Option<Alert> {

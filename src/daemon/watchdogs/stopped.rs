@@ -18,14 +18,8 @@ pub(crate) struct StoppedEngine {
 }
 
 impl StoppedEngine {
-    pub(crate) fn late(name: &str, last_push_at: Timestamp) -> Self {
-        Self { name: name.into(), watchdog: None, last_push_at, left_firing: None, raised: None }
-    }
-
-    pub(crate) fn silent(
-        SilentRuleEngine { name, last_push_at, alerts }: SilentRuleEngine,
-    ) -> Self {
-        Self { name, watchdog: None, last_push_at, left_firing: Some(alerts), raised: None }
+    pub(crate) fn by_timeouts(name: &str, at: Timestamp, left_firing: Option<usize>) -> Self {
+        Self { name: name.into(), watchdog: None, last_push_at: at, left_firing, raised: None }
     }
 
     /// `None` while it is only late.

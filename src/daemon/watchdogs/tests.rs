@@ -2,7 +2,6 @@ use fastrand::Rng;
 
 use super::*;
 use crate::config::IntakeRules;
-use crate::model::LabelSet;
 
 const EU: &str = "http://a/graph cluster=eu pod=a";
 const US: &str = "http://b/graph cluster=us pod=b";
@@ -59,7 +58,10 @@ impl Run {
         let mut raised = self.watchdogs.receive(now, alerts, is_by_person);
         raised.extend(self.watchdogs.poll(now, |_, _| 0));
         let labeling = Labeling { rules: &IntakeRules::default(), paths: Some(&[]) };
-        raised.extend(self.watchdogs.raise(now, &labeling));
+        if self.watchdogs.has_unraised() {
+            self.watchdogs.raise(&labeling);
+            raised.extend(self.watchdogs.poll(now, |_, _| 0));
+        }
         self.file = serde_json::to_string(&self.watchdogs.records()).unwrap();
 
         for alert in raised {

@@ -159,8 +159,8 @@ impl Watchdog {
         self.silent.as_ref()?.raised.clone()
     }
 
-    pub(super) fn set_raised(&mut self, labels: &LabelSet) {
-        self.silent.iter_mut().for_each(|silent| silent.raised = Some(labels.clone()));
+    pub(super) fn set_raised(&mut self, labels: LabelSet) {
+        self.silent = self.silent.take().map(|silent| Silent { raised: Some(labels), ..silent });
     }
 
     pub(super) fn is_late(&self, now: Timestamp) -> bool {

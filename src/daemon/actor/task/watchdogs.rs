@@ -5,10 +5,16 @@ use std::sync::Arc;
 use super::EngineTask;
 use crate::daemon::routing::Routing;
 use crate::daemon::watchdogs::{Labeling, StoppedEngine};
-use crate::model::{Alert, Change, Timestamp};
+use crate::model::{Change, Timestamp};
 
 impl EngineTask {
     pub(super) fn poll_watchdogs(&mut self) {
+        // A shadow would forward the alert, and page, when its trial ends.
+        let is_shadow = self.deps.prepared.borrow().is_shadow();
+        if !is_shadow {
+            self.raise_once_routes_are_read();
+        }
+
         let now = self.clock.last();
         let engine = &self.deps.engine;
         let count_timed_out = |sender: &str, since: Timestamp| {
@@ -20,13 +26,7 @@ impl EngineTask {
             timed_out.count()
         };
         let mut alerts = self.deps.watchdogs.poll(now, count_timed_out);
-
-        // A shadow would forward the alert, and page, when its trial ends.
-        if self.deps.prepared.borrow().is_shadow() {
-            alerts.retain(|alert| alert.is_resolved_at(now));
-        } else {
-            alerts.extend(self.raise_once_routes_are_read(now));
-        }
+        alerts.retain(|alert| !is_shadow || alert.is_resolved_at(now));
         alerts.into_iter().for_each(|alert| self.push_own_alert(now, alert));
 
         if std::mem::take(&mut self.deps.watchdogs.has_changed) {
@@ -34,19 +34,15 @@ impl EngineTask {
         }
     }
 
-    fn raise_once_routes_are_read(&mut self, now: Timestamp) -> Vec<Alert> {
+    fn raise_once_routes_are_read(&mut self) {
         if let Some(read) = self.reading_routes.try_join_next() {
             let (paths, rules) = (read.ok().flatten(), self.deps.rules.borrow().clone());
-            let labeling = Labeling { rules: &rules, paths: paths.as_deref() };
-            return self.deps.watchdogs.raise(now, &labeling);
-        }
-
-        if self.reading_routes.is_empty() && self.deps.watchdogs.has_unraised() {
+            self.deps.watchdogs.raise(&Labeling { rules: &rules, paths: paths.as_deref() });
+        } else if self.reading_routes.is_empty() && self.deps.watchdogs.has_unraised() {
             let prepared = Arc::clone(&self.deps.prepared.borrow());
             let upstream = Arc::clone(&self.deps.upstream);
             self.reading_routes.spawn(Routing::of_all_paths(prepared, upstream));
         }
-        Vec::new()
     }
 
     pub(super) fn save_watchdogs(&self) {
@@ -60,8 +56,11 @@ impl EngineTask {
 
     pub(super) fn publish_stopped_engines(&self, now: Timestamp) {
         let engine = &self.deps.engine;
-        let silent = engine.silent_rule_engines().map(StoppedEngine::silent);
-        let late = engine.late_rule_engines().map(|(name, at)| StoppedEngine::late(name, at));
+        let silent = engine.silent_rule_engines();
+        let silent =
+            silent.map(|it| StoppedEngine::by_timeouts(&it.name, it.last_push_at, Some(it.alerts)));
+        let late =
+            engine.late_rule_engines().map(|(name, at)| StoppedEngine::by_timeouts(name, at, None));
         let stopped = Vec::from_iter(silent.chain(late).chain(self.deps.watchdogs.stopped(now)));
 
         self.stopped.send_if_modified(|known| {
