@@ -174,6 +174,11 @@ impl Engine {
         self.delivery.plan.as_ref().is_some_and(|plan| !plan.options().shadow)
     }
 
+    /// Sets the senders whose Watchdog is watched. Their timeouts would report a death twice.
+    pub(crate) fn set_senders_with_watchdog<'a>(&mut self, names: impl Iterator<Item = &'a str>) {
+        self.rule_engines.with_watchdog = names.map(Box::from).collect();
+    }
+
     /// The rule engines whose alerts have timed out, but that are not silent yet. Each has the time
     /// of its last push.
     pub(crate) fn late_rule_engines(&self) -> impl Iterator<Item = (&str, Timestamp)> {

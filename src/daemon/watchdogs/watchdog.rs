@@ -19,7 +19,7 @@ const RECENT: Duration = Duration::from_mins(15);
 pub(crate) struct Watchdog {
     pub(super) labels: LabelSet,
     /// See [`Alert::sender`]. Empty if the link names none.
-    pub(super) sender: String,
+    pub(crate) sender: String,
     /// The longest recent time from a push to its `endsAt`.
     validity: Duration,
     /// False once it has replaced another Watchdog.

@@ -55,6 +55,9 @@ pub(crate) struct RuleEngines {
     known: BTreeMap<Box<str>, RuleEngine>,
     /// Whether `--prometheus.url` polls a rule engine.
     is_polling: bool,
+    /// The senders whose Watchdog the daemon watches. The store does not show them all: a Watchdog
+    /// may have resolved or timed out before the sender's other alerts did.
+    pub(in crate::engine) with_watchdog: BTreeSet<Box<str>>,
 }
 
 #[derive(Debug)]
@@ -190,6 +193,7 @@ impl RuleEngines {
                 || !known.has_resent
                 || known.is_replaced
                 || self.is_polling
+                || self.with_watchdog.contains(name)
             {
                 return false;
             }

@@ -45,8 +45,9 @@ impl EngineTask {
         }
     }
 
-    pub(super) fn save_watchdogs(&self) {
+    pub(super) fn save_watchdogs(&mut self) {
         let records = self.deps.watchdogs.records();
+        self.deps.engine.set_senders_with_watchdog(records.iter().map(|it| it.sender.as_str()));
         self.deps.watchdog_records.send_if_modified(|known| {
             let has_changed = *known != records;
             *known = records;
