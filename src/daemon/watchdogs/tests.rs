@@ -1,5 +1,3 @@
-use fastrand::Rng;
-
 use super::*;
 use crate::config::IntakeRules;
 
@@ -75,93 +73,6 @@ impl Run {
             self.firing.extend(is_firing.then_some(alert.labels));
         }
         self.now += 1;
-    }
-}
-
-/// What a rule engine does during the first 40m of an hour. The first three are deaths.
-#[derive(Debug, Clone, Copy, PartialEq)]
-enum Fate {
-    Dies,
-    Resolves,
-    ClockFarBehind,
-    ClockBehind,
-    ClockAhead,
-    Lags,
-    Restarts(i64),
-    /// The new pod starts so many minutes after the old one stops, or before.
-    Renamed(i64),
-}
-
-/// The pods that push `since` the fate began, each with the seconds until its Watchdog ends.
-fn pushes(fate: Fate, since: i64, pod: usize, random: &mut Rng) -> Vec<(usize, i64)> {
-    match fate {
-        Fate::Renamed(gap) => {
-            let pods = [(since < 5).then_some(pod), (since >= 5 + gap).then_some(pod + 1)];
-            pods.into_iter().flatten().map(|pod| (pod, 240)).collect()
-        }
-        _ if !(0..40).contains(&since) => vec![(pod, 240)],
-        Fate::Dies => Vec::new(),
-        Fate::Resolves => Vec::from_iter((since < 15).then_some((pod, -60 * since))),
-        Fate::ClockFarBehind => vec![(pod, -360)],
-        Fate::ClockBehind => vec![(pod, 5)],
-        Fate::ClockAhead => vec![(pod, if since < 10 { 3_600 } else { 240 })],
-        Fate::Lags => vec![(pod, random.i64(1..240))],
-        Fate::Restarts(gap) => Vec::from_iter((since >= gap).then_some((pod, 240))),
-    }
-}
-
-#[test]
-fn each_death_pages_once_and_nothing_else_does() {
-    use Fate::{ClockAhead, ClockBehind, ClockFarBehind, Dies, Lags, Renamed, Resolves, Restarts};
-    for seed in crate::seeds::up_to(1_200) {
-        let (mut random, mut run) = (Rng::with_seed(seed), Run::with(&[]));
-        let (mut pods, mut wanted, mut restart_at) = ([0; 3], Vec::new(), 11);
-        for hour in 0..5 {
-            let fates = pods.map(|_| {
-                let (restarts, renamed) = (Restarts(random.i64(1..9)), Renamed(random.i64(-3..7)));
-                let all = [
-                    Dies,
-                    Resolves,
-                    ClockFarBehind,
-                    ClockBehind,
-                    ClockAhead,
-                    Lags,
-                    restarts,
-                    renamed,
-                ];
-                (if hour == 0 { Lags } else { all[random.usize(..8)] }, random.i64(5..12))
-            });
-            while run.now < (hour + 1) * 60 {
-                let mut alerts = Vec::new();
-                for (cluster, (fate, start)) in fates.into_iter().enumerate() {
-                    for (pod, left) in
-                        pushes(fate, run.now % 60 - start, pods[cluster], &mut random)
-                    {
-                        let ends_at =
-                            Timestamp::from_unix(minute(run.now).unix_seconds() + left, 0);
-                        alerts.push(watchdog(
-                            &format!("http://a/graph cluster={cluster} pod={cluster}-{pod}"),
-                            ends_at,
-                        ));
-                    }
-                }
-                run.push(&alerts, false);
-                if run.now >= restart_at {
-                    run.restart(run.now + random.i64(0..4));
-                    restart_at = run.now + random.i64(3..30);
-                }
-            }
-            for (cluster, (fate, _)) in fates.into_iter().enumerate() {
-                pods[cluster] += usize::from(matches!(fate, Renamed(_)));
-                if matches!(fate, Dies | Resolves | ClockFarBehind) {
-                    wanted.extend([format!("+{cluster}"), format!("-{cluster}")]);
-                }
-            }
-            let mut got = Vec::from_iter(run.pages.iter().filter_map(|it| it.split(' ').nth(1)));
-            got.sort_unstable();
-            wanted.sort_unstable();
-            assert_eq!(got, wanted, "seed {seed}, hour {hour}: {fates:?} {:?}", run.pages);
-        }
     }
 }
 

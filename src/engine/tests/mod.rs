@@ -28,4 +28,5 @@ mod slow_silences;
 mod stages;
 mod store;
 mod storms;
+mod watchdogs;
 mod world;
