@@ -247,6 +247,8 @@ async fn a_local_incident_closes_under_its_old_key_and_a_local_silence_still_mut
         let closes =
             |body: &Value| body["status"] == "resolved" && body["groupKey"] == keys["Notified"];
         receiver.wait_for_body(closes).await;
+        let pages = notifications(&receiver).into_iter().filter(|line| line.contains(" firing "));
+        assert_eq!(Vec::from_iter(pages), ["team firing Unnotified"]);
         assert_eq!(silences(&tocsin).await, fixture.silences());
     }
 }
