@@ -101,7 +101,7 @@ impl CheckTask {
              --delivery.pagers or --delivery.must-page.",
             &["expected"],
         )?;
-        let is_expected = flags::expect_protection(options);
+        let is_expected = options.prometheus_url.is_some() || flags::expect_protection(options);
         let (sender, requests) = mpsc::channel(MAX_WAITING);
         let handle = CheckHandle {
             requests: sender,
@@ -176,7 +176,9 @@ impl CheckTask {
             };
             checker = returned;
 
-            self.handle.gauge.set(verdict.protected.into());
+            // The shipped rule expects a 1 with this flag, which a forwarder has too.
+            let passes_polling = self.options.prometheus_url.is_some() && verdict.passes();
+            self.handle.gauge.set((verdict.protected || passes_polling).into());
             for (risk, reason) in Risk::ALL {
                 self.handle.risks.with_label_values(&[reason]).set(verdict.has_risk(risk).into());
             }

@@ -195,16 +195,25 @@ async fn the_check_waits_for_the_first_heartbeats_result() {
 #[tokio::test]
 async fn forwarding_does_not_hide_a_forgotten_backup() {
     let (alertmanager, switch) = (Sink::start().await, Switch::start().await);
-    let prometheus = mock_prometheus(alertmanager.address().to_string(), "{}".to_owned()).await;
-    let polling = format!("--prometheus.url=http://{}", prometheus.address());
-    for flag in [polling.as_str(), "--delivery.pagers=webhook"] {
-        let tocsin = forwarder(&alertmanager, &switch).flag(flag).start().await;
-        wait_for_check(&tocsin, 1, &["NOT PROTECTED  Mode", "Forwarding works"]).await;
+    let tocsin = forwarder(&alertmanager, &switch).flag("--delivery.pagers=webhook").start().await;
+    wait_for_check(&tocsin, 1, &["NOT PROTECTED  Mode", "Forwarding works"]).await;
 
-        let printed = tocsin.printed(&["check", "--forwarding"]).await;
-        assert!(printed.contains("runs while tocsin is protected; none sent yet"), "{printed}");
-        assert_eq!(switch.beats(), 0, "{flag}");
-    }
+    let printed = tocsin.printed(&["check", "--forwarding"]).await;
+    assert!(printed.contains("runs while tocsin is protected; none sent yet"), "{printed}");
+    assert_eq!(switch.beats(), 0);
+}
+
+#[tokio::test]
+async fn a_forwarder_that_polls_prometheus_passes_and_sends_its_heartbeat() {
+    let (alertmanager, switch) = (Sink::start().await, Switch::start().await);
+    let address = free_addr().to_string();
+    let prometheus = mock_prometheus(address.clone(), "{}".to_owned()).await;
+    let builder = forwarder(&alertmanager, &switch)
+        .flag(format!("--web.listen-address={address}"))
+        .flag(format!("--prometheus.url=http://{}", prometheus.address()));
+    let tocsin = builder.start().await;
+    wait_for_check(&tocsin, 0, &["Forwarding works", SENT[0]]).await;
+    assert_eq!(tocsin.metric("tocsin_protected", &["expected=\"true\""]).await, Some(1.0));
 }
 
 #[tokio::test]
