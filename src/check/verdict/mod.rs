@@ -151,6 +151,10 @@ impl Verdict {
         let mut lines = Vec::new();
         if self.only_forwards() {
             let lost = self.lost_pages().next().map(|it| format!("FAILED  {}", it.message));
+            if lost.is_some() && self.is_forwarding() {
+                // "Forwarding works" would be a second verdict.
+                return Vec::from_iter(lost);
+            }
             lines.extend(lost.or_else(|| self.lapse.clone()));
         } else if self.protected && self.lapse.is_some() {
             // The summary is a failure, which would seem to contradict the verdict beside it.

@@ -106,7 +106,8 @@ async fn a_forwarder_reports_each_death_with_a_command_that_clears_only_that_one
     push_and_die(&tocsin, &[json!({ "site": retired }), json!({ "site": "crashed" })]).await;
     let alert = death(&alertmanager, "retired").await;
     death(&alertmanager, "crashed").await;
-    wait_for_check(&tocsin, 1, &["FAILED  http://db-1 is silent", "Forwarding works"]).await;
+    let printed = wait_for_check(&tocsin, 1, &["FAILED  http://db-1 is silent"]).await;
+    assert!(!printed.contains("Forwarding works"), "{printed}");
 
     let description = alert["annotations"]["description"].as_str().expect("a description");
     assert!(description.starts_with("Watchdog{"), "{description}");
