@@ -28,6 +28,9 @@ pub(crate) struct AuditReport {
     pub(crate) alertmanagers: Vec<String>,
     /// Whether those URLs are from Prometheus's list, and not from `--alertmanager.url`.
     pub(crate) alertmanagers_listed: bool,
+    /// Whether Prometheus reaches them only through a tocsin.
+    #[serde(skip)]
+    pub(crate) is_through_tocsin: bool,
     /// Set if nothing shows whether alerts arrive, or with which labels.
     pub(crate) caveat: Option<String>,
     /// Advice that is not about a problem.
@@ -93,6 +96,7 @@ impl AuditReport {
                 .cloned()
                 .collect(),
             alertmanagers_listed: options.alertmanager_urls.is_empty(),
+            is_through_tocsin: !setup.passed.is_empty(),
             caveat: (setup
                 .passed
                 .iter()
@@ -121,8 +125,10 @@ fn restart_tip(setup: &AuditedSetup, paging: &Paging) -> Option<String> {
         }
     }
     let grace = format_duration(*holds.iter().min()?.min(&Duration::from_mins(1)));
+    // The status does not show whether tocsin knows that it is the only path, and adds the grace.
+    let start = if setup.passed.is_empty() { "A" } else { "Unless tocsin has --prometheus.url, a" };
     Some(format!(
-        "A Prometheus restart can resolve the alerts of {}, and page again. Start it with \
+        "{start} Prometheus restart can resolve the alerts of {}, and page again. Start it with \
          --rules.alert.for-grace-period={grace}.",
         count(holds.len(), "paging rule")
     ))

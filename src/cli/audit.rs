@@ -52,7 +52,11 @@ impl Audit {
             "Prometheus at {} has {}{} {}.\n",
             report.prometheus.trim_start_matches("http://"),
             count(report.rules.len(), "alerting rule"),
-            if report.alertmanagers_listed { ", and sends to" } else { ". Routes are from" },
+            match (report.alertmanagers_listed, report.is_through_tocsin) {
+                (true, false) => ", and sends to",
+                (true, true) => ", and sends through tocsin to",
+                (false, _) => ". Routes are from",
+            },
             count(report.alertmanagers.len(), "Alertmanager"),
         );
 

@@ -56,7 +56,7 @@ async fn the_list_of_alertmanagers_skips_sidecars_and_can_be_replaced() {
         assert(vec![], 1, "✗ Prometheus has no Alertmanagers"),
         assert(vec![sidecar.address()], 1, "✗ Prometheus has no Alertmanagers"),
         assert(vec![down.clone()], 3, "--alertmanager.url="),
-        assert(vec![forwarder.address()], 0, "sends to 1 Alertmanager. ✓"),
+        assert(vec![forwarder.address()], 0, "sends through tocsin to 1 Alertmanager. ✓"),
         assert(vec![sidecar.address(), up.clone()], 0, "sends to 1 Alertmanager. ✓"),
         assert(vec![down.clone(), up.clone()], 0, "! Cannot read an Alertmanager"),
     );

@@ -192,3 +192,20 @@ async fn the_audit_follows_a_tocsin_with_local_routes_to_its_alertmanagers() {
         printed.text
     );
 }
+
+#[tokio::test]
+async fn a_tocsin_that_hides_its_configuration_says_who_may_read_it() {
+    let status = json!({
+        "config": { "original": "# The configuration is hidden. Join the group tocsin.\n" },
+        "tocsin": { "integrations": {}, "notifies": "always", "relabels": false },
+    });
+    let tocsin = MockServer::start(move |request| match request.uri.path() {
+        "/api/v2/status" => (200, Vec::new(), status.to_string()),
+        _ => (403, Vec::new(), String::new()),
+    })
+    .await;
+    let prometheus =
+        Setup::new("nobody", &[CRITICAL], &RULES).prometheus(&[tocsin.address()]).await;
+    let printed = audit(&prometheus.address(), &[]).await;
+    printed.assert(3, &["status: The configuration is hidden. Join the group tocsin."]);
+}
