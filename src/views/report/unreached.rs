@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use super::response::Got;
 use super::should_page::Paged;
 use crate::history::Activity;
 use crate::model::{PageEvidence, PageOutcome, Timestamp};
@@ -17,6 +18,10 @@ pub(super) fn find(activity: &Activity, paged: &[Paged]) -> Vec<(u64, Timestamp)
     });
     let missed = missed.map(|it| (it.firing.alert, it.firing.times.accepted_at));
     let mut unreached = BTreeSet::from_iter(missed.chain(activity.not_forwarded.iter().copied()));
+    // A muted firing would not have paged without the outage either.
+    for muted in paged.iter().filter(|it| it.got == Got::Muted) {
+        unreached.remove(&(muted.firing.alert, muted.firing.times.accepted_at));
+    }
 
     let alerts = BTreeSet::from_iter(unreached.iter().map(|(alert, _)| *alert));
     let firings = activity.firings.iter().filter(|(alert, _)| alerts.contains(alert));

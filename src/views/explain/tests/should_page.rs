@@ -195,6 +195,27 @@ fn a_firing_that_was_silenced_after_its_page_was_not_muted_instead() {
 }
 
 #[test]
+fn a_silenced_firing_in_an_outage_is_not_among_those_that_reached_no_one() {
+    let yaml = "route: {receiver: void, group_by: [alertname]}";
+    let mut tocsin = Instance::with(Some(yaml), Some(&["am"]));
+    tocsin.silence("Quiet", Duration::from_hours(1));
+    for name in ["Quiet", "Loud"] {
+        tocsin.fire(name);
+    }
+    tocsin.run_until(at(200));
+    for name in ["Quiet", "Loud"] {
+        tocsin.resolve(name, 0);
+    }
+    tocsin.run_until(at(900));
+
+    let report = report(&tocsin);
+    assert_eq!(report["totals"]["notForwarded"]["current"], 2, "{report:#}");
+    assert!(report["notes"].to_string().contains("as missed: 1 (Quiet)."), "{report:#}");
+    assert_eq!(report["totals"]["unreached"]["current"], 1, "{report:#}");
+    assert_eq!(report["unreached"][0]["alertname"], "Loud");
+}
+
+#[test]
 fn the_problems_follow_the_facts_of_a_pagers_firing() {
     let mut tocsin = Instance::with(None, Some(&["am"]));
     for (name, state) in [("Short", waiting()), ("Paged", waiting()), ("Long", overdue())] {
