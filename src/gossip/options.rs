@@ -21,8 +21,8 @@ const HEADING: &str = "Cluster";
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct ClusterOptions {
     /// IP:PORT to listen on for cluster traffic. An empty value disables clustering. Default:
-    /// 0.0.0.0:9094 with --cluster.peer, or in standalone mode with any other --cluster flag.
-    /// Otherwise disabled.
+    /// 0.0.0.0:9094 with --cluster.peer, or in standalone mode if another --cluster flag differs
+    /// from its default. Otherwise disabled.
     #[arg(long = "cluster.listen-address", help_heading = HEADING, value_name = "ADDRESS")]
     pub listen_address: Option<String>,
 
