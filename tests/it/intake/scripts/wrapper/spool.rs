@@ -111,7 +111,7 @@ async fn results_from_a_downtime_apply_in_order_with_their_own_times() {
         }
         tocsin.start().await;
         runs.push(timed(&tocsin, "$WRAP true").await);
-        assert_eq!(spooled(), [""; 0]);
+        wait_until_taken().await;
 
         let firings = eventually("three failures have ended", || async {
             Some(firings(&tocsin).await).filter(|all| all.len() == 3 && all[2].1.is_some())
