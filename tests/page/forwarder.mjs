@@ -79,7 +79,7 @@ async function targetsChange(page, tocsin, setTargets) {
   const mistyped = '127.0.0.1:9094,127.0.0.1:9096';
   await tocsin.push([critical('DiskFull', 'db', 'Full')]);
   await page.goto(tocsin.url);
-  await page.locator('li.group', { hasText: 'DiskFull' }).locator('li.no_failure_seen').waitFor();
+  await page.locator('li.group', { hasText: 'DiskFull' }).locator('.notifications li.unconfirmed', { hasText: 'slow' }).waitFor();
 
   setTargets([mistyped]);
   await page.goto(`${tocsin.url}#/history`);
@@ -116,10 +116,13 @@ export async function testForwarder(browser, { address }, report) {
       writeFileSync(draft, JSON.stringify([{ targets }]));
       renameSync(draft, file);
     };
-    const alertmanager = await startTocsin({ files: routes });
+    // Only a page that is still expected becomes Unknown.
+    const receiver = `{name: slow, webhook_configs: [{url: 'http://${address}/slow'}]}`;
+    const slow = `{route: {receiver: slow, group_wait: 1h}, receivers: [${receiver}]}`;
+    const alertmanager = await startTocsin({ files: { 'alertmanager.yml': slow } });
     setTargets([new URL(alertmanager.url).host]);
     const config = `alerting: {alertmanagers: [{file_sd_configs: [{files: ['${file}']}]}]}`;
-    const flags = ['local=always', 'pagers=db/.*', 'confirm-interval=500ms', 'fallback-after=5s'].map(flag => `--delivery.${flag}`);
+    const flags = ['local=always', 'pagers=slow/.*', 'confirm-interval=500ms', 'fallback-after=5s'].map(flag => `--delivery.${flag}`);
     const tocsin = await startTocsin({ files: { 'prometheus.yml': config, ...routes }, flags });
     const { page, context, errors } = await newPage(browser);
 
