@@ -127,8 +127,8 @@ impl FiringRows<'_> {
             // A local silence does not reach Alertmanager. What mutes a local route stands in for
             // Alertmanager's state only if that was never read.
             let state = self.last_state();
-            let is_muted =
-                state.map_or(self.muted_at.is_some(), |it| is_mute(it.outcome)) && !is_overdue;
+            let is_muted = state.map_or_else(|| self.muted_at.is_some(), |it| is_mute(it.outcome))
+                && !is_overdue;
             if is_muted { AtBackup::Held(Hold::UnnamedMute) } else { AtBackup::Absent }
         } else if self.has_open_incident && was_due {
             AtBackup::OpenIncident(Vec::new())
