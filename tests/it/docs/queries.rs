@@ -12,7 +12,8 @@ use crate::harness::{
 };
 
 /// The heading of each query, and the one alert that it finds.
-const EXPECTED: [(&str, &str); 4] = [
+const EXPECTED: [(&str, &str); 5] = [
+    ("### The last 12 hours", "Paged"),
     ("### The noisiest alerts", "Paged"),
     ("### Short-lived alerts", "Short"),
     ("### What each silence suppressed", "Silenced"),
