@@ -12,7 +12,7 @@ pub(super) use self::verdict::RejectedAlert;
 use super::bisect::Bisector;
 use super::chain::PeerInfo;
 use super::health::Health;
-use super::identity::{self, Predecessor};
+use super::identity;
 use super::observed::Observed;
 use super::post::{Api, StatusResponse};
 use super::queue::Queue;
@@ -77,7 +77,7 @@ pub(super) struct Alertmanager {
     /// Whether the next batch is a refill.
     is_refilling: bool,
     pub(super) in_flight: Option<InFlight>,
-    restart: Restart,
+    pub(super) restart: Restart,
     recovery: Recovery,
     pub(super) observed: Observed,
     pub(super) unanswered: Unanswered,
@@ -128,10 +128,6 @@ impl Alertmanager {
             was_probed: false,
             tocsin: None,
         }
-    }
-
-    pub(super) fn restart(&self) -> &Restart {
-        &self.restart
     }
 
     pub(super) fn contact(&self) -> Contact {
@@ -365,10 +361,10 @@ impl Alertmanager {
     pub(super) fn note_status(&mut self, status: &StatusResponse) {
         self.observed.record(&self.destination.url, status);
         if let Api::V2 { started_at } = status.api {
-            if self.restart.started_at() == Some(started_at) {
+            if self.restart.started_at == Some(started_at) {
                 return;
             }
-            if self.observed.is_new_process(started_at, self.restart.started_at()) {
+            if self.observed.is_new_process(started_at, self.restart.started_at) {
                 self.restart.on_reported_process();
             }
         }
@@ -387,18 +383,15 @@ impl Alertmanager {
         self.end_timeouts();
         self.observed.set_listing(None);
 
+        // If it ran beside its predecessor, other senders reach it only since the failover, which may
+        // have been just now.
         let seen_at = self.accepted_at.map(|at| now - (instant - at));
-        let predecessor =
-            self.restart.started_at().map(|started_at| Predecessor { started_at, seen_at });
-        let since = predecessor.map_or(started_at, |it| it.replaced_at(started_at, now));
+        let last_seen = self.restart.started_at.map(|known| seen_at.unwrap_or(known).max(known));
+        let since = if Some(started_at) < last_seen { now } else { started_at };
         self.restart.on_process(started_at, since, needs, has_backup);
         if needs.resends() {
             self.recovery = Recovery::Steady;
         }
-    }
-
-    pub(super) fn mark_unreachable(&mut self) {
-        self.restart.on_contact_lost();
     }
 
     /// Forgets alerts that no longer need to be sent.

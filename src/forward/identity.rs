@@ -117,21 +117,3 @@ impl Identity {
         started_at > known || (started_at < known && !self.is_balanced(now))
     }
 }
-
-/// The process that had an address before another one.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Predecessor {
-    pub(super) started_at: Timestamp,
-    /// When the address last accepted a request.
-    pub(super) seen_at: Option<Timestamp>,
-}
-
-impl Predecessor {
-    /// Since when other senders can reach the successor that `started_at`. If it ran beside this
-    /// process, they reach it only since the failover, which may have been just `now`.
-    pub(super) fn replaced_at(self, started_at: Timestamp, now: Timestamp) -> Timestamp {
-        let is_failover =
-            started_at < self.started_at || self.seen_at.is_some_and(|at| started_at < at);
-        if is_failover { now } else { started_at }
-    }
-}

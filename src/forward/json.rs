@@ -18,16 +18,14 @@ impl JsonCache {
     /// differ between sets. So do late alerts, which may be on time elsewhere.
     pub(super) fn body(&mut self, states: &[Accepted], relabelled: bool) -> Bytes {
         let mut body = Vec::with_capacity(states.len() * 512 + 2);
-        for state in states {
-            body.push(if body.is_empty() { b'[' } else { b',' });
+        body.push(b'[');
+        for (index, state) in states.iter().enumerate() {
+            body.extend((index > 0).then_some(b','));
             if relabelled || state.timing != Timing::AsPushed {
                 push_alert(&state.alert, &mut body);
             } else {
                 self.push(state, &mut body);
             }
-        }
-        if body.is_empty() {
-            body.push(b'[');
         }
         body.push(b']');
         Bytes::from(body)

@@ -204,7 +204,7 @@ impl Manager {
             self.send_all(&mut state);
             self.follow_removed(&mut state).await;
             state.update_resolve_timeouts();
-            self.publish(&state);
+            self.publish(&mut state);
         }
 
         self.drain(&mut state).await;

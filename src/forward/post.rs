@@ -196,7 +196,7 @@ impl PostVerdict {
             Ok(response) => response,
             Err(error) => return failed(error.clone()),
         };
-        let error = ForwardError::of_status(response);
+        let error = || ForwardError::of_status(response);
 
         // A proxy may add a default type to an Alertmanager's empty response. A 204 has no content
         // for the type to describe.
@@ -217,9 +217,9 @@ impl PostVerdict {
             }
             200..300 => Self::Delivered,
             508 if response.tocsin.is_some() => Self::Looped,
-            400 | 413 | 422 => Self::Rejected { error, permanent: true },
+            400 | 413 | 422 => Self::Rejected { error: error(), permanent: true },
             status => Self::Failed {
-                error,
+                error: error(),
                 blames_server: status == 429 || response.retry_after.is_some(),
                 retry_after: response.retry_after,
             },

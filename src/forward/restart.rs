@@ -67,9 +67,10 @@ pub(super) enum Traffic {
 /// The restart state of one Alertmanager.
 #[derive(Debug)]
 pub(super) struct Restart {
-    started_at: Option<Timestamp>,
+    /// The start time of the known process.
+    pub(super) started_at: Option<Timestamp>,
     /// Since when other senders can reach that process.
-    serving_since: Option<Timestamp>,
+    pub(super) serving_since: Option<Timestamp>,
     traffic: Traffic,
     handshake: Handshake,
     resend: Resend,
@@ -84,15 +85,6 @@ impl Restart {
             handshake: Handshake::Due,
             resend: Resend::Done,
         }
-    }
-
-    /// The start time of the known process.
-    pub(super) fn started_at(&self) -> Option<Timestamp> {
-        self.started_at
-    }
-
-    pub(super) fn serving_since(&self) -> Option<Timestamp> {
-        self.serving_since
     }
 
     pub(super) fn is_resend_due(&self) -> bool {

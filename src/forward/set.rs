@@ -72,8 +72,9 @@ impl Entry {
 #[derive(Debug)]
 pub(super) struct AlertmanagerSet {
     pub(super) entry: Arc<Entry>,
-    alertmanagers: BTreeMap<Arc<str>, Alertmanager>,
-    dropped: Vec<Arc<str>>,
+    pub(super) alertmanagers: BTreeMap<Arc<str>, Alertmanager>,
+    /// The dropped targets, by their URLs before relabeling.
+    pub(super) dropped: Vec<Arc<str>>,
     /// The rules that dropped targets, if none is left.
     pub(super) dropped_by: BTreeSet<TargetRule>,
     /// The targets that are not addresses.
@@ -107,15 +108,6 @@ impl AlertmanagerSet {
 
     pub(super) fn active_mut(&mut self) -> impl Iterator<Item = &mut Alertmanager> {
         self.alertmanagers.values_mut()
-    }
-
-    pub(super) fn get_mut(&mut self, url: &str) -> Option<&mut Alertmanager> {
-        self.alertmanagers.get_mut(url)
-    }
-
-    /// The dropped targets, by their URLs before relabeling.
-    pub(super) fn dropped(&self) -> &[Arc<str>] {
-        &self.dropped
     }
 
     /// Computes the active and dropped targets of `groups`. Existing Alertmanagers are left
@@ -169,24 +161,5 @@ impl AlertmanagerSet {
             .disappeared
             .extend(self.alertmanagers.keys().filter(|url| !active.contains(*url)).cloned());
         synced
-    }
-
-    pub(super) fn insert(&mut self, alertmanager: Alertmanager) {
-        self.alertmanagers.insert(Arc::clone(&alertmanager.destination.url), alertmanager);
-    }
-
-    pub(super) fn remove(&mut self, url: &str) -> Option<Alertmanager> {
-        self.alertmanagers.remove(url)
-    }
-
-    pub(super) fn into_active(self) -> impl Iterator<Item = Alertmanager> {
-        self.alertmanagers.into_values()
-    }
-
-    /// Moves a target that turned out to be this tocsin to the dropped list.
-    pub(super) fn drop_own(&mut self, url: &Arc<str>) -> Option<Alertmanager> {
-        let removed = self.alertmanagers.remove(url)?;
-        self.dropped.push(Arc::clone(url));
-        Some(removed)
     }
 }

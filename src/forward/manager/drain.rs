@@ -14,12 +14,12 @@ impl Manager {
         self.take_inbox(state);
 
         let deadline = Instant::now() + self.0.options.drain_timeout;
-        while self.0.options.drain_on_shutdown || state.active().any(|am| am.in_flight.is_some()) {
+        loop {
             if self.0.options.drain_on_shutdown {
                 self.send_all(state);
-                if state.active().all(|am| am.in_flight.is_none()) {
-                    break;
-                }
+            }
+            if state.active().all(|am| am.in_flight.is_none()) {
+                break;
             }
             tokio::select! {
                 Some(done) = state.tasks.join_next_with_id() => self.finish(state, done).await,

@@ -6,7 +6,6 @@
 use std::sync::Arc;
 
 use super::Manager;
-use super::send::outcomes;
 use super::state::{Recipient, SendResult};
 use crate::forward::observed::Listing;
 use crate::model::{Accepted, ChangeOutcome, Timing};
@@ -45,10 +44,7 @@ impl Manager {
             is_late(state) && is_newer && !to.unanswered.is_own_copy(state.id, listed.ends_at)
         };
         let (outdated, states): (Vec<_>, Vec<_>) = states.into_iter().partition(fires_again);
-        if !outdated.is_empty() {
-            let outcomes = outcomes(&outdated, ChangeOutcome::Superseded);
-            self.0.store.report(to.destination(), outcomes, true).await;
-        }
+        self.leave_out(to, &outdated, ChangeOutcome::Superseded).await;
         Ok(states)
     }
 

@@ -44,12 +44,11 @@ impl Manager {
         // A target that accepts only alerts cannot show its return with a probe. If it also rejects
         // a firing alert, its resolves would wait forever. So would a late firing.
         let wanted = match to.gate_reason {
-            Some(GateReason::Return) => Urgency::Resolve..=Urgency::Resolve,
-            _ => Urgency::Firing..=Urgency::Resolve,
+            Some(GateReason::Return) => Some(Urgency::Resolve..=Urgency::Resolve),
+            Some(GateReason::LateFiring) => Some(Urgency::Firing..=Urgency::Resolve),
+            _ => None,
         };
-        if is_rejected
-            && matches!(to.gate_reason, Some(GateReason::Return | GateReason::LateFiring))
-        {
+        if let Some(wanted) = wanted.filter(|_| is_rejected) {
             to.contact.is_away = false;
             let fetch = Fetch::new(Refill::Nothing, self.0.options.max_batch_size);
             let due = self.0.store.backlog(to.contact.clone(), fetch).await.alerts.into_iter();

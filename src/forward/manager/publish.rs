@@ -7,8 +7,8 @@ use super::Manager;
 use super::state::State;
 use crate::forward::view::Discovered;
 
-#[derive(Default)]
-struct Gauges {
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Gauges {
     queue_length: usize,
     is_behind: bool,
     is_failing: bool,
@@ -16,13 +16,13 @@ struct Gauges {
 
 impl Manager {
     /// Updates the list of discovered Alertmanagers and the queue gauges.
-    pub(super) fn publish(&self, state: &State) {
+    pub(super) fn publish(&self, state: &mut State) {
         let mut discovered = Discovered::default();
         for set in state.sets.values() {
             let healthy = set.active().filter(|am| !am.is_failing());
             discovered.healthy.extend(healthy.map(|am| am.tocsin.clone()));
             discovered.active.extend(set.active().map(|am| Arc::clone(&am.destination.url)));
-            discovered.dropped.extend(set.dropped().iter().cloned());
+            discovered.dropped.extend(set.dropped.iter().cloned());
             discovered.dropped_by.extend(set.dropped_by.iter().cloned());
             discovered.resolve_timeout = discovered.resolve_timeout.max(set.resolve_timeout);
             discovered.errors.extend(set.errors.iter().cloned());
@@ -48,20 +48,21 @@ impl Manager {
     }
 
     /// Entries with one URL share their series, as those of two tenants do. Each shows the worst value.
-    fn set_gauges(&self, state: &State) {
-        let mut by_url = BTreeMap::<&str, Gauges>::new();
+    fn set_gauges(&self, state: &mut State) {
+        let mut by_url = BTreeMap::<_, Gauges>::new();
         for alertmanager in state.active() {
-            let worst = by_url.entry(&alertmanager.destination.url).or_default();
+            let worst = by_url.entry(Arc::clone(&alertmanager.destination.url)).or_default();
             worst.queue_length = worst.queue_length.max(alertmanager.len());
             worst.is_behind |= alertmanager.queue.is_behind();
             worst.is_failing |= alertmanager.is_failing() || alertmanager.health.blocked.is_some();
         }
 
         let metrics = &self.0.metrics;
-        for (url, worst) in by_url {
+        for (url, worst) in by_url.iter().filter(|(url, new)| state.gauges.get(*url) != Some(new)) {
             metrics.queue_length.with_label_values(&[url]).set(worst.queue_length as f64);
             metrics.behind.with_label_values(&[url]).set(worst.is_behind.into());
             metrics.failing.with_label_values(&[url]).set(worst.is_failing.into());
         }
+        state.gauges = by_url;
     }
 }

@@ -13,7 +13,7 @@ use super::state::{SendResult, State, TaskResult};
 use crate::config::ConfigHash;
 use crate::forward::alertmanager::{Alertmanager, Batch, RejectedAlert};
 use crate::forward::health::{LastResponse, OutageChange};
-use crate::forward::post::{ForwardError, PostVerdict};
+use crate::forward::post::PostVerdict;
 use crate::model::{
     AlertId, ChangeOutcome, Destination, ForwardOutcome, GateReason, PendingAlerts, Refill,
     Timestamp,
@@ -85,7 +85,13 @@ impl Manager {
                 }
             }
             SendResult::Unreachable(error) => {
-                self.finish_unreachable(alertmanager, batch, error, jitter, (now, instant));
+                // Count the alerts that the request would have carried.
+                let count =
+                    alertmanager.len().max(batch.ids.len()).min(self.0.options.max_batch_size);
+                let verdict = PostVerdict::Failed { error, blames_server: true, retry_after: None };
+                self.record_response(alertmanager, count, &verdict, Duration::ZERO);
+                alertmanager.handle_verdict(batch, verdict, jitter, now, instant);
+                alertmanager.restart.on_contact_lost();
             }
             SendResult::Responded { verdict, tocsin, took } => {
                 alertmanager.tocsin = tocsin.or_else(|| alertmanager.tocsin.take());
@@ -117,24 +123,6 @@ impl Manager {
             }
             _ => Refill::Nothing,
         }
-    }
-
-    /// Applies a failed connection like a failed request.
-    fn finish_unreachable(
-        &self,
-        alertmanager: &mut Alertmanager,
-        batch: Batch,
-        error: ForwardError,
-        jitter: f64,
-        (now, instant): (Timestamp, Instant),
-    ) {
-        // Count the alerts that the request would have carried.
-        let count = alertmanager.len().max(batch.ids.len()).min(self.0.options.max_batch_size);
-        let verdict = PostVerdict::Failed { error, blames_server: true, retry_after: None };
-        self.record_response(alertmanager, count, &verdict, Duration::ZERO);
-
-        alertmanager.handle_verdict(batch, verdict, jitter, now, instant);
-        alertmanager.mark_unreachable();
     }
 
     /// Tells the store whether the Alertmanager is failing, after a request that was `sent_at`.
@@ -223,7 +211,7 @@ fn finish_backlog(
     alertmanager.fill_backlog(backlog, now, instant);
 
     // After a crash during the hold, it must begin again, or a resolve could arrive first.
-    let Some(at) = alertmanager.restart().started_at() else { return };
+    let Some(at) = alertmanager.restart.started_at else { return };
     if !alertmanager.gate_reason().is_some_and(GateReason::follows_restart) {
         state.update_known(|known| known.set_refilled(&destination.url, at));
     } else if refill.is_restart() {
@@ -234,8 +222,9 @@ fn finish_backlog(
 /// Drops a target whose response carried this tocsin's own ID: it is one of our listeners under
 /// another name.
 fn drop_self(state: &mut State, destination: &Destination) {
-    let set = state.sets.get_mut(&ConfigHash::from_bytes(destination.set));
-    if set.is_some_and(|set| set.drop_own(&Arc::clone(&destination.url)).is_some()) {
+    let Some(set) = state.sets.get_mut(&ConfigHash::from_bytes(destination.set)) else { return };
+    if set.alertmanagers.remove(&destination.url).is_some() {
+        set.dropped.push(Arc::clone(&destination.url));
         log_own_address(&destination.url);
     }
 }

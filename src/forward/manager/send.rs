@@ -42,13 +42,9 @@ impl Manager {
     /// Sends the latest states of these alerts to one Alertmanager, and reports the outcomes to the
     /// store.
     pub(super) async fn send_one(&self, to: &Recipient, ids: Vec<AlertId>) -> TaskResult {
-        let store = &self.0.store;
-        let DueStates { states, held } = store.batch(to.contact.clone(), ids.clone()).await;
+        let DueStates { states, held } = self.0.store.batch(to.contact.clone(), ids.clone()).await;
         let (states, dropped) = to.entry.relabel(states);
-        if !dropped.is_empty() {
-            let outcomes = outcomes(&dropped, ChangeOutcome::Suppressed(Suppression::Relabel));
-            store.report(to.destination(), outcomes, true).await;
-        }
+        self.leave_out(to, &dropped, ChangeOutcome::Suppressed(Suppression::Relabel)).await;
 
         let states = self.without_silenced(to, states).await;
         let mut result = self.send_states(to, ids, states).await;
@@ -56,6 +52,13 @@ impl Manager {
             batch.held = held;
         }
         result
+    }
+
+    /// Reports why these states are not sent.
+    pub(super) async fn leave_out(&self, to: &Recipient, states: &[Accepted], why: ChangeOutcome) {
+        if !states.is_empty() {
+            self.0.store.report(to.destination(), outcomes(states, why), true).await;
+        }
     }
 
     /// Sends `states`, which are those of `ids` that are due.
@@ -318,7 +321,7 @@ fn first_timeout(states: &[Accepted]) -> Timestamp {
     firing.map(|alert| alert.ends_at).min().unwrap_or(Timestamp::MAX)
 }
 
-pub(super) fn outcomes(states: &[Accepted], outcome: ChangeOutcome) -> Vec<ForwardOutcome> {
+fn outcomes(states: &[Accepted], outcome: ChangeOutcome) -> Vec<ForwardOutcome> {
     let report = |state: &Accepted| {
         let Accepted { id, sequence, change, .. } = *state;
         ForwardOutcome { id, sequence, change, outcome }

@@ -32,7 +32,7 @@ impl Manager {
         synced.own.iter().for_each(|url| log_own_address(url));
 
         let removed: Vec<Alertmanager> =
-            synced.disappeared.iter().filter_map(|url| set.remove(url)).collect();
+            synced.disappeared.iter().filter_map(|url| set.alertmanagers.remove(url)).collect();
         if !synced.appeared.is_empty() {
             state.update_known(|known| {
                 known.add(hash, &synced.appeared);
@@ -42,20 +42,18 @@ impl Manager {
             });
         }
 
-        let stored = state.known.borrow().resolve_timeout(hash);
-        state.sets.entry(hash).and_modify(|set| set.resolve_timeout = stored);
-
+        let (Some(set), known) = (state.sets.get_mut(&hash), state.known.borrow()) else { return };
+        set.resolve_timeout = known.resolve_timeout(hash);
+        let (capacity, now) = (self.0.options.queue_capacity, (self.0.options.clock)());
         for url in synced.appeared {
-            let observed = Observed::new(state.known.borrow().expects_api(&url));
-            self.0.metrics.add(&url, self.0.options.queue_capacity);
+            self.0.metrics.add(&url, capacity);
+            let observed = Observed::new(known.expects_api(&url));
             let started_at = state.started.get(&url).copied();
-            let destination = Destination { set: *hash.as_bytes(), url };
-            let options = &self.0.options;
-            let now = (options.clock)();
-            let alertmanager =
-                Alertmanager::new(destination, options.queue_capacity, started_at, observed, now);
-            state.sets.entry(hash).and_modify(|set| set.insert(alertmanager));
+            let to = Destination { set: *hash.as_bytes(), url: Arc::clone(&url) };
+            set.alertmanagers
+                .insert(url, Alertmanager::new(to, capacity, started_at, observed, now));
         }
+        drop(known);
 
         removed.into_iter().for_each(|alertmanager| self.retire(state, alertmanager));
     }
@@ -95,8 +93,8 @@ impl Manager {
             state.sets.insert(hash, set);
         }
 
-        for set in old.into_values() {
-            set.into_active().for_each(|alertmanager| self.retire(state, alertmanager));
+        for alertmanager in old.into_values().flat_map(|set| set.alertmanagers.into_values()) {
+            self.retire(state, alertmanager);
         }
         self.sync_sets(state);
     }
@@ -111,11 +109,10 @@ impl Manager {
     /// Removes an Alertmanager that is no longer discovered or configured. Its pending alerts stay
     /// in the store for a successor.
     fn retire(&self, state: &mut State, alertmanager: Alertmanager) {
-        let started_at = alertmanager.restart().started_at();
-        let Alertmanager { destination, in_flight, .. } = alertmanager;
+        let Alertmanager { destination, in_flight, restart, .. } = alertmanager;
         self.remove_series(state, &destination.url);
 
-        if let Some(started_at) = started_at {
+        if let Some(started_at) = restart.started_at {
             if state.started.len() >= MAX_START_TIMES {
                 state.started.clear();
             }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use super::Manager;
-use super::send::outcomes;
 use super::state::Recipient;
 use crate::model::{Accepted, ChangeOutcome, Silence, Suppression, Timing};
 use crate::net::blocking::run_blocking;
@@ -23,11 +22,7 @@ impl Manager {
         silences.sort_by_key(|silence| silence.starts_at);
         let (silenced, states): (Vec<_>, Vec<_>) =
             run_blocking(|| states.into_iter().partition(|it| was_silenced(it, &silences)));
-
-        if !silenced.is_empty() {
-            let outcomes = outcomes(&silenced, ChangeOutcome::Suppressed(Suppression::Silence));
-            self.0.store.report(to.destination(), outcomes, true).await;
-        }
+        self.leave_out(to, &silenced, ChangeOutcome::Suppressed(Suppression::Silence)).await;
         states
     }
 }

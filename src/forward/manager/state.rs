@@ -8,6 +8,7 @@ use tokio::sync::watch;
 use tokio::task::{self, JoinSet};
 use tokio::time::Instant;
 
+use super::publish::Gauges;
 use crate::config::ConfigHash;
 use crate::discovery::TargetSets;
 use crate::forward::alertmanager::{Alertmanager, Batch, Step};
@@ -41,6 +42,8 @@ pub(super) struct State {
     /// When the removed Alertmanagers are next contacted, and the tasks that do so.
     pub(super) removed_at: Option<Instant>,
     pub(super) removed_tasks: JoinSet<()>,
+    /// The published values by URL, because finding a series is expensive.
+    pub(super) gauges: BTreeMap<Arc<str>, Gauges>,
 }
 
 /// What a spawned task needs to know about its Alertmanager.
@@ -66,8 +69,8 @@ impl Recipient {
         Self {
             contact: alertmanager.contact(),
             entry: Arc::clone(entry),
-            started_at: alertmanager.restart().started_at(),
-            serving_since: alertmanager.restart().serving_since(),
+            started_at: alertmanager.restart.started_at,
+            serving_since: alertmanager.restart.serving_since,
             observed: alertmanager.observed.clone(),
             unanswered: alertmanager.unanswered.clone(),
             is_failing: alertmanager.is_failing(),
@@ -265,7 +268,8 @@ impl State {
     }
 
     pub(super) fn find(&mut self, destination: &Destination) -> Option<&mut Alertmanager> {
-        self.sets.get_mut(&ConfigHash::from_bytes(destination.set))?.get_mut(&destination.url)
+        let set = self.sets.get_mut(&ConfigHash::from_bytes(destination.set))?;
+        set.alertmanagers.get_mut(&destination.url)
     }
 
     pub(super) fn next_timeout(&self, now: Instant, probe_interval: Duration) -> Option<Instant> {
