@@ -72,7 +72,8 @@ class CostSite(Deployment):
             "prometheus.yml", prometheus | (to_tocsin if self.program else to_mocks)
         )
         self.write("rules.yml", {"groups": [{"name": "cost", "rules": [RULE]}]})
-        flags = ["--config.file=prometheus.yml", "--rules.alert.resend-delay=1s"]
+        flags = ["--config.file=prometheus.yml", "--storage.tsdb.path=tsdb"]
+        flags.append("--rules.alert.resend-delay=1s")
         await self.launch(
             "prometheus", self.prometheus_api, *peer("prometheus"), *flags
         )
