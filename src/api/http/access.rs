@@ -63,6 +63,7 @@ impl Members {
         let name = &self.group_name;
         let who = match owner(connection).await {
             Ok(user) if self.includes(user).await => return None,
+            Ok(_) if self.group == 0 => "To let others in, set --web.socket-group.".to_owned(),
             Ok(user) => {
                 format!("User {user} is not in it. To join it, run: sudo usermod -aG {name} USER")
             }

@@ -118,6 +118,16 @@ fn the_list_has_every_route() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
+async fn no_one_is_advised_to_join_the_group_root() {
+    let tocsin = with_local_routes().start().await;
+    let (status, advice) =
+        Client::of(NOBODY).request(&tocsin.address(), "GET /api/v2/alerts").await;
+    assert_eq!(status, 403);
+    assert!(advice.contains("--web.socket-group") && !advice.contains("usermod"), "{advice}");
+}
+
+#[tokio::test]
 async fn a_foreign_host_gets_what_an_outside_user_gets() {
     let tocsin =
         with_local_routes().flag("--web.external-url=http://ops.example.org").start().await;
