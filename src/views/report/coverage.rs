@@ -176,7 +176,15 @@ fn deployment_notes(request: &Request, activity: &Activity) -> impl Iterator<Ite
         ),
         (
             request.rules.forwards() && !request.confirms,
-            "tocsin cannot see Alertmanager's notifications without --delivery.pagers.",
+            // Without receivers, `--delivery.pagers` fails the check.
+            match request.rules.plan() {
+                Some(_) => {
+                    "tocsin cannot see Alertmanager's notifications without --delivery.pagers."
+                }
+                None => {
+                    "tocsin cannot see Alertmanager's notifications without --delivery.confirm."
+                }
+            },
         ),
         (
             activity.has_unconfirmed

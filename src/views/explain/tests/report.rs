@@ -153,7 +153,7 @@ fn a_plain_sidecar_knows_firings_but_no_pages() {
     assert_eq!(report["totals"]["notForwarded"], pair(1, 0));
     let flapping = json!([{ "labels": { "alertname": "Disk" }, "flaps": pair(1, 0) }]);
     assert_eq!(report["flapping"], flapping);
-    assert_note(&report, "without --delivery.pagers");
+    assert_note(&report, "without --delivery.confirm");
 }
 
 pub(super) fn named_pagers(regex: &str) -> Pagers {
