@@ -15,7 +15,7 @@ use super::receivers::{Receivers, Versions};
 use super::senders::SeenSenders;
 use super::verdict::{Finding, LastPage, Link, LinkId, Pager, Sender, Verdict, integration_name};
 use super::watched::Watched;
-use super::{failing, lapse, path, setup};
+use super::{failing, flags, lapse, path, setup};
 use crate::daemon::Options;
 
 /// `check.json` in the data directory: what outlives a restart. This is a stored format.
@@ -55,7 +55,7 @@ impl Checker {
         if let Some(summary) = &facts.confirmation {
             self.evidence.pagers.update(summary, &facts.paging, facts.now);
         }
-        self.evidence.missed.update(facts);
+        self.evidence.missed.update(facts, &self.evidence.pagers);
         // Confirmation needs the tally.
         let coverage = self.coverage(facts);
         let watched = Watched::new(&facts.paging, self.options.pagers.as_ref());
@@ -107,8 +107,7 @@ impl Checker {
         let options = &self.options;
         let has_heartbeat = options.heartbeat_url.is_some() || options.heartbeat_url_file.is_some();
         let expects_protection = facts.backup().is_some()
-            || options.pagers.is_some()
-            || !options.must_page.is_empty()
+            || flags::expect_protection(options)
             || (has_heartbeat && Condition::of(options, &facts.prepared) == Condition::Protected);
         !expects_protection
             && !facts.prepared.is_shadow()

@@ -17,7 +17,7 @@ use crate::daemon::backup::alertmanagers::logs::Summary;
 use crate::daemon::backup::prometheus::{Observation, silent_labels};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::{Handle, Options};
-use crate::engine::{IntegrationCounts, Paging, Plan};
+use crate::engine::{IntegrationCounts, Paging, Plan, Unreported};
 use crate::model::{Alert, FiringFacts, IntegrationId, LabelSet, Silence, Timestamp};
 use crate::remote::prometheus::Rule;
 
@@ -49,6 +49,8 @@ pub(super) struct Facts {
     pub(super) lapses: Vec<(Arc<Alert>, Arc<FiringFacts>)>,
     /// The alerts that are overdue at an Alertmanager, if tocsin has no backup.
     pub(super) overdue: Vec<Overdue>,
+    /// The ended firings that a pager has missed, likewise.
+    pub(super) unreported: Vec<Unreported>,
     pub(super) observed: Observed,
     pub(super) traffic: Traffic,
 }
@@ -183,6 +185,7 @@ impl Facts {
         let lapses = daemon.engine.read(|state| state.engine.lapses(state.now)).await?;
         let summary = confirmation.clone().filter(|_| !is_backup);
         let overdue = Overdue::collect(daemon, summary).await?;
+        let unreported = daemon.engine.read(|state| state.engine.unreported_misses()).await?;
         let view = daemon.engine.delivery().await.filter(|_| is_backup);
         let silences = view.iter().flat_map(|view| view.silences().iter());
         let silences = silences.map(|(silence, _)| Arc::clone(silence)).collect();
@@ -202,6 +205,7 @@ impl Facts {
             silent,
             lapses,
             overdue,
+            unreported,
             observed,
             traffic,
         })

@@ -25,8 +25,10 @@ pub(super) fn of_pagers(health: &PagerHealth, missed: &MissedPages, facts: &Fact
         let failing = health.failing.iter().find(|it| it.pager == *pager && !it.is_uncertain);
         let state = match (failing, missed.at(pager)) {
             (None, None) => continue,
-            (Some(failing), _) => detail(facts.now, failing.since, failing.reason.as_deref()),
-            (None, Some(_)) => "first before tocsin restarted".to_owned(),
+            (Some(it), _) => {
+                format!("is failing ({})", detail(facts.now, it.since, it.reason.as_deref()))
+            }
+            (None, Some(_)) => "has failed".to_owned(),
         };
 
         let name = integration_name(pager);
@@ -34,7 +36,7 @@ pub(super) fn of_pagers(health: &PagerHealth, missed: &MissedPages, facts: &Fact
             Some(command) => format!("`{command}`"),
             None => "`amtool alert add` and labels that route to it".to_owned(),
         };
-        let message = format!("{name} is failing ({state}), and has not delivered since");
+        let message = format!("{name} {state}, and has not delivered since");
         let fix = format!(
             "See Alertmanager's log, and repair the receiver. Its next delivery clears this. Page \
              it with {test}."

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::facts::Facts;
+use super::pagers::PagerRecords;
 use super::verdict::list;
 use crate::daemon::Handle;
 use crate::daemon::backup::alertmanagers::logs::Summary;
@@ -68,7 +69,7 @@ struct Missed {
 }
 
 impl MissedPages {
-    pub(super) fn update(&mut self, facts: &Facts) {
+    pub(super) fn update(&mut self, facts: &Facts, records: &PagerRecords) {
         let Some(summary) = facts.confirmation.as_ref().filter(|_| facts.backup().is_none()) else {
             return self.0.clear();
         };
@@ -76,21 +77,32 @@ impl MissedPages {
             return;
         }
 
+        let has_log = summary.health.by_counters.is_empty();
         let mut old = std::mem::take(&mut self.0);
         for pager in facts.paging.pagers() {
             let mut failing = summary.health.failing.iter().filter(|it| !it.is_uncertain);
-            let is_failing = failing.any(|it| it.pager == *pager);
+            let failing = failing.find(|it| it.pager == *pager);
+            let is_failing = failing.is_some();
             let last_page_at = summary.last_pages.get(pager).copied();
             let mut missed = old.remove(&pager.name()).unwrap_or_default();
 
             if is_failing {
                 (missed.last_page_at, missed.was_failing) = (last_page_at, true);
-                facts.overdue.iter().filter(|it| it.pager == *pager).for_each(|it| missed.note(it));
+                for overdue in facts.overdue.iter().filter(|it| it.pager == *pager) {
+                    missed.note(&overdue.labels, overdue.is_notified_locally);
+                }
             }
-            // Only the log can show a delivery after a restart.
-            let awaits_log = !missed.was_failing
-                && summary.health.by_counters.is_empty()
-                && last_page_at <= missed.last_page_at;
+
+            // A brief alert ends before its deadline, and so before its pager may count as failing.
+            let delivered_at = failing.map(|it| it.delivered_at).max(records.last_page_of(pager));
+            let ended = facts.unreported.iter().filter(|it| it.pager == *pager);
+            for ended in ended.filter(|it| delivered_at < Some(it.ended_at)) {
+                missed.last_page_at = last_page_at;
+                missed.note(&ended.labels, false);
+            }
+
+            // Unless the pager was seen to fail in this run, only the log can show a delivery.
+            let awaits_log = !missed.was_failing && has_log && last_page_at <= missed.last_page_at;
             if !missed.alerts.is_empty() && (is_failing || awaits_log) {
                 self.0.insert(pager.name(), missed);
             }
@@ -104,9 +116,9 @@ impl MissedPages {
 }
 
 impl Missed {
-    fn note(&mut self, Overdue { labels, is_notified_locally, .. }: &Overdue) {
+    fn note(&mut self, labels: &LabelSet, is_notified_locally: bool) {
         let fingerprint = Fingerprint::of(labels).to_string();
-        if *is_notified_locally {
+        if is_notified_locally {
             self.alerts.remove(&fingerprint);
         } else if self.alerts.len() < MAX_ALERTS {
             self.alerts.insert(fingerprint, labels.get("alertname").unwrap_or_default().to_owned());

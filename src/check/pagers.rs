@@ -107,6 +107,10 @@ impl PagerRecords {
         pages.max().map(|(millis, id)| (Timestamp::from_unix_millis(millis), id))
     }
 
+    pub(super) fn last_page_of(&self, id: &IntegrationId) -> Option<Timestamp> {
+        self.of(id).delivered_at.map(Timestamp::from_unix_millis)
+    }
+
     fn of(&self, id: &IntegrationId) -> Results {
         self.results.get(&id.name()).copied().unwrap_or_default()
     }

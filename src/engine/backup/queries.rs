@@ -90,11 +90,12 @@ impl Engine {
 /// For a startup or a reload.
 impl Engine {
     /// The input that turns outcomes on or off, if one is needed. A tocsin has outcomes if it
-    /// `confirms`, and leaves the notifications to the Alertmanagers.
+    /// `confirms`, and the Alertmanagers are meant to page.
     #[must_use]
     pub fn switch_outcomes(&self, confirms: bool) -> Option<DeliveryInput> {
-        let is_wanted =
-            confirms && self.delivery.plan.as_ref().is_none_or(|it| it.backup.is_some());
+        let is_sidecar =
+            self.delivery.plan.is_none() || self.has_backup() || self.has_local_routes();
+        let is_wanted = confirms && is_sidecar;
         (is_wanted != self.backup.outcomes.is_some())
             .then_some(DeliveryInput::HasOutcomes(is_wanted))
     }
@@ -131,6 +132,14 @@ impl Engine {
 
 /// For the rest of the engine.
 impl Engine {
+    pub(super) fn has_backup(&self) -> bool {
+        self.delivery.plan.as_ref().is_some_and(|plan| plan.backup.is_some())
+    }
+
+    pub(in crate::engine) fn has_local_routes(&self) -> bool {
+        self.delivery.plan.as_ref().is_some_and(|plan| plan.options().has_local_routes())
+    }
+
     /// When [`Self::backup_on_timer`] is next due.
     pub(in crate::engine) fn next_backup_timer(&self) -> Option<Timestamp> {
         self.delivery.needs.as_ref()?.next_timeout()

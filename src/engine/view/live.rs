@@ -54,7 +54,8 @@ pub struct StatusView {
     /// Whether there is a backup and it has nothing to do: no alert needs it, and an Alertmanager
     /// is up.
     pub is_idle: bool,
-    /// Whether tocsin is a sidecar that confirms delivery, so that each firing has an outcome.
+    /// Whether each firing's outcome stands for its notifications. With local routes, it describes
+    /// only one of the two paths, so the alerts here have no facts.
     pub has_outcomes: bool,
     withheld: BTreeMap<AlertId, Withheld>,
     escalations: NextEscalations,
@@ -151,7 +152,7 @@ impl Engine {
             holding_resolves: self.ledger.holding_resolves(now),
             disagreements: self.disagreements.recent(now),
             groups,
-            has_outcomes: self.backup.outcomes.is_some(),
+            has_outcomes: self.backup.outcomes.is_some() && !self.has_local_routes(),
             is_idle: self.delivery.is_idle(),
             withheld: needs.map(|needs| needs.withheld.all().clone()).unwrap_or_default(),
             escalations: NextEscalations::new(&self.delivery, now),
@@ -173,7 +174,7 @@ impl Engine {
             is_in_grace: stored.valid_until() <= now && stored.alert.ends_at > now,
             has_timed_out: false,
             is_covered: self.delivery.is_left_to_alertmanager(stored.id),
-            facts: self.backup.facts(stored.id).cloned(),
+            facts: self.backup.facts(stored.id).filter(|_| !self.has_local_routes()).cloned(),
             began_at: Timestamp::ZERO,
             accepted: 0,
             pending: 0,

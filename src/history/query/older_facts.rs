@@ -1,5 +1,5 @@
 //! Decodes the facts of a firing from the rows that releases before 0.7.0 wrote in their place.
-//! A tocsin with local routes records no facts either.
+//! With local routes, releases before 0.14.0 recorded no facts either.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

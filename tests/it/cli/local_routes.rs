@@ -178,7 +178,7 @@ async fn a_failing_receiver_stays_marked_across_a_restart() {
 }
 
 /// The pager of a real Alertmanager rejects every page. The local routes get only critical alerts.
-async fn with_broken_pager() -> (Tocsin, Alertmanager, [Sink; 2]) {
+async fn with_broken_pager(deadline: &str) -> (Tocsin, Alertmanager, [Sink; 2]) {
     let (on_call, local) = (Sink::start().await, Sink::start().await);
     on_call.set_reply(Reply::Status(403));
     let config = json!({
@@ -193,26 +193,52 @@ async fn with_broken_pager() -> (Tocsin, Alertmanager, [Sink; 2]) {
     let builder = routes_beside(&alertmanager.address(), &local, "severity!=critical")
         .flag("--delivery.pagers=webhook")
         .flag("--delivery.confirm-interval=1s")
-        .flag("--delivery.fallback-after=4s");
+        .flag(format!("--delivery.fallback-after={deadline}"));
     (builder.start().await, alertmanager, [on_call, local])
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn a_page_that_reached_no_one_fails_the_check_until_the_pager_delivers() {
-    let (mut tocsin, _alertmanager, [on_call, _local]) = with_broken_pager().await;
+    let (mut tocsin, _alertmanager, [on_call, _local]) = with_broken_pager("4s").await;
     fire(&tocsin, "DiskFull", "critical").await;
     wait_for_check(&tocsin, 0, &["✗ Pagers         on-call (webhook) is failing"]).await;
 
     fire(&tocsin, "DbDown", "warning").await;
     let missed = "has not delivered since; it has missed DbDown\n";
-    wait_for_check(&tocsin, 1, &["NOT PROTECTED  Pagers", missed]).await;
+    wait_for_check(&tocsin, 1, &["NOT PROTECTED  DbDown: Alertmanager did not notify", missed])
+        .await;
     tocsin.printed(&["alert", "expire", "DbDown"]).await;
     tocsin.stop().await;
     tocsin.start().await;
     wait_for_check(&tocsin, 1, &[missed]).await;
 
     on_call.set_reply(Reply::Ok);
+    wait_for_check(&tocsin, 0, &["✓ Pagers"]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn a_brief_page_that_reached_no_one_fails_the_check_too() {
+    let (tocsin, _alertmanager, [on_call, local]) = with_broken_pager("1h").await;
+    for (name, severity) in [("DiskFull", "critical"), ("DbDown", "warning")] {
+        fire(&tocsin, name, severity).await;
+        wait_for_check(&tocsin, 0, &["Pagers"]).await;
+        let requests = || on_call.bodies().into_iter().filter(|it| it.to_string().contains(name));
+        eventually("three failed requests", || async { requests().nth(2) }).await;
+        wait_for_pages(&local, "/", &["+DiskFull"]).await;
+        tocsin.printed(&["alert", "expire", name]).await;
+        wait_for_output(&tocsin, &["history", "--failed", name], "missed").await;
+    }
+    wait_for_check(&tocsin, 1, &["NOT PROTECTED  Pagers", "it has missed DbDown\n"]).await;
+    wait_for_output(&tocsin, &["history", "--failed"], "\nReached no one: DbDown ×1\n").await;
+    for (name, answer) in [("DbDown", "MISSED"), ("DiskFull", "NOTIFIED")] {
+        let explanation = tocsin.printed(&["explain", name]).await;
+        assert!(explanation.starts_with(answer), "{explanation}");
+    }
+
+    on_call.set_reply(Reply::Ok);
+    fire(&tocsin, "Test", "warning").await;
     wait_for_check(&tocsin, 0, &["✓ Pagers"]).await;
 }
 
@@ -238,7 +264,7 @@ async fn the_postmortem_names_what_reached_no_one_in_an_outage() {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn the_report_calls_no_local_route_a_backup() {
-    let (tocsin, _alertmanager, _sinks) = with_broken_pager().await;
+    let (tocsin, _alertmanager, _sinks) = with_broken_pager("4s").await;
     fire(&tocsin, "DiskFull", "critical").await;
     fire(&tocsin, "DbDown", "warning").await;
     wait_for_output(&tocsin, &["history", "--failed"], "\nReached no one: DbDown ×1\n").await;

@@ -11,8 +11,10 @@
 //! | Which of them share an alert, and when is it due? | `queue` |
 //! | What does the alert say? | `batch` |
 //! | When does it fire and resolve? | `review` |
+//! | What if there is no backup? | `unreported` |
 
 pub(in crate::engine) mod batch;
 pub(in crate::engine) mod queue;
 mod review;
 mod selection;
+mod unreported;

@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 
 use super::batch::Batch;
 use crate::engine::backup::outcome::open::FiringKey;
-use crate::model::{AlertId, Timestamp};
+use crate::model::{AlertId, IntegrationId, LabelSet, Timestamp};
 
 /// How long a delivered alert keeps firing. PagerDuty escalates only an open incident, after 30m.
 const OPEN_TIME: Duration = Duration::from_hours(1);
@@ -44,6 +44,17 @@ pub(crate) struct MissedPages {
     /// Whether the journal lacks a change of `queues`.
     #[serde(skip)]
     pub(super) is_unrecorded: bool,
+    /// Without a backup: each pager's last miss whose outcome is final. The check stores its own copy.
+    #[serde(skip)]
+    pub(super) unreported: BTreeMap<IntegrationId, Unreported>,
+}
+
+/// An ended firing that a pager has missed, on a tocsin without a backup.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Unreported {
+    pub(crate) pager: IntegrationId,
+    pub(crate) labels: LabelSet,
+    pub(crate) ended_at: Timestamp,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,6 +80,7 @@ pub(crate) enum State {
 
 impl MissedPages {
     pub(in crate::engine) fn set_clock_back(&mut self, by: Duration) {
+        self.unreported.values_mut().for_each(|it| it.ended_at = it.ended_at - by);
         for queue in self.queues.values_mut() {
             queue.next_at = queue.next_at - by;
             queue.open.iter_mut().for_each(|(at, _)| *at = *at - by);

@@ -34,9 +34,7 @@ impl Engine {
         }
 
         let (id, delivery) = (key.alert(), &self.delivery);
-        let (Some(plan), Some(stored)) = (&delivery.plan, self.alerts.get_by_id(id)) else {
-            return;
-        };
+        let Some(stored) = self.alerts.get_by_id(id) else { return };
 
         // A rule's alert that has timed out may have ended right after its last push.
         let fired_for = if stored.is_event() { fired.end } else { pushed_at }.since(fired.start);
@@ -50,11 +48,11 @@ impl Engine {
         }
 
         let labels = &stored.alert.labels;
-
+        let inhibits = |plan| delivery.inhibitor.muted_by(plan, labels, fired.end, &mut Vec::new());
         let is_held = delivery.silences.known_mute(id, fired.end).is_some()
-            || delivery.inhibitor.muted_by(plan, labels, fired.end, &mut Vec::new()).is_some()
+            || delivery.plan.as_deref().and_then(inhibits).is_some()
             || self.is_acknowledged(fired.end, id);
-        if !is_held {
+        if !is_held && !self.has_reached_local_route(id) {
             self.backup.missed.candidates.insert(key);
         }
     }
@@ -71,6 +69,7 @@ impl Engine {
         if !self.backup.missed.candidates.remove(&key) || self.is_replaying {
             return;
         }
+        self.keep_unreported(key, facts);
 
         let (id, delivery) = (key.alert(), &self.delivery);
         let (Some(plan), Some(stored)) = (&delivery.plan, self.alerts.get_by_id(id)) else {

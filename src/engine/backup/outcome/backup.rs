@@ -15,7 +15,6 @@
 
 use super::lockout::Lockout;
 use super::members::{has_error, open_incidents};
-use crate::engine::backup::need::state::BackupNeeds;
 use crate::engine::backup::need::stored_evidence::LastSeen;
 use crate::engine::backup::pagers::mutes::CopiedMute;
 use crate::engine::backup::pagers::timers::RouteTimers;
@@ -33,7 +32,13 @@ impl Engine {
         id: AlertId,
         facts: &FiringFacts,
     ) -> AtBackup {
-        let Some(needs) = &self.delivery.needs else { return AtBackup::Absent };
+        let Some(needs) = &self.delivery.needs else {
+            // Local routes have a copy of the silences too.
+            let is_unpaged = facts.pagers.iter().any(|page| page.evidence != PageEvidence::Logged);
+            let is_missing = is_unpaged && self.may_be_missing_at_alertmanager(id, facts);
+            let hold = if is_missing { self.silence(now, id) } else { None };
+            return hold.map_or(AtBackup::Absent, AtBackup::Held);
+        };
         if matches!(facts.backup, AtBackup::Paged(..)) {
             return facts.backup.clone();
         }
@@ -44,7 +49,7 @@ impl Engine {
         // The alert has ceased to need the backup, but a request may still be in flight.
         match self.backup_after_end(id, now, &facts.backup) {
             sent @ (AtBackup::Paged(..) | AtBackup::Due(_)) => sent,
-            _ => self.backup_while_not_needed(now, id, facts, needs),
+            _ => self.backup_while_not_needed(now, id, facts),
         }
     }
 
@@ -86,7 +91,6 @@ impl Engine {
         now: Timestamp,
         id: AlertId,
         facts: &FiringFacts,
-        needs: &BackupNeeds,
     ) -> AtBackup {
         // An alert that reaches no one is Missed, unless it is muted anyway.
         if matches!(facts.route, PageRoute::NoOne(_)) {
@@ -99,7 +103,7 @@ impl Engine {
         // Alertmanager cannot report a mute of an alert that it does not have, so tocsin's copies
         // must show it.
         let mut lockout = None;
-        if self.may_be_missing_at_alertmanager(id, facts, needs) {
+        if self.may_be_missing_at_alertmanager(id, facts) {
             if let Some(hold) = self.copied_mute(now, id) {
                 return AtBackup::Held(hold);
             }
@@ -117,17 +121,12 @@ impl Engine {
         }
     }
 
-    fn may_be_missing_at_alertmanager(
-        &self,
-        id: AlertId,
-        facts: &FiringFacts,
-        needs: &BackupNeeds,
-    ) -> bool {
+    fn may_be_missing_at_alertmanager(&self, id: AlertId, facts: &FiringFacts) -> bool {
         let is_unaccepted = || {
             let latest = self.backup.outcomes.as_ref().and_then(|open| open.of(id).next_back());
             latest.is_some_and(|(_, firing)| firing.span.accepted_at.is_none())
         };
-        needs.withheld.all().contains_key(&id)
+        self.delivery.needs.as_ref().is_some_and(|needs| needs.withheld.all().contains_key(&id))
             || self.backup.acceptances.are_all_failing(&self.ledger)
             || facts.pagers.iter().any(|page| page.stage == PageStage::NotAccepted)
             || (facts.phase == FiringPhase::Ended && is_unaccepted())

@@ -3,7 +3,7 @@
 //!
 //! A page that is merely late is no lapse, because Alertmanager may be waiting for
 //! `group_interval`. An alert is one if it needs the backup, if its page is certainly lost, or if
-//! its pager is failing.
+//! its pager is failing, unless a local route has delivered it.
 
 use std::sync::Arc;
 
@@ -23,6 +23,7 @@ impl Engine {
             if stored.origin != Origin::Backup
                 && self.delivery.grace.is_firing(&stored.alert, now)
                 && let Some(facts) = self.facts_of_lapse(stored.id, now)
+                && !self.has_reached_local_route(stored.id)
             {
                 lapses.push((Arc::clone(&stored.alert), facts));
             }

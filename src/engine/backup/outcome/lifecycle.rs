@@ -134,7 +134,7 @@ impl Engine {
             FiringFacts { phase: FiringPhase::Ended, ..FiringFacts::clone(&firing.facts) };
 
         // This is the last chance to see a mute or a lockout that explains a missing page.
-        if matches!(facts.backup, AtBackup::Idle | AtBackup::Expected(_)) {
+        if matches!(facts.backup, AtBackup::Absent | AtBackup::Idle | AtBackup::Expected(_)) {
             facts.backup = self.backup_while_firing(now, id, &facts);
         }
         facts.backup = self.backup_after_end(id, at, &facts.backup);
@@ -197,7 +197,8 @@ impl Engine {
     }
 
     /// Combines what a round has `read` with what the engine knows better. The firing may have ended
-    /// or resumed during the round, and its state at the backup may have changed.
+    /// or resumed during the round, or been skipped for a silence, and its state at the backup may have
+    /// changed.
     fn merge_read(
         &self,
         now: Timestamp,
@@ -213,6 +214,11 @@ impl Engine {
             facts.phase = FiringPhase::Ended;
         } else if old.facts.phase == FiringPhase::Ended && read.phase == FiringPhase::Read {
             self.apply_lockout(id, old.span, &mut facts);
+        }
+
+        let skipped = PageStage::Muted(UpstreamMute::UNNAMED_SILENCE);
+        if old.span.ended_at.is_some() && old.facts.pagers.iter().any(|it| it.stage == skipped) {
+            facts.pagers.iter_mut().for_each(|page| page.stage = skipped.clone());
         }
         facts
     }

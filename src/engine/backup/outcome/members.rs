@@ -55,6 +55,10 @@ impl Engine {
         self.members(id).iter().any(|(_, member)| member.has_paged_any())
     }
 
+    pub(in crate::engine::backup) fn has_reached_local_route(&self, id: AlertId) -> bool {
+        self.has_local_routes() && self.has_reached_backup(id)
+    }
+
     pub(in crate::engine::backup) fn is_acknowledged(&self, now: Timestamp, id: AlertId) -> bool {
         let silences = &self.delivery.silences;
         self.members(id).iter().any(|(_, member)| member.firing.is_acknowledged(id, silences, now))

@@ -6,6 +6,7 @@ use super::sender::DAY;
 use super::site::{
     copies, definition, ending, event, notified, resolve, restart, with_link, world,
 };
+use crate::engine::backup::outcome::open::FactChanges;
 use crate::engine::tests::sim::{labels, secs};
 use crate::engine::tests::world::{MINUTE, NOTHING, PROMETHEUS, World, alert};
 use crate::engine::{DeliveryInput, DirectPath, Input};
@@ -163,6 +164,27 @@ fn a_late_or_silenced_firing_is_not_reported_as_lost() {
         assert_eq!(counts, [(outcome, 1)]);
         assert_eq!(world.sidecar.engine.ledger().lost_events().len(), 0);
     }
+}
+
+#[test]
+fn a_read_that_began_before_a_silenced_firing_was_skipped_does_not_make_it_lost() {
+    let mut world = world(false, 1);
+    world.flags.confirm = true;
+    world.start();
+    world.silence("job", 10 * MINUTE);
+    fire_during_outage(&mut world, 2 * MINUTE);
+    let open = world.sidecar.engine.forwarded(world.now()).open.into_iter();
+    let changed = open.map(|it| (it.firing.facts.as_ref().clone(), vec![it.key])).collect();
+
+    restart(&mut world);
+    world.wait(MINUTE);
+    let stale = FactChanges { changed, closed: Vec::new() };
+    world.sidecar.handle(Input::Delivery(DeliveryInput::Facts(stale)));
+    world.wait(10 * MINUTE);
+
+    let mut counts = world.sidecar.engine.outcome_counts();
+    counts.retain(|(_, count)| *count > 0);
+    assert_eq!(counts, [(PageOutcome::NoPageDue, 1)]);
 }
 
 #[test]

@@ -11,7 +11,7 @@ use super::following::Following;
 use super::lookup::{absence, during_downtime, find, last_dropped};
 use super::near_misses;
 use super::question::{Absence, ExplainError, Question, Sources, check_receiver};
-use super::routing::Routing;
+use super::routing::{Mode, Routing};
 use super::types::{AlertEvidence, Alertmanagers, Configurations, Missing};
 use crate::engine::DecisionReason;
 use crate::history::{
@@ -104,6 +104,13 @@ fn narrow(
     sources: &Sources,
     question: &Question<'_>,
 ) -> Result<AlertEvidence, ExplainError> {
+    // An outcome knows nothing of local routes, so it is the answer only if both paths have missed.
+    if evidence.config.routing.mode == Mode::Always {
+        let is_delivered = evidence.while_firing().any(|record| record.was_delivered());
+        evidence.facts.take_if(|facts| is_delivered || facts.loss().is_none());
+        evidence.past.facts.clear();
+    }
+
     let mut errors = std::mem::take(&mut evidence.alertmanagers.errors);
     errors.retain(|url, _| !evidence.is_dropped_for(url));
     evidence.alertmanagers.errors = errors;
