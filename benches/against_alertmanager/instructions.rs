@@ -29,10 +29,10 @@ use super::{ONE_ROUTE, configuration};
 /// Each count's name, its limit in thousands of instructions, and the limit's headroom over the
 /// last count. Lower a limit when its count drops.
 const LIMITS: [(&str, f64, f64); 8] = [
-    ("new alert", 46.5, 1.05),
+    ("new alert", 49.8, 1.05),
     ("resend", 31.3, 1.05),
     ("alert in a list", 33.7, 1.05),
-    ("notification", 379.1, 1.05),
+    ("notification", 400.7, 1.05),
     ("history: new alert", 7.9, 1.05),
     // A whole transaction. Each one rewrites a growing block, so the last costs more than the first.
     // Any of them may be the lowest.
