@@ -143,10 +143,10 @@ mod tests {
 
     #[tokio::test]
     async fn http_config_authorization_is_used() {
-        let yaml = "incidentio_configs: [{url: '$URL/', http_config: {authorization: {credentials: abcd}}}]";
+        let yaml = "incidentio_configs: [{url: '$URL/', http_config: {authorization: {credentials: wxyz}}}]";
         let sent = testing::send(yaml, firing()).await;
-        assert_eq!(sent.seen[0].header("authorization"), Some("Bearer abcd"));
-        testing::assert_redacts(yaml, &["abcd"]).await;
+        assert_eq!(sent.seen[0].header("authorization"), Some("Bearer wxyz"));
+        testing::assert_redacts(yaml, &["wxyz"]).await;
     }
 
     #[tokio::test]

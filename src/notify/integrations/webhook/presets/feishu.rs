@@ -166,8 +166,8 @@ mod tests {
     async fn classifies_statuses_and_redacts_secrets() {
         testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
         testing::assert_redacts(
-            &MINIMAL_CONFIG.replace("url:", "secret: abcd, url:"),
-            &["hunter2", "abcd"],
+            &MINIMAL_CONFIG.replace("url:", "secret: wxyz, url:"),
+            &["hunter2", "wxyz"],
         )
         .await;
     }
