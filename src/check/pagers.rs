@@ -85,12 +85,11 @@ impl PagerRecords {
         let failing: BTreeMap<_, _> = failing.map(|it| (&it.pager, it.since)).collect();
         let has_logs =
             facts.confirmation.as_ref().is_some_and(|it| it.health.by_counters.is_empty());
-        let time = |millis| Timestamp::from_unix_millis(millis).to_rfc3339_millis();
         let pagers = facts.paging.pagers().into_iter().map(|id| Pager {
             name: integration_name(id),
             receiver: id.receiver.to_string(),
             integration: id.short_name(),
-            last_page_at: self.of(id).delivered_at.map(time),
+            last_page_at: self.last_page_of(id).map(Timestamp::to_rfc3339_millis),
             untested: has_logs && self.of(id).delivered_at.is_none(),
             missed_at: failing.get(id).map(|since| since.to_rfc3339_millis()),
         });
@@ -102,9 +101,7 @@ impl PagerRecords {
         &self,
         paging: &'a Paging,
     ) -> Option<(Timestamp, &'a IntegrationId)> {
-        let pages =
-            paging.pagers().into_iter().filter_map(|id| Some((self.of(id).delivered_at?, id)));
-        pages.max().map(|(millis, id)| (Timestamp::from_unix_millis(millis), id))
+        paging.pagers().into_iter().filter_map(|id| Some((self.last_page_of(id)?, id))).max()
     }
 
     pub(super) fn last_page_of(&self, id: &IntegrationId) -> Option<Timestamp> {
