@@ -8,7 +8,7 @@
 #
 # The images have no shell and no libraries. Arguments replace all of CMD.
 
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 RUN apt-get -qq update
 RUN apt-get -qq install -y python3 valgrind
 RUN rustup component add llvm-tools

@@ -25,8 +25,8 @@ pub mod client;
 #[cfg(test)]
 mod seeds;
 
-cfg_if::cfg_if! {
-    if #[cfg(feature = "sidecar")] {
+cfg_select! {
+    feature = "sidecar" => {
         mod audit;
         mod check;
         mod cli;
@@ -40,14 +40,16 @@ cfg_if::cfg_if! {
 
         pub use cli::run;
     }
+    _ => {}
 }
 
-cfg_if::cfg_if! {
-    if #[cfg(not(feature = "sidecar"))] {
+cfg_select! {
+    not(feature = "sidecar") => {
         // The client uses only a small part of this module.
         #[expect(dead_code, unused_imports)]
         mod model;
-    } else if #[cfg(feature = "internals")] {
+    }
+    feature = "internals" => {
         // For `tests`, `benches` and `fuzz`. The linter's build keeps these modules private, so that
         // it reports unused code.
         #[doc(hidden)]
@@ -74,7 +76,8 @@ cfg_if::cfg_if! {
         pub mod notify;
         #[doc(hidden)]
         pub mod template;
-    } else {
+    }
+    _ => {
         mod api;
         mod config;
         mod daemon;

@@ -51,8 +51,8 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - run: rustup toolchain install 1.95 --profile minimal
-      - run: cargo +1.95 run --locked -- demo </dev/null
+      - run: rustup toolchain install 1.100 --profile minimal
+      - run: cargo +1.100 run --locked -- demo </dev/null
 
   packages:
     if: github.ref_type == 'tag' || github.event_name == 'workflow_dispatch'
@@ -62,7 +62,7 @@ jobs:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init --shm-size=1g
     steps:
       - uses: actions/checkout@v5

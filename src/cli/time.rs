@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::{Offset, TimeZone};
-use jiff::{SignedDuration, Timestamp, Zoned};
+use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 use regex::{Captures, Regex};
 
 use crate::model::{self, ApiTime, parse_flag_duration, without_invisible};
@@ -43,17 +43,17 @@ impl Since {
 
 /// Parses a time in the past, for `--at` and `--until`. A date or a minute stands for its end.
 pub(super) fn parse_time(text: &str) -> Result<Timestamp, String> {
-    parse_time_at(text, &Zoned::now())
+    parse_time_at(text, &ZonedDateTime::now())
 }
 
 /// Parses a duration or a time in the past, for `--since`. A date or a minute stands for its start.
 pub(super) fn parse_since(text: &str) -> Result<Since, String> {
-    parse_since_at(text, &Zoned::now())
+    parse_since_at(text, &ZonedDateTime::now())
 }
 
 /// Parses `--start` and `--end`, which may be in the future. A time without a date is today.
 pub(super) fn parse_api_time(text: &str) -> Result<ApiTime, String> {
-    parse_api_time_at(text, &Zoned::now())
+    parse_api_time_at(text, &ZonedDateTime::now())
 }
 
 /// Parses a time that means the same wherever and whenever it is read.
@@ -63,11 +63,11 @@ pub(super) fn parse_fixed_time(text: &str) -> Result<model::Timestamp, String> {
     if typed.is_none_or(|typed| typed.name("year").is_none() || typed.name("zone").is_none()) {
         return Err("expected a date, time and zone, such as 2026-12-17T03:00:00+01:00".to_owned());
     }
-    let now = Timestamp::UNIX_EPOCH.to_zoned(TimeZone::UTC);
+    let now = Timestamp::UNIX_EPOCH.to_zoned_datetime(TimeZone::UTC);
     parse_api_time_at(&text, &now).map(|time| time.at)
 }
 
-fn parse_time_at(text: &str, now: &Zoned) -> Result<Timestamp, String> {
+fn parse_time_at(text: &str, now: &ZonedDateTime) -> Result<Timestamp, String> {
     let text = normalize(text);
     if let Ok(ago) = parse_ago(&text) {
         return back(now.timestamp(), ago).ok_or_else(|| EXAMPLES.to_owned());
@@ -76,7 +76,7 @@ fn parse_time_at(text: &str, now: &Zoned) -> Result<Timestamp, String> {
     Ok(if start <= *now { last.min(now.timestamp()) } else { last })
 }
 
-fn parse_since_at(text: &str, now: &Zoned) -> Result<Since, String> {
+fn parse_since_at(text: &str, now: &ZonedDateTime) -> Result<Since, String> {
     let text = normalize(text);
     if let Ok(ago) = parse_ago(&text) {
         return Ok(Since::Ago(ago));
@@ -85,7 +85,7 @@ fn parse_since_at(text: &str, now: &Zoned) -> Result<Since, String> {
     Ok(Since::At(Period::parse(&text, now, Undated::Latest)?.start.timestamp()))
 }
 
-fn parse_api_time_at(text: &str, now: &Zoned) -> Result<ApiTime, String> {
+fn parse_api_time_at(text: &str, now: &ZonedDateTime) -> Result<ApiTime, String> {
     let text = normalize(text);
     if let Ok(time) = ApiTime::parse_rfc3339(&text) {
         return Ok(time);
@@ -147,20 +147,20 @@ enum Undated {
 
 /// The day, minute or instant that a typed time names.
 struct Period {
-    start: Zoned,
+    start: ZonedDateTime,
     /// The last second of a day or minute.
     last: Timestamp,
     is_day: bool,
 }
 
 impl Period {
-    fn parse(text: &str, now: &Zoned, undated: Undated) -> Result<Self, String> {
-        let instant = |start: Zoned| Self { last: start.timestamp(), start, is_day: false };
+    fn parse(text: &str, now: &ZonedDateTime, undated: Undated) -> Result<Self, String> {
+        let instant = |start: ZonedDateTime| Self { last: start.timestamp(), start, is_day: false };
         if text.eq_ignore_ascii_case("now") {
             return Ok(instant(now.clone()));
         }
         if let Some(at) = unix_time(text) {
-            return Ok(instant(at.to_zoned(now.time_zone().clone())));
+            return Ok(instant(at.to_zoned_datetime(now.time_zone().clone())));
         }
 
         let typed = GRAMMAR.captures(text).ok_or(EXAMPLES)?;
@@ -177,7 +177,7 @@ impl Period {
         let date = date(&typed, now.date(), is_yesterday).map_err(explain)?;
 
         let Some(time) = time else {
-            let start = date.to_zoned(zone).map_err(explain)?;
+            let start = date.to_zoned_datetime(zone).map_err(explain)?;
             let end = start.end_of_day().map_err(explain)?.timestamp();
             let last = Timestamp::from_second(end.as_second()).map_err(explain)?;
             return Ok(Self { start, last, is_day: true });
@@ -232,7 +232,7 @@ fn time_of_day(typed: &Captures<'_>) -> Result<Option<Time>, jiff::Error> {
 }
 
 /// Parses `UTC`, an offset, an IANA name, or the local zone's abbreviation, which tocsin prints.
-fn time_zone(text: &str, now: &Zoned) -> Result<TimeZone, String> {
+fn time_zone(text: &str, now: &ZonedDateTime) -> Result<TimeZone, String> {
     let upper = text.to_ascii_uppercase();
     let rest = upper.strip_prefix("UTC").or_else(|| upper.strip_prefix("GMT")).unwrap_or(&upper);
     if matches!(rest, "" | "Z") || rest.starts_with("Z[") {
@@ -265,8 +265,8 @@ fn offset(text: &str) -> Option<Offset> {
     Offset::from_seconds(if sign == "-" { -seconds } else { seconds }).ok()
 }
 
-fn unambiguous(time: DateTime, zone: &TimeZone) -> Result<Zoned, String> {
-    let candidates = zone.to_ambiguous_zoned(time);
+fn unambiguous(time: DateTime, zone: &TimeZone) -> Result<ZonedDateTime, String> {
+    let candidates = zone.to_ambiguous_zoned_datetime(time);
     if candidates.is_ambiguous() {
         return Err(format!(
             "a clock change skips or repeats {time}: add the UTC offset, such as +01:00"
@@ -284,20 +284,20 @@ pub(super) fn back(at: Timestamp, by: Duration) -> Option<Timestamp> {
 pub(super) fn format_local(text: &str) -> String {
     text.parse::<Timestamp>().map_or_else(
         |_error| text.to_owned(),
-        |at| at.to_zoned(TimeZone::system()).strftime("%Y-%m-%d %H:%M:%S").to_string(),
+        |at| at.to_zoned_datetime(TimeZone::system()).strftime("%Y-%m-%d %H:%M:%S").to_string(),
     )
 }
 
 /// The abbreviation of the local time zone.
 pub(super) fn zone() -> String {
-    Zoned::now().strftime("%Z").to_string()
+    ZonedDateTime::now().strftime("%Z").to_string()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn now() -> Zoned {
+    fn now() -> ZonedDateTime {
         "2026-12-17T09:00:00+01:00[Europe/Berlin]".parse().unwrap()
     }
 

@@ -51,7 +51,7 @@ impl Zone {
 
     pub(crate) fn format(&self, at: Timestamp, format: &str) -> String {
         match jiff::Timestamp::from_millisecond(at.unix_millis()) {
-            Ok(at) => at.to_zoned(self.0.clone()).strftime(format).to_string(),
+            Ok(at) => at.to_zoned_datetime(self.0.clone()).strftime(format).to_string(),
             Err(_) => at.to_rfc3339_millis(),
         }
     }

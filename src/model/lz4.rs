@@ -2,7 +2,7 @@
 //! block. Alerts in a batch are similar, so compressing them costs less than writing them
 //! uncompressed.
 
-use lz4_flex::block::{compress_into, decompress, get_maximum_output_size, uncompressed_size};
+use lz4_flex::block::{compress_into, decompress_size_prepended, get_maximum_output_size};
 
 /// Reuses its output buffer. Allocating one per call would be a quarter of the work.
 #[derive(Debug, Default)]
@@ -25,8 +25,21 @@ impl Compressor {
 
 /// Decompresses a block. Returns `None` if it is corrupt.
 pub fn decompress_block(compressed: &[u8]) -> Option<Vec<u8>> {
-    let (length, rest) = uncompressed_size(compressed).ok()?;
-    // LZ4 expands by at most 255:1, so a larger length is corrupt and must not be allocated.
-    (length <= rest.len().saturating_mul(255)).then_some(())?;
-    decompress(rest, length).ok()
+    decompress_size_prepended(compressed).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// LZ4 expands by at most 255:1. Trusting a larger length would allocate up to 4 GB.
+    #[test]
+    fn a_length_that_the_block_cannot_reach_is_corrupt() {
+        let zeros = vec![0; 1 << 20];
+        let mut block = Compressor::default().compress(&zeros).to_vec();
+        assert_eq!(decompress_block(&block), Some(zeros));
+
+        block[..4].copy_from_slice(&u32::MAX.to_le_bytes());
+        assert_eq!(decompress_block(&block), None);
+    }
 }

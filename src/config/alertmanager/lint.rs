@@ -46,7 +46,7 @@ pub(in crate::config) fn ended_intervals(
     let Ok(earlier) = jiff::Timestamp::from_second(now.unix_seconds() - 86_400) else {
         return Vec::new();
     };
-    let yesterday = earlier.to_zoned(TimeZone::UTC).date();
+    let yesterday = earlier.to_zoned_datetime(TimeZone::UTC).date();
     let defined = file.time_intervals.iter().chain(&file.mute_time_intervals);
     let ended: HashSet<&str> = defined
         .filter(|named| !named.intervals.is_empty())

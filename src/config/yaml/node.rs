@@ -121,9 +121,9 @@ pub(super) fn parse_first(text: &str) -> Result<(Arc<Node>, Option<LineColumn>),
             let rest = events.find_map(|event| match event {
                 Err(error) => Some(*error.marker()),
                 // The parser reports an empty document as `~`.
-                Ok((Event::Scalar(text, ..), _)) if matches!(&*text, "" | "~") => None,
+                Ok((Event::Scalar { value, .. }, _)) if matches!(&*value, "" | "~") => None,
                 Ok((
-                    Event::Scalar(..) | Event::SequenceStart(..) | Event::MappingStart(..),
+                    Event::Scalar { .. } | Event::SequenceStart { .. } | Event::MappingStart { .. },
                     span,
                 )) => Some(span.start),
                 Ok(_) => None,
@@ -204,13 +204,13 @@ impl Builder {
         }
 
         match event {
-            Event::DocumentEnd => return Ok(self.root.take()),
-            Event::Scalar(text, style, anchor, tag) => {
-                let scalar = scalar(&text, style, tag.as_deref(), location)?;
+            Event::DocumentEnd { .. } => return Ok(self.root.take()),
+            Event::Scalar { value, style, anchor_id: anchor, tag, .. } => {
+                let scalar = scalar(&value, style, tag.as_deref(), location)?;
                 let node = Node::new(location, NodeKind::Scalar(scalar))?;
                 self.add(Arc::new(node), anchor);
             }
-            Event::Alias(anchor) => {
+            Event::Alias { anchor_id: anchor, .. } => {
                 let node = self.anchors.get(&anchor).cloned();
                 let node = node.ok_or_else(|| {
                     location.error("the anchor's value contains itself".to_owned())
@@ -224,14 +224,14 @@ impl Builder {
                 }
                 self.add(node, 0);
             }
-            Event::SequenceStart(_, anchor, _) => {
+            Event::SequenceStart { anchor_id: anchor, .. } => {
                 self.open.push(Open { location, anchor, kind: OpenKind::Sequence(Vec::new()) });
             }
-            Event::MappingStart(_, anchor, _) => {
+            Event::MappingStart { anchor_id: anchor, .. } => {
                 let kind = OpenKind::Mapping { pairs: Vec::new(), key: None };
                 self.open.push(Open { location, anchor, kind });
             }
-            Event::SequenceEnd | Event::MappingEnd => {
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => {
                 if let Some(Open { location, anchor, kind }) = self.open.pop() {
                     let kind = match kind {
                         OpenKind::Sequence(items) => NodeKind::Sequence(items),
@@ -269,7 +269,7 @@ fn scalar(
     location: Location,
 ) -> Result<Scalar, SyntaxError> {
     let plain = match tag {
-        None => style == ScalarStyle::Plain,
+        None => style.is_plain(),
         Some(tag) if tag.parts() == ("!", "") => false,
         Some(tag) => tag.core_suffix().is_some_and(|suffix| suffix != "str"),
     };
@@ -319,6 +319,16 @@ mod tests {
     fn keeps_positions_and_quoting() {
         let root = parse("a: 1\nbé:\n  - 'x'\n  - {c: \"d\"}\n").unwrap();
         assert_eq!(show(&root), r#"{a@1:1: 1@1:4, bé@2:1: ["x"@3:5, {c@4:6: "d"@4:9}]}"#);
+    }
+
+    /// The YAML specification forbids this, but Prometheus and Alertmanager accept it.
+    #[test]
+    fn a_quoted_string_can_continue_at_any_indentation() {
+        for text in ["- a: \"b\nc\"", "- a: 'b\n\tc'"] {
+            assert_eq!(show(&parse(text).unwrap()), r#"[{a@1:3: "b c"@1:6}]"#);
+        }
+        let error = parse("a: 1\nb: \"c\nd: 2\n").unwrap_err();
+        assert_eq!((error.line, error.column, &*error.message), (2, 4, "unclosed quote"));
     }
 
     #[test]

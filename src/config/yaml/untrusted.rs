@@ -59,10 +59,10 @@ fn parse_whole(text: &str) -> Result<Arc<Node>, SyntaxError> {
     for event in events(text) {
         let (event, span) = event.map_err(|error| scan_error(&error))?;
         let error = match &event {
-            Event::DocumentStart(..) if root.is_some() => Some("another document follows"),
-            Event::Scalar(_, _, 1.., _)
-            | Event::SequenceStart(_, 1.., _)
-            | Event::MappingStart(_, 1.., _) => Some("an anchor"),
+            Event::DocumentStart { .. } if root.is_some() => Some("another document follows"),
+            Event::Scalar { anchor_id: 1.., .. }
+            | Event::SequenceStart { anchor_id: 1.., .. }
+            | Event::MappingStart { anchor_id: 1.., .. } => Some("an anchor"),
             _ => None,
         };
         if let Some(error) = error {
