@@ -250,13 +250,12 @@ pub(super) fn append(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value,
 }
 
 pub(super) fn dict(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    if !args.len().is_multiple_of(2) {
+    let (pairs, []) = args.as_chunks() else {
         return Err("dict requires an even number of arguments".to_owned());
-    }
+    };
     machine.spend(args.len() * 8)?;
     let mut items = BTreeMap::new();
-    for pair in args.chunks_exact(2) {
-        let [key, value] = pair else { continue };
+    for [key, value] in pairs {
         let Some(key) = key.as_string() else {
             return Err("dict keys must be strings".to_owned());
         };

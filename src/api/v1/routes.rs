@@ -40,7 +40,7 @@ pub(crate) async fn show(
         let paging = paging.as_deref();
 
         let mut answer = Vec::new();
-        let rules = Some(&*rules).filter(|_| !query.boolean("relabeled", false));
+        let rules = (!query.boolean("relabeled", false)).then_some(&*rules);
         let stored = stored_labels(labels, rules, &mut answer);
         answer.extend(stored.iter().flat_map(|labels| destinations(labels, own, paging)));
 

@@ -117,8 +117,8 @@ fn parts<'a>(bytes: &'a [u8], opened: &mut DecodedPacket) -> Result<Vec<&'a [u8]
         bytes.get(COMPOUND_OVERHEAD..start).ok_or(WireError::Truncated { needed: start })?;
     let mut parts = Vec::with_capacity(count);
     let mut position = start;
-    for length in lengths.chunks_exact(PART_OVERHEAD) {
-        let end = position + usize::from(u16::from_be_bytes([length[0], length[1]]));
+    for length in lengths.as_chunks::<PART_OVERHEAD>().0 {
+        let end = position + usize::from(u16::from_be_bytes(*length));
         let Some(part) = bytes.get(position..end) else {
             opened.errors.push(WireError::Truncated { needed: end });
             break;

@@ -1,7 +1,5 @@
 //! Compares template output with golden files recorded from Go. See `tests/template_oracle`.
 
-#![expect(clippy::unwrap_used, reason = "a fixture that cannot be read fails the test")]
-
 use std::{fmt::Write as _, sync::Arc};
 
 use serde_json::Value;

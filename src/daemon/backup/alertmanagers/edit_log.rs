@@ -119,7 +119,7 @@ fn adopt(silence: &Silence, now: Timestamp) -> Option<Edit> {
         return Edit::new(None, Some(silence), now);
     }
     let was_expired_early = silence.ends_at == silence.updated_at;
-    Edit::new(Some(silence).filter(|_| was_expired_early), None, silence.ends_at)
+    Edit::new(was_expired_early.then_some(silence), None, silence.ends_at)
 }
 
 #[cfg(test)]

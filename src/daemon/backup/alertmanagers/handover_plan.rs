@@ -256,7 +256,7 @@ impl Handover {
             let missing_since = match progress.remove(url) {
                 Some(Progress::MissingSince(since)) => Some(since.min(now)),
                 Some(Progress::Rejected) => None,
-                _ => Some(now).filter(|_| !is_first),
+                _ => (!is_first).then_some(now),
             };
             match missing_since.filter(|since| now.since(*since) < ARRIVAL_TIME) {
                 Some(since) => {

@@ -264,7 +264,7 @@ async fn filters(address: String) {
 
 async fn silences(address: String) {
     let client = client();
-    for round in 0.. {
+    for round in 0..u64::MAX {
         let long = json!([{ "labels": { "alertname": "Long", "n": (round % 10).to_string(), "v": letters(60_000) } }]);
         send(&client, &format!("http://{address}/api/v2/alerts"), &long).await;
         let pattern = format!(".*a[abc]{{{}}}d.*", fastrand::usize(10..990));
@@ -295,7 +295,7 @@ async fn injection(address: String) {
         "\u{1b}[2J\u{202e}\u{0}\u{9b}2J".to_owned(),
         "🦀".repeat(15_000),
     ];
-    for round in 0.. {
+    for round in 0..u64::MAX {
         let alerts: Vec<Value> = (0..)
             .zip(&summaries)
             .map(|(number, text)| {
