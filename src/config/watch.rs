@@ -5,6 +5,7 @@
 //! directory triggers a reread, and the contents decide whether something changed.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::DropGuard;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -87,24 +88,11 @@ impl DirectoryWatcher {
     pub async fn changed(&self) {
         self.events.notified().await;
         // If this call is cancelled while debouncing, the next one must still report the change.
-        let mut guard = RenotifyGuard { events: &self.events, reported: false };
+        let renotify = DropGuard::new(&*self.events, Notify::notify_one);
         let settled = async { while timeout(DEBOUNCE, self.events.notified()).await.is_ok() {} };
         // On timeout, report the change even though events are still arriving.
         let _settled = timeout(MAX_DEBOUNCE, settled).await;
-        guard.reported = true;
-    }
-}
-
-struct RenotifyGuard<'a> {
-    events: &'a Notify,
-    reported: bool,
-}
-
-impl Drop for RenotifyGuard<'_> {
-    fn drop(&mut self) {
-        if !self.reported {
-            self.events.notify_one();
-        }
+        DropGuard::dismiss(renotify);
     }
 }
 
