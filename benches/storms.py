@@ -16,7 +16,7 @@ import time
 from collections import Counter
 from contextlib import ExitStack
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 from processes import Response, call, free_address, listen_at, spawn, wait_for
@@ -147,7 +147,7 @@ class Run:
         return time.time() - self.began
 
     def time(self, offset: float) -> str:
-        return datetime.fromtimestamp(self.began + offset, timezone.utc).isoformat()
+        return datetime.fromtimestamp(self.began + offset, UTC).isoformat()
 
     def spawn(self, *command: str) -> None:
         limit = ["prlimit", f"--nofile={self.scenario.open_files}"]
