@@ -23,9 +23,10 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-use crate::engine::persist::codec::VERSION;
+use crate::engine::persist::codec::{Reader, VERSION};
 use crate::engine::persist::record;
 use crate::engine::{Engine, StoreLimits};
+use crate::model::lz4::decompress_block;
 
 /// The first version with a golden file.
 const FIRST: u8 = 2;
@@ -51,6 +52,19 @@ fn line(name: &str, bytes: &[u8]) -> String {
         write!(line, "{byte:02x}").unwrap();
         line
     }) + "\n"
+}
+
+/// Like [`line`], with any LZ4 block decompressed. The same content has many valid blocks, and the
+/// compressor's choice is no part of the format.
+fn decompressed_line(name: &str, bytes: &[u8]) -> String {
+    let (header, block) = if name == "record/compressed" {
+        bytes.split_at(2)
+    } else if name.ends_with("-section-3") {
+        (&bytes[..1], Reader::new(&bytes[1..]).bytes("section").unwrap())
+    } else {
+        return line(name, bytes);
+    };
+    line(name, &[header, &decompress_block(block).unwrap()].concat())
 }
 
 fn current() -> Samples {
@@ -87,15 +101,15 @@ fn the_current_version_encodes_byte_for_byte() {
     let (golden, current) = (golden(VERSION), current());
     for (name, bytes) in &golden {
         assert_eq!(
-            current.get(name).map(|bytes| line(name, bytes)),
-            Some(line(name, bytes)),
+            current.get(name).map(|bytes| decompressed_line(name, bytes)),
+            Some(decompressed_line(name, bytes)),
             "the stored bytes changed: raise VERSION and keep a reader for version {VERSION} (docs/dev/storage.md)"
         );
     }
     let missing: Vec<&String> = current.keys().filter(|name| !golden.contains_key(*name)).collect();
-    // The existing lines were just compared, so this can only add lines.
     if std::env::var_os("TOCSIN_ADD_GOLDEN").is_some() {
-        let text: String = current.iter().map(|(name, bytes)| line(name, bytes)).collect();
+        let kept_line = |(name, bytes): (&String, _)| line(name, golden.get(name).unwrap_or(bytes));
+        let text: String = current.iter().map(kept_line).collect();
         std::fs::write(path(VERSION), text).unwrap();
     }
     assert!(
@@ -133,7 +147,7 @@ fn snapshots_of_every_version_restore_the_same_state() {
 fn a_restored_snapshot_encodes_to_the_same_bytes() {
     let golden = golden(VERSION);
     for (name, bytes) in snapshot::sections(&restore(&golden)) {
-        assert_eq!(line(&name, &bytes), line(&name, &golden[&name]));
+        assert_eq!(decompressed_line(&name, &bytes), decompressed_line(&name, &golden[&name]));
     }
 }
 
