@@ -14,7 +14,7 @@ pub(crate) fn self_signed(names: &[&str], is_expired: bool) -> CertifiedKey {
         params.not_after = rcgen::date_time_ymd(2001, 1, 1);
         params.not_before = rcgen::date_time_ymd(2000, 1, 1);
     }
-    let key = KeyPair::generate().expect("a key");
+    let key = key_pair();
     CertifiedKey {
         cert: params.self_signed(&key).expect("a certificate").pem(),
         key: key.serialize_pem(),
@@ -38,7 +38,7 @@ impl Authority {
         let mut params = CertificateParams::new(Vec::new()).expect("parameters");
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.distinguished_name.push(DnType::CommonName, name);
-        let key = KeyPair::generate().expect("a key");
+        let key = key_pair();
         let pem = params.self_signed(&key).expect("a certificate").pem();
         Self { issuer: Issuer::new(params, key), pem }
     }
@@ -49,8 +49,13 @@ impl Authority {
         let mut params = CertificateParams::new(names).expect("parameters");
         params.extended_key_usages =
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        let key = KeyPair::generate().expect("a key");
+        let key = key_pair();
         let cert = params.signed_by(&key, &self.issuer).expect("a certificate").pem();
         CertifiedKey { cert, key: key.serialize_pem() }
     }
+}
+
+/// It has the curve of `testdata/version1.pem`, so that it can stand in for that key.
+fn key_pair() -> KeyPair {
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key")
 }
