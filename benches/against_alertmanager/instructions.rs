@@ -29,21 +29,21 @@ use super::{ONE_ROUTE, configuration};
 /// Each count's name, its limit in thousands of instructions, and the limit's headroom over the
 /// last count. Lower a limit when its count drops.
 const LIMITS: [(&str, f64, f64); 8] = [
-    ("new alert", 49.8, 1.05),
-    ("resend", 31.3, 1.05),
+    ("new alert", 44.0, 1.05),
+    ("resend", 31.2, 1.05),
     ("alert in a list", 33.7, 1.05),
-    ("notification", 400.7, 1.05),
-    ("history: new alert", 7.9, 1.05),
+    ("notification", 382.2, 1.05),
+    ("history: new alert", 5.7, 1.05),
     // A whole transaction. Each one rewrites a growing block, so the last costs more than the first.
     // Any of them may be the lowest.
-    ("history: notification", 180.0, 1.25),
-    ("fallback mode: new alert", 80.8, 1.05),
-    ("fallback mode: resend", 62.6, 1.05),
+    ("history: notification", 172.0, 1.25),
+    ("fallback mode: new alert", 78.6, 1.05),
+    ("fallback mode: resend", 63.3, 1.05),
 ];
 /// What the limits were measured with. They also apply to other compilers, because users run what
 /// the compiler makes.
 const ARCHITECTURE: &str = "x86_64";
-const COMPILER: &str = "rustc 1.95.0";
+const COMPILER: &str = "rustc 1.100.1";
 /// No workload is this cheap, so a lower count means that the measurement is broken.
 const MIN_PLAUSIBLE: f64 = 1.0;
 
