@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use base64::Engine as _;
-use granit_parser::{Event, Parser, ScalarStyle, ScanError, Span, Tag};
+use granit_parser::{ErrorKind, Event, Parser, ScalarStyle, ScanError, Span, Tag};
 
 use super::scalar::Scalar;
 
@@ -116,7 +116,7 @@ pub(super) fn parse_first(text: &str) -> Result<(Arc<Node>, Option<LineColumn>),
     let mut builder = Builder::default();
     let mut events = events(text);
     while let Some(event) = events.next() {
-        let (event, span) = event.map_err(|error| scan_error(&error))?;
+        let (event, span) = event.map_err(|error| scan_error(&root_cause(text, error)))?;
         if let Some(root) = builder.event(event, span)? {
             let rest = events.find_map(|event| match event {
                 Err(error) => Some(*error.marker()),
@@ -137,6 +137,20 @@ pub(super) fn parse_first(text: &str) -> Result<(Arc<Node>, Option<LineColumn>),
 pub(super) fn events(text: &str) -> impl Iterator<Item = Result<(Event<'_>, Span), ScanError>> {
     let options = granit_parser::options! { flow_nesting_limit: 200, block_nesting_limit: 200 };
     Parser::new_from_str_with_options(text, options)
+}
+
+/// A string that lacks its closing quote ends at the next string's opening one, which may be far
+/// below. Strict indentation finds the line after the mistake.
+fn root_cause(text: &str, error: ScanError) -> ScanError {
+    let (ErrorKind::InvalidTrailingSingleQuotedScalar
+    | ErrorKind::InvalidTrailingDoubleQuotedScalar) = error.kind()
+    else {
+        return error;
+    };
+
+    let options = granit_parser::options! { strict_indentation: true };
+    let strict = Parser::new_from_str_with_options(text, options).find_map(Result::err);
+    strict.filter(|it| matches!(it.kind(), ErrorKind::InvalidQuotedScalarIndent)).unwrap_or(error)
 }
 
 pub(super) fn scan_error(error: &ScanError) -> SyntaxError {
@@ -327,8 +341,14 @@ mod tests {
         for text in ["- a: \"b\nc\"", "- a: 'b\n\tc'"] {
             assert_eq!(show(&parse(text).unwrap()), r#"[{a@1:3: "b c"@1:6}]"#);
         }
-        let error = parse("a: 1\nb: \"c\nd: 2\n").unwrap_err();
-        assert_eq!((error.line, error.column, &*error.message), (2, 4, "unclosed quote"));
+    }
+
+    #[test]
+    fn an_unclosed_quote_is_reported_where_it_is() {
+        let line = |text| parse(text).unwrap_err().line;
+        assert_eq!(line("a: 1\nb: \"c\nd: 2\n"), 2);
+        assert_eq!(line("a: 1\nb: \"c\nd: 2\ne: 3\nf: \"g\"\n"), 3);
+        assert_eq!(line("a: 1\nb: 'c\nd: 2\ne: 3\nf: 'g'\n"), 3);
     }
 
     #[test]
