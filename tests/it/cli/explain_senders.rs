@@ -66,10 +66,7 @@ async fn only_a_restart_of_the_alertmanager_holds_a_resolve() {
     }
     alertmanager.wait_for(3).await;
     let file = tocsin.directory().join("data/targets.json");
-    let is_saved = || async {
-        std::fs::read_to_string(&file).ok().filter(|text| text.contains("refilledStart"))
-    };
-    eventually("the start time is saved", is_saved).await;
+    tocsin.wait_for_refill().await;
     let is_resolved = |name: &str| {
         let is_wanted = |alert: &&Value| alert["labels"]["alertname"] == name;
         let last = alertmanager.accepted().iter().rfind(is_wanted).cloned();

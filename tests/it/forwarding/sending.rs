@@ -176,11 +176,7 @@ async fn a_rejected_alert_does_not_block_the_others() {
     sink.set_reply(Reply::Reject("Alert77".to_owned()));
     let tocsin = start(&[&sink]).await;
     // The end of the first refill would also send the alert that is retried below.
-    eventually("the refill has ended", || async {
-        let targets = std::fs::read_to_string(tocsin.directory().join("data/targets.json")).ok()?;
-        targets.contains("refilledStart").then_some(())
-    })
-    .await;
+    tocsin.wait_for_refill().await;
     assert_eq!(tocsin.push(&firing(0, 256)).await, Ok(200));
     sink.wait_for(255).await;
     let queues = eventually("a rejected alert", || async {

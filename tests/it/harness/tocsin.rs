@@ -230,6 +230,16 @@ impl Tocsin {
             .code()
     }
 
+    /// Waits until an Alertmanager's first refill has ended and its start time is saved, which
+    /// happens in the background. After an earlier kill, tocsin resends every firing alert.
+    pub(crate) async fn wait_for_refill(&self) {
+        let file = self.directory().join("data/targets.json");
+        eventually("the end of the refill is saved", || async {
+            std::fs::read_to_string(&file).ok().filter(|text| text.contains("refilledStart"))
+        })
+        .await;
+    }
+
     /// Sends SIGKILL and waits for the exit.
     pub(crate) async fn kill(&mut self) {
         if let Some(mut child) = self.child.take() {

@@ -33,6 +33,7 @@ async fn assert_a_restart_resends_nothing(is_clean: bool) {
         sent(&alertmanager).contains(&"Over resolved".to_owned()).then_some(())
     })
     .await;
+    tocsin.wait_for_refill().await;
     tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
     // The journal is written in order, so this push also syncs the earlier outcomes.
     mark(&tocsin, &alertmanager, "Before").await;
@@ -102,6 +103,7 @@ async fn a_restarted_sidecar_does_not_overwrite_the_other_hosts_alerts() {
         push(&tocsin, &[resolved("c", "FiresAgain")]).await;
         push(&other, &[resolved("c", "FiresAgain")]).await;
         wait_for_active(&["FiresOn", "IsResolved", "Other"]).await;
+        tocsin.wait_for_refill().await;
         tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
         // This push also syncs the earlier outcomes to disk.
         push(&tocsin, &[fires("mark", "MarkBefore", 60.0)]).await;
