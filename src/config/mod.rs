@@ -61,6 +61,8 @@ pub use prometheus::PrometheusConfig;
 pub(crate) use relabel::RelabelConfigs;
 pub use secret::Secret;
 pub(crate) use suggest::nearest;
+#[cfg(test)]
+pub(crate) use tenant::rules as tenant_rules;
 pub(crate) use tenant::{TENANT_HEADER, TENANT_LABEL};
 pub use tocsin::{EscalationConfig, ExpectedAlertConfig, ReceiverTestConfig, TocsinFile};
 pub(crate) use url::{NUMERIC_HOST_SUFFIX, parse_url};

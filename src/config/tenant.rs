@@ -31,7 +31,7 @@ pub(super) fn sent_by(client: &HttpClientConfig) -> Option<String> {
 }
 
 /// The rules for an entry that sends `tenant`, if all entries together name so many `tenants`.
-pub(super) fn rules(
+pub(crate) fn rules(
     tenant: Option<&str>,
     tenants: usize,
 ) -> Result<Vec<RelabelConfig>, RelabelError> {

@@ -24,8 +24,8 @@ use crate::remote::timers::scaled;
 
 const IDENTIFY_PERIOD: Duration = Duration::from_mins(1);
 const LARGE_METRICS_PERIOD: Duration = Duration::from_mins(1);
-const RETRY_DELAY: Duration = Duration::from_mins(1);
-const READ_PERIOD: Duration = Duration::from_mins(5);
+pub(super) const RETRY_DELAY: Duration = Duration::from_mins(1);
+pub(super) const READ_PERIOD: Duration = Duration::from_mins(5);
 /// For how long an overflow of Prometheus's queue counts. `TocsinPagesAtRisk` needs 5m.
 const OVERFLOW_RETENTION: Duration = Duration::from_mins(10);
 const SEPARATION_DELAY: Duration = Duration::from_mins(5);

@@ -1,23 +1,32 @@
 //! Lets the engine's simulated world judge its Prometheus as the polling task does.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::direct::DirectWatch;
 use super::observation::{Observation, State};
 use super::proof::{Proof, Rising};
+use super::reader::{READ_PERIOD, RETRY_DELAY};
+use super::timeouts::{Found, Sender, TimedOut, Timeouts};
 use crate::daemon::Options;
-use crate::engine::DirectPath;
+use crate::engine::{DirectPath, Engine};
 use crate::forward::QueueView;
-use crate::model::Timestamp;
+use crate::model::{AlertId, LabelSet, Timestamp};
 use crate::remote::prometheus::metrics::Notifications;
 use crate::remote::prometheus::targets::Targets;
+use crate::remote::prometheus::{ReadError, Rule, RuleHealth, RuleLabels, RuleState};
 
-/// The polls of a Prometheus that is ready, and whose list forwarding follows.
+/// The polls of a Prometheus whose list forwarding follows, unless it has only tocsin.
 pub(crate) struct SimulatedPolls {
     observed: Observation,
     proof: Proof,
     direct: DirectWatch,
     rising: Rising,
+    timeouts: Timeouts,
+    read_rules_at: Timestamp,
+    started_at: (Timestamp, Instant),
 }
 
 impl SimulatedPolls {
@@ -46,6 +55,9 @@ impl SimulatedPolls {
             proof: Proof::default(),
             direct: DirectWatch::new(options.prometheus_interval, now),
             rising: Rising::new(options.fallback_after, options.prometheus_interval),
+            timeouts: Timeouts::default(),
+            read_rules_at: now,
+            started_at: (now, Instant::now()),
         }
     }
 
@@ -70,5 +82,61 @@ impl SimulatedPolls {
         proof.record(Some(counters), now);
         observed.is_proven = proof.judge_forwarding(observed, queues, self.rising, now);
         self.direct.path(observed, proof, queues, true, now)
+    }
+
+    /// Prometheus lists only tocsin, which has its own list of Alertmanagers.
+    pub(crate) fn poll_as_only_path(&mut self, queues: &[QueueView], now: Timestamp) -> DirectPath {
+        let Self { observed, proof, .. } = self;
+        observed.state.targets.identify("http://tocsin/api/v2/alerts".to_owned(), None, true);
+        observed.is_proven = true;
+        self.direct.path(observed, proof, queues, false, now)
+    }
+
+    /// Reads the rules if that is due, and returns true then. `rules` is `None` while Prometheus is
+    /// down.
+    pub(crate) fn poll_rules(
+        &mut self,
+        rules: Option<&[(String, RuleState)]>,
+        has_reloaded: bool,
+        now: Timestamp,
+    ) -> bool {
+        let observed = &mut self.observed;
+        let are_new = has_reloaded || observed.ready.is_err() || observed.rules.is_err();
+        observed.ready = rules.map(drop).ok_or_else(|| ReadError::other("connection refused"));
+        let Some(rules) = rules.filter(|_| are_new || self.read_rules_at <= now) else {
+            return false;
+        };
+
+        observed.rules = Ok(rules.iter().map(|(name, state)| rule(name, *state)).collect());
+        observed.rules_read_at = Some(now);
+        self.read_rules_at = now + if are_new { RETRY_DELAY } else { READ_PERIOD };
+        true
+    }
+
+    /// The alerts whose timeouts this poll confirms. `now` is by tocsin's clock, which may step.
+    pub(crate) fn confirm_timeouts(
+        &mut self,
+        engine: &Engine,
+        has_read_rules: bool,
+        (now, world_time): (Timestamp, Timestamp),
+    ) -> Vec<AlertId> {
+        let timed_out = has_read_rules.then(|| Sender::of(&self.observed).timed_out(engine, now));
+        let found = Found { left_out: TimedOut::left_out(engine, now), timed_out };
+        let instant = self.started_at.1 + world_time.since(self.started_at.0);
+        self.timeouts.confirm(&found, &self.observed, false, instant)
+    }
+}
+
+fn rule(name: &str, state: RuleState) -> Rule {
+    let known = LabelSet::from_iter([("alertname", name)]);
+    Rule {
+        name: name.to_owned(),
+        written: known.clone(),
+        labels: Some(RuleLabels { known, templated: BTreeSet::new(), may_be_dropped: false }),
+        value_labels: BTreeSet::new(),
+        interval: Duration::from_secs(15),
+        hold: Duration::ZERO,
+        state,
+        health: RuleHealth::Ok,
     }
 }

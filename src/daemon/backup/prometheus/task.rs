@@ -14,14 +14,13 @@ use super::observation::{Listed, Observation, State};
 use super::proof::Rising;
 use super::reader::Reader;
 use super::rule_engine_silent::Outage;
-use super::timeouts::{LeftOutTimeouts, QuietTimeouts, TimedOut};
+use super::timeouts::{Found, TimedOut, Timeouts};
 use crate::config::IntakeRules;
 use crate::daemon::reload::delivery::DeliverySwitch;
 use crate::daemon::storage::json_file::JsonFile;
 use crate::daemon::{Handle, Options, clock};
 use crate::discovery::{TargetGroup, TargetSets};
 use crate::engine::{DeliveryInput, Input};
-use crate::model::AlertId;
 use crate::remote::prometheus::{Client, MAX_EMPTY_AT_STARTUP, PUSH_PERIOD};
 use crate::remote::timers::scaled;
 
@@ -66,8 +65,7 @@ pub(crate) struct PrometheusTask {
     direct: DirectWatch,
     outage: Outage,
     lacking: Lacking,
-    timeouts: QuietTimeouts,
-    left_out: LeftOutTimeouts,
+    timeouts: Timeouts,
     interval: Duration,
     /// `--delivery.fallback-after`
     fallback_after: Duration,
@@ -102,8 +100,7 @@ impl PrometheusTask {
             direct: DirectWatch::new(interval, clock::now()),
             outage: Outage::new(interval),
             lacking: Lacking::default(),
-            timeouts: QuietTimeouts::default(),
-            left_out: LeftOutTimeouts::default(),
+            timeouts: Timeouts::default(),
             interval,
             fallback_after: options.fallback_after,
             file,
@@ -250,37 +247,20 @@ impl PrometheusTask {
     }
 
     async fn confirm_timeouts(&mut self, daemon: &Handle, has_read_rules: bool) {
-        let left_out = TimedOut::left_out(&daemon.engine).await;
         let observed = &self.reader.observed;
-        let rules = observed.rules.as_deref().ok().filter(|_| observed.ready.is_ok());
-        let mut ended = self.left_out.confirm(&left_out, rules, Instant::now());
-        ended.extend(self.quiet_timeouts(daemon, has_read_rules).await);
+        let left_out = daemon.engine.read(|state| TimedOut::left_out(state.engine, state.now));
+        let mut found = Found { left_out: left_out.await.unwrap_or_default(), timed_out: None };
+        if has_read_rules {
+            found.timed_out = Some(TimedOut::of(&daemon.engine, observed).await);
+        }
 
+        let may_be_renamed =
+            observed.relabels_per_entry() || !daemon.rules.borrow().relabel.is_empty();
+        let ended = self.timeouts.confirm(&found, observed, may_be_renamed, Instant::now());
         if !ended.is_empty() {
             let confirmed = DeliveryInput::TimeoutsConfirmed(ended);
             daemon.engine.send_input(Input::Delivery(confirmed)).await;
         }
-    }
-
-    async fn quiet_timeouts(&mut self, daemon: &Handle, has_read_rules: bool) -> Vec<AlertId> {
-        let observed = &self.reader.observed;
-        // Without samples, every rule is inactive.
-        let is_healthy = observed.ready.is_ok() && !observed.stores_no_samples();
-        let rules = match &observed.rules {
-            Ok(rules) if is_healthy => rules,
-            _ => {
-                self.timeouts.interrupt();
-                return Vec::new();
-            }
-        };
-        if !has_read_rules {
-            return Vec::new();
-        }
-
-        let timed_out = TimedOut::of(&daemon.engine, observed).await;
-        let may_be_renamed =
-            observed.relabels_per_entry() || !daemon.rules.borrow().relabel.is_empty();
-        self.timeouts.confirm(&timed_out, rules, may_be_renamed, Instant::now())
     }
 }
 

@@ -19,6 +19,7 @@ use tokio::time::Instant;
 
 use super::observation::Observation;
 use crate::daemon::actor::mailbox::EngineHandle;
+use crate::engine::{Engine, StoredAlert};
 use crate::model::{Alert, AlertId, Change, Timestamp};
 use crate::remote::prometheus::{Rule, RuleHealth, RuleState};
 
@@ -36,46 +37,62 @@ pub(super) struct TimedOut {
     has_new_sender: bool,
 }
 
-impl TimedOut {
-    /// The stored ones of the polled Prometheus, under its present and former names.
-    pub(super) async fn of(engine: &EngineHandle, observed: &Observation) -> Vec<Self> {
-        let Some(present) = observed.sender().map(str::to_owned) else { return Vec::new() };
-        let former = observed.state.former_senders.clone();
-        let pushed_at = observed.last_push_at;
-        let read = engine.read(move |state| {
-            let mut all = Vec::new();
-            for stored in state.engine.alerts().iter() {
-                let valid_until = stored.valid_until();
-                if stored.phase != Change::Firing || valid_until > state.now {
-                    continue;
-                }
-                let Some(sender) = stored.alert.sender() else { continue };
-                if sender != present && former.iter().all(|name| name != sender) {
-                    continue;
-                }
+/// Selects the stored alerts of the polled Prometheus.
+#[derive(Debug)]
+pub(super) struct Sender {
+    name: Option<String>,
+    former_names: Vec<String>,
+    pushed_at: Option<Timestamp>,
+}
 
-                let validity = valid_until.since(stored.alert.updated_at);
-                let is_pushing = pushed_at.is_some_and(|at| state.now.since(at) < validity);
-                let has_new_sender = sender != present && is_pushing;
-                let alert = Arc::clone(&stored.alert);
-                all.push(Self { id: stored.id, alert, valid_until, has_new_sender });
+impl Sender {
+    pub(super) fn of(observed: &Observation) -> Self {
+        Self {
+            name: observed.sender().map(str::to_owned),
+            former_names: observed.state.former_senders.clone(),
+            pushed_at: observed.last_push_at,
+        }
+    }
+
+    /// Its alerts that have timed out, under its present and former names.
+    pub(super) fn timed_out(&self, engine: &Engine, now: Timestamp) -> Vec<TimedOut> {
+        let Some(present) = &self.name else { return Vec::new() };
+        let mut all = Vec::new();
+        for stored in engine.alerts().iter() {
+            if stored.phase != Change::Firing || stored.valid_until() > now {
+                continue;
             }
-            all
-        });
-        read.await.unwrap_or_default()
+            let Some(sender) = stored.alert.sender() else { continue };
+            if sender != present && self.former_names.iter().all(|name| name != sender) {
+                continue;
+            }
+
+            let alert = TimedOut::new(stored);
+            let is_pushing = self.pushed_at.is_some_and(|at| now.since(at) < alert.validity());
+            all.push(TimedOut { has_new_sender: sender != present && is_pushing, ..alert });
+        }
+        all
+    }
+}
+
+impl TimedOut {
+    fn new(stored: &StoredAlert) -> Self {
+        let (alert, valid_until) = (Arc::clone(&stored.alert), stored.valid_until());
+        Self { id: stored.id, alert, valid_until, has_new_sender: false }
+    }
+
+    /// See [`Sender::timed_out`].
+    pub(super) async fn of(engine: &EngineHandle, observed: &Observation) -> Vec<Self> {
+        let sender = Sender::of(observed);
+        engine
+            .read(move |state| sender.timed_out(state.engine, state.now))
+            .await
+            .unwrap_or_default()
     }
 
     /// The unconfirmed ones that Prometheus has left out of its pushes for three validities.
-    pub(super) async fn left_out(engine: &EngineHandle) -> Vec<Self> {
-        let read = engine.read(|state| {
-            Vec::from_iter(state.engine.left_out_by_polled(state.now).map(|stored| Self {
-                id: stored.id,
-                alert: Arc::clone(&stored.alert),
-                valid_until: stored.valid_until(),
-                has_new_sender: false,
-            }))
-        });
-        read.await.unwrap_or_default()
+    pub(super) fn left_out(engine: &Engine, now: Timestamp) -> Vec<Self> {
+        engine.left_out_by_polled(now).map(Self::new).collect()
     }
 
     fn validity(&self) -> Duration {
@@ -83,9 +100,48 @@ impl TimedOut {
     }
 }
 
+/// What the polls have shown of the timed-out alerts.
+#[derive(Debug, Default)]
+pub(super) struct Timeouts {
+    quiet: QuietTimeouts,
+    left_out: LeftOutTimeouts,
+}
+
+/// The timed-out alerts at one poll.
+pub(super) struct Found {
+    pub(super) left_out: Vec<TimedOut>,
+    /// All of them, if the poll has read the rules.
+    pub(super) timed_out: Option<Vec<TimedOut>>,
+}
+
+impl Timeouts {
+    /// Takes a poll, and returns the alerts that have ended. `may_be_renamed` means that further
+    /// relabeling applies before tocsin stores an alert.
+    pub(super) fn confirm(
+        &mut self,
+        found: &Found,
+        observed: &Observation,
+        may_be_renamed: bool,
+        now: Instant,
+    ) -> Vec<AlertId> {
+        let rules = observed.rules.as_deref().ok().filter(|_| observed.ready.is_ok());
+        let mut ended = self.left_out.confirm(&found.left_out, rules, now);
+
+        // Without samples, every rule is inactive.
+        match (rules.filter(|_| !observed.stores_no_samples()), &found.timed_out) {
+            (None, _) => self.quiet.interrupt(),
+            (Some(rules), Some(all)) => {
+                ended.extend(self.quiet.confirm(all, rules, may_be_renamed, now));
+            }
+            (Some(_), None) => {}
+        }
+        ended
+    }
+}
+
 /// Confirms the timeouts of the alerts that Prometheus has long left out of its pushes.
 #[derive(Debug, Default)]
-pub(super) struct LeftOutTimeouts {
+struct LeftOutTimeouts {
     /// The first of the consecutive polls without rules.
     unreadable_since: Option<Instant>,
 }
@@ -93,7 +149,7 @@ pub(super) struct LeftOutTimeouts {
 impl LeftOutTimeouts {
     /// Returns those of `left_out` that have ended. `rules` is `None` if they are unknown. The
     /// pushes then decide, but only once that has lasted, because the next read may show a failure.
-    pub(super) fn confirm(
+    fn confirm(
         &mut self,
         left_out: &[TimedOut],
         rules: Option<&[Rule]>,
@@ -113,7 +169,7 @@ impl LeftOutTimeouts {
 
 /// The timed-out alerts that seem to have ended, by their ID and their last push.
 #[derive(Debug, Default)]
-pub(super) struct QuietTimeouts(BTreeMap<(AlertId, Timestamp), Quiet>);
+struct QuietTimeouts(BTreeMap<(AlertId, Timestamp), Quiet>);
 
 #[derive(Debug, Clone, Copy)]
 enum Quiet {
@@ -123,13 +179,12 @@ enum Quiet {
 
 impl QuietTimeouts {
     /// The rules are unknown, so every count restarts.
-    pub(super) fn interrupt(&mut self) {
+    fn interrupt(&mut self) {
         self.0.clear();
     }
 
-    /// Takes a new read of the rules, and returns the alerts that have ended. `may_be_renamed`
-    /// means that further relabeling applies before tocsin stores an alert.
-    pub(super) fn confirm(
+    /// Takes a new read of the rules, and returns the alerts that have ended.
+    fn confirm(
         &mut self,
         timed_out: &[TimedOut],
         rules: &[Rule],

@@ -129,6 +129,12 @@ fn step_of(disturbance: Disturbance, which: usize, seconds: u64) -> Option<Step>
         | Disturbance::Freeze(Order::Reversed)
         | Disturbance::Reload
         | Disturbance::ChangedEntry => return None,
+        // The search of `forwarding` tries these.
+        Disturbance::Crash
+        | Disturbance::Replace
+        | Disturbance::ChangedPassword
+        | Disturbance::RuleEngineRestart
+        | Disturbance::RemovedRules => return None,
     })
 }
 

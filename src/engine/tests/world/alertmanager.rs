@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::link::{Condition, LateRequests, Passage, Request, Response, read_late};
+use super::network::with_times;
 use crate::confirm::{
     ClusterState, Counters, ListedAlert, NoLog, Question, Reading, Series, SeriesCounts,
     UnknownReason,
@@ -40,9 +41,44 @@ pub(crate) enum Lagging {
     FailedRequests,
 }
 
+/// How an Alertmanager's clock differs from everyone else's.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Skew {
+    None,
+    Behind(Duration),
+    Ahead(Duration),
+}
+
+impl Skew {
+    /// What its clock shows at this time.
+    fn reading(self, at: Timestamp) -> Timestamp {
+        match self {
+            Self::None => at,
+            Self::Behind(by) => at - by,
+            Self::Ahead(by) => at + by,
+        }
+    }
+
+    /// When its clock shows this time.
+    fn time_of(self, reading: Timestamp) -> Timestamp {
+        match self {
+            Self::None => reading,
+            Self::Behind(by) => reading + by,
+            Self::Ahead(by) => reading - by,
+        }
+    }
+}
+
 pub(crate) struct Alertmanager {
     pub(crate) sim: Sim,
     pub(crate) destination: Destination,
+    /// The tenants of one address are separate Alertmanagers.
+    pub(crate) tenant: Option<&'static str>,
+    /// The push URL of its successor, while that is listed and does not respond yet.
+    pub(super) successor: Option<Arc<str>>,
+    /// Whether its next start lacks the log.
+    pub(super) has_crashed: bool,
+    pub(crate) skew: Skew,
     /// `None` while it is down.
     pub(crate) started_at: Option<Timestamp>,
     /// Whether its timers stand still, until [`Self::thaw`].
@@ -101,6 +137,10 @@ impl Alertmanager {
         Self {
             sim: Sim::starting(definition, cluster, now),
             destination: Destination { set: ENTRY, url },
+            tenant: None,
+            successor: None,
+            has_crashed: false,
+            skew: Skew::None,
             started_at: Some(now),
             is_frozen: false,
             unread: None,
@@ -149,7 +189,9 @@ impl Alertmanager {
         }
 
         // Otherwise an alert that arrives 15m after startup counts as new.
-        self.sim.engine.delivery.grace = RestartGrace::default();
+        if self.is_dispatching() {
+            self.sim.engine.delivery.grace = RestartGrace::default();
+        }
         self.forget_firings();
         if self.sim.next_due().is_some_and(|at| at <= now) {
             self.sim.advance(now.since(self.sim.now));
@@ -158,8 +200,25 @@ impl Alertmanager {
         self.sim.now = self.sim.now.max(now);
     }
 
+    /// Returns true once its `--dispatch.start-delay` has passed.
+    pub(super) fn is_dispatching(&self) -> bool {
+        let delivery = self.sim.engine.delivery();
+        delivery.grace.started_at + delivery.plan().unwrap().options().start_delay <= self.sim.now
+    }
+
+    /// A time as its API reports it.
+    pub(super) fn reported(&self, at: Timestamp) -> Timestamp {
+        self.skew.reading(at) - self.clock_offset
+    }
+
     pub(crate) fn receive(&mut self, alerts: Vec<Alert>, now: Timestamp) {
         self.advance_to(now);
+        let by_own_clock = |alert: Alert| match alert {
+            // It has chosen the end itself.
+            Alert { timeout: true, .. } => alert,
+            _ => with_times(alert, |at| self.skew.time_of(at)),
+        };
+        let alerts = Vec::from_iter(alerts.into_iter().map(by_own_clock));
         if !self.flushes_at_once {
             self.sim.handle(Input::Alerts { alerts, path: None });
             return;
@@ -279,16 +338,22 @@ impl Alertmanager {
         self.stop();
         self.restart(now);
         (self.started_at, self.has_proxy) = (Some(started_at), true);
+        self.sim.engine.delivery.grace.started_at = started_at;
     }
 
     /// Its start time, by tocsin's clock.
     pub(super) fn reported_start(&self) -> Option<Timestamp> {
-        self.started_at.map(|at| at - self.startup_offset)
+        self.started_at.map(|at| self.skew.reading(at) - self.startup_offset)
     }
 
     /// Starts with its log and silences. Alertmanager does not store alerts.
     pub(crate) fn restart(&mut self, now: Timestamp) {
-        self.restart_with(self.state(), now);
+        let mut state = self.state();
+        if std::mem::take(&mut self.has_crashed) {
+            // The silences are older than its last snapshot.
+            state.retain(|it| matches!(it, DeliveryInput::PeerSilence { .. }));
+        }
+        self.restart_with(state, now);
     }
 
     /// Starts with the log and silences of an earlier [`Self::state`].
@@ -354,7 +419,7 @@ impl Alertmanager {
             Err(NoLog::ClusteringOff("clustering is off".into()))
         } else if self.has(Link::ClusterPort) {
             let mut log = self.log();
-            log.iter_mut().for_each(|(_, it)| it.timestamp = it.timestamp - self.clock_offset);
+            log.iter_mut().for_each(|(_, it)| it.timestamp = self.reported(it.timestamp));
             Ok(ClusterState { log, silences: self.silences() })
         } else {
             Err(NoLog::Unreadable(unreachable))
@@ -443,8 +508,8 @@ impl Alertmanager {
                 let time = by_time.map(|name| UpstreamMute::Time((**name).into()));
                 listed.push(ListedAlert {
                     hash: alert_hash(&alert.labels),
-                    starts_at: alert.starts_at - self.clock_offset,
-                    group_starts_at: group_starts_at - self.clock_offset,
+                    starts_at: self.reported(alert.starts_at),
+                    group_starts_at: self.reported(group_starts_at),
                     group_receiver: Arc::clone(&group.options.receiver),
                     receivers: view.receivers(&alert.labels),
                     mute: silence.or_else(|| source.map(UpstreamMute::Inhibition)).or(time),

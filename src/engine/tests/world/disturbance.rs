@@ -1,4 +1,4 @@
-//! The list of all that goes wrong with the link, Alertmanager, tocsin and the pager.
+//! The list of all that goes wrong with a rule engine, the link, Alertmanager, tocsin and the pager.
 //!
 //! Each simulation draws from the whole list, and names what it excludes. So a disturbance that
 //! is added here is tried against every rule.
@@ -24,15 +24,21 @@ pub(crate) enum Disturbance {
     /// The cluster port is unreachable.
     UnreadableLog,
     UnreadableCounters,
+    /// Every request gets a 401, until a reload gives each entry the new password.
+    ChangedPassword,
 
     /// Alertmanager stops, and restarts without its alerts.
     Outage,
     /// Likewise, but a proxy keeps the connection open, and responds with 502.
     OutageBehindProxy,
+    /// Alertmanager is killed, and restarts without its log too.
+    Crash,
     /// A restart behind a proxy, during which no request fails.
     QuickRestart,
     /// Alertmanager stops, and returns at another address.
     Move,
+    /// Likewise, but the new address is listed at once, and the old one leaves discovery halfway.
+    Replace,
     /// Another replica takes over the address. It has the log, but not the alerts.
     Failover(Age),
     /// Alertmanager is suspended. It reads the requests of that time when it resumes.
@@ -51,6 +57,11 @@ pub(crate) enum Disturbance {
     ClockSetBack,
 
     Pager(Answer),
+
+    /// The rule engine stops. It returns without its alerts, and waits for each rule's `for` again.
+    RuleEngineRestart,
+    /// A reload removes rules, whose alerts get no resolve.
+    RemovedRules,
 }
 
 /// Whether a process started before or after the one that it replaces.
@@ -73,9 +84,10 @@ pub(crate) enum Part {
     Alertmanager,
     Tocsin,
     Pager,
+    RuleEngine,
 }
 
-const ALL: [Disturbance; 46] = {
+const ALL: [Disturbance; 51] = {
     use Condition::{Blocked, FailsBadAlert};
     use Disturbance::{Failover, Freeze, Link, Pager, Partition, Tocsin};
     use Response::Status;
@@ -83,8 +95,10 @@ const ALL: [Disturbance; 46] = {
         Disturbance::Reload,
         Disturbance::Outage,
         Disturbance::OutageBehindProxy,
+        Disturbance::Crash,
         Disturbance::QuickRestart,
         Disturbance::Move,
+        Disturbance::Replace,
         Failover(Age::Older),
         Failover(Age::Newer),
         Freeze(Order::AsSent),
@@ -115,6 +129,7 @@ const ALL: [Disturbance; 46] = {
         Disturbance::SmallQueues,
         Disturbance::UnreadableLog,
         Disturbance::UnreadableCounters,
+        Disturbance::ChangedPassword,
         Tocsin(Downtime::Stop),
         Tocsin(Downtime::Kill),
         Tocsin(Downtime::Frozen),
@@ -126,10 +141,14 @@ const ALL: [Disturbance; 46] = {
         Pager(Answer::Refuse),
         Pager(Answer::Never),
         Pager(Answer::Lost),
+        Disturbance::RuleEngineRestart,
+        Disturbance::RemovedRules,
     ]
 };
 
 impl Disturbance {
+    pub(crate) const ALL: [Self; 51] = ALL;
+
     pub(crate) fn all_except(is_excluded: impl Fn(Self) -> bool) -> Vec<Self> {
         ALL.into_iter().filter(|it| !is_excluded(*it)).collect()
     }
@@ -149,11 +168,14 @@ impl Disturbance {
             | Self::NotDiscovered
             | Self::SmallQueues
             | Self::UnreadableLog
-            | Self::UnreadableCounters => Part::Link,
+            | Self::UnreadableCounters
+            | Self::ChangedPassword => Part::Link,
             Self::Outage
             | Self::OutageBehindProxy
+            | Self::Crash
             | Self::QuickRestart
             | Self::Move
+            | Self::Replace
             | Self::Failover(_)
             | Self::Freeze(_)
             | Self::Reload => Part::Alertmanager,
@@ -163,6 +185,7 @@ impl Disturbance {
             | Self::ChangedEntry
             | Self::ClockSetBack => Part::Tocsin,
             Self::Pager(_) => Part::Pager,
+            Self::RuleEngineRestart | Self::RemovedRules => Part::RuleEngine,
         }
     }
 
@@ -176,7 +199,14 @@ impl Disturbance {
                 | Self::SmallQueues
                 | Self::ChangedEntry
                 | Self::ClockSetBack
+                | Self::RemovedRules
         )
+    }
+
+    /// Returns true if only the search of `forwarding` tries it. That has a backup too.
+    pub(crate) fn is_only_searched(self) -> bool {
+        self.part() == Part::RuleEngine
+            || matches!(self, Self::Crash | Self::Replace | Self::ChangedPassword)
     }
 
     /// Returns true if it only hides the evidence that a backup needs.
@@ -188,12 +218,14 @@ impl Disturbance {
         match self {
             Self::Link(condition) => Some(condition),
             Self::Partition(response) => Some(Condition::Blocked(response)),
+            Self::ChangedPassword => Some(Condition::Blocked(Response::Status(401))),
             _ => None,
         }
     }
 
     pub(crate) fn stops_alertmanager(self) -> bool {
-        matches!(self, Self::Outage | Self::OutageBehindProxy | Self::Move | Self::Reboot)
+        matches!(self, Self::Outage | Self::OutageBehindProxy | Self::Crash)
+            || matches!(self, Self::Move | Self::Replace | Self::Reboot)
     }
 
     /// Returns true if the Alertmanager has lost its alerts afterwards.

@@ -61,9 +61,19 @@ impl World {
             self.begin(episode);
         }
 
+        for episode in episodes.iter().filter(|it| it.disturbance == Disturbance::Replace) {
+            if episode.period.contains(&second) {
+                self.list_successors(episode, second);
+            }
+        }
+
         for episode in episodes.iter().filter(|it| it.period.end == second) {
-            if episode.disturbance == Disturbance::Move {
-                self.replicas(episode).into_iter().for_each(|it| self.change_address(it));
+            match episode.disturbance {
+                Disturbance::Move | Disturbance::Replace => {
+                    self.replicas(episode).into_iter().for_each(|it| self.change_address(it));
+                }
+                Disturbance::ChangedPassword => self.change_passwords(),
+                _ => {}
             }
             self.set_ongoing(self.ongoing.iter().filter(|it| *it != episode).cloned().collect());
         }
@@ -79,12 +89,26 @@ impl World {
         (0..self.alertmanagers.len()).filter(|it| episode.touches(*it)).collect()
     }
 
+    fn list_successors(&mut self, episode: &Episode, second: u64) {
+        for index in self.replicas(episode) {
+            let (url, replica) = (self.next_address(index), &mut self.alertmanagers[index]);
+            let successor = replica.successor.get_or_insert(url);
+            if second >= episode.period.start.midpoint(episode.period.end) {
+                replica.destination.url = successor.clone();
+            }
+        }
+        if self.has_sidecar {
+            self.discover_changes();
+        }
+    }
+
     /// Does what happens once. A program that is down or suspended misses that.
     fn begin(&mut self, episode: &Episode) {
         let now = self.now();
         for index in self.replicas(episode) {
             let replica = &mut self.alertmanagers[index];
             replica.has_proxy |= episode.disturbance == Disturbance::OutageBehindProxy;
+            replica.has_crashed |= episode.disturbance == Disturbance::Crash;
             let Some(started_at) = replica.started_at.filter(|_| !replica.is_frozen) else {
                 continue;
             };

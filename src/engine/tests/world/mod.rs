@@ -34,15 +34,15 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-pub(super) use self::alertmanager::{Alertmanager, CUT, ENTRY, Lagging, Link};
+pub(super) use self::alertmanager::{Alertmanager, CUT, ENTRY, Lagging, Link, Skew};
 pub(super) use self::disturbance::{Disturbance, Episode, Order, Part};
 pub(super) use self::link::{
     BAD_ALERT, Condition, LateRequests, Passage, Request, Response, read_late,
 };
 pub(super) use self::network::{STATUS_TIMEOUT, post_result, status_result};
 use self::prometheus::Prometheus;
-pub(super) use self::prometheus::{PROMETHEUS, alert, labels_of};
-pub(super) use self::sidecar::{Pusher, relabel_rule, selectors};
+pub(super) use self::prometheus::{PROMETHEUS, Rules, TWIN, alert, labels_of};
+pub(super) use self::sidecar::{Listener, Pusher, relabel_rule, selectors};
 use self::sidecar::{Sidecar, default_flags};
 pub(super) use self::views::Views;
 use super::sim::{Answer, START, Sim, plan, root, secs};
@@ -64,7 +64,7 @@ pub(super) const NOTHING: [&str; 0] = [];
 
 pub(super) struct World {
     pub(super) sidecar: Sidecar,
-    /// A second tocsin, which receives the same alerts and does not confirm.
+    /// A second tocsin, which does not confirm.
     pub(super) peer: Option<Sidecar>,
     /// Whether the two exchange their notification logs and silences.
     is_clustered: bool,
@@ -76,12 +76,13 @@ pub(super) struct World {
     /// The same for another replica, which sends only to the Alertmanagers.
     pub(super) elsewhere: BTreeMap<&'static str, Timestamp>,
 
-    /// tocsin's flags. They and the next five fields take effect at [`Self::start`].
+    /// tocsin's flags. They and the next six fields take effect at [`Self::start`].
     pub(super) flags: daemon::Options,
     /// Without a backup, tocsin only forwards.
     pub(super) has_backup: bool,
     /// `fallback.yml`
     pub(super) backup: PlanDefinition,
+    pub(super) local_routes: Option<PlanDefinition>,
     /// The `alert_relabel_configs` of the entries that have none in `entry_rules`.
     pub(super) relabel: Vec<RelabelConfig>,
     pub(super) entry_rules: BTreeMap<[u8; 16], Vec<RelabelConfig>>,
@@ -150,6 +151,7 @@ impl World {
             has_backup: true,
             // Each alert has its own group, so that no page waits for `group_interval`.
             backup: plan(vec![root(&["name"])]),
+            local_routes: None,
             relabel: Vec::new(),
             entry_rules: BTreeMap::new(),
             timeout: secs(10),
@@ -212,8 +214,26 @@ impl World {
     }
 
     fn change_address(&mut self, index: usize) {
-        let url = format!("http://am{index}-{}/api/v2/alerts", self.elapsed());
-        self.alertmanagers[index].destination.url = url.into();
+        let (url, replica) = (self.next_address(index), &mut self.alertmanagers[index]);
+        replica.destination.url = replica.successor.take().unwrap_or(url);
+    }
+
+    fn next_address(&self, index: usize) -> Arc<str> {
+        let host = if self.alertmanagers[index].tenant.is_some() { 0 } else { index };
+        format!("http://am{host}-{}/api/v2/alerts", self.elapsed()).into()
+    }
+
+    /// Replaces the Alertmanagers with one for each tenant, at one address. Each has its own entry.
+    pub(super) fn set_tenants(&mut self, tenants: &[&'static str]) {
+        let definition = self.alertmanagers[0].definition();
+        self.alertmanagers.clear();
+        for (number, &tenant) in (1..).zip(tenants) {
+            let mut one = Alertmanager::new(definition.clone(), 0, START);
+            (one.tenant, one.destination.set, one.is_clustered) =
+                (Some(tenant), [number; 16], false);
+            one.broken.insert(Link::Gossip);
+            self.alertmanagers.push(one);
+        }
     }
 
     /// Adds a second entry with one Alertmanager.
@@ -227,7 +247,12 @@ impl World {
 
     pub(super) fn destinations(&self) -> Vec<Destination> {
         let discovered = self.alertmanagers.iter().filter(|it| it.is_discovered);
-        discovered.map(|it| it.destination.clone()).collect()
+        let listed = |it: &Alertmanager| {
+            let successor = it.successor.clone().filter(|url| *url != it.destination.url);
+            let successor = successor.map(|url| Destination { set: it.destination.set, url });
+            std::iter::once(it.destination.clone()).chain(successor)
+        };
+        discovered.flat_map(listed).collect()
     }
 
     pub(super) fn kill_alertmanagers(&mut self) {
@@ -327,8 +352,8 @@ impl World {
 
     pub(super) fn finish_step(&mut self) {
         self.resend();
+        self.poll_if_due();
         if self.sidecar.down.is_none() {
-            self.poll_if_due();
             self.confirm_if_due();
         }
     }

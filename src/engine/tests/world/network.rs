@@ -16,16 +16,20 @@ use crate::forward::{
     StatusResponse,
 };
 use crate::model::{
-    Alert, ENDED_AT, FailureReason, LabelSet, MatcherMode, Silence, Timestamp, decode_alerts,
+    Alert, ENDED_AT, FailureReason, LabelSet, MatcherMode, RelabelRule, Silence, Timestamp,
+    decode_alerts,
 };
 
 /// The real client's limit for a GET.
 pub(crate) const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The HTTP client of one tocsin process.
+/// The HTTP client of one entry in a tocsin process.
 #[derive(Clone)]
 pub(super) struct Client {
     sidecar: usize,
+    /// Its entry's `X-Scope-OrgID` and `alert_relabel_configs`.
+    tenant: Option<&'static str>,
+    rules: Vec<RelabelRule>,
     process: Process,
     network: Arc<Mutex<Vec<Alertmanager>>>,
     /// By push URL: the start time of the process that a connection is open to.
@@ -63,7 +67,7 @@ pub(crate) fn status_result(
         (Response::Refused, _) => return Err(refused()),
         (Response::Original, Some(started_at)) => Api::V2 { started_at },
         (Response::LoginPage, _) => Api::Other,
-        (Response::Status(400), _) => Api::Missing,
+        (Response::Status(400 | 401), _) => Api::Missing,
         _ => Api::Unknown,
     };
     Ok(StatusResponse { api, ..StatusResponse::default() })
@@ -81,16 +85,20 @@ pub(super) fn with_times(alert: Alert, convert: impl Fn(Timestamp) -> Timestamp)
 impl Client {
     pub(super) fn new(
         sidecar: usize,
+        (tenant, rules): (Option<&'static str>, Vec<RelabelRule>),
         process: Process,
         network: Arc<Mutex<Vec<Alertmanager>>>,
     ) -> Self {
-        Self { sidecar, process, network, connections: Arc::default(), replaced: Arc::default() }
+        let (connections, replaced) = Default::default();
+        Self { sidecar, tenant, rules, process, network, connections, replaced }
     }
 
     /// Returns the default if no Alertmanager has this address.
     fn at<T: Default>(&self, url: &str, call: impl FnOnce(&mut Alertmanager) -> T) -> T {
         let mut all = self.network.lock().unwrap();
-        all.iter_mut().find(|it| *it.destination.url == *url).map(call).unwrap_or_default()
+        let found =
+            all.iter_mut().find(|it| *it.destination.url == *url && it.tenant == self.tenant);
+        found.map(call).unwrap_or_default()
     }
 
     /// The Alertmanager's start time, unless it refuses connections.
@@ -120,8 +128,10 @@ impl Client {
     /// A simulated Alertmanager has a plan, and no YAML to put into its status.
     async fn report_config(&self, url: &str) {
         let configured = self.at(url, |it| {
-            let routing =
-                Routing { plan: it.sim.engine.delivery().plan().cloned(), rules: Vec::new() };
+            let routing = Routing {
+                plan: it.sim.engine.delivery().plan().cloned(),
+                rules: self.rules.clone(),
+            };
             Some(Input::Configured { destination: it.destination.clone(), routing: routing.into() })
         });
         if let Some(input) = configured {
@@ -254,10 +264,10 @@ fn list_firing(alertmanager: &mut Alertmanager, now: Timestamp) -> HashMap<Label
     // This applies the late requests that have arrived.
     alertmanager.advance_to(now);
 
-    let offset = alertmanager.clock_offset;
     let firing = alertmanager.sim.engine.alerts().iter().filter(|it| it.is_firing_at(now));
     let firing = firing.filter(|it| it.alert.annotations.get(ENDED_AT).is_none());
-    let alerts = firing.map(|it| with_times(Alert::clone(&it.alert), |at| at - offset));
+    let alerts =
+        firing.map(|it| with_times(Alert::clone(&it.alert), |at| alertmanager.reported(at)));
     let listed = |it: &Alert| Listed {
         starts_at: it.starts_at,
         ends_at: it.ends_at,

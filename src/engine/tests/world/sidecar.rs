@@ -9,6 +9,7 @@ use super::alertmanager::from_peer;
 use super::link::read_late;
 use super::network::{Client, with_times};
 use super::{ENTRY, World, rounds, upstream};
+use crate::config::tenant_rules;
 use crate::daemon::{self, unproven_entry};
 use crate::engine::tests::sim::{Sim, matcher, secs};
 use crate::engine::tests::simulation::notifier::{Downtime, Notifier};
@@ -51,6 +52,13 @@ pub(crate) enum Pusher {
     Script,
 }
 
+/// Where a push arrives.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Listener {
+    Port,
+    Socket,
+}
+
 const PUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Scenarios use the engine directly, so the forwarder has it only while it runs.
@@ -61,7 +69,7 @@ pub(in crate::engine::tests) struct Sidecar {
     pub(crate) name: Arc<str>,
     pub(crate) down: Option<Downtime>,
     /// Set while systemd keeps its socket open: the pushes that wait there.
-    pub(super) waiting: Option<Vec<(Timestamp, Pusher, Vec<Alert>)>>,
+    pub(super) waiting: Option<Vec<(Timestamp, Pusher, Listener, Vec<Alert>)>>,
 }
 
 impl Deref for Sidecar {
@@ -100,20 +108,28 @@ impl Sidecar {
     }
 
     /// Takes a push, whose times are the world's.
-    pub(crate) fn receive(&mut self, alerts: Vec<Alert>, pusher: Pusher, now: Timestamp) {
+    pub(crate) fn receive(
+        &mut self,
+        alerts: Vec<Alert>,
+        (pusher, listener): (Pusher, Listener),
+        now: Timestamp,
+    ) {
         if self.down.is_none() {
             let offset = self.sim.clock_offset;
             let alerts = alerts.into_iter().map(|it| with_times(it, |at| at - offset)).collect();
-            self.handle(Input::Alerts { alerts, path: None });
+            self.handle(match listener {
+                Listener::Port => Input::Alerts { alerts, path: None },
+                Listener::Socket => Input::SocketAlerts(alerts),
+            });
         } else if let Some(waiting) = &mut self.waiting {
-            waiting.push((now, pusher, alerts));
+            waiting.push((now, pusher, listener, alerts));
         }
     }
 
     fn read_waiting_pushes(&mut self, now: Timestamp) {
-        for (pushed_at, pusher, alerts) in self.waiting.take().unwrap_or_default() {
+        for (pushed_at, pusher, listener, alerts) in self.waiting.take().unwrap_or_default() {
             if pusher == Pusher::Script || now < pushed_at + PUSH_TIMEOUT {
-                self.receive(read_late(alerts, now), pusher, now);
+                self.receive(read_late(alerts, now), (pusher, listener), now);
             }
         }
     }
@@ -182,7 +198,7 @@ impl World {
         }
         self.confirmer = rounds::confirmer(&self.flags, self.sidecar_time());
         self.reconnect();
-        self.restart_polls();
+        (0..self.sidecars().count()).for_each(|index| self.restart_polls(index));
     }
 
     /// Replaces the forwarders, so that they retry at once. A scenario's times then do not depend
@@ -219,7 +235,7 @@ impl World {
         if has_exited {
             self.confirmer = rounds::confirmer(&self.flags, self.sidecar_time());
             self.start_sidecar(0);
-            self.restart_polls();
+            self.restart_polls(0);
         }
 
         self.forward();
@@ -232,13 +248,29 @@ impl World {
 
     /// Reloads the sidecars with another hash for their first entry, which discovers the same targets.
     pub(super) fn change_entry(&mut self) {
-        let (old, new) = (self.entry, [self.entry[0] + 10; 16]);
-        self.entry = new;
-        let sets = self.alertmanagers.iter_mut().map(|it| &mut it.destination.set);
-        sets.filter(|set| **set == old).for_each(|set| *set = new);
+        let first = self.entry;
+        self.change_hashes(|set| if set == first { [set[0].wrapping_add(10); 16] } else { set });
+    }
+
+    /// Likewise for every entry. The new hashes sort in the opposite order. A tocsin that is down reads
+    /// them at its startup, and a suspended one finds that the password has been changed back.
+    pub(super) fn change_passwords(&mut self) {
+        if self.sidecar.down != Some(Downtime::Frozen) {
+            self.change_hashes(|set| [100_u8.wrapping_sub(set[0]); 16]);
+        }
+    }
+
+    fn change_hashes(&mut self, changed: impl Fn([u8; 16]) -> [u8; 16]) {
+        self.entry = changed(self.entry);
+        self.alertmanagers
+            .iter_mut()
+            .for_each(|it| it.destination.set = changed(it.destination.set));
 
         for index in 0..self.sidecars().count() {
-            if self.has_backup {
+            if self.sidecar_at(index).down.is_some() {
+                continue;
+            }
+            if self.has_backup || self.local_routes.is_some() {
                 self.configure_sidecar(index);
             }
             let entries = self.forwarder_entries(index);
@@ -270,8 +302,15 @@ impl World {
     /// Each entry of `alertmanagers`, with its `alert_relabel_configs`.
     fn entries(&self) -> Vec<([u8; 16], Vec<RelabelConfig>)> {
         let sets = self.alertmanagers.iter().map(|it| it.destination.set).chain([self.entry]);
-        let rules = |set| (set, self.entry_rules.get(&set).unwrap_or(&self.relabel).clone());
+        let rules = |set| match self.tenant_of(set) {
+            Some(tenant) => (set, tenant_rules(Some(tenant), self.alertmanagers.len()).unwrap()),
+            None => (set, self.entry_rules.get(&set).unwrap_or(&self.relabel).clone()),
+        };
         BTreeSet::from_iter(sets).into_iter().map(rules).collect()
+    }
+
+    fn tenant_of(&self, set: [u8; 16]) -> Option<&'static str> {
+        self.alertmanagers.iter().find(|it| it.destination.set == set)?.tenant
     }
 
     /// Gives the engine its configuration, as the server does.
@@ -285,13 +324,18 @@ impl World {
         }
         let name = Arc::clone(&self.sidecar_at(index).name);
         // The server's limit depends on the machine.
-        let options = Options { max_requests: usize::MAX, ..self.flags.backup(name) };
-        let definition = PlanDefinition { options, entries: planned, ..self.backup.clone() };
+        let with = |options, routes: &PlanDefinition| {
+            let options = Options { max_requests: usize::MAX, ..options };
+            PlanDefinition { options, entries: planned, ..routes.clone() }
+        };
+        let definition = match &self.local_routes {
+            _ if self.has_backup => Some(with(self.flags.backup(name), &self.backup)),
+            routes => routes.as_ref().map(|routes| with(self.flags.local_routes(name), routes)),
+        };
         let (limits, confirms) = (self.flags.store(), self.flags.confirm);
-        let has_backup = self.has_backup;
         let sim = &mut self.sidecar_at(index).sim;
         sim.engine.limits = limits;
-        if has_backup {
+        if let Some(definition) = definition {
             Notifier::apply(sim, definition);
         }
         if confirms {
@@ -304,7 +348,7 @@ impl World {
 
     /// Configures a sidecar, and starts its forwarder unless that was only suspended.
     pub(crate) fn start_sidecar(&mut self, index: usize) {
-        if self.has_backup || self.flags.confirm {
+        if self.has_backup || self.flags.confirm || self.local_routes.is_some() {
             self.configure_sidecar(index);
         }
         let entries = self.forwarder_entries(index);
@@ -315,19 +359,22 @@ impl World {
     fn forwarder_entries(&self, index: usize) -> impl FnOnce(&Process) -> Vec<Entry> + use<> {
         let (entries, destinations, first) = (self.entries(), self.destinations(), self.entry);
         let (network, timeout) = (Arc::clone(&self.network), self.timeout);
+        let tenants = Vec::from_iter(entries.iter().map(|(set, _)| self.tenant_of(*set)));
         move |process: &Process| {
-            let client: Arc<dyn Post> = Arc::new(Client::new(index, process.clone(), network));
-            let entry = |(set, rules): ([u8; 16], Vec<RelabelConfig>)| -> Entry {
+            let entry = |((set, rules), tenant): (([u8; 16], Vec<RelabelConfig>), Option<_>)| {
                 let rules = rules.into_iter().map(|it| it.compile(NameValidation::Utf8).unwrap());
+                let lists_first = set == first || tenant.is_some();
                 let config = SetConfig {
                     timeout,
                     alert_relabel_configs: rules.collect(),
-                    discovery: set_config(if set == first { ENTRY[0] } else { set[0] }).discovery,
+                    discovery: set_config(if lists_first { ENTRY[0] } else { set[0] }).discovery,
                     ..set_config(set[0])
                 };
-                (config, Arc::clone(&client), addresses(&destinations, set))
+                let entry = (tenant, config.alert_relabel_configs.clone());
+                let client = Client::new(index, entry, process.clone(), Arc::clone(&network));
+                (config, Arc::new(client) as Arc<dyn Post>, addresses(&destinations, set))
             };
-            entries.into_iter().map(entry).collect()
+            entries.into_iter().zip(tenants).map(entry).collect()
         }
     }
 
@@ -352,8 +399,10 @@ impl World {
         self.run_forwarders(|_| ());
     }
 
-    pub(super) fn queues(&mut self) -> Vec<QueueView> {
-        self.run_forwarders(|world| world.sidecar.daemon.queues())
+    pub(super) fn queues(&mut self, index: usize) -> Vec<QueueView> {
+        self.run_forwarders(|world| {
+            std::iter::once(&world.sidecar).chain(&world.peer).nth(index).unwrap().daemon.queues()
+        })
     }
 
     /// Runs the forwarders up to the present, and calls `then` while they have the engines.

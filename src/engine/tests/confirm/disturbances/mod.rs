@@ -17,7 +17,8 @@ enum Event {
 impl Event {
     /// Every disturbance that is not excluded, and then the changes.
     fn all(is_excluded: fn(Disturbance) -> bool, changes: &[Self]) -> Vec<Self> {
-        let disturbances = Disturbance::all_except(is_excluded).into_iter();
+        let disturbances =
+            Disturbance::all_except(|it| is_excluded(it) || it.is_only_searched()).into_iter();
         disturbances.map(Self::Disturbance).chain(changes.iter().copied()).collect()
     }
 

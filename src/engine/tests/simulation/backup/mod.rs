@@ -241,6 +241,12 @@ fn step_of(
         | Disturbance::NotDiscovered
         | Disturbance::Move
         | Disturbance::ChangedEntry => return None,
+        // The search of `forwarding` tries these.
+        Disturbance::Crash
+        | Disturbance::Replace
+        | Disturbance::ChangedPassword
+        | Disturbance::RuleEngineRestart
+        | Disturbance::RemovedRules => return None,
     })
 }
 

@@ -1,0 +1,10 @@
+//! Fixed sequences, for what the search does not see or once found only by chance.
+
+mod aftermath;
+mod backup;
+mod events;
+mod late;
+mod outlasting_outages;
+mod partitions;
+mod resolves;
+mod site;

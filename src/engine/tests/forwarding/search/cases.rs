@@ -1,0 +1,94 @@
+//! Numbers the scripts. The disturbances and their phases are enumerated, and the rest is drawn.
+//!
+//! | Cases | Each combination of |
+//! |---|---|
+//! | The first [`SINGLES`] | A disturbance or none, a phase and a recipe |
+//! | The next [`PAIRS`] | Two disturbances and a phase, with the recipes in rotation |
+//! | The last [`CHAINS`] | Nothing: they have three to five random disturbances |
+
+use std::ops::Range;
+
+use fastrand::Rng;
+
+use super::cast::{self, Length, ONSET};
+use super::script::Script;
+use super::setup::{RECIPES, Setup};
+use crate::engine::tests::world::{Disturbance, Episode, MINUTE, Part, STEP};
+
+const DISTURBANCES: u64 = Disturbance::ALL.len() as u64;
+const PHASES: u64 = 4;
+pub(super) const SINGLES: u64 = (DISTURBANCES + 1) * PHASES * RECIPES.len() as u64;
+const PAIRS: u64 = DISTURBANCES * DISTURBANCES * PHASES;
+const CHAINS: u64 = 1500;
+pub(super) const CASES: u64 = SINGLES + PAIRS + CHAINS;
+
+/// A restart, an outage that outlasts a resend, a timeout or a firing, and one of over 15m.
+const LENGTHS: [u64; 4] = [25, 150, 9 * MINUTE, 17 * MINUTE];
+
+/// When a disturbance begins: before a firing, during `group_wait`, between two flushes, or between
+/// its end and the next flush.
+fn start_of(phase: u64, setup: &Setup) -> u64 {
+    match phase {
+        0 => ONSET - 15,
+        1 => ONSET + 5,
+        2 => Length::Brief.after(ONSET, setup).end + 5,
+        _ => Length::Medium.after(ONSET, setup).end + 10,
+    }
+}
+
+/// Takes the last digit of `number` in this base.
+fn digit(number: &mut u64, base: u64) -> u64 {
+    std::mem::replace(number, *number / base) % base
+}
+
+fn any_period(start: u64, random: &mut Rng) -> Range<u64> {
+    start..start + random.choice(LENGTHS).unwrap()
+}
+
+/// A period that coincides with `first`, lies within it, overlaps its end or follows it.
+fn next_period(first: &Range<u64>, random: &mut Rng) -> Range<u64> {
+    let middle = first.start.midpoint(first.end) / STEP * STEP;
+    match random.u8(..4) {
+        0 if !first.is_empty() => first.clone(),
+        1 => middle..middle + 10,
+        2 => any_period(middle, random),
+        _ => any_period(first.end + random.choice([5, 20, 2 * MINUTE]).unwrap(), random),
+    }
+}
+
+/// One replica of a cluster may have it alone.
+fn episode(what: Disturbance, period: Range<u64>, setup: &Setup, random: &mut Rng) -> Episode {
+    let may_be_alone = setup.replicas > 1
+        && what != Disturbance::ChangedPassword
+        && !matches!(what.part(), Part::Tocsin | Part::RuleEngine);
+    Episode::new(what, (may_be_alone && random.bool()).then_some(0), period)
+}
+
+pub(super) fn script(number: u64) -> Script {
+    let random = &mut Rng::with_seed(number);
+    let (recipes, of) = (RECIPES.len() as u64, |index: u64| Disturbance::ALL.get(index as usize));
+    let (recipe, phase, disturbances) = if number < SINGLES {
+        let rest = &mut { number };
+        let (recipe, phase) = (digit(rest, recipes), digit(rest, PHASES));
+        (recipe, phase, Vec::from_iter(of(*rest).copied()))
+    } else if number < SINGLES + PAIRS {
+        let rest = &mut (number - SINGLES);
+        let (phase, second) = (digit(rest, PHASES), digit(rest, DISTURBANCES));
+        let pair = [*rest, second].map(|index| *of(index).unwrap());
+        ((*rest + second * 3 + phase * 7) % recipes, phase, pair.to_vec())
+    } else {
+        let chain = (0..random.u8(3..=5)).map(|_| Disturbance::draw(random, &Disturbance::ALL));
+        (number % recipes, number / recipes % PHASES, chain.collect())
+    };
+
+    let setup = Setup::random(RECIPES[recipe as usize], random);
+    let mut episodes = Vec::<Episode>::new();
+    for what in disturbances {
+        let period = match episodes.last() {
+            None => any_period(start_of(phase, &setup), random),
+            Some(last) => next_period(&last.period, random),
+        };
+        episodes.push(episode(what, period, &setup, random));
+    }
+    Script::with_ending(setup, cast::draw(&setup, random), episodes)
+}

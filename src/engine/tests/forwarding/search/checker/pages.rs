@@ -1,0 +1,128 @@
+//! An accepted firing pages in time if the undisturbed Alertmanager pages for it, and otherwise does not.
+
+use std::ops::Range;
+
+use super::Harm;
+use super::story::{Notice, Receiver, Story};
+use crate::engine::tests::forwarding::search::script::{Kind, Role};
+use crate::engine::tests::forwarding::search::setup::Own;
+use crate::engine::tests::world::{Part, STEP};
+
+impl Story<'_> {
+    pub(super) fn pages(&self) -> Vec<(Harm, u64)> {
+        let mut harms = Vec::from_iter(self.needless_pages());
+        for (index, due) in self.due_pages() {
+            let start = self.firings[index].start;
+            match self.paged_at(index) {
+                None => harms.push((Harm::LostPage, start + 1)),
+                Some(at) if at > self.deadline(start, due) => {
+                    harms.push((Harm::LatePage, start + 1))
+                }
+                Some(_) => {}
+            }
+        }
+        harms
+    }
+
+    /// The firings that are due a page, each by its index, and with the undisturbed Alertmanager's page.
+    pub(super) fn due_pages(&self) -> impl Iterator<Item = (usize, Notice)> {
+        (0..self.firings.len()).filter_map(|index| {
+            let next = self.firings.get(index + 1).map_or(u64::MAX, |it| it.start);
+            let period = self.firings[index].start..next;
+            let is_accepted = match (self.source.kind, self.receiver) {
+                // tocsin must not take away what direct pushes deliver.
+                (Kind::Bypass, Receiver::Pager) => self.direct.page_in(&period).is_some(),
+                _ => self.observed.tocsin.accepted.contains(&(self.source.name.clone(), index)),
+            };
+            let is_new = !self.reference.is_open_at(period.start);
+            Some((index, self.reference.page_in(&period).filter(|_| is_accepted && is_new)?))
+        })
+    }
+
+    /// A late page may come at any time before the ending. One page covers two firings of an outage.
+    fn window(&self, index: usize) -> Range<u64> {
+        let (start, ending) = (self.firings[index].start, self.script.ending);
+        start..if start < ending { ending } else { u64::MAX }
+    }
+
+    /// When someone was first told of this firing. An incident that is still open from the previous
+    /// one counts, except after the pause.
+    pub(super) fn paged_at(&self, index: usize) -> Option<u64> {
+        let window = self.window(index);
+        let is_open = window.start < self.script.ending && self.received.is_open_at(window.start);
+        let own =
+            is_open.then_some(window.start).or_else(|| Some(self.received.page_in(&window)?.at));
+        if self.receiver != Receiver::Pager || self.script.setup.own != Own::Backup {
+            return own;
+        }
+
+        let named =
+            self.observed.tocsin.missed.iter().filter(|it| it.1.contains(&self.source.name));
+        let missed = named.map(|it| it.0).find(|at| window.contains(at));
+        [own, missed, self.at(Receiver::Backup).paged_at(index)].into_iter().flatten().min()
+    }
+
+    /// Without a fault, a page is on time. Otherwise it comes with the first flush after the recovery.
+    fn deadline(&self, start: u64, due: Notice) -> u64 {
+        let setup = &self.script.setup;
+        if self.script.episodes.is_empty() || start >= self.script.ending {
+            return due.at + setup.peer_wait() + STEP;
+        }
+
+        // A late inhibitor comes first.
+        let waits = if self.source.role == Role::Target { 3 } else { 1 };
+        due.at.max(self.script.faults_end()) + setup.start_delay + waits * self.recovery()
+    }
+
+    /// Returns true if no flush could have paged for this firing.
+    pub(super) fn cannot_page(&self, firing: &Range<u64>) -> bool {
+        let sources = || self.script.sources.iter();
+        let is_alone = sources().filter(|it| it.group == self.source.group).count() == 1;
+        let is_muted = match self.source.role {
+            Role::Silenced { until } => until > self.script.ending,
+            Role::Target => sources().filter(|it| it.role == Role::Inhibitor).any(|inhibitor| {
+                let covers = |it: &Range<u64>| {
+                    it.start <= firing.start && it.end >= self.script.pause_start()
+                };
+                self.script.truth(inhibitor).iter().any(covers)
+                    && firing.end < self.script.pause_start()
+            }),
+            _ => false,
+        };
+        is_muted || (is_alone && firing.end < firing.start + self.script.setup.group_wait)
+    }
+
+    fn needless_pages(&self) -> impl Iterator<Item = (Harm, u64)> {
+        (0..self.firings.len()).filter_map(|index| {
+            let period = self.window(index);
+            let is_due =
+                [&self.reference, &self.direct].iter().any(|it| it.page_in(&period).is_some());
+            let page = self.received.page_in(&period).filter(|_| !is_due)?;
+            let firing = self.firing_before(page.flushed_at);
+            (*firing == self.firings[index] && self.cannot_page(firing))
+                .then_some((Harm::NeedlessPage, page.at))
+        })
+    }
+
+    /// The promises that only the Alertmanagers' own state shows.
+    pub(super) fn forwarding(&self) -> Vec<(Harm, u64)> {
+        let (played, name) = (&self.observed.tocsin, &self.source.name);
+        let has_working_replica = self
+            .script
+            .episodes
+            .iter()
+            .all(|it| it.replica.is_some() && it.disturbance.part() != Part::Pager);
+
+        let mut harms = Vec::new();
+        if has_working_replica && played.sent_late.contains(name) {
+            harms.push((Harm::NeedlessLateAlert, self.script.pause_start()));
+        }
+        if played.lacking.contains(name) {
+            harms.push((Harm::LackingAtReplica, self.script.pause_start()));
+        }
+        if played.lingering.contains(name) {
+            harms.push((Harm::Lingering, self.script.ending));
+        }
+        harms
+    }
+}

@@ -1,0 +1,89 @@
+//! Every incident closes, and none closes early.
+
+use std::ops::Range;
+
+use super::Harm;
+use super::story::{Notice, Notices, Receiver, Story};
+use crate::engine::tests::forwarding::search::script::Kind;
+use crate::engine::tests::forwarding::search::setup::Recipe;
+use crate::engine::tests::world::{Disturbance, Episode, MINUTE};
+
+const GRACE: u64 = 15 * MINUTE;
+
+impl Story<'_> {
+    pub(super) fn resolves(&self) -> Vec<(Harm, u64)> {
+        let early = self.early_closings(&self.received).filter_map(|(closing, firing)| {
+            let harm = if self.has_grace() { Harm::GraceIgnored } else { Harm::FalseResolve };
+            (self.has_grace() || !self.closes_anyway(closing, firing)).then_some((harm, closing.at))
+        });
+        early
+            .chain(self.open_incident())
+            .chain(self.reopening())
+            .chain(self.late_resolve())
+            .collect()
+    }
+
+    /// The notices that close the incident while the alert fires, each with that firing.
+    fn early_closings(&self, notices: &Notices) -> impl Iterator<Item = (Notice, &Range<u64>)> {
+        notices.closings().filter_map(|closing| {
+            let firing = self.firing_before(closing.flushed_at);
+            // Alertmanager's clock may be ahead.
+            (firing.start < closing.flushed_at && closing.flushed_at + 1 < firing.end)
+                .then_some((closing, firing))
+        })
+    }
+
+    /// Returns true if direct pushes close it early too, or have not opened it.
+    fn closes_anyway(&self, closing: Notice, firing: &Range<u64>) -> bool {
+        let closes = |notices| self.early_closings(notices).any(|(_, it)| it == firing);
+        closes(&self.direct) || closes(&self.reference) || !self.direct.is_open_at(closing.at)
+    }
+
+    /// Returns true if the grace covers all that happens to the alert's rule.
+    fn has_grace(&self) -> bool {
+        let (setup, Kind::Rule { hold }) = (&self.script.setup, self.source.kind) else {
+            return false;
+        };
+        let is_covered = |Episode { disturbance, period, .. }: &Episode| match disturbance {
+            Disturbance::RuleEngineRestart => period.end - period.start + hold < GRACE,
+            Disturbance::RemovedRules => true,
+            Disturbance::Tocsin(_) | Disturbance::FailsToStart => period.end - period.start < GRACE,
+            _ => false,
+        };
+        // In a pair, one Prometheus's resolve can come after the other's next firing.
+        (setup.has_grace() || self.receiver != Receiver::Pager)
+            && self.source.firings.len() <= 2
+            && matches!(&self.script.episodes[..], [only] if is_covered(only))
+    }
+
+    fn open_incident(&self) -> Option<(Harm, u64)> {
+        let is_open = |at: &u64| {
+            self.received.is_open_at(*at)
+                && !(self.source.kind == Kind::Bypass && self.direct.is_open_at(*at))
+        };
+        let ends = [self.script.ending, self.script.end];
+        let at = ends.into_iter().filter(|_| self.script.ending < self.script.end).find(is_open)?;
+        Some((Harm::OpenIncident, at))
+    }
+
+    /// A returning replica or a late alert may reopen an incident, but not again and again.
+    fn reopening(&self) -> Option<(Harm, u64)> {
+        let last = self.firing_before(self.script.ending);
+        let calm_at = last.end.max(self.script.faults_end()) + self.script.setup.start_delay;
+        let quiet = calm_at + super::RECONNECT + super::RESEND_TIME..self.script.ending;
+        let second = self.received.openings().filter(|it| quiet.contains(&it.flushed_at)).nth(1)?;
+        Some((Harm::Reopened, second.at))
+    }
+
+    /// An alert that a ready Prometheus has dropped ends within a poll of its own `endsAt`. It may miss
+    /// one flush by that.
+    fn late_resolve(&self) -> Option<(Harm, u64)> {
+        let (setup, episodes) = (&self.script.setup, &self.script.episodes);
+        self.script.removal(self.source).filter(|_| setup.recipe == Recipe::PolledOnlyPath)?;
+        episodes.iter().all(|it| it.disturbance == Disturbance::RemovedRules).then_some(())?;
+
+        let due = self.reference.closings().take_while(|it| it.at < self.script.ending).last()?;
+        let deadline = due.at + setup.group_interval + setup.peer_wait();
+        self.received.is_open_at(deadline).then_some((Harm::LateResolve, deadline))
+    }
+}

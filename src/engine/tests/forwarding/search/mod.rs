@@ -1,0 +1,80 @@
+//! Tries every disturbance, and every pair, against every recipe of the manual.
+//!
+//! | Question | Module |
+//! |---|---|
+//! | What is the deployment? | `setup` |
+//! | What fires, and what fails? | `script` |
+//! | Which scripts are tried? | `cases`, `cast` |
+//! | What do the senders push? | `senders`, `rule_engine` |
+//! | What do the pagers receive? | `run` |
+//! | What is a harm? | `checker` |
+//! | Which harms are no fault of tocsin's? | `exemptions` |
+//!
+//! Times are seconds since the start of a run.
+
+mod cases;
+mod cast;
+pub(super) mod checker;
+mod exemptions;
+mod rule_engine;
+pub(super) mod run;
+pub(super) mod script;
+pub(super) mod senders;
+pub(super) mod setup;
+mod tally;
+mod tampering;
+
+use std::sync::Mutex;
+
+use self::cases::{CASES, SINGLES};
+use self::tally::Tally;
+use crate::seeds;
+
+/// How many cases CI runs. A sample of them runs by default.
+const CI_CASES: u32 = 240;
+
+fn search(numbers: impl Iterator<Item = u64> + Send, threads: usize) -> Tally {
+    let (numbers, tally) = (Mutex::new(numbers), Mutex::new(Tally::default()));
+    let next = || numbers.lock().unwrap().next();
+    std::thread::scope(|scope| {
+        for _ in 0..threads {
+            scope.spawn(|| {
+                while let Some(number) = next() {
+                    let script = cases::script(number);
+                    let observed = run::observe(&script);
+                    tally.lock().unwrap().add(number, &script, &observed);
+                }
+            });
+        }
+    });
+    tally.into_inner().unwrap()
+}
+
+/// Half of these have one disturbance. The stride is a prime, so that it meets all of them.
+fn spread(count: u32) -> impl Iterator<Item = u64> {
+    (0..u64::from(count)).map(|index| index * 7919 % if index % 2 == 0 { SINGLES } else { CASES })
+}
+
+#[test]
+fn no_harm_is_tocsins_fault() {
+    let tally = search(spread(seeds::count(CI_CASES)), 1);
+    tally.assert_clean();
+    if !seeds::is_sample() {
+        insta::assert_snapshot!("repeats", tally.repeats(), "repeats and reopened incidents");
+    }
+}
+
+/// `TOCSIN_CASES` selects others than all, as `17` or `0..2000`.
+#[test]
+#[ignore = "long"]
+fn long_search() {
+    let selected = std::env::var("TOCSIN_CASES").unwrap_or_else(|_| format!("0..{CASES}"));
+    let numbers = selected.split(',').flat_map(|part| match part.split_once("..") {
+        Some((from, to)) => from.parse().unwrap()..to.parse().unwrap(),
+        None => part.parse().map(|number: u64| number..number + 1).unwrap(),
+    });
+
+    let tally = search(numbers, std::thread::available_parallelism().unwrap().get());
+    println!("{}\n\n{}", tally.repeats(), tally.excuses());
+    tally.assert_clean();
+}
