@@ -17,6 +17,7 @@ use crate::daemon::backup::alertmanagers::logs::Summary;
 use crate::daemon::backup::prometheus::{Observation, silent_labels};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::{Handle, Options};
+use crate::engine::Audience;
 use crate::engine::{IntegrationCounts, Paging, Plan, Unreported};
 use crate::model::{Alert, FiringFacts, IntegrationId, LabelSet, Silence, Timestamp};
 use crate::remote::prometheus::Rule;
@@ -148,9 +149,9 @@ impl Facts {
         let is_backup = backup_of(&prepared).is_some();
         let limit = if is_backup { MAX_ALERTS } else { 0 };
         let read = daemon.engine.read(move |state| {
-            let alerts = state.engine.alerts().iter().map(|stored| &stored.alert);
-            let firing = alerts.filter(|alert| !alert.is_resolved_at(state.now)).take(limit);
-            let firing = firing.map(|alert| alert.labels.clone()).collect();
+            let alerts = state.engine.alerts().iter();
+            let firing = alerts.filter(|it| it.fires(Audience::Routes, state.now)).take(limit);
+            let firing = firing.map(|it| it.alert.labels.clone()).collect();
             (state.now, state.engine.delivery().counts().integrations.clone(), firing)
         });
         let (now, counts, firing) = read.await?;

@@ -7,6 +7,7 @@ use super::engine::Engine;
 use super::report::Report;
 use super::store::alerts::{AlertSlot, Capacity, HashedAlert, Origin, PutResult};
 use super::store::origin::Origins;
+use crate::engine::store::ends::Audience;
 use crate::model::{Accepted, Alert, AlertId, Change, Sequence, Timestamp, Timing};
 
 impl Engine {
@@ -27,7 +28,7 @@ impl Engine {
         self.make_due_for_alertmanagers(&put);
 
         let stored = self.alerts.at(put.slot)?;
-        let (id, merged) = (stored.id, Arc::clone(&stored.alert));
+        let (id, merged) = (stored.id, stored.state(Audience::Routes));
         if let Some(change) = put.change {
             self.index_change(id, &merged, &put);
             self.report_change(now, &merged, hash, change, put.previous.as_ref());
@@ -58,8 +59,8 @@ impl Engine {
         let (Some(stored), Some(plan)) = (self.alerts.at(slot), self.delivery.plan.clone()) else {
             return;
         };
-        self.delivery.put(now, slot, stored.id, &stored.alert, None);
-        self.delivery.inhibitor.update(&plan, stored.id, &stored.as_pushed());
+        self.delivery.put(now, slot, stored.id, &stored.state(Audience::Routes), None);
+        self.delivery.inhibitor.update(&plan, stored.id, &stored.state(Audience::Inhibition));
     }
 
     fn classify(&mut self, put: &PutResult) {
@@ -79,7 +80,7 @@ impl Engine {
             && starts_at < stored.alert.ends_at
             && put.previous.as_ref().is_none_or(|known| known.ends_at <= starts_at)
             && due_since.is_some()
-            && stored.is_only_path()
+            && stored.is_only_path
             && self.began_in_downtime(stored);
         if is_missed {
             self.ledger.accept_missed(put.slot, &self.alerts);

@@ -9,6 +9,7 @@ use super::persist::delivery_record::DeliveryRecord;
 use super::persist::record;
 use super::report::Report;
 use super::routing::plan::Plan;
+use crate::engine::store::ends::Audience;
 use crate::model::{Alert, AlertId, Destination, ForwardOutcome, Silence, Timestamp};
 
 impl Engine {
@@ -244,8 +245,7 @@ impl Engine {
 
     /// Forgets what no longer holds after tocsin has been stopped or suspended since `stopped_at`.
     fn end_downtime(&mut self, stopped_at: Timestamp) {
-        let alerts = self.alerts.iter().map(|stored| &*stored.alert);
-        self.delivery.grace.exclude_timed_out(alerts, stopped_at);
+        self.delivery.grace.exclude_timed_out(self.alerts.iter(), stopped_at);
         self.ledger.forget_resends();
         self.rule_engines.forget();
     }
@@ -267,11 +267,11 @@ impl Engine {
 
     pub(super) fn apply_plan(&mut self, now: Timestamp, plan: Arc<Plan>) {
         let mut alerts: Vec<(AlertId, Arc<Alert>)> =
-            self.alerts.iter().map(|stored| (stored.id, Arc::clone(&stored.alert))).collect();
+            self.alerts.iter().map(|stored| (stored.id, stored.state(Audience::Routes))).collect();
         alerts.sort_unstable_by_key(|(id, _)| *id);
         self.delivery.apply_plan(now, Arc::clone(&plan), &alerts);
         for stored in self.alerts.iter().filter(|stored| stored.outlives_timeout()) {
-            self.delivery.inhibitor.update(&plan, stored.id, &stored.as_pushed());
+            self.delivery.inhibitor.update(&plan, stored.id, &stored.state(Audience::Inhibition));
         }
         self.backup_on_plan(now);
     }

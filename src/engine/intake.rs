@@ -8,11 +8,13 @@ use super::input::{Handled, LateResend};
 use super::persist::alerts_record::AlertsRecord;
 use super::report::Report;
 use super::routing::definition::Options;
-use super::store::alerts::{HashedAlert, Paths};
+use super::store::alerts::HashedAlert;
+use super::store::ends::Grace;
 use super::store::eviction::Exhausted;
 use super::store::origin::{Origins, lacks_start};
 use super::store::rule_engines;
-use super::store::timeout_grace::{DEFAULT_GRACE, Extension};
+use super::store::timeout_grace::DEFAULT_GRACE;
+use crate::engine::store::ends::Audience;
 use crate::model::{Accepted, Alert, Change, Timestamp};
 
 impl Engine {
@@ -52,7 +54,8 @@ impl Engine {
             }
 
             self.evict_to_fit(now, &hashed, &mut exhausted, &mut record);
-            let (extension, paths, capacity) = (hashed.extension, hashed.paths, self.capacity());
+            let (grace, is_only_path, capacity) =
+                (hashed.grace, hashed.is_only_path, self.capacity());
             let Some((accepted, previous)) = self.accept(hashed, path.clone(), None, capacity)
             else {
                 handled.rejected += 1;
@@ -62,8 +65,7 @@ impl Engine {
             if let Some(previous) = &previous {
                 self.watch_senders(now, previous, &accepted, &mut handled);
             }
-            record.set_extension(extension);
-            record.set_paths(paths);
+            record.set_grace(grace, is_only_path);
             record.push(accepted.id, &accepted.alert, previous.as_deref());
             handled.accepted.push(accepted);
         }
@@ -103,16 +105,12 @@ impl Engine {
         let grace = self.limits.timeout_grace.or(default).unwrap_or_default();
 
         // If a relayed alert is valid for this long, an earlier tocsin has extended it.
-        if !is_relayed || new.alert.ends_at <= new.alert.updated_at + grace {
-            new.extension = self.limits.extend(&mut new.alert, grace);
+        let is_extended = is_relayed && new.alert.ends_at > new.alert.updated_at + grace;
+        new.is_only_path = is_only_path;
+        if !grace.is_zero() && !is_extended && self.limits.may_extend(&new.alert) {
+            let is_local = !is_only_path && self.limits.timeout_grace.is_none();
+            new.grace = Grace { is_local, ..Grace::NONE }.with_length(grace);
         }
-        new.paths = if is_only_path {
-            Paths::OnlyTocsin
-        } else if new.extension != Extension::NONE && self.limits.timeout_grace.is_none() {
-            Paths::UnknownWithLocalGrace
-        } else {
-            Paths::Unknown
-        };
     }
 
     fn report_limited(&mut self, now: Timestamp, alert: &Alert) {
@@ -164,7 +162,8 @@ impl Engine {
         if !alert.is_resolved_at(now) {
             return Some(alert);
         }
-        let stored = self.alerts.get(&alert.labels).filter(|stored| stored.is_firing_at(now))?;
+        let stored =
+            self.alerts.get(&alert.labels).filter(|stored| stored.fires(Audience::Routes, now))?;
         Some(Alert { ends_at: now, ..Alert::clone(&stored.alert) })
     }
 

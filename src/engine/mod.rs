@@ -76,8 +76,10 @@ pub use routing::definition::{EscalationDefinition, MatcherDefinition, Options, 
 pub use routing::plan::Plan;
 pub use routing::route::{Route, RouteOptions, RouteTree};
 pub use stopwatch::Stopwatch;
+pub use store::alerts::StoredAlert;
 pub use store::direct_path::DirectPath;
 pub use store::disagreements::Disagreement;
+pub use store::ends::Audience;
 pub use store::limits::StoreLimits;
 pub(crate) use store::origin::links_to_rule;
 pub(crate) use store::rule_engines::{MAX_SILENT_DURATION, SILENT_AFTER_PERIODS};
@@ -100,7 +102,6 @@ pub use {
         InhibitRuleDefinition, Integration, PlanError, Receiver, RouteDefinition,
     },
     routing::route::group_key,
-    store::alerts::StoredAlert,
 };
 
 #[cfg(test)]

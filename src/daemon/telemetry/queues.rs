@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::last_delivered::{LastDelivered, LastDeliveredView};
 use crate::confirm::ConfirmationCounts;
 use crate::discovery::Failure;
+use crate::engine::Audience;
 use crate::engine::{Engine, FailureStreak, IntegrationCounts, Plan};
 use crate::forward::QueueView;
 use crate::model::{Balance, ChangeOutcome, Destination, IntegrationId, RejectedAlert, Timestamp};
@@ -244,8 +245,9 @@ impl ForwardingView {
     pub(crate) fn collect(engine: &Engine, limited: u64, now: Timestamp) -> Self {
         let ledger = engine.ledger();
         let delivery = engine.delivery();
-        let fires =
-            |labels| engine.alerts().get(labels).is_some_and(|known| known.is_firing_at(now));
+        let fires = |labels| {
+            engine.alerts().get(labels).is_some_and(|known| known.fires(Audience::Routes, now))
+        };
         let undelivered = engine.undelivered(now);
         Self {
             balances: ledger.balances().map(|(to, balance)| (to.clone(), *balance)).collect(),

@@ -17,6 +17,7 @@ use crate::engine::backup::resends::Resends;
 use crate::engine::engine::Engine;
 use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
 use crate::engine::store::alerts::StoredAlert;
+use crate::engine::store::ends::Audience;
 use crate::model::{Alert, AlertId, Change, LabelSet, Sequence, Timestamp};
 
 /// Limits the routing that one question about new pages costs in a storm.
@@ -164,8 +165,8 @@ impl Engine {
             return true;
         }
         let Some(timeouts) = &self.delivery.timeouts else { return false };
-        !self.delivery.grace.is_firing(&stored.alert, now)
-            && !timeouts.is_unconfirmed(stored.id, &stored.alert, now)
+        !self.delivery.grace.is_firing(stored, now)
+            && !timeouts.is_unconfirmed(stored.id, &stored.state(Audience::Routes), now)
     }
 
     pub(super) fn overdue(&self) -> impl Iterator<Item = (AlertId, EntryHash)> {
@@ -197,7 +198,7 @@ impl Engine {
             let has_ended = self.has_ended(stored, now);
             if !is_accepted && !has_ended {
                 if alertmanagers.iter().any(|state| state.progress(slot).is_skipped()) {
-                    skipped.push((stored.id, Arc::clone(&stored.alert)));
+                    skipped.push((stored.id, stored.state(Audience::Routes)));
                 }
                 continue;
             }
@@ -208,14 +209,18 @@ impl Engine {
             let at_pagers = needs.and_then(|needs| needs.evidence.at_pagers.get(&(stored.id, set)));
             alerts.push(ForwardedAlert {
                 id: stored.id,
-                alert: Arc::clone(&stored.alert),
-                firing: if stored.is_firing_at(now) { Some(stored.changed) } else { None },
+                alert: stored.state(Audience::Routes),
+                firing: if stored.fires(Audience::Routes, now) {
+                    Some(stored.changed)
+                } else {
+                    None
+                },
                 acceptance: acceptance
                     .unwrap_or(Acceptance::BeforeStartup)
                     .min(Acceptance::At(now)),
                 is_overdue: needs.is_some_and(|needs| needs.overdue.is_at(stored.id, set)),
                 is_direct,
-                is_valid: now < stored.valid_until(),
+                is_valid: now < stored.end(Audience::Sender),
                 is_awaited: self.is_awaited(stored),
                 has_ended,
                 resends: self.backup.resends.get(&stored.id).copied(),

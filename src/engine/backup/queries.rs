@@ -9,6 +9,7 @@ use super::pagers::paging::Paging;
 use crate::engine::engine::Engine;
 use crate::engine::input::DeliveryInput;
 use crate::engine::store::alerts::StoredAlert;
+use crate::engine::store::ends::Audience;
 use crate::engine::store::rule_engines::RULE_ENGINE_SILENT;
 use crate::model::{
     AlertId, Change, ChangeOutcome, ForwardOutcome, LabelSet, PageOutcome, Timestamp,
@@ -41,7 +42,7 @@ impl Engine {
         // Prometheus can be such a one.
         self.evidence().is_some()
             && self.alerts.iter().any(|stored| {
-                stored.is_firing_at(now)
+                stored.fires(Audience::Routes, now)
                     && stored.alert.updated_at >= self.delivery.grace.started_at
                     && needs.unaccepted_push(stored.id).is_none()
                     && !is_direct(stored)
@@ -55,11 +56,11 @@ impl Engine {
     pub(crate) fn left_out_by_polled(&self, now: Timestamp) -> impl Iterator<Item = &StoredAlert> {
         self.delivery.timeouts.iter().flat_map(move |timeouts| {
             self.alerts.iter().filter(move |stored| {
-                stored.valid_until() <= now
+                stored.end(Audience::Sender) <= now
                     && stored.phase == Change::Firing
                     && self.delivery.direct.resends(stored)
                     && timeouts.is_left_out(stored)
-                    && timeouts.is_unconfirmed(stored.id, &stored.alert, now)
+                    && timeouts.is_unconfirmed(stored.id, &stored.state(Audience::Routes), now)
             })
         })
     }
@@ -78,7 +79,7 @@ impl Engine {
     #[must_use]
     pub fn has_reported_deaths(&self, now: Timestamp) -> Option<bool> {
         let deaths = self.alerts.slots().filter(|(_, stored)| {
-            stored.is_firing_at(now) && stored.alert.name() == RULE_ENGINE_SILENT
+            stored.fires(Audience::Routes, now) && stored.alert.name() == RULE_ENGINE_SILENT
         });
         let is_reported = |(slot, stored): (_, &StoredAlert)| {
             self.ledger.is_accepted(slot) || self.has_reached_backup(stored.id)

@@ -6,6 +6,7 @@ use super::routing::Routing;
 use crate::engine::routing::inhibit_rule::InhibitRule;
 use crate::engine::routing::route::matches_all;
 use crate::engine::store::alerts::{AlertSlot, Alerts};
+use crate::engine::store::ends::Audience;
 use crate::model::{LabelSet, Timestamp};
 
 /// A rule's number, and the hash of its `equal` labels.
@@ -88,10 +89,14 @@ impl<'a> Inhibitions<'a> {
             for (key, side) in self.sides(&stored.alert.labels) {
                 match side {
                     Side::Source => {
-                        let period = (stored.origin.start_of(&stored.alert), stored.valid_until());
+                        let period =
+                            (stored.origin.start_of(&stored.alert), stored.end(Audience::Sender));
                         index.sources.entry(key).or_default().push(period);
                     }
-                    Side::Target if stored.fires_upstream_at(self.now) || (self.is_owed)(slot) => {
+                    Side::Target
+                        if stored.fires(Audience::Alertmanagers, self.now)
+                            || (self.is_owed)(slot) =>
+                    {
                         index.targets.insert(key);
                     }
                     Side::Target => {}

@@ -10,6 +10,7 @@ use crate::engine::engine::Engine;
 use crate::engine::persist::record;
 use crate::engine::report::Report;
 use crate::engine::store::alerts::{AlertSlot, StoredAlert};
+use crate::engine::store::ends::Audience;
 use crate::model::{
     Accepted, AlertId, Contact, Destination, DueStates, Fetch, LabelSet, PendingAlerts, Refill,
     RejectedAlert, Timestamp,
@@ -162,7 +163,7 @@ impl Engine {
         self.ledger.reject(rejected, slot);
 
         // A repeated push gets no outcome, so only its rejection shows the loss.
-        if stored.is_firing_at(now) {
+        if stored.fires(Audience::Routes, now) {
             self.ledger.note_if_lost(now, destination.set, slot, stored, Loss::Rejected);
         }
         true

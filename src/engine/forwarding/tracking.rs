@@ -53,7 +53,7 @@ impl Engine {
         let is_stored_result = stored.is_event() && alert.updated_at < started_at + DOWNTIME_MARGIN;
 
         self.ledger.tracks_since.is_some_and(|since| since <= stopped_at.min(alert.starts_at))
-            && (stored.is_event() || stored.is_only_path())
+            && (stored.is_event() || stored.is_only_path)
             && alert.starts_at < started_at
             && (is_stored_result || stopped_at < alert.starts_at + DOWNTIME_MARGIN)
     }

@@ -16,7 +16,7 @@
 //!
 //! The tag 192 is not an entry. A number follows it: the milliseconds that `--alerts.timeout-grace`
 //! has added to the endsAt of the entries after it. That is 0 at the start of a record. Likewise, the
-//! byte after the tag 193 is their [`Paths`].
+//! byte after the tag 193 has their paths: 1 if that grace is local, and 2 if tocsin is their only path.
 //!
 //! A resend that only moves `endsAt` thus costs a tag, an id and three bytes. An entry depends on
 //! earlier records only for the fields that it omits. A damaged record therefore loses only itself
@@ -28,8 +28,7 @@ use std::sync::Arc;
 
 use super::codec::{DecodeError, Reader, VERSION, Writer, read_id, write_id};
 use super::record_kind::{ALERTS, COMPRESSED, begin_record};
-use crate::engine::store::alerts::Paths;
-use crate::engine::store::timeout_grace::Extension;
+use crate::engine::store::ends::Grace;
 use crate::model::lz4::Compressor;
 use crate::model::{Alert, AlertId, ChangeOutcome, Expiry, Timestamp};
 
@@ -45,7 +44,7 @@ const ANNOTATIONS: u8 = 16;
 const GENERATOR: u8 = 32;
 const TIMEOUT: u8 = 64;
 const REMOVED: u8 = 128;
-const EXTENSION: u8 = 192;
+const GRACE: u8 = 192;
 const PATHS: u8 = 193;
 
 /// The outcome of pending changes when their alert is evicted from a full store.
@@ -56,16 +55,16 @@ pub(crate) enum AlertEntry {
     New {
         id: AlertId,
         alert: Alert,
-        extension: Extension,
-        paths: Paths,
+        grace: Grace,
+        is_only_path: bool,
     },
     Update {
         id: AlertId,
         ends_at: Timestamp,
         timeout: bool,
         changes: AlertDiff,
-        extension: Extension,
-        paths: Paths,
+        grace: Grace,
+        is_only_path: bool,
     },
     /// The alert left the store, and its pending changes ended with this outcome.
     Removed(AlertId, ChangeOutcome),
@@ -119,54 +118,43 @@ pub(crate) struct AlertsRecord {
     now: Timestamp,
     last_id: u64,
     entries: usize,
-    extension: Extension,
-    paths: Paths,
+    grace: Grace,
+    paths: u8,
 }
 
 impl AlertsRecord {
     pub(crate) fn new(now: Timestamp, path: Option<&str>) -> Self {
         let mut writer = begin_record(ALERTS, now);
         writer.text(path.unwrap_or_default());
-        Self {
-            writer,
-            now,
-            last_id: 0,
-            entries: 0,
-            extension: Extension::NONE,
-            paths: Paths::Unknown,
-        }
+        Self { writer, now, last_id: 0, entries: 0, grace: Grace::NONE, paths: 0 }
     }
 
-    /// Sets the extension of the states that follow.
+    /// Sets these for the states that follow.
     #[inline]
-    pub(crate) fn set_extension(&mut self, extension: Extension) {
-        if extension != self.extension {
-            self.extension = extension;
-            self.writer.byte(EXTENSION);
-            self.writer.number(extension.millis.into());
+    pub(crate) fn set_grace(&mut self, grace: Grace, is_only_path: bool) {
+        if grace.millis != std::mem::replace(&mut self.grace, grace).millis {
+            self.writer.byte(GRACE);
+            self.writer.number(grace.millis.into());
         }
-    }
 
-    /// Sets the paths of the states that follow.
-    #[inline]
-    pub(crate) fn set_paths(&mut self, paths: Paths) {
-        if paths != self.paths {
-            self.paths = paths;
+        let paths = paths_byte(grace, is_only_path);
+        if paths != std::mem::replace(&mut self.paths, paths) {
             self.writer.byte(PATHS);
-            self.writer.byte(paths as u8);
+            self.writer.byte(paths);
         }
     }
 
     /// Adds a state. `stored` is the alert's previous state.
     pub(crate) fn push(&mut self, id: AlertId, received: &Alert, stored: Option<&Alert>) {
-        let (ends_tag, ends) = ends_relative(received.ends_at, self.now);
+        let extended = received.ends_at + self.grace.length();
+        let (ends_tag, ends) = ends_relative(extended, self.now);
         let mut tag = ends_tag | if received.timeout { TIMEOUT } else { 0 };
         let index = self.writer.bytes.len();
         self.writer.byte(0);
         write_id(&mut self.writer, id, &mut self.last_id);
         self.entries += 1;
         let ends_at = |writer: &mut Writer| match ends_tag {
-            0 => writer.time(received.ends_at),
+            0 => writer.time(extended),
             _ => writer.signed(ends),
         };
         if let Some(stored) = stored {
@@ -284,15 +272,20 @@ fn read_changes(reader: &mut Reader<'_>, tag: u8) -> Result<AlertDiff, DecodeErr
     Ok(changes)
 }
 
-pub(super) fn read_extension(reader: &mut Reader<'_>) -> Result<Extension, DecodeError> {
-    let millis = u32::try_from(reader.number("extension")?).ok();
-    millis.map(|millis| Extension { millis }).ok_or(DecodeError::Invalid("extension"))
+pub(super) fn read_grace_millis(reader: &mut Reader<'_>) -> Result<u32, DecodeError> {
+    u32::try_from(reader.number("grace")?).ok().ok_or(DecodeError::Invalid("grace"))
 }
 
-pub(super) fn read_paths(reader: &mut Reader<'_>) -> Result<Paths, DecodeError> {
-    let number = reader.byte("paths")?;
-    let all = [Paths::Unknown, Paths::UnknownWithLocalGrace, Paths::OnlyTocsin];
-    all.into_iter().find(|paths| *paths as u8 == number).ok_or(DecodeError::Invalid("paths"))
+pub(super) fn paths_byte(grace: Grace, is_only_path: bool) -> u8 {
+    if is_only_path { 2 } else { grace.is_local.into() }
+}
+
+/// Returns whether the grace is local, and whether tocsin is the only path.
+pub(super) fn read_paths(reader: &mut Reader<'_>) -> Result<(bool, bool), DecodeError> {
+    match reader.byte("paths")? {
+        paths @ 0..=2 => Ok((paths == 1, paths == 2)),
+        _ => Err(DecodeError::Invalid("paths")),
+    }
 }
 
 pub(super) fn read_entries(
@@ -302,17 +295,16 @@ pub(super) fn read_entries(
     let mut entries = Vec::new();
     let mut last_url = Arc::default();
     let mut last_id = 0;
-    let mut extension = Extension::NONE;
-    let mut paths = Paths::Unknown;
+    let (mut grace, mut is_only_path) = (Grace::NONE, false);
 
     while !reader.is_empty() {
         let tag = reader.byte("tag")?;
-        if tag == EXTENSION {
-            extension = read_extension(reader)?;
+        if tag == GRACE {
+            grace.millis = read_grace_millis(reader)?;
             continue;
         }
         if tag == PATHS {
-            paths = read_paths(reader)?;
+            (grace.is_local, is_only_path) = read_paths(reader)?;
             continue;
         }
 
@@ -325,9 +317,9 @@ pub(super) fn read_entries(
 
         let timeout = tag & TIMEOUT != 0;
         if tag & NEW == 0 {
-            let ends_at = read_ends(reader, tag, now)?;
+            let ends_at = read_ends(reader, tag, now)? - grace.length();
             let changes = read_changes(reader, tag)?;
-            entries.push(AlertEntry::Update { id, ends_at, timeout, changes, extension, paths });
+            entries.push(AlertEntry::Update { id, ends_at, timeout, changes, grace, is_only_path });
             continue;
         }
 
@@ -335,7 +327,7 @@ pub(super) fn read_entries(
         let annotations = reader.labels("annotations")?;
         let generator_url = reader.repeated_text(&mut last_url, "generator URL")?;
         let starts_at = reader.time("startsAt")?;
-        let ends_at = read_ends(reader, tag, now)?;
+        let ends_at = read_ends(reader, tag, now)? - grace.length();
         let alert = Alert {
             labels,
             annotations,
@@ -345,7 +337,7 @@ pub(super) fn read_entries(
             generator_url,
             timeout,
         };
-        entries.push(AlertEntry::New { id, alert, extension, paths });
+        entries.push(AlertEntry::New { id, alert, grace, is_only_path });
     }
     Ok(entries)
 }

@@ -24,6 +24,7 @@ use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::mute::inhibit::Inhibitor;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::Alerts;
+use crate::engine::store::ends::Audience;
 use crate::model::{LogEntry, LogKey, Silence, Timestamp};
 
 pub(super) const DELIVERY: u8 = 4;
@@ -171,7 +172,7 @@ fn read_plan(delivery: &mut LocalDelivery, definition: &[u8], alerts: &Alerts) {
     delivery.silences.set_entries(&plan);
     delivery.inhibitor = Inhibitor::new(&plan, delivery.grace);
     for stored in alerts.iter() {
-        delivery.inhibitor.update(&plan, stored.id, &stored.as_pushed());
+        delivery.inhibitor.update(&plan, stored.id, &stored.state(Audience::Inhibition));
     }
     delivery.plan = Some(Arc::new(plan));
     v2::suspend_gate(delivery);

@@ -17,6 +17,7 @@ use crate::engine::routing::plan::Plan;
 use crate::engine::routing::receiver::PlannedReceiver;
 use crate::engine::routing::route::RouteOptions;
 use crate::engine::store::alerts::Alerts;
+use crate::engine::store::ends::Audience;
 use crate::model::{Alert, AlertId, DeliveryId, IntegrationId, Suppression, Timestamp};
 
 pub(super) fn read_groups(
@@ -188,11 +189,11 @@ fn read_member(
         pending,
         notified,
         unconfirmed,
-        firing: firing.unwrap_or_else(|| v3::firing(&stored.alert, notified)),
+        firing: firing.unwrap_or_else(|| v3::firing(&stored.state(Audience::Routes), notified)),
         orphaned,
         is_event: stored.is_event(),
         state,
-        ..GroupMember::new(id, &stored.alert)
+        ..GroupMember::new(id, &stored.state(Audience::Routes))
     }))
 }
 
@@ -255,9 +256,10 @@ fn read_flush(
         let Some(stored) = alerts.get_by_id(id).filter(|_| known.insert(id)) else { continue };
 
         // Startup decides again what to send, so only the times of the flushed state matter.
-        let ends_at = ends_at.unwrap_or(stored.alert.ends_at);
-        let alert = if (stored.alert.updated_at, stored.alert.ends_at) == (updated_at, ends_at) {
-            Arc::clone(&stored.alert)
+        let latest = stored.state(Audience::Routes);
+        let ends_at = ends_at.unwrap_or(latest.ends_at);
+        let alert = if (latest.updated_at, latest.ends_at) == (updated_at, ends_at) {
+            latest
         } else {
             Arc::new(Alert { updated_at, ends_at, ..Alert::clone(&stored.alert) })
         };

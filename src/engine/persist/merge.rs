@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use crate::engine::engine::Engine;
 use crate::engine::store::alerts::{AlertSlot, Capacity, StoredAlert};
+use crate::engine::store::ends::Audience;
 use crate::model::{Alert, AlertId, Change, Timestamp};
 
 /// How many items were restored.
@@ -42,9 +43,11 @@ impl Engine {
         let is_safe = |(slot, stored): &(AlertSlot, &StoredAlert)| match stored.phase {
             Change::Firing if old.ledger.is_pending(*slot) && !old.ledger.is_accepted(*slot) => {
                 let is_recent = now.since(stored.alert.updated_at) < limits.end_expiry;
-                is_recent && (stored.alert.timeout || stored.is_firing_at(now))
+                is_recent && (stored.alert.timeout || stored.fires(Audience::Routes, now))
             }
-            Change::Firing => stored.is_firing_at(now) && ran_since < limits.resolved_retention,
+            Change::Firing => {
+                stored.fires(Audience::Routes, now) && ran_since < limits.resolved_retention
+            }
             Change::Resolved => {
                 let is_pending = old.ledger.is_pending(*slot)
                     || old.delivery.holds(stored.id, &stored.alert.labels);
@@ -58,7 +61,7 @@ impl Engine {
             }
             // The alert keeps its `updated_at`, so that it counts as restored and not as just
             // received.
-            let alert = self.alerts.hashed(Alert::clone(&stored.as_pushed()));
+            let alert = self.alerts.hashed(Alert::clone(&stored.state(Audience::Inhibition)));
             if let Some((accepted, _)) =
                 self.accept(alert, stored.path.clone(), None, Capacity::UNLIMITED)
             {

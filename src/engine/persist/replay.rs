@@ -185,15 +185,15 @@ impl Engine {
         now: Timestamp,
     ) -> bool {
         match entry {
-            AlertEntry::New { id, alert, extension, paths } => {
+            AlertEntry::New { id, alert, grace, is_only_path } => {
                 self.remove_conflicts(now, id, &alert.labels);
-                let hashed = HashedAlert { extension, paths, ..self.alerts.hashed(alert) };
+                let hashed = HashedAlert { grace, is_only_path, ..self.alerts.hashed(alert) };
                 self.accept(hashed, path, Some(id), Capacity::UNLIMITED).is_some()
             }
-            AlertEntry::Update { id, ends_at, timeout, changes, extension, paths } => {
+            AlertEntry::Update { id, ends_at, timeout, changes, grace, is_only_path } => {
                 let Some(stored) = self.alerts.get_by_id(id) else { return false };
                 let alert = changes.apply(&stored.alert, ends_at, timeout, now);
-                let hashed = HashedAlert { extension, paths, ..self.alerts.hashed(alert) };
+                let hashed = HashedAlert { grace, is_only_path, ..self.alerts.hashed(alert) };
                 self.accept(hashed, path, None, Capacity::UNLIMITED).is_some()
             }
             AlertEntry::Removed(id, outcome) => self.evict(now, id, outcome),

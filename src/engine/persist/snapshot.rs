@@ -10,7 +10,7 @@
 //! - 3 alerts: compressed with LZ4, sorted by id, and repeated as needed. Each alert is its id,
 //!   changed, newest, tag (1: resolved, 2: pushed without endsAt, 4: followed by the milliseconds that
 //!   tocsin has added to endsAt, 8: an event, followed by the time of its first push, 16: an event
-//!   with a startsAt, 32: an event that feeds a switch, 64: `PagesMissed`, 128: ends with its [`Paths`]),
+//!   with a startsAt, 32: an event that feeds a switch, 64: `PagesMissed`, 128: ends with its paths, as in a record),
 //!   path, labels, annotations, generator URL, startsAt, endsAt, updatedAt, and one byte of [`Progress`] per destination.
 //! - 4 to 16: local delivery, including silences, the notification log and groups. See
 //!   `delivery_snapshot`.
@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread;
 
-use super::alerts_record::{read_extension, read_paths};
+use super::alerts_record::{paths_byte, read_grace_millis, read_paths};
 use super::codec::{
     DecodeError, Reader, VERSION, Writer, read_balance, read_destination, write_balance,
     write_destination,
@@ -44,9 +44,10 @@ use crate::engine::persist::backup_snapshot::{
     self, AT_PAGERS, AWAITED_EVENTS, DIRECT_PATH, EVIDENCE, FAILING_PAGERS, LOST_EVENTS,
     MISSED_PAGES, OPEN_FIRINGS, OVERDUE, TIMEOUTS, WITHHELD,
 };
-use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, Paths, StoredAlert};
+use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
+use crate::engine::store::ends::Audience;
+use crate::engine::store::ends::Grace;
 use crate::engine::store::limits::{StoreLimits, count_alertnames};
-use crate::engine::store::timeout_grace::Extension;
 use crate::model::lz4::{Compressor, decompress_block};
 use crate::model::{
     Alert, AlertId, Balance, Change, Destination, RejectedAlert, Sequence, Timestamp,
@@ -413,19 +414,20 @@ fn write_alert(writer: &mut Writer, stored: &StoredAlert, progress: &[Progress])
         Origin::Switch => SWITCH,
         Origin::Backup => BACKUP,
     };
-    let paths = if stored.paths == Paths::Unknown { 0 } else { PATHS };
-    let tag = resolved | origin | paths | if alert.timeout { TIMEOUT } else { 0 };
-    if stored.extension == Extension::NONE {
+    let paths = paths_byte(stored.grace, stored.is_only_path);
+    let has_paths = if paths == 0 { 0 } else { PATHS };
+    let tag = resolved | origin | has_paths | if alert.timeout { TIMEOUT } else { 0 };
+    if stored.grace.millis == 0 {
         writer.byte(tag);
     } else {
         writer.byte(tag | EXTENDED);
-        writer.number(stored.extension.millis.into());
+        writer.number(stored.grace.millis.into());
     }
     if let Origin::Event { fired_at, .. } = stored.origin {
         writer.time(fired_at);
     }
     if paths != 0 {
-        writer.byte(stored.paths as u8);
+        writer.byte(paths);
     }
 
     writer.text(stored.path.as_deref().unwrap_or_default());
@@ -433,7 +435,7 @@ fn write_alert(writer: &mut Writer, stored: &StoredAlert, progress: &[Progress])
     writer.labels(&alert.annotations);
     writer.text(&alert.generator_url);
     writer.time(alert.starts_at);
-    writer.time(alert.ends_at);
+    writer.time(stored.end(Audience::Routes));
     writer.time(alert.updated_at);
     writer.bytes.extend(progress.iter().map(|it| it.to_stored()));
 }
@@ -450,7 +452,7 @@ pub(super) fn read_alert(
     }
 
     let tag = reader.byte("tag")?;
-    let extension = if tag & EXTENDED == 0 { Extension::NONE } else { read_extension(reader)? };
+    let millis = if tag & EXTENDED == 0 { 0 } else { read_grace_millis(reader)? };
     let origin = if tag & EVENT != 0 {
         Origin::Event { fired_at: reader.time("first push")?, has_start: tag & HAS_START != 0 }
     } else if tag & SWITCH != 0 {
@@ -460,7 +462,9 @@ pub(super) fn read_alert(
     } else {
         Origin::RuleEngine
     };
-    let paths = if tag & PATHS == 0 { Paths::Unknown } else { read_paths(reader)? };
+    let (is_local, is_only_path) =
+        if tag & PATHS == 0 { (false, false) } else { read_paths(reader)? };
+    let grace = Grace { millis, is_local };
 
     let path = reader.text("path")?;
     let alert = Alert {
@@ -468,7 +472,7 @@ pub(super) fn read_alert(
         annotations: reader.labels("annotations")?,
         generator_url: reader.repeated_text(last_url, "generator URL")?,
         starts_at: reader.time("startsAt")?,
-        ends_at: reader.time("endsAt")?,
+        ends_at: reader.time("endsAt")? - grace.length(),
         updated_at: reader.time("updatedAt")?,
         timeout: tag & TIMEOUT != 0,
     };
@@ -482,9 +486,9 @@ pub(super) fn read_alert(
         changed,
         newest,
         path,
-        extension,
+        grace,
         origin,
-        paths,
+        is_only_path,
     })
 }
 

@@ -7,6 +7,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use super::alerts::Alerts;
+use super::ends::Audience;
 use crate::model::{AlertId, Timestamp};
 
 /// The alerts that may still count against the limit, by name.
@@ -55,7 +56,7 @@ impl AlertnameLimit {
         // Scan at most once per push.
         if std::mem::replace(&mut count.pruned_at, now) != now {
             let is_firing = |id: &AlertId| {
-                alerts.get_by_id(*id).is_some_and(|stored| !stored.alert.is_resolved_at(now))
+                alerts.get_by_id(*id).is_some_and(|stored| stored.fires(Audience::Routes, now))
             };
             count.ids.retain(is_firing);
         }

@@ -4,13 +4,14 @@
 //! alert is merged by Alertmanager's rule and reuses the unchanged strings, so a resend does not
 //! grow the store. Slot order must not affect results: callers sort what they list.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::ends::{Audience, Grace};
 use super::shares::Shares;
-use super::timeout_grace::Extension;
 use crate::model::{
     Alert, AlertId, Change, HashedMap, LabelSet, Sequence, Timestamp, hash_labels, prefetch,
 };
@@ -21,7 +22,7 @@ pub(crate) type AlertSlot = u32;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredAlert {
     pub id: AlertId,
-    /// The latest state, after merging.
+    /// The latest state, after merging. It has its sender's end: see [`Self::end`].
     pub alert: Arc<Alert>,
     /// The last change. An alert that times out stays `Firing` here.
     pub phase: Change,
@@ -31,21 +32,11 @@ pub struct StoredAlert {
     pub newest: Sequence,
     /// The tocsin instances that the latest state passed through.
     pub path: Option<Arc<str>>,
-    /// The part of `endsAt` that `--alerts.timeout-grace` has added, or the wait for the backup.
-    pub extension: Extension,
+    pub grace: Grace,
     pub origin: Origin,
-    /// As of its latest push.
-    pub paths: Paths,
-}
-
-/// On which paths an alert reaches the Alertmanagers. The journal stores the number.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Paths {
-    /// Its sender may also send it to them.
-    Unknown = 0,
-    /// Likewise, and its extension is only for the local routes.
-    UnknownWithLocalGrace = 1,
-    OnlyTocsin = 2,
+    /// Whether tocsin knows that the Alertmanagers get the alert from no one else: its latest push came
+    /// over the Unix socket, or from the polled Prometheus while that lists only tocsin.
+    pub is_only_path: bool,
 }
 
 /// Who resends an alert. `origin` decides that.
@@ -63,41 +54,6 @@ pub enum Origin {
     Switch,
     /// `PagesMissed`, which goes only to the backup and is never forwarded.
     Backup,
-}
-
-impl StoredAlert {
-    /// Returns true if the last change was a firing and `endsAt` has not passed.
-    #[must_use]
-    pub fn is_firing_at(&self, now: Timestamp) -> bool {
-        self.phase == Change::Firing && !self.alert.is_resolved_at(now)
-    }
-
-    /// The `endsAt` that the sender gave, or the timeout if it gave none.
-    #[must_use]
-    pub fn valid_until(&self) -> Timestamp {
-        match self.extension {
-            Extension::NONE => self.alert.ends_at,
-            extension => self.alert.ends_at - extension.length(),
-        }
-    }
-
-    /// How long its latest push is valid, without `--alerts.timeout-grace`.
-    pub(in crate::engine) fn validity(&self) -> Duration {
-        self.valid_until().since(self.alert.updated_at)
-    }
-
-    /// Returns true if the alert is an event that fires beyond its timeout, for the backup.
-    pub(in crate::engine) fn outlives_timeout(&self) -> bool {
-        self.alert.timeout && self.extension != Extension::NONE
-    }
-
-    /// The alert without the wait for the backup, during which an event inhibits nothing.
-    pub(in crate::engine) fn as_pushed(&self) -> Arc<Alert> {
-        if !self.outlives_timeout() {
-            return Arc::clone(&self.alert);
-        }
-        Arc::new(Alert { ends_at: self.valid_until(), ..Alert::clone(&self.alert) })
-    }
 }
 
 /// A new alert was rejected because the store is full.
@@ -129,8 +85,8 @@ pub(super) fn bytes_of(alert: &Alert) -> usize {
 pub(crate) struct HashedAlert {
     pub(crate) alert: Alert,
     pub(crate) hash: u64,
-    pub(crate) extension: Extension,
-    pub(crate) paths: Paths,
+    pub(crate) grace: Grace,
+    pub(crate) is_only_path: bool,
 }
 
 #[derive(Debug)]
@@ -139,7 +95,7 @@ pub(crate) struct PutResult {
     /// The state as received, before merging.
     pub(crate) received: Arc<Alert>,
     pub(crate) change: Option<Change>,
-    /// `None` if the alert is new.
+    /// As the routes had it. `None` if the alert is new.
     pub(crate) previous: Option<Arc<Alert>>,
 }
 
@@ -261,15 +217,16 @@ impl Alerts {
 
     /// Adjusts the alerts' times after the clock was set back.
     pub(in crate::engine) fn set_back(&mut self, now: Timestamp, by: Duration) {
-        self.slots
-            .iter_mut()
-            .flatten()
-            .for_each(|stored| stored.alert = stored.alert.after_clock_step_back(now, by));
+        for stored in self.slots.iter_mut().flatten() {
+            let mut alert = stored.state(Audience::Routes).after_clock_step_back(now, by);
+            Arc::make_mut(&mut alert).ends_at = alert.ends_at - stored.grace.length();
+            stored.alert = alert;
+        }
     }
 
     pub(in crate::engine) fn hashed(&self, alert: Alert) -> HashedAlert {
         let hash = (self.hash)(&alert.labels);
-        HashedAlert { alert, hash, extension: Extension::NONE, paths: Paths::Unknown }
+        HashedAlert { alert, hash, grace: Grace::NONE, is_only_path: false }
     }
 
     /// Prefetches the stored states of alerts that are about to be put. With a million alerts, this
@@ -298,7 +255,7 @@ impl Alerts {
     /// ones do not fit. `Origins::classify` must follow.
     pub(in crate::engine) fn put(
         &mut self,
-        HashedAlert { alert: mut received, hash, extension, paths }: HashedAlert,
+        HashedAlert { alert: mut received, hash, grace, is_only_path }: HashedAlert,
         sequence: Sequence,
         path: Option<Arc<str>>,
         id: Option<AlertId>,
@@ -309,7 +266,7 @@ impl Alerts {
             if !self.has_capacity_for_new(&received, capacity) {
                 return Err(StoreFull);
             }
-            let phase = phase_at(&received, now);
+            let phase = phase_at(&extended(&received, grace), now);
             self.share_url(&mut received);
             let received = Arc::new(received);
             let id = id.unwrap_or(AlertId(self.next_id));
@@ -321,15 +278,15 @@ impl Alerts {
                 changed: sequence,
                 newest: sequence,
                 path,
-                extension,
+                grace,
                 origin: Origin::RuleEngine,
-                paths,
+                is_only_path,
             };
             let slot = self.insert_unknown(stored, hash);
             return Ok(PutResult { slot, received, change: Some(phase), previous: None });
         };
 
-        let Some(old) = self.at(slot).map(|stored| Arc::clone(&stored.alert)) else {
+        let Some(old) = self.at(slot).map(|stored| stored.state(Audience::Routes)) else {
             return Err(StoreFull);
         };
         share_strings(&old, &mut received);
@@ -342,8 +299,8 @@ impl Alerts {
             return Err(StoreFull);
         };
         let received = Arc::new(received);
-        let merged = merge_states(&old, &received);
-        let phase = phase_at(&merged, now);
+        let (merged, merged_grace) = merge_states(&old, stored.grace, &received, grace);
+        let phase = phase_at(&extended(&merged, merged_grace), now);
         let timed_out = stored.phase == Change::Firing && old.is_resolved_at(now);
         let change =
             (phase != stored.phase || (phase == Change::Firing && timed_out)).then_some(phase);
@@ -354,15 +311,10 @@ impl Alerts {
             self.shares.add(old.name(), bytes);
             self.shares.remove(old.name(), old_bytes);
         }
-        if stored.extension != extension {
-            // The merge may have kept an end from before the grace changed.
-            let valid_until = received.ends_at - extension.length();
-            stored.extension = Extension::of(merged.ends_at.since(valid_until));
-        }
-        stored.alert = merged;
+        (stored.alert, stored.grace) = (merged, merged_grace);
         stored.newest = sequence;
         stored.path = path;
-        stored.paths = paths;
+        stored.is_only_path = is_only_path;
         if change.is_some() {
             stored.phase = phase;
             stored.changed = sequence;
@@ -378,9 +330,7 @@ impl Alerts {
     /// Lets an event fire until `ends_at`, but at least until its timeout.
     pub(in crate::engine) fn set_end(&mut self, slot: AlertSlot, ends_at: Timestamp) {
         let Some(Some(stored)) = self.slots.get_mut(slot as usize) else { return };
-        let timeout = stored.valid_until();
-        stored.extension = Extension::of(ends_at.since(timeout));
-        Arc::make_mut(&mut stored.alert).ends_at = timeout + stored.extension.length();
+        stored.grace = stored.grace.with_length(ends_at.since(stored.alert.ends_at));
     }
 
     /// Reuses the previous alert's allocation if the URLs are equal.
@@ -452,13 +402,29 @@ fn share_strings(old: &Alert, received: &mut Alert) {
     }
 }
 
-/// Merges two states. Returns `received` without copying it if merging changes nothing.
-fn merge_states(old: &Arc<Alert>, received: &Arc<Alert>) -> Arc<Alert> {
-    if !received.overlaps(old) {
-        return Arc::clone(received);
+fn extended(alert: &Alert, grace: Grace) -> Cow<'_, Alert> {
+    if grace.millis == 0 {
+        return Cow::Borrowed(alert);
     }
-    let merged = old.merge(Alert::clone(received));
-    if merged == **received { Arc::clone(received) } else { Arc::new(merged) }
+    Cow::Owned(Alert { ends_at: alert.ends_at + grace.length(), ..alert.clone() })
+}
+
+/// Merges two states as an Alertmanager does that is sent both with their graces, so that no merge
+/// shortens what it was sent. `old` includes its grace. Returns `received` without copying it if
+/// merging changes nothing.
+fn merge_states(
+    old: &Alert,
+    old_grace: Grace,
+    received: &Arc<Alert>,
+    grace: Grace,
+) -> (Arc<Alert>, Grace) {
+    let mut merged = old.followed_by(extended(received, grace).into_owned());
+    // The merge may have kept an end from before the grace changed.
+    let has_changed = old_grace.millis != grace.millis;
+    let grace =
+        if has_changed { grace.with_length(merged.ends_at.since(received.ends_at)) } else { grace };
+    merged.ends_at = merged.ends_at - grace.length();
+    (if merged == **received { Arc::clone(received) } else { Arc::new(merged) }, grace)
 }
 
 #[cfg(test)]

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use smol_str::SmolStr;
 
 use super::alerts::{AlertSlot, HashedAlert, StoredAlert, bytes_of};
+use super::ends::Audience;
+use super::restart_grace::Pushed;
 use super::shares::Share;
 use crate::engine::engine::Engine;
 use crate::engine::persist::alerts_record::{AlertsRecord, EVICTED};
@@ -95,7 +97,7 @@ impl Engine {
     /// paged yet.
     fn newest_of(&self, name: &str, now: Timestamp) -> Vec<AlertId> {
         let named = self.alerts.iter().filter(|stored| stored.alert.name() == name);
-        let ranked = named.map(|it| ((!it.alert.is_resolved_at(now), Reverse(it.id)), it.id));
+        let ranked = named.map(|it| ((!it.has_ended(now), Reverse(it.id)), it.id));
         self.first_to_evict(ranked.collect(), self.alerts.shares.of(name).alerts.div_ceil(2))
     }
 
@@ -105,7 +107,7 @@ impl Engine {
         may_go: impl Fn(AlertSlot, &StoredAlert) -> bool,
     ) -> Vec<AlertId> {
         let resolved = (self.alerts.slots())
-            .filter(|(slot, stored)| stored.alert.is_resolved_at(now) && may_go(*slot, stored))
+            .filter(|(slot, stored)| stored.has_ended(now) && may_go(*slot, stored))
             .map(|(_, stored)| (stored.resolved_at(), stored.id));
         self.first_to_evict(resolved.collect(), usize::MAX)
     }
@@ -121,7 +123,8 @@ impl Engine {
 
     /// Ends a firing alert in the history, because no sweep will see it time out.
     fn report_cut_short(&mut self, now: Timestamp, id: AlertId) {
-        if let Some(stored) = self.alerts.get_by_id(id).filter(|it| it.is_firing_at(now)) {
+        if let Some(stored) = self.alerts.get_by_id(id).filter(|it| it.fires(Audience::Routes, now))
+        {
             let ended = || Arc::new(Alert { ends_at: now, ..Alert::clone(&stored.alert) });
             self.delivery.outbox.reports.note(now, || Report::TimedOut(ended()));
         }
@@ -181,11 +184,11 @@ impl Engine {
             return;
         }
         for (slot, stored) in self.alerts.slots().filter(|(_, it)| it.phase == Change::Firing) {
-            let alert = &stored.alert;
-            if !grace.is_firing(alert, due) && grace.end_of(alert) > self.swept_at {
+            if !grace.is_firing(stored, due) && grace.end_of(stored) > self.swept_at {
+                let alert = stored.state(Audience::Routes);
                 // An event that is stored only for late delivery has ended at its own time.
                 let is_late = self.ledger.may_owe(slot, stored) && !self.ledger.is_accepted(slot);
-                let ended = if is_late { Arc::clone(alert) } else { grace.shown(alert) };
+                let ended = if is_late { alert } else { grace.shown(&alert) };
                 reports.push(due, Report::TimedOut(ended));
             }
         }
@@ -208,7 +211,7 @@ impl Engine {
             let is_unnoticed = stored.phase == Change::Firing
                 && grace.is_restored(alert, due)
                 && !self.ledger.is_accepted(slot);
-            alert.is_resolved_at(due)
+            stored.has_ended(due)
                 && (is_unnoticed
                     || due.since(stored.resolved_at().max(alert.starts_at)) >= retention)
                 && !self.is_needed(slot, stored)
@@ -218,8 +221,8 @@ impl Engine {
         let mut timed_out = Vec::new();
         let resolved = resolved.map(|(_, stored)| {
             // No sweep reports the timeout of an alert that is removed within its grace period.
-            if stored.phase == Change::Firing && grace.end_of(&stored.alert) > due {
-                timed_out.push(Report::TimedOut(Arc::clone(&stored.alert)));
+            if stored.phase == Change::Firing && grace.end_of(stored) > due {
+                timed_out.push(Report::TimedOut(stored.state(Audience::Routes)));
             }
             stored.id
         });

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::alerts::{Alerts, Origin, PutResult, StoredAlert};
 use super::direct_path::DirectPath;
+use super::ends::Audience;
 use super::rule_engines::{SILENT_AFTER_PERIODS, has_name, is_resent};
 use crate::model::{Alert, Change, PagesMissed, Timestamp};
 
@@ -110,7 +111,7 @@ impl Origins<'_> {
         let is_expired_resend = stored.is_some_and(|stored| {
             stored.phase == Change::Firing
                 && is_resent(&stored.alert)
-                && stored.alert.ends_at < alert.ends_at
+                && stored.end(Audience::Routes) < alert.ends_at
                 && alert.ends_at <= now
         });
         self.is_from_rule_engine(alert) || self.is_switch(alert) || is_expired_resend
@@ -124,7 +125,7 @@ impl Origins<'_> {
         stored: Option<&StoredAlert>,
     ) -> bool {
         let valid_until = match stored {
-            Some(stored) if alert.is_resolved_at(now) => stored.valid_until(),
+            Some(stored) if alert.is_resolved_at(now) => stored.end(Audience::Sender),
             _ => alert.ends_at,
         };
         valid_until > now + MAX_VALIDITY_IF_RESENT_SOON && !self.is_switch(alert)
@@ -174,13 +175,13 @@ impl StoredAlert {
     /// The `endsAt` that an event's sender has given its firing.
     pub(in crate::engine) fn fixed_end(&self) -> Option<Timestamp> {
         let has_end = self.phase == Change::Firing && self.is_event() && !self.alert.timeout;
-        has_end.then(|| self.valid_until())
+        has_end.then(|| self.end(Audience::Sender))
     }
 
     /// When the alert has ended, or will end. An event's resolve counts from its arrival, because a
     /// script may send any past date.
     pub(in crate::engine) fn resolved_at(&self) -> Timestamp {
-        let Alert { ends_at, updated_at, .. } = *self.alert;
+        let (ends_at, updated_at) = (self.end(Audience::Routes), self.alert.updated_at);
         if self.is_event() { ends_at.max(updated_at) } else { ends_at }
     }
 

@@ -12,9 +12,41 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::alerts::StoredAlert;
+use super::ends::Audience;
 use crate::model::{Alert, Timestamp};
 
 pub(in crate::engine) const GRACE_PERIOD: Duration = Duration::from_mins(15);
+
+/// A state in the store, or its copy in a group.
+pub trait Pushed {
+    /// When it was pushed, and its end for the routes.
+    fn times(&self) -> (Timestamp, Timestamp);
+
+    /// Returns true if that end has passed.
+    fn has_ended(&self, now: Timestamp) -> bool {
+        let (_, end) = self.times();
+        !end.is_zero() && end <= now
+    }
+}
+
+impl Pushed for StoredAlert {
+    fn times(&self) -> (Timestamp, Timestamp) {
+        (self.alert.updated_at, self.end(Audience::Routes))
+    }
+}
+
+impl Pushed for Alert {
+    fn times(&self) -> (Timestamp, Timestamp) {
+        (self.updated_at, self.ends_at)
+    }
+}
+
+impl Pushed for Arc<Alert> {
+    fn times(&self) -> (Timestamp, Timestamp) {
+        Alert::times(self)
+    }
+}
 
 /// When tocsin last stopped and started. With the default value, no alert is restored.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,12 +72,11 @@ impl RestartGrace {
     /// `stop` as the alerts that are still restored allow.
     pub(in crate::engine) fn exclude_timed_out<'a>(
         &mut self,
-        alerts: impl Iterator<Item = &'a Alert>,
+        alerts: impl Iterator<Item = &'a StoredAlert>,
         stop: Timestamp,
     ) {
-        let restored =
-            alerts.filter(|alert| alert.is_resolved_at(stop) && self.is_firing(alert, stop));
-        let limits = restored.map(|alert| alert.ends_at - Duration::from_nanos(1));
+        let restored = alerts.filter(|it| it.has_ended(stop) && self.is_firing(*it, stop));
+        let limits = restored.map(|it| it.end(Audience::Routes) - Duration::from_nanos(1));
         self.stopped_at = limits.fold(stop, Timestamp::min);
     }
 
@@ -60,16 +91,12 @@ impl RestartGrace {
     }
 
     /// When the alert resolves unless it is pushed again.
-    pub(in crate::engine) fn end_of(self, alert: &Alert) -> Timestamp {
+    pub(in crate::engine) fn end_of(self, alert: &impl Pushed) -> Timestamp {
+        let (updated_at, ends_at) = alert.times();
         let (ran_from, ran_until) = self.previous_run;
-        let stopped_at = if alert.updated_at < ran_from { self.stopped_at } else { ran_until };
-        let fired = alert.updated_at < self.started_at
-            && !alert.is_resolved_at(stopped_at.max(alert.updated_at));
-        if fired && !alert.ends_at.is_zero() {
-            alert.ends_at.max(self.ends_at())
-        } else {
-            alert.ends_at
-        }
+        let stopped_at = if updated_at < ran_from { self.stopped_at } else { ran_until };
+        let fired = updated_at < self.started_at && stopped_at.max(updated_at) < ends_at;
+        if fired { ends_at.max(self.ends_at()) } else { ends_at }
     }
 
     /// The end of the previous run's grace period, until which its restored alerts may have counted
@@ -81,9 +108,9 @@ impl RestartGrace {
     /// Returns true if the alert is firing. A restored alert is firing if it was at the stop.
     #[must_use]
     #[inline]
-    pub fn is_firing(self, alert: &Alert, now: Timestamp) -> bool {
+    pub fn is_firing(self, alert: &impl Pushed, now: Timestamp) -> bool {
         // The grace period only ever extends an alert.
-        !alert.is_resolved_at(now) || self.end_of(alert) > now
+        !alert.has_ended(now) || self.end_of(alert) > now
     }
 
     /// The alert with its effective `endsAt`.
@@ -98,8 +125,9 @@ impl RestartGrace {
     /// Until when the alert inhibits others. A restored source gets only its usual validity period
     /// after startup, because an alert that has really resolved must not suppress a page for
     /// longer.
-    pub(in crate::engine) fn inhibits_until(self, alert: &Alert) -> Timestamp {
-        let resent_by = self.started_at + alert.ends_at.since(alert.updated_at);
-        self.end_of(alert).min(alert.ends_at.max(resent_by))
+    pub(in crate::engine) fn inhibits_until(self, alert: &impl Pushed) -> Timestamp {
+        let (updated_at, ends_at) = alert.times();
+        let resent_by = self.started_at + ends_at.since(updated_at);
+        self.end_of(alert).min(ends_at.max(resent_by))
     }
 }

@@ -22,6 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::alerts::Alerts;
+use super::ends::Audience;
 use crate::model::{Alert, Change, LabelSet, Timestamp};
 
 /// The name of tocsin's alert about a dead rule engine.
@@ -163,7 +164,7 @@ impl RuleEngines {
         for stored in alerts.iter().filter(|it| it.phase == Change::Firing && is_resent(&it.alert))
         {
             let Some(name) = name(&stored.alert) else { continue };
-            let valid_until = stored.valid_until();
+            let valid_until = stored.end(Audience::Sender);
             let known = self.known.get(name).filter(is_due);
             if known.is_none_or(|known| valid_until <= known.last_push_at) {
                 continue;

@@ -122,11 +122,13 @@ fn local_routes_always_get_the_grace_and_alertmanagers_only_from_an_only_path() 
     ] {
         let case = format!("{sender} {via:?} {:?}", definition.as_ref().map(|it| &it.options));
         let mut sim = pushed(definition, sender, via);
-        let paths = |sim: &Sim| sim.engine.alerts().get(&labels(DISK)).unwrap().paths;
+        let paths = |sim: &Sim| {
+            sim.engine.alerts().get(&labels(DISK)).map(|it| (it.grace, it.is_only_path))
+        };
         let expected = ((locally, Some(forwarded)), paths(&sim));
         assert_eq!(validities(&sim), expected.0, "{case}");
         if sender == RULE {
-            let is_only_path = sim.engine.alerts().get(&labels(DISK)).unwrap().is_only_path();
+            let is_only_path = sim.engine.alerts().get(&labels(DISK)).unwrap().is_only_path;
             let is_known =
                 matches!(via, Via::Socket | Via::PolledPrometheus { is_only_path: true });
             assert_eq!(is_only_path, is_known, "{case}");

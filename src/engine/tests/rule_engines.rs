@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::sim::{START, Sim, labels, plan, root, secs};
+use crate::engine::Audience;
 use crate::engine::{Input, Notice};
 use crate::model::Alert;
 
@@ -124,7 +125,11 @@ fn the_timeout_grace_does_not_delay_the_silent_alert() {
     for (name, valid_until, ends_at) in [("b", 480, 1380), ("c", 540, 540), ("d", 780, 1680)] {
         let stored = recovered.alerts().get(&labels(&[("name", name)])).unwrap();
         let expected = (START + secs(valid_until), START + secs(ends_at));
-        assert_eq!((stored.valid_until(), stored.alert.ends_at), expected, "{name}");
+        assert_eq!(
+            (stored.end(Audience::Sender), stored.end(Audience::Routes)),
+            expected,
+            "{name}"
+        );
     }
     sim.advance(secs(659));
     assert_eq!(silent(&sim), []);

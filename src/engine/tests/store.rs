@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 
+use crate::engine::Audience;
 use crate::engine::persist::record;
 use crate::engine::*;
 use crate::model::{
@@ -422,7 +423,10 @@ fn a_shorter_retention_removes_no_firing_alert() {
         assert_eq!(engine.replay(&record).unwrap().skipped, 0);
     }
     engine.poll(at(700));
-    assert_eq!(engine.alerts().iter().filter(|stored| stored.is_firing_at(at(700))).count(), 1);
+    assert_eq!(
+        engine.alerts().iter().filter(|stored| stored.fires(Audience::Routes, at(700))).count(),
+        1
+    );
 }
 
 #[test]

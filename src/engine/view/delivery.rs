@@ -13,6 +13,7 @@ use crate::engine::mute::inhibit::{Inhibitor, Target};
 use crate::engine::mute::silence_table::{MatchedSilences, SilenceTable};
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::route::RouteOptions;
+use crate::engine::store::ends::Audience;
 use crate::model::{Alert, AlertId, Fingerprint, LabelSet, Timestamp};
 
 /// How far ahead to search for the end of a muted period.
@@ -144,8 +145,10 @@ impl Engine {
     #[must_use]
     pub fn firing(&self, now: Timestamp) -> Vec<AlertView> {
         let firing =
-            self.alerts.iter().filter(|stored| self.delivery.grace.is_firing(&stored.alert, now));
-        firing.map(|stored| self.delivery.alert_view(stored.id, &stored.alert)).collect()
+            self.alerts.iter().filter(|stored| self.delivery.grace.is_firing(*stored, now));
+        firing
+            .map(|stored| self.delivery.alert_view(stored.id, &stored.state(Audience::Routes)))
+            .collect()
     }
 
     /// Like [`Self::firing`], with the events that have timed out in tocsin, but still wait for an
@@ -153,9 +156,11 @@ impl Engine {
     #[must_use]
     pub fn firing_or_kept(&self, now: Timestamp) -> Vec<AlertView> {
         let listed = self.alerts.slots().filter(|(slot, stored)| {
-            self.delivery.grace.is_firing(&stored.alert, now) || self.is_kept_firing(*slot, now)
+            self.delivery.grace.is_firing(*stored, now) || self.is_kept_firing(*slot, now)
         });
-        listed.map(|(_, stored)| self.delivery.alert_view(stored.id, &stored.alert)).collect()
+        listed
+            .map(|(_, stored)| self.delivery.alert_view(stored.id, &stored.state(Audience::Routes)))
+            .collect()
     }
 }
 

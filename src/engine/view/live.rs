@@ -18,6 +18,8 @@ use crate::engine::mute::inhibit::Target;
 use crate::engine::mute::silence_table::StoredSilence;
 use crate::engine::store::alerts::{AlertSlot, StoredAlert};
 use crate::engine::store::disagreements::Disagreement;
+use crate::engine::store::ends::Audience;
+use crate::engine::store::restart_grace::Pushed;
 use crate::model::{Alert, AlertId, Change, PagesMissed, Silence, Timestamp, hash_labels};
 
 /// The firing alerts and their notification status at one time.
@@ -101,10 +103,10 @@ impl Engine {
         let mut timed_out = Vec::new();
         let mut kept_events = Vec::new();
         for (slot, stored) in self.alerts.slots() {
-            let has_ended = !grace.is_firing(&stored.alert, now);
+            let has_ended = !grace.is_firing(stored, now);
             if has_ended {
-                if stored.phase == Change::Firing && grace.end_of(&stored.alert) > self.swept_at {
-                    timed_out.push(grace.shown(&stored.alert));
+                if stored.phase == Change::Firing && grace.end_of(stored) > self.swept_at {
+                    timed_out.push(grace.shown(&stored.state(Audience::Routes)));
                 }
                 if !self.is_kept_firing(slot, now) {
                     continue;
@@ -167,11 +169,11 @@ impl Engine {
         let grace = self.delivery.grace;
         LiveAlert {
             id: stored.id,
-            alert: grace.shown(&stored.alert),
+            alert: grace.shown(&stored.state(Audience::Routes)),
             starts_at: stored.origin.start_of(&stored.alert),
-            restored_until: stored.alert.is_resolved_at(now).then(|| grace.end_of(&stored.alert)),
+            restored_until: stored.has_ended(now).then(|| grace.end_of(stored)),
             is_restored: grace.is_restored(&stored.alert, now),
-            is_in_grace: stored.valid_until() <= now && stored.alert.ends_at > now,
+            is_in_grace: stored.end(Audience::Sender) <= now && stored.end(Audience::Routes) > now,
             has_timed_out: false,
             is_covered: self.delivery.is_left_to_alertmanager(stored.id),
             facts: self.backup.facts(stored.id).filter(|_| !self.has_local_routes()).cloned(),

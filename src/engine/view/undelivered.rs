@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::engine::engine::Engine;
+use crate::engine::store::ends::Audience;
 use crate::model::{AlertId, Balance, ChangeOutcome, RejectedAlert, Timestamp};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -20,7 +21,9 @@ impl Engine {
         let alerts = self.alerts();
         let ledger = self.ledger();
         let rejected_id = |rejected: &RejectedAlert| {
-            let stored = alerts.get(&rejected.labels).filter(|stored| stored.is_firing_at(now))?;
+            let stored = alerts
+                .get(&rejected.labels)
+                .filter(|stored| stored.fires(Audience::Routes, now))?;
             let slot = alerts.slot_of_id(stored.id)?;
             (!ledger.is_accepted(slot) && !ledger.is_pending(slot)).then_some(stored.id)
         };

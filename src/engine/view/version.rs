@@ -1,6 +1,7 @@
 //! Tells readers whether a cached view is still valid.
 
 use crate::engine::engine::Engine;
+use crate::engine::store::ends::Audience;
 use crate::model::{Sequence, Timestamp};
 
 /// A cache key. While it is unchanged, so are the views of alerts and groups, and the statuses
@@ -23,8 +24,8 @@ impl Engine {
         let delivery = &self.delivery;
         let grace = self.delivery.grace;
         let ends = self.alerts.iter().flat_map(|stored| {
-            let alert = &stored.alert;
-            [stored.valid_until(), alert.ends_at, grace.end_of(alert), grace.inhibits_until(alert)]
+            let ends = [Audience::Sender, Audience::Routes].map(|to| stored.end(to));
+            ends.into_iter().chain([grace.end_of(stored), grace.inhibits_until(stored)])
         });
 
         let silences = delivery.silences().table().iter();

@@ -2,6 +2,7 @@
 
 use super::EngineTask;
 use crate::daemon::expected_alerts::monitor::States;
+use crate::engine::Audience;
 use crate::model::{Alert, Timestamp};
 
 impl EngineTask {
@@ -16,7 +17,9 @@ impl EngineTask {
         if !alerts.is_empty() {
             let stored = self.deps.engine.alerts();
             self.deps.expected_alerts.keep_failed(|matchers| {
-                stored.iter().any(|it| it.is_firing_at(now) && matchers.matches(&it.alert.labels))
+                stored
+                    .iter()
+                    .any(|it| it.fires(Audience::Routes, now) && matchers.matches(&it.alert.labels))
             });
             self.publish_expected_alerts();
         }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::EngineTask;
 use crate::daemon::routing::Routing;
 use crate::daemon::watchdogs::{Labeling, StoppedEngine};
+use crate::engine::Audience;
 use crate::model::{Change, Timestamp};
 
 impl EngineTask {
@@ -20,7 +21,7 @@ impl EngineTask {
         let count_timed_out = |sender: &str, since: Timestamp| {
             let timed_out = engine.alerts().iter().filter(|stored| {
                 stored.phase == Change::Firing
-                    && (since..=now).contains(&stored.valid_until())
+                    && (since..=now).contains(&stored.end(Audience::Sender))
                     && stored.alert.sender() == Some(sender)
             });
             timed_out.count()

@@ -8,6 +8,7 @@ use tokio::time::Instant;
 
 use super::observation::Observation;
 use crate::daemon::Handle;
+use crate::engine::Audience;
 use crate::remote::prometheus::Rule;
 
 const MAX_RULES: usize = 100;
@@ -38,7 +39,7 @@ impl Lacking {
 
         let read = daemon.engine.read(move |state| {
             for stored in state.engine.alerts().iter() {
-                if !stored.alert.is_resolved_at(state.now) {
+                if stored.fires(Audience::Routes, state.now) {
                     names.remove(stored.alert.name());
                 }
             }

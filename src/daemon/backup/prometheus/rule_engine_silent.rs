@@ -10,6 +10,7 @@ use super::observation::{List, Observation};
 use super::own_alert::{Raised, silent_labels};
 use super::timeouts::TimedOut;
 use crate::daemon::{Handle, clock};
+use crate::engine::Audience;
 use crate::engine::SilentRuleEngine;
 use crate::model::{Change, Timestamp};
 use crate::remote::prometheus::ReadErrorKind;
@@ -105,7 +106,7 @@ impl Outage {
     /// life.
     async fn count_timed_out(&self, daemon: &Handle, observed: &Observation) -> usize {
         let timed_out = own_timed_out(daemon, observed).await;
-        timed_out.iter().filter(|it| it.valid_until > self.alive_at).count()
+        timed_out.iter().filter(|it| it.alert.ends_at > self.alive_at).count()
     }
 
     async fn raise(&self, daemon: &Handle, observed: &mut Observation, fault: &Fault) {
@@ -114,7 +115,7 @@ impl Outage {
         if observed.silent.is_none() {
             let last_push_at = observed.last_push_at.unwrap_or_else(|| clock::now() - limit);
             let timed_out = own_timed_out(daemon, observed).await;
-            let alerts = timed_out.iter().filter(|it| it.valid_until > last_push_at).count();
+            let alerts = timed_out.iter().filter(|it| it.alert.ends_at > last_push_at).count();
             let name = observed.name();
             tracing::warn!(
                 component = "prometheus",
@@ -144,8 +145,11 @@ async fn resend_due_at(daemon: &Handle, observed: &Observation) -> Option<Timest
             stored.phase == Change::Firing && stored.alert.sender() == Some(sender.as_str())
         }));
         let pushed_at = own.iter().map(|stored| stored.alert.updated_at).max().max(last_push_at)?;
-        let valid = own.iter().filter(|stored| stored.valid_until() > pushed_at);
-        Some(pushed_at + valid.map(|it| it.valid_until().since(it.alert.updated_at)).min()?)
+        let valid = own.iter().filter(|stored| stored.end(Audience::Sender) > pushed_at);
+        Some(
+            pushed_at
+                + valid.map(|it| it.end(Audience::Sender).since(it.alert.updated_at)).min()?,
+        )
     });
     read.await.flatten()
 }

@@ -19,6 +19,7 @@ use tokio::time::Instant;
 
 use super::observation::Observation;
 use crate::daemon::actor::mailbox::EngineHandle;
+use crate::engine::Audience;
 use crate::engine::{Engine, StoredAlert};
 use crate::model::{Alert, AlertId, Change, Timestamp};
 use crate::remote::prometheus::{Rule, RuleHealth, RuleState};
@@ -31,8 +32,6 @@ const QUIET_VALIDITIES: u32 = 3;
 pub(super) struct TimedOut {
     id: AlertId,
     pub(super) alert: Arc<Alert>,
-    /// Its `endsAt` without `--alerts.timeout-grace`.
-    pub(super) valid_until: Timestamp,
     /// Whether Prometheus keeps pushing without this alert, under a new name.
     has_new_sender: bool,
 }
@@ -59,7 +58,7 @@ impl Sender {
         let Some(present) = &self.name else { return Vec::new() };
         let mut all = Vec::new();
         for stored in engine.alerts().iter() {
-            if stored.phase != Change::Firing || stored.valid_until() > now {
+            if stored.phase != Change::Firing || stored.end(Audience::Sender) > now {
                 continue;
             }
             let Some(sender) = stored.alert.sender() else { continue };
@@ -77,8 +76,7 @@ impl Sender {
 
 impl TimedOut {
     fn new(stored: &StoredAlert) -> Self {
-        let (alert, valid_until) = (Arc::clone(&stored.alert), stored.valid_until());
-        Self { id: stored.id, alert, valid_until, has_new_sender: false }
+        Self { id: stored.id, alert: Arc::clone(&stored.alert), has_new_sender: false }
     }
 
     /// See [`Sender::timed_out`].
@@ -96,7 +94,7 @@ impl TimedOut {
     }
 
     fn validity(&self) -> Duration {
-        self.valid_until.since(self.alert.updated_at)
+        self.alert.ends_at.since(self.alert.updated_at)
     }
 }
 
@@ -259,7 +257,7 @@ mod tests {
             generator_url: "".into(),
             timeout: false,
         });
-        [TimedOut { id: AlertId(1), alert, valid_until, has_new_sender }]
+        [TimedOut { id: AlertId(1), alert, has_new_sender }]
     }
 
     /// `reads` has a character for each read, 5m apart: the rule of the alert `A` is inactive (`.`),

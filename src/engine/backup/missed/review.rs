@@ -17,6 +17,7 @@ use crate::engine::persist::alerts_record::AlertsRecord;
 use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record;
 use crate::engine::store::alerts::Capacity;
+use crate::engine::store::ends::Audience;
 use crate::model::{Alert, AlertId, LabelSet, Timestamp};
 
 const MAX_RETRY_TIME: Duration = Duration::from_hours(24);
@@ -92,7 +93,8 @@ impl Engine {
     }
 
     fn resolve_own(&mut self, id: AlertId, now: Timestamp) {
-        if let Some(stored) = self.alerts.get_by_id(id).filter(|it| it.is_firing_at(now)) {
+        if let Some(stored) = self.alerts.get_by_id(id).filter(|it| it.fires(Audience::Routes, now))
+        {
             let resolved = Alert { ends_at: now, updated_at: now, ..Alert::clone(&stored.alert) };
             self.store_own(resolved);
         }
@@ -101,7 +103,7 @@ impl Engine {
     /// A silenced alert is dropped, or it would page for an old miss when the silence ends.
     fn is_worth_retrying(&self, id: AlertId, now: Timestamp) -> bool {
         let Some(stored) = self.alerts.get_by_id(id) else { return false };
-        stored.is_firing_at(now)
+        stored.fires(Audience::Routes, now)
             && now < stored.alert.updated_at + MAX_RETRY_TIME
             && self.delivery.silences.known_mute(id, now).is_none()
             && !matches!(self.backup_receipt(now, id), Receipt::Unwanted)

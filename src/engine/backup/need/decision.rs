@@ -26,6 +26,7 @@ use crate::engine::forwarding::ledger::Ledger;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::{Alerts, Origin, StoredAlert};
 use crate::engine::store::direct_path::DirectPath;
+use crate::engine::store::ends::Audience;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::Timestamp;
 
@@ -177,7 +178,8 @@ impl Decider<'_> {
             return false;
         }
 
-        let has_expired = !stored.alert.ends_at.is_zero() && stored.valid_until() <= self.now;
+        let has_expired =
+            !stored.alert.ends_at.is_zero() && stored.end(Audience::Sender) <= self.now;
         self.needs.unaccepted_push(stored.id).is_none()
             && (has_expired || self.needs.evidence.has_ended(stored))
     }

@@ -13,6 +13,7 @@ use super::stored_evidence::LastSeen;
 use crate::engine::backup::pagers::timers::RouteTimers;
 use crate::engine::engine::Engine;
 use crate::engine::store::alerts::StoredAlert;
+use crate::engine::store::ends::Audience;
 use crate::model::{PageEvidence, PageRoute, PageStage, PagerFacts, Timestamp};
 
 impl Engine {
@@ -113,7 +114,8 @@ impl Engine {
         let has_failed = facts.pagers.iter().any(|page| page.obstacle.is_some())
             || self.backup.acceptances.are_all_failing(&self.ledger);
         let is_listed_as_muted = needs.evidence.last_seen(stored.id) == Some(LastSeen::Muted);
-        !has_failed && (is_listed_as_muted || self.is_muted_at(stored, stored.valid_until()))
+        !has_failed
+            && (is_listed_as_muted || self.is_muted_at(stored, stored.end(Audience::Sender)))
     }
 }
 

@@ -21,6 +21,7 @@ use crate::engine::engine::Engine;
 use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record;
 use crate::engine::store::alerts::StoredAlert;
+use crate::engine::store::ends::Audience;
 use crate::model::{AlertId, Timestamp};
 
 /// How long an event keeps firing at most, from its last push.
@@ -58,15 +59,12 @@ impl Engine {
     /// Decides what happens to one event until the next review.
     fn review_event(&self, stored: &StoredAlert, page: EventPage, now: Timestamp) -> EventStep {
         let next_review = now + REVIEW_INTERVAL;
-        let release = EventStep::Release(stored.alert.ends_at.min(next_review));
+        let release = EventStep::Release(stored.end(Audience::Routes).min(next_review));
 
         // There is no backup to wait for, or the event has ended.
         let Some(needs) = &self.delivery.needs else { return release };
         let is_too_old = now >= stored.alert.updated_at + MAX_WAIT;
-        if is_too_old
-            || !stored.is_open_ended()
-            || !self.delivery.grace.is_firing(&stored.alert, now)
-        {
+        if is_too_old || !stored.is_open_ended() || !self.delivery.grace.is_firing(stored, now) {
             return release;
         }
 
@@ -79,7 +77,7 @@ impl Engine {
             }
         }
 
-        let timeout = stored.valid_until();
+        let timeout = stored.end(Audience::Sender);
         let page = self.page_by(stored, page, next_review.min(timeout));
         if timeout > next_review {
             return EventStep::Advance(page);
@@ -99,7 +97,7 @@ impl Engine {
             EventPage::Due if stored.outlives_timeout() => Some(EventStep::Advance(page)),
             EventPage::Due if self.is_explained_by_mute(stored) => None,
             EventPage::Due => Some(EventStep::Hold),
-            EventPage::Muted { .. } if self.is_muted_at(stored, stored.valid_until()) => {
+            EventPage::Muted { .. } if self.is_muted_at(stored, stored.end(Audience::Sender)) => {
                 Some(EventStep::Discard)
             }
             EventPage::Muted { .. } | EventPage::GroupWait { .. } => None,
@@ -116,7 +114,7 @@ impl Engine {
         for &(id, step) in steps {
             let Some(slot) = self.alerts.slot_of_id(id) else { continue };
             let Some(stored) = self.alerts.at(slot) else { continue };
-            let old_end = stored.alert.ends_at;
+            let old_end = stored.end(Audience::Routes);
             let (page, ends_at) = match step {
                 EventStep::Advance(page) => (Some(page), old_end),
                 EventStep::Hold => (Some(EventPage::Due), stored.alert.updated_at + MAX_WAIT),
@@ -133,7 +131,7 @@ impl Engine {
             };
 
             // An event never ends before its own timeout.
-            if stored.is_open_ended() && ends_at.max(stored.valid_until()) != old_end {
+            if stored.is_open_ended() && ends_at.max(stored.end(Audience::Sender)) != old_end {
                 self.set_event_end(now, slot, ends_at);
                 moved.push(slot);
             }

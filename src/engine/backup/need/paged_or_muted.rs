@@ -15,6 +15,7 @@ use super::decision::Decider;
 use super::stored_evidence::LastSeen;
 use super::withheld::Withheld;
 use crate::engine::store::alerts::StoredAlert;
+use crate::engine::store::ends::Audience;
 
 /// How long an alert that was last seen muted is withheld without a push. Its mute may have ended.
 const MAX_MUTED_WAIT: Duration = Duration::from_mins(15);
@@ -38,7 +39,7 @@ impl Decider<'_> {
         match self.needs.evidence.last_seen(stored.id)? {
             LastSeen::Paged(_) | LastSeen::PagedOrMuted | LastSeen::NoFailureSeen(_) => {
                 // `too_old_at` already includes `policy.after`, so the longer of the two applies.
-                let validity = stored.alert.ends_at.since(stored.alert.updated_at);
+                let validity = stored.end(Audience::Routes).since(stored.alert.updated_at);
                 let until = too_old_at.map(|at| at + validity.saturating_sub(self.policy.after));
                 if until.is_some_and(|until| until <= self.now) {
                     return None;

@@ -14,6 +14,7 @@ use super::at_alertmanager::AtAlertmanager;
 use super::decision::Decider;
 use super::state::Reminder;
 use crate::engine::store::alerts::StoredAlert;
+use crate::engine::store::ends::Audience;
 
 impl Decider<'_> {
     /// The reminder of an alert that needs the backup from now on.
@@ -32,7 +33,7 @@ impl Decider<'_> {
                 // `paged_or_muted` has withheld the alert until then.
                 self.now
             } else {
-                self.now + stored.alert.ends_at.since(stored.alert.updated_at)
+                self.now + stored.end(Audience::Routes).since(stored.alert.updated_at)
             };
         Reminder::After(times_out_at + self.reminder_delay(stored))
     }

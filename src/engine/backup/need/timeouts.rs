@@ -25,6 +25,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::engine::store::alerts::{Alerts, StoredAlert};
 use crate::engine::store::direct_path::DirectPath;
+use crate::engine::store::ends::Audience;
 use crate::engine::store::rule_engines::{
     MAX_RULE_ENGINES, MAX_SILENT_DURATION, SILENT_AFTER_PERIODS, has_name, is_resent, name,
 };
@@ -152,7 +153,7 @@ impl Timeouts {
     pub(in crate::engine) fn confirm(&mut self, now: Timestamp, ids: &[AlertId], alerts: &Alerts) {
         self.confirmed.retain(|id| alerts.get_by_id(*id).is_some());
         for id in ids {
-            if alerts.get_by_id(*id).is_some_and(|stored| stored.valid_until() <= now) {
+            if alerts.get_by_id(*id).is_some_and(|stored| stored.end(Audience::Sender) <= now) {
                 self.confirmed.insert(*id);
             }
         }

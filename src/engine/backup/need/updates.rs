@@ -15,6 +15,7 @@ use super::timeouts::Timeouts;
 use crate::engine::engine::Engine;
 use crate::engine::store::alerts::{AlertSlot, Origin, PutResult};
 use crate::engine::store::direct_path::DirectPath;
+use crate::engine::store::ends::Audience;
 use crate::model::{AlertId, Change, Timestamp};
 
 impl Engine {
@@ -126,9 +127,9 @@ impl Engine {
             // A mere resend of a `--delivery.fallback-on` alert changes nothing for the other
             // alerts. A restored one fires for the whole grace period, until it is pushed again.
             let previous_end = put.previous.as_ref().map(|alert| self.delivery.grace.end_of(alert));
-            let is_extended = is_firing && previous_end <= Some(stored.alert.ends_at);
+            let is_extended = is_firing && previous_end <= Some(stored.end(Audience::Routes));
             match &mut needs.forced_until {
-                Some(until) if is_extended => *until = stored.alert.ends_at.max(*until),
+                Some(until) if is_extended => *until = stored.end(Audience::Routes).max(*until),
                 _ => return self.decide_all(now),
             }
         }
@@ -191,9 +192,8 @@ impl Engine {
         let (grace, Some(needs)) = (self.delivery.grace, &mut self.delivery.needs) else {
             return;
         };
-        let is_firing = |id| {
-            self.alerts.get_by_id(id).is_some_and(|stored| grace.is_firing(&stored.alert, now))
-        };
+        let is_firing =
+            |id| self.alerts.get_by_id(id).is_some_and(|stored| grace.is_firing(stored, now));
         let affected = needs.needing_backup().chain(needs.withheld.all().keys().copied());
         let timed_out: Vec<AlertId> = affected.filter(|id| !is_firing(*id)).collect();
         timed_out.into_iter().for_each(|id| needs.set_resolved(id));
@@ -221,7 +221,7 @@ impl Engine {
         };
         let Some(policy) = &plan.backup else { return };
         let triggers = self.alerts.iter().filter(|stored| policy.is_trigger(&stored.alert.labels));
-        let ends = triggers.map(|stored| self.delivery.grace.end_of(&stored.alert));
+        let ends = triggers.map(|stored| self.delivery.grace.end_of(stored));
         needs.forced_until = ends.max().filter(|until| *until > now);
 
         let slots: Vec<AlertSlot> = self.alerts.slots().map(|(slot, _)| slot).collect();
@@ -267,10 +267,10 @@ impl Engine {
                 (needs.needs_backup(stored.id), needs.withheld.get(stored.id).cloned())
             };
             let old = state(decider.needs);
-            if !grace.is_firing(&stored.alert, now) {
+            if !grace.is_firing(stored, now) {
                 decider.needs.set_resolved(stored.id);
             } else if decider.decide(stored, accepted) {
-                new_pages.push((stored.id, Arc::clone(&stored.alert)));
+                new_pages.push((stored.id, stored.state(Audience::Routes)));
             }
 
             // Its outcome must be reviewed.

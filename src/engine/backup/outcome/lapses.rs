@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use crate::engine::engine::Engine;
 use crate::engine::store::alerts::Origin;
+use crate::engine::store::ends::Audience;
 use crate::model::{
     Alert, AlertId, FiringFacts, PageEvidence, PageLoss, PageReason, PageRoute, PageStage,
     PagerFacts, Timestamp,
@@ -21,11 +22,11 @@ impl Engine {
         let mut lapses = Vec::new();
         for stored in self.alerts.iter() {
             if stored.origin != Origin::Backup
-                && self.delivery.grace.is_firing(&stored.alert, now)
+                && self.delivery.grace.is_firing(stored, now)
                 && let Some(facts) = self.facts_of_lapse(stored.id, now)
                 && !self.has_reached_local_route(stored.id)
             {
-                lapses.push((Arc::clone(&stored.alert), facts));
+                lapses.push((stored.state(Audience::Routes), facts));
             }
         }
         lapses

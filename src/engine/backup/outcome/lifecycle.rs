@@ -23,6 +23,7 @@ use crate::engine::engine::Engine;
 use crate::engine::forwarding::ledger::RecordedOutcome;
 use crate::engine::report::RecordedFacts;
 use crate::engine::store::alerts::Origin;
+use crate::engine::store::ends::Audience;
 use crate::model::{
     Alert, AlertId, AtBackup, Change, ChangeOutcome, FiringFacts, FiringPhase, LostEvidence,
     PageStage, PagerFacts, Suppression, Timestamp, UpstreamMute, hash_labels,
@@ -37,13 +38,11 @@ impl Engine {
         self.backup.outcomes = is_on.then(OpenFirings::default);
         self.backup.missed.candidates.clear();
 
-        let firing = self
-            .alerts
-            .slots()
-            .filter(|(_, stored)| self.delivery.grace.is_firing(&stored.alert, now));
+        let firing =
+            self.alerts.slots().filter(|(_, stored)| self.delivery.grace.is_firing(*stored, now));
         for slot in Vec::from_iter(firing.map(|(slot, _)| slot)) {
             let Some(stored) = self.alerts.at(slot) else { continue };
-            let (id, alert) = (stored.id, Arc::clone(&stored.alert));
+            let (id, alert) = (stored.id, stored.state(Audience::Routes));
             let accepted_at = self.ledger.is_accepted(slot).then_some(alert.starts_at.min(now));
             self.open_firing(now, id, &alert, accepted_at);
         }
@@ -242,11 +241,11 @@ impl Engine {
 
             let backup = match old.span.ended_at {
                 Some(at) => self.backup_after_end(id, at, &old.facts.backup),
-                None if self.delivery.grace.is_firing(&stored.alert, now) => {
+                None if self.delivery.grace.is_firing(stored, now) => {
                     self.backup_while_firing(now, id, &old.facts)
                 }
                 None => {
-                    let ended_at = self.delivery.grace.end_of(&stored.alert);
+                    let ended_at = self.delivery.grace.end_of(stored);
                     self.end_firing(now, id, ended_at, stored.alert.updated_at);
                     continue;
                 }

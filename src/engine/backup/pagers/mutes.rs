@@ -20,6 +20,7 @@ use super::paging::{Paging, PagingEntry};
 use crate::engine::mute::inhibit::Inhibitor;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::{Alerts, StoredAlert};
+use crate::engine::store::ends::Audience;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{Alert, AlertId, LabelSet, Timestamp};
 
@@ -70,12 +71,12 @@ impl CopiedMutes {
         let (id, alert) = (stored.id, &stored.alert);
         // When Prometheus dies, a source can time out one resend before its targets. Those must not
         // page in between. A resolve has no validity, so it applies at once.
-        let mut ends_at = alert.ends_at + (stored.validity() / 2).min(MAX_LINGERING);
+        let mut ends_at = stored.end(Audience::Routes) + (stored.validity() / 2).min(MAX_LINGERING);
         let mut updated_at = alert.updated_at;
         if stored.is_open_ended() {
             // An event without `endsAt` is never resent, not even after a restart, so it ends like
             // a resolve.
-            (ends_at, updated_at) = (stored.valid_until(), stored.valid_until());
+            (ends_at, updated_at) = (stored.end(Audience::Sender), stored.end(Audience::Sender));
         }
 
         for entry in paging.entries() {

@@ -4,6 +4,7 @@ use super::Ledger;
 use super::gate::{FLUSH_MARGIN, Passage};
 use super::recipient::Recipient;
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
+use crate::engine::store::ends::Audience;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{Change, ChangeOutcome, Contact, Destination, GateReason, Timestamp};
 
@@ -105,8 +106,8 @@ impl Ledger {
             let alert = &stored.alert;
             let may_be_resent = !stored.is_event()
                 && grace.is_restored(alert, now + FLUSH_MARGIN)
-                && grace.is_firing(alert, now);
-            let is_valid = stored.fires_upstream_at(now) && !alert.timeout;
+                && grace.is_firing(stored, now);
+            let is_valid = stored.fires(Audience::Alertmanagers, now) && !alert.timeout;
             may_be_resent
                 || is_valid
                 || to.is_direct_firing(stored)

@@ -10,6 +10,7 @@ use super::recipient::Recipient;
 use super::state::MAX_QUEUE_TIME;
 use crate::engine::forwarding::routing::MAX_HOLD;
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
+use crate::engine::store::ends::Audience;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{
     Accepted, Alert, AlertId, Change, Contact, Destination, DueStates, Fetch, GateReason, Held,
@@ -50,7 +51,9 @@ impl Ledger {
 
         // A timeout is never sent. The Alertmanager either has the same `endsAt` or does not know
         // the alert. The timeout of a kept event starts only at the Alertmanager.
-        if stored.has_ended_upstream(now) || (alert.timeout && stored.valid_until() <= now) {
+        if !stored.fires(Audience::Alertmanagers, now)
+            || (alert.timeout && stored.end(Audience::Sender) <= now)
+        {
             return state.keeps(slot) && !self.has_newest(state.destination.set, slot);
         }
 
@@ -242,7 +245,7 @@ impl Ledger {
 /// those would time out before the next flush.
 fn forwarded(stored: &StoredAlert, is_late: bool) -> Arc<Alert> {
     if !stored.is_open_ended() {
-        return stored.as_forwarded();
+        return stored.state(Audience::Alertmanagers);
     }
 
     let keeps_start = !is_late && matches!(stored.origin, Origin::Event { has_start: true, .. });

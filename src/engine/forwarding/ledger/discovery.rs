@@ -5,6 +5,7 @@ use super::exposure::{Exposure, Unseen};
 use super::lost_events::Loss;
 use super::state::DestinationState;
 use crate::engine::store::alerts::{Alerts, Origin};
+use crate::engine::store::ends::Audience;
 use crate::model::{Balance, Change, ChangeOutcome, Destination, Expiry, Timestamp};
 
 /// Why a new destination inherits the state of a removed one.
@@ -134,7 +135,7 @@ impl Ledger {
         for (slot, stored) in alerts.slots().filter(|(_, it)| it.origin != Origin::Backup) {
             for change in [Change::Firing, Change::Resolved] {
                 let is_pending = if is_first {
-                    change == Change::Firing && stored.fires_upstream_at(now)
+                    change == Change::Firing && stored.fires(Audience::Alertmanagers, now)
                 } else {
                     self.of_entry(new.set).all(|it| it.progress(slot).is_pending(change))
                 };

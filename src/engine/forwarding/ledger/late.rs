@@ -21,6 +21,7 @@ use super::gate::CHECK_INTERVAL;
 use super::state::DestinationState;
 use crate::engine::forwarding::inhibitions::Inhibitions;
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
+use crate::engine::store::ends::Audience;
 use crate::model::{
     Accepted, Alert, Change, ChangeOutcome, Contact, Destination, ForwardOutcome, Timestamp, Timing,
 };
@@ -103,7 +104,7 @@ impl Ledger {
         slot: AlertSlot,
         stored: &StoredAlert,
     ) -> Option<(Unseen, Timestamp, Timestamp)> {
-        if stored.fires_upstream_at(now) {
+        if stored.fires(Audience::Alertmanagers, now) {
             return None;
         }
 

@@ -61,6 +61,7 @@ use self::state::{DestinationState, MAX_QUEUE_TIME};
 use self::unnoticed::Unnoticed;
 use super::routing::Routing;
 use crate::engine::store::alerts::{AlertSlot, Alerts, PutResult, StoredAlert};
+use crate::engine::store::ends::Audience;
 use crate::engine::store::limits::StoreLimits;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{
@@ -472,7 +473,9 @@ impl Ledger {
 
         self.close_needless_firings(alerts, now);
         let too_late = ChangeOutcome::Expired(Expiry::TooLate);
-        for (slot, stored) in alerts.slots().filter(|(_, stored)| stored.has_ended_upstream(now)) {
+        for (slot, stored) in
+            alerts.slots().filter(|(_, stored)| !stored.fires(Audience::Alertmanagers, now))
+        {
             let resolved_for = now.since(stored.resolved_at());
             match stored.phase {
                 _ if self.expects_late(slot, stored) => {}

@@ -7,6 +7,7 @@ use super::progress::Progress;
 use super::recipient::Recipient;
 use super::{Ledger, RecordedOutcome};
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
+use crate::engine::store::ends::Audience;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{AlertId, Change, ChangeOutcome, Destination, Refill, Timestamp};
 
@@ -34,9 +35,9 @@ impl Need {
         // A restored alert may have resolved, or fired again, while tocsin was down.
         let is_restored = alert.updated_at < grace.started_at;
         match stored.phase {
-            Change::Firing if is_restored && grace.is_firing(alert, now) => Self::NextPush,
+            Change::Firing if is_restored && grace.is_firing(stored, now) => Self::NextPush,
             _ if is_restored => Self::Nothing,
-            Change::Firing if stored.fires_upstream_at(now) => Self::Firing,
+            Change::Firing if stored.fires(Audience::Alertmanagers, now) => Self::Firing,
             Change::Resolved if now.since(alert.ends_at) < RESOLVE_RESEND_WINDOW => Self::Resolve,
             Change::Firing | Change::Resolved => Self::Nothing,
         }
@@ -125,7 +126,11 @@ impl Ledger {
             return Need::Nothing;
         }
 
-        if stored.is_firing_at(now) || state.keeps(slot) { Need::Firing } else { Need::Nothing }
+        if stored.fires(Audience::Routes, now) || state.keeps(slot) {
+            Need::Firing
+        } else {
+            Need::Nothing
+        }
     }
 
     /// Stops retrying the direct firing alerts that the rule engine is about to resend, or that an

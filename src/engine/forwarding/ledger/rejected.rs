@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{Ledger, RecordedOutcome};
 use crate::engine::store::alerts::{AlertSlot, Alerts};
+use crate::engine::store::ends::Audience;
 use crate::model::{AlertId, Change, Destination, LabelSet, RejectedAlert, Timestamp};
 
 /// Size limit of the list of rejected alerts. The oldest is dropped first, but stays counted in the
@@ -66,8 +67,8 @@ impl Ledger {
             let index = self.index_of(&rejected.destination)?;
             let slot = alerts.slot_of_id(stored.id)?;
             let is_noticed = self.destinations[index].progress(slot).has_accepted_firing();
-            let is_worth_it =
-                stored.fires_upstream_at(now) || (stored.phase == Change::Resolved && is_noticed);
+            let is_worth_it = stored.fires(Audience::Alertmanagers, now)
+                || (stored.phase == Change::Resolved && is_noticed);
             is_worth_it.then_some((index, slot, stored.id))
         };
 

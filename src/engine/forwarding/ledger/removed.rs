@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::Ledger;
 use super::state::DestinationState;
 use crate::engine::store::alerts::{Alerts, StoredAlert};
+use crate::engine::store::ends::Audience;
 use crate::model::{Accepted, AlertId, Change, Destination, RemovedOutcome, Timestamp, Timing};
 
 /// Beyond this, the one that was removed first is forgotten.
@@ -40,7 +41,7 @@ impl Ledger {
             let progress = state.progress(slot);
             let has_firing = progress.has_accepted_firing() || progress.is_pending(Change::Firing);
             let end = match stored.phase {
-                Change::Firing => Some(stored.valid_until()),
+                Change::Firing => Some(stored.end(Audience::Sender)),
                 Change::Resolved if progress.has_accepted_change() => None,
                 Change::Resolved => self.ended.get(&stored.id).map(|it| it.valid_until),
             };
@@ -74,7 +75,9 @@ impl Ledger {
         state.is_relisted = true;
         for (slot, stored) in alerts.slots().filter(|(_, stored)| stored.is_event()) {
             let is_missed = match stored.phase {
-                Change::Firing => stored.fires_upstream_at(now) && !stored.alert.timeout,
+                Change::Firing => {
+                    stored.fires(Audience::Alertmanagers, now) && !stored.alert.timeout
+                }
                 Change::Resolved => removed.events.contains_key(&stored.id),
             };
             if is_missed && !state.progress(slot).is_pending(stored.phase) {
@@ -105,7 +108,7 @@ impl Ledger {
             if !resolved.is_empty() {
                 // It gets no new alerts, so a resolve would close the incident of one that fires.
                 let routing = self.routing(destination.set);
-                let firing = alerts.iter().filter(|it| it.fires_upstream_at(now));
+                let firing = alerts.iter().filter(|it| it.fires(Audience::Alertmanagers, now));
                 let open: BTreeSet<_> =
                     firing.flat_map(|it| routing.groups(&it.alert.labels)).collect();
                 resolved
@@ -156,7 +159,7 @@ fn resolve(stored: &StoredAlert) -> Accepted {
     Accepted {
         id: stored.id,
         sequence: stored.newest,
-        alert: stored.as_forwarded(),
+        alert: stored.state(Audience::Alertmanagers),
         change: Some(Change::Resolved),
         path: stored.path.clone(),
         timing: Timing::LateEvent,

@@ -36,6 +36,7 @@ use std::time::Duration;
 use super::exposure::{Exposure, Unseen};
 use super::{Ledger, RecordedOutcome};
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
+use crate::engine::store::ends::Audience;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{Alert, Change, Destination, Timestamp};
 
@@ -60,7 +61,7 @@ impl Ledger {
         let mut late = Vec::new();
         for state in &self.destinations {
             for (slot, _) in state.kept_events().filter(|(slot, _)| state.is_pending(*slot)) {
-                if let Some(stored) = alerts.at(slot).filter(|it| it.valid_until() <= now) {
+                if let Some(stored) = alerts.at(slot).filter(|it| it.end(Audience::Sender) <= now) {
                     late.push((Arc::clone(&stored.alert), Arc::clone(&state.destination.url)));
                 }
             }
@@ -70,7 +71,7 @@ impl Ledger {
 
     /// Keeps an event that has just been pushed, wherever it is pending or was accepted.
     pub(super) fn keep(&mut self, slot: AlertSlot, stored: &StoredAlert) {
-        let timeout = stored.valid_until();
+        let timeout = stored.end(Audience::Sender);
         for state in &mut self.destinations {
             let known = state.unseen.get(&slot).copied();
             let exposure = match known.map(|it| it.exposure) {
@@ -276,7 +277,7 @@ impl Ledger {
         for (slot, stored) in alerts.slots().filter(|(_, stored)| stored.alert.timeout) {
             if !stored.is_open_ended() {
                 self.stop_keeping(slot);
-            } else if stored.valid_until() > stopped_at
+            } else if stored.end(Audience::Sender) > stopped_at
                 && self.is_pending(slot)
                 && !self.keeps(slot)
             {

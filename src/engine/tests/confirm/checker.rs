@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
+use crate::engine::Audience;
 use crate::engine::tests::sim::{Answer, START, Sent, secs};
 use crate::engine::tests::world::{
     Alertmanager, DEADLINE, FAILING_DEADLINE, FALLBACK_AFTER, Link, MINUTE, MISROUTED_DEADLINE,
@@ -130,13 +131,17 @@ fn last_word<'a>(world: &'a World, name: &str) -> LastWord<'a> {
 
 fn has_alert(alertmanager: &Alertmanager, name: &str) -> bool {
     let stored = alertmanager.sim.engine.alerts().get(&labels_of(name));
-    stored.zip(alertmanager.started_at).is_some_and(|(it, _)| it.is_firing_at(alertmanager.sim.now))
+    stored
+        .zip(alertmanager.started_at)
+        .is_some_and(|(it, _)| it.fires(Audience::Routes, alertmanager.sim.now))
 }
 
 /// It may have died since, within the same step.
 fn has_just_accepted(alertmanager: &Alertmanager, name: &str, now: Timestamp) -> bool {
     let stored = alertmanager.sim.engine.alerts().get(&labels_of(name));
-    stored.is_some_and(|it| it.is_firing_at(now) && it.alert.updated_at + secs(STEP) >= now)
+    stored.is_some_and(|it| {
+        it.fires(Audience::Routes, now) && it.alert.updated_at + secs(STEP) >= now
+    })
 }
 
 /// The receiver of an alert at the Alertmanagers.
@@ -177,7 +182,7 @@ impl Checker {
             let can_have = |it: &Alertmanager| {
                 it.has(Link::Push) || has_alert(it, name) || has_just_accepted(it, name, now)
             };
-            if stored.is_some_and(|stored| stored.is_firing_at(now))
+            if stored.is_some_and(|stored| stored.fires(Audience::Routes, now))
                 && (!is_paused || world.alertmanagers.iter().any(can_have))
             {
                 if is_paused {
@@ -189,7 +194,7 @@ impl Checker {
                 watched.fired_until = now;
                 result = self.check_alert(world, name, &mut watched);
             } else {
-                watched.is_resolved |= stored.is_some_and(|it| !it.is_firing_at(now));
+                watched.is_resolved |= stored.is_some_and(|it| !it.fires(Audience::Routes, now));
             }
             result.map_err(|error| {
                 let (states, notified) = (world.states(name), world.alertmanagers.iter().flat_map(|it| &it.sim.sent));
@@ -221,7 +226,7 @@ impl Checker {
             }
         }
         let stored = world.sidecar.engine.alerts().get(&labels);
-        let is_valid = stored.is_some_and(|stored| now < stored.valid_until());
+        let is_valid = stored.is_some_and(|stored| now < stored.end(Audience::Sender));
         let is_overdue = world.is_overdue(name);
         if is_overdue && !watched.was_overdue {
             self.overdue += 1;

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::engine::Audience;
 use crate::engine::alert_hash;
 use crate::engine::tests::sim::{START, Sent, secs};
 use crate::engine::tests::world::{
@@ -285,7 +286,7 @@ fn watch(watched: &mut Watched, world: &World, model: &Alertmanager, name: &str)
     }
     let labels = labels_of(name);
     let engine = &model.sim.engine;
-    let stored = engine.alerts().get(&labels).filter(|stored| stored.is_firing_at(now));
+    let stored = engine.alerts().get(&labels).filter(|stored| stored.fires(Audience::Routes, now));
     let Some(stored) = stored else {
         watched.is_firing = false;
         if world.read_at == now

@@ -14,8 +14,7 @@ use crate::engine::persist::alerts_record::{AlertEntry, AlertsRecord, EVICTED};
 use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record;
 use crate::engine::persist::record::Record;
-use crate::engine::store::alerts::Paths;
-use crate::engine::store::timeout_grace::Extension;
+use crate::engine::store::ends::Grace;
 use crate::model::lz4::Compressor;
 use crate::model::{
     Alert, AlertId, Change, ChangeOutcome, DeliveryId, DeliveryOutcome, Expiry, RemovedOutcome,
@@ -120,16 +119,18 @@ fn alerts() -> Vec<u8> {
 fn extended() -> Vec<u8> {
     let mut record = AlertsRecord::new(at(10), None);
     for (id, millis) in [(1, 900_000), (2, 0)] {
-        record.set_extension(Extension { millis });
-        record.push(AlertId(id), &alert("DiskFull"), Some(&alert("DiskFull")));
+        let (grace, stored) = (Grace { millis, ..Grace::NONE }, alert("DiskFull"));
+        record.set_grace(grace, false);
+        let pushed = Alert { ends_at: stored.ends_at - grace.length(), ..stored.clone() };
+        record.push(AlertId(id), &pushed, Some(&stored));
     }
     record.finish(&mut Compressor::default()).unwrap()
 }
 
 fn with_paths() -> Vec<u8> {
     let mut record = AlertsRecord::new(at(10), None);
-    for (_, paths) in variants!(Paths: OnlyTocsin, UnknownWithLocalGrace, Unknown) {
-        record.set_paths(paths);
+    for (is_local, is_only_path) in [(false, true), (true, false), (false, false)] {
+        record.set_grace(Grace { is_local, ..Grace::NONE }, is_only_path);
         record.push(AlertId(1), &alert("DiskFull"), Some(&alert("DiskFull")));
     }
     record.finish(&mut Compressor::default()).unwrap()

@@ -8,6 +8,7 @@ use tokio::time::sleep;
 
 use super::link::{Passage, Request, Response};
 use super::{Alertmanager, Link};
+use crate::engine::Audience;
 use crate::engine::tests::sim::secs;
 use crate::engine::tests::simulation::process::Process;
 use crate::engine::{Input, Routing};
@@ -264,7 +265,8 @@ fn list_firing(alertmanager: &mut Alertmanager, now: Timestamp) -> HashMap<Label
     // This applies the late requests that have arrived.
     alertmanager.advance_to(now);
 
-    let firing = alertmanager.sim.engine.alerts().iter().filter(|it| it.is_firing_at(now));
+    let firing =
+        alertmanager.sim.engine.alerts().iter().filter(|it| it.fires(Audience::Routes, now));
     let firing = firing.filter(|it| it.alert.annotations.get(ENDED_AT).is_none());
     let alerts =
         firing.map(|it| with_times(Alert::clone(&it.alert), |at| alertmanager.reported(at)));

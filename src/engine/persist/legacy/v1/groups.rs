@@ -14,6 +14,7 @@ use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::receiver::PlannedReceiver;
 use crate::engine::routing::route::{RouteOptions, group_key};
+use crate::engine::store::ends::Audience;
 use crate::model::{
     AlertId, Balance, Change, ChangeOutcome, LogEntry, LogKey, NotifiedBy, Suppression, Timestamp,
 };
@@ -111,7 +112,7 @@ pub(super) fn restore(
     // With a backup version 1 grouped an alert only once it was about to notify it.
     let now = engine.polled_at;
     let mut alerts: Vec<_> =
-        engine.alerts.slots().filter(|(_, stored)| stored.is_firing_at(now)).collect();
+        engine.alerts.slots().filter(|(_, stored)| stored.fires(Audience::Routes, now)).collect();
     alerts.sort_unstable_by_key(|(_, stored)| stored.id);
     for (slot, stored) in alerts {
         let change = (!grouped.contains(&stored.id)).then_some(Change::Firing);

@@ -165,7 +165,7 @@ impl AnswerChecker {
         let (now, labels, engine) = (world.sidecar.now, labels_of(name), &world.sidecar.engine);
         let Some(stored) = engine.alerts().get(&labels) else { return };
         let began_at = second(stored.alert.starts_at);
-        let is_firing = engine.delivery.grace.is_firing(&stored.alert, now);
+        let is_firing = engine.delivery.grace.is_firing(stored, now);
         let mut last = self.firings.iter_mut().rfind(|it| it.name == name);
         let is_recorded =
             self.views.recorded.contains_key(&(hash_labels(&labels), stored.alert.starts_at));
@@ -182,9 +182,7 @@ impl AnswerChecker {
         }
         let firing = last.unwrap();
         if !is_firing {
-            firing
-                .ended_at
-                .get_or_insert_with(|| second(engine.delivery.grace.end_of(&stored.alert)));
+            firing.ended_at.get_or_insert_with(|| second(engine.delivery.grace.end_of(stored)));
             return;
         }
         (firing.ended_at, firing.settled) = (None, None);

@@ -2,6 +2,7 @@
 //! afterwards forwarding works as it did before.
 
 use super::partitions::{closes_early, partition, rule};
+use crate::engine::Audience;
 use crate::engine::tests::forwarding::search::run::play;
 use crate::engine::tests::forwarding::search::script::{LASTING, Script};
 use crate::engine::tests::sim::{RULE_LINK, START, secs};
@@ -62,7 +63,7 @@ fn expect(mut accepted: Vec<String>, sorted: &[&str]) -> Result<(), String> {
 
 fn check_aftermath(world: &mut World) -> Result<(), String> {
     let stored = world.alertmanagers[0].sim.engine.alerts().iter();
-    let firing = stored.filter(|it| it.is_firing_at(world.now()));
+    let firing = stored.filter(|it| it.fires(Audience::Routes, world.now()));
     let names = firing.filter_map(|it| it.alert.labels.get("name")).filter(|it| *it != "bad");
     expect(names.map(str::to_owned).collect(), &["db2", "old2"])?;
     world.alertmanagers[0].accepted.clear();

@@ -7,6 +7,7 @@ use super::rule_engine::{RuleEngine, Which};
 use super::script::{Kind, Role, Script, Source};
 use super::senders::{self, Push};
 use super::setup::{Own, Recipe, SWITCH, Setup};
+use crate::engine::Audience;
 use crate::engine::tests::sim::{START, Sent, Sim, secs};
 use crate::engine::tests::world::{
     Alertmanager, BAD_ALERT, Disturbance, Listener, Pusher, STEP, Skew, World,
@@ -306,7 +307,7 @@ fn seconds(at: Timestamp) -> u64 {
 }
 
 fn firing(sim: &Sim) -> BTreeSet<String> {
-    let firing = sim.engine.alerts().iter().filter(|it| it.is_firing_at(sim.now));
+    let firing = sim.engine.alerts().iter().filter(|it| it.fires(Audience::Routes, sim.now));
     firing.map(|it| it.alert.name().to_owned()).collect()
 }
 

@@ -1,0 +1,87 @@
+//! When an alert ends, which depends on who asks.
+//!
+//! The store has the sender's own `endsAt`. Beside it is the [`Grace`] by which tocsin keeps the alert
+//! firing for longer. [`StoredAlert::end`] says who gets that.
+//!
+//! Suppose that Prometheus also sends to two Alertmanagers itself, and tocsin reaches only one. If
+//! tocsin extended the alert there, that one would open the incident and the other would close it,
+//! at every `group_interval`. So by default they get the grace only from an only path.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::alerts::StoredAlert;
+use crate::model::{Alert, Change, Timestamp};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Audience {
+    Sender,
+    Alertmanagers,
+    /// tocsin's own routes, and its views.
+    Routes,
+    /// The inhibition rules of those routes.
+    Inhibition,
+}
+
+/// `--alerts.timeout-grace`, or an event's wait for the backup. It is stored, because the flag may
+/// differ after a restart.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Grace {
+    pub(in crate::engine) millis: u32,
+    /// Whether the Alertmanagers do not get it.
+    pub(in crate::engine) is_local: bool,
+}
+
+impl Grace {
+    pub(in crate::engine) const NONE: Self = Self { millis: 0, is_local: false };
+
+    pub(in crate::engine) fn with_length(self, length: Duration) -> Self {
+        Self { millis: u32::try_from(length.as_millis()).unwrap_or(u32::MAX), ..self }
+    }
+
+    pub(in crate::engine) fn length(self) -> Duration {
+        Duration::from_millis(self.millis.into())
+    }
+}
+
+impl StoredAlert {
+    #[must_use]
+    #[inline]
+    pub fn end(&self, to: Audience) -> Timestamp {
+        let has_grace = self.grace.millis > 0
+            && match to {
+                Audience::Sender => false,
+                Audience::Alertmanagers => !self.grace.is_local,
+                Audience::Routes => true,
+                // An event inhibits nothing while it only waits for the backup.
+                Audience::Inhibition => !self.alert.timeout,
+            };
+        if has_grace { self.alert.ends_at + self.grace.length() } else { self.alert.ends_at }
+    }
+
+    /// Returns true if the last change was a firing, and its end has not passed.
+    #[must_use]
+    #[inline]
+    pub fn fires(&self, to: Audience, now: Timestamp) -> bool {
+        self.phase == Change::Firing && (self.alert.ends_at.is_zero() || now < self.end(to))
+    }
+
+    /// The latest state, with that end.
+    #[must_use]
+    pub fn state(&self, to: Audience) -> Arc<Alert> {
+        match self.end(to) {
+            ends_at if ends_at == self.alert.ends_at => Arc::clone(&self.alert),
+            ends_at => Arc::new(Alert { ends_at, ..Alert::clone(&self.alert) }),
+        }
+    }
+
+    /// How long its latest push is valid, without the grace.
+    pub(in crate::engine) fn validity(&self) -> Duration {
+        self.alert.ends_at.since(self.alert.updated_at)
+    }
+
+    /// Returns true if the alert is an event that fires beyond its timeout, for the backup.
+    pub(in crate::engine) fn outlives_timeout(&self) -> bool {
+        self.alert.timeout && self.grace.millis > 0
+    }
+}
